@@ -63,7 +63,8 @@ int err_wrap(struct err *reterr, int code, const char *format, ...)
     size_t used = MIN((size_t)MAX(n, 0), sizeof reterr->message - 1);
     append_cut(reterr->message, sizeof reterr->message, used, ": ");
     append_cut(reterr->message, sizeof reterr->message, strlen(reterr->message), inner);
-    return reterr->code;
+    reterr->code = code;
+    return code;
 }
 
 static int code_of_errno(int number)

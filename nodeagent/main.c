@@ -7,6 +7,7 @@
 
 #include "common/process/flags.h"
 #include "common/process/health.h"
+#include "common/process/oom_score.h"
 #include "common/uv/http_server.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -77,6 +78,8 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
     struct tls_options files = {.certificate_file = o->cert, .key_file = o->key, .ca_file = o->ca};
     struct tls_options server_files = {
         .certificate_file = o->server_cert, .key_file = o->server_key, .ca_file = o->ca, .verify = TLS_VERIFY_IF_GIVEN};
+    struct err unprotected = {0};
+    (void)oom_score_set(0, OOM_SCORE_NODE, &unprotected); /* first, so that the holder of the mounts inherits it */
     int machine_mounts = host_machine_mounts(reterr);
     int rv = MIN(machine_mounts, 0);
     if (rv == 0)
@@ -94,6 +97,8 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
     version_log(uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     uv_env_add_proc(p->uv);
+    if (unprotected.code != 0)
+        log_info(uv_env_env(p->uv)->log, "running without protection from the OOM killer", "why=\"%s\"", unprotected.message);
     if (o->ignored != NULL)
         log_warn(uv_env_env(p->uv)->log, "settings of the KubeletConfiguration have no effect", "settings=\"%s\"", o->ignored);
     struct nodeagent_options agent = agent_options_component(o, client, self);

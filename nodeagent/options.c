@@ -194,7 +194,7 @@ static int config_apply(struct options *o, const struct flag *flags, int argc, c
     flags_release(&of_file);
     flags_release(&again);
     buf_release(&text);
-    return rv == 0 ? 0 : err_wrap(reterr, ERR_BAD_REQUEST, "--config %s", path);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "--config %s", path);
 }
 
 int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name), struct options *ret, struct err *reterr)

@@ -41,7 +41,16 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with pa
 /* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */
 int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr);
 void host_secret_file_close(int fd); /* -1 is fine */
-int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* whole or not at all */
+/* What a power cut may do to a file that was just written. */
+enum host_durability {
+    HOST_VOLATILE,   /* for about 30 seconds it may leave the file empty */
+    HOST_WRITE_SOON, /* the same for a moment: the write to the disk starts at once, and the caller does not wait */
+    HOST_DURABLE,    /* nothing. The caller waits for the disk, so it must not be on the event loop */
+};
+/* Other processes see the whole file or the earlier one. */
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability, struct err *reterr);
+int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* HOST_VOLATILE */
+int host_sync_directory(const char *path, struct err *reterr); /* its names; waits for the disk */
 int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr); /* appends */
 /* Appends a regular file that a container controls. Links are resolved as if `root` were "/", so none leads out.
  * ERR_NOT_FOUND; ERR_INVALID: it is not a regular file; ERR_TOO_LARGE. */
@@ -56,7 +65,7 @@ int host_read_link(const char *path, struct buf *out);                  /* 0 or 
 int host_lock(const char *directory, struct err *reterr);
 void host_unlock(int fd); /* an error is fine */
 int host_rename(const char *from, const char *to, struct err *reterr);
-int host_remove_tree(const char *path, struct err *reterr); /* absent is fine; never leaves the file system it starts on */
+int host_remove_tree(const char *path, struct err *reterr); /* absent is fine; never enters a mount, also none of the same file system */
 int host_remove_empty(const char *path, struct err *reterr); /* a file, or a folder with nothing in it; absent is fine */
 int host_list(const char *path, void (*each)(void *arg, const char *name), void *arg, struct err *reterr); /* byte order */
 
@@ -177,6 +186,7 @@ struct json_doc;
 int host_list_read(const char *folder, const char *name, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
 /* host_read_file and host_write_file for one JSON value. ERR_BAD_REQUEST: the file is not JSON. */
 int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
+int host_json_replace(const char *path, const struct json *value, unsigned mode, enum host_durability durability, struct err *reterr);
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr);
 
 /* Volumes that are images, for the shim of a sandbox: FOLDER/images.json lists them as {"name", "path", "image", "layers"}. */
@@ -235,7 +245,7 @@ int host_shim_main(int argc, char **argv);
  *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.
  *                                 LOWER names the layers below it in the directory LAYERS, topmost first, with ':'.
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
- *                                 After a failure, prints HOST_UNPACK_DAMAGED unless FILE's name is its SHA-256.
+ *                                 Fails and prints HOST_UNPACK_DAMAGED if FILE is a layout's blob whose name is not its SHA-256.
  *   unpack FILE FOLDER --alone    the same without the layers below; fails as soon as the result would depend on them
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
  *   verify FILE HEX               host_blob_matches
@@ -279,6 +289,8 @@ int host_grow_main(int argc, char **argv);
 /* For those three: enters the mounts of the sandbox's shim, or temporary ones if `sandbox` is 0, and creates `target`. */
 int host_mount_prepare(int sandbox, const char *target, struct err *reterr);
 bool host_is_mount_point(const char *path);
+bool host_is_mount_root(const char *path); /* also true for a bind mount within one file system */
+char *host_mount_root_of(const char *path); /* where the mount with `path` is attached; NULL: unknown. The caller's. */
 int host_cdi_main(int argc, char **argv);
 int host_leave_main(int argc, char **argv);
 int host_mounts_main(int argc, char **argv);

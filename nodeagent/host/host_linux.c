@@ -8,6 +8,7 @@
 #include <fcntl.h>
 #include <fts.h>
 #include <ftw.h>
+#include <libgen.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -99,13 +100,23 @@ static char *temporary_beside(const char *path)
                       (unsigned long long)hash_bytes(slice_str(path)));
 }
 
-int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)
+int host_sync_directory(const char *path, struct err *reterr)
+{
+    int fd SCOPED_FD = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    return fd >= 0 && fsync(fd) == 0 ? 0 : err_set_errno(reterr, errno, "sync %s", path);
+}
+
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability, struct err *reterr)
 {
     char *temporary SCOPED_TEXT = temporary_beside(path);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
     if (fd < 0)
         return err_set_errno(reterr, errno, "create %s", temporary);
     int failure = fchmod(fd, (mode_t)mode) == 0 ? fd_write_all(fd, content) : errno;
+    if (failure == 0 && durability == HOST_WRITE_SOON)
+        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* otherwise the kernel writes it later */
+    if (failure == 0 && durability == HOST_DURABLE && fsync(fd) != 0)
+        failure = errno;
     if (close(fd) != 0 && failure == 0)
         failure = errno;
     if (failure == 0 && rename(temporary, path) != 0)
@@ -114,7 +125,12 @@ int host_write_file(const char *path, struct slice content, unsigned mode, struc
         (void)unlink(temporary); /* best effort: the error that matters is the first one */
         return err_set_errno(reterr, failure, "write %s", path);
     }
-    return 0;
+    return durability == HOST_DURABLE ? host_sync_directory(dirname(temporary), reterr) : 0;
+}
+
+int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)
+{
+    return host_replace_file(path, content, mode, HOST_VOLATILE, reterr);
 }
 
 int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr)
@@ -159,9 +175,14 @@ int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struc
 
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr)
 {
+    return host_json_replace(path, value, mode, HOST_VOLATILE, reterr);
+}
+
+int host_json_replace(const char *path, const struct json *value, unsigned mode, enum host_durability durability, struct err *reterr)
+{
     struct buf text = {0};
     json_print(value, &text);
-    const int rv = host_write_file(path, buf_slice(&text), mode, reterr);
+    const int rv = host_replace_file(path, buf_slice(&text), mode, durability, reterr);
     buf_release(&text);
     return rv;
 }
@@ -223,22 +244,49 @@ int host_rename(const char *from, const char *to, struct err *reterr)
     return rename(from, to) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s to %s", from, to);
 }
 
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
+bool host_is_mount_root(const char *path)
 {
-    (void)st;
-    (void)at;
-    int rv = kind == FTW_DP || kind == FTW_D || kind == FTW_DNR ? rmdir(path) : unlink(path);
-    if (rv != 0 && errno == EBUSY && umount2(path, MNT_DETACH) == 0)
-        rv = rmdir(path);
+    struct statx st;
+    return statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, 0, &st) == 0 && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
+char *host_mount_root_of(const char *path)
+{
+    char resolved[PATH_MAX], *at = realpath(path, resolved);
+    while (at != NULL && strcmp(at, "/") != 0 && !host_is_mount_root(at))
+        at = dirname(at);
+    return mem_strdup(at);
+}
+
+static int remove_one(const char *path)
+{
+    int rv = remove(path);
+    if (rv != 0 && errno == EBUSY && umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+        rv = remove(path);
     return rv == 0 || errno == ENOENT ? 0 : errno;
 }
 
+/* A volume that is bound into a pod's directory often has the same device, so FTS_XDEV alone would enter it. */
 int host_remove_tree(const char *path, struct err *reterr)
 {
-    int rv = nftw(path, remove_one, TREE_FDS_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
-    if (rv == 0 || (rv < 0 && errno == ENOENT))
-        return 0;
-    return err_set_errno(reterr, rv > 0 ? rv : errno, "remove %s", path);
+    char *roots[] = {(char *)path, NULL};
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR | FTS_XDEV, NULL);
+    if (walk == NULL)
+        return err_set_errno(reterr, errno, "remove %s", path);
+
+    int failure = 0;
+    for (FTSENT *at; failure == 0 && (at = fts_read(walk)) != NULL;) {
+        if (at->fts_info == FTS_NS)
+            failure = at->fts_errno == ENOENT ? 0 : at->fts_errno;
+        else if (at->fts_info != FTS_D)
+            failure = remove_one(at->fts_path);
+        else if (host_is_mount_root(at->fts_path))
+            (void)fts_set(walk, at, FTS_SKIP);
+    }
+    if (failure == 0)
+        failure = errno; /* fts_read clears it at the end of the tree */
+    (void)fts_close(walk);
+    return failure == 0 ? 0 : err_set_errno(reterr, failure, "remove %s", path);
 }
 
 static int give_group(const char *path, int64_t gid, unsigned mode, struct err *reterr)

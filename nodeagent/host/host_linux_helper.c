@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/process/oom_score.h"
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/slices.h"
@@ -103,6 +104,7 @@ static int with_agent_main(int argc, char **argv)
     if (argc < 2)
         return 2;
     end_with_parent();
+    oom_score_unprotect(); /* an image decides how much memory its pull takes */
     (void)execvp(argv[1], argv + 1);
     (void)fprintf(stderr, "cannot run %s: %s\n", argv[1], strerror(errno));
     return 127;

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/process/oom_score.h"
 
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define HOLDER "mounts-of" /* the holder's first argument, which identifies it */
@@ -140,6 +141,7 @@ int host_unmount_below(const char *path, struct err *reterr)
 
 static int join(int pid, struct err *reterr)
 {
+    (void)oom_score_set(pid, OOM_SCORE_NODE, NULL); /* an older release may have started the holder */
     char *here = getcwd(NULL, 0);
     int rv = host_memory_join(pid, reterr);
     if (rv == 0 && here != NULL && chdir(here) != 0)

@@ -36,6 +36,7 @@
 #include "common/encoding/json.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "common/process/oom_score.h"
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_linux_attach.h"
 #include "nodeagent/host/logs.h"
@@ -209,6 +210,7 @@ static int runtime_run(struct shim *s, const char *const *arguments, const int s
         int null_fd = streams != NULL ? private_null() : open("/dev/null", O_RDWR | O_CLOEXEC);
         sigset_t none;
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* what a shim did not bring to its end is begun anew */
+        oom_score_unprotect(); /* for the runtime's hooks, and for a container that gets no score of its own */
         sigemptyset(&none);
         (void)sigprocmask(SIG_SETMASK, &none, NULL);
         for (int i = 0; i < 3; i++)
@@ -672,6 +674,7 @@ int host_shim_main(int argc, char **argv)
         (void)snprintf(path, sizeof path, "/proc/%d/fd/%lld", (int)getppid(), (long long)s.machine);
         s.machine_fd = open(path, O_RDONLY | O_CLOEXEC);
     }
+    (void)oom_score_set(0, OOM_SCORE_SHIM, NULL); /* the agent logs a missing capability */
     int report_pipe[2];
     if (pipe2(report_pipe, O_CLOEXEC) != 0) {
         (void)fprintf(stderr, "shim: cannot create a pipe: %s\n", strerror(errno));

@@ -19,6 +19,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/process/oom_score.h"
 #include "nodeagent/host/image_tar.h"
 
 #define TREE_FDS_MAX 32
@@ -370,10 +371,12 @@ static int lowers_open(struct unpack *u, const char *layers_directory, const cha
     return 0;
 }
 
-static bool is_damaged(const char *blob)
+/* A blob that a power cut has emptied or shortened can still be a valid archive. */
+static bool is_damaged_blob(const char *path)
 {
-    struct stat st;
-    return stat(blob, &st) == 0 && S_ISREG(st.st_mode) && !host_blob_matches(blob, basename(blob));
+    const char *name = basename(path);
+    return slice_has_suffix(slice_of(path, (size_t)(name - path)), SLICE("/blobs/sha256/")) &&
+           !host_blob_matches(path, name);
 }
 
 int host_unpack_main(int argc, char **argv)
@@ -382,6 +385,12 @@ int host_unpack_main(int argc, char **argv)
     if (argc != 3 && argc != 5 && !u.is_alone) /* 3: called by an older agent whose executable was replaced */
         return 2;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* the next agent repeats the work, and must be alone */
+    oom_score_unprotect();                           /* an image decides how much memory this takes */
+    if (is_damaged_blob(argv[1])) {
+        (void)fprintf(stderr, "its blob is missing, or its digest did not match\n");
+        (void)puts(HOST_UNPACK_DAMAGED);
+        return 1;
+    }
     (void)umask(0);
     const char *directory = argv[2];
     int rv = host_remove_tree(directory, &u.err);
@@ -401,8 +410,6 @@ int host_unpack_main(int argc, char **argv)
     if (rv < 0) {
         (void)fprintf(stderr, "%s\n", u.err.message);
         (void)host_remove_tree(directory, NULL); /* frees the space if the disk was too small */
-        if (!u.is_alone && is_damaged(argv[1]))
-            (void)puts(HOST_UNPACK_DAMAGED);
     } else if (u.inherits) {
         (void)puts(HOST_UNPACK_INHERITS);
     }

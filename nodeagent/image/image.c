@@ -73,6 +73,7 @@ struct job {
     char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
     struct layer *layers;           /* bottom first */
     size_t layer_count, layer_next;
+    size_t repairs; /* pulls that it has begun because a blob was damaged */
     bool canceled;
     struct deferred deferred;
     struct err err;
@@ -168,8 +169,10 @@ static int take(struct job *j, const struct json *entry, struct json_doc *d)
     struct slice id = rv == 0 ? json_string_at(manifest, "config.digest") : (struct slice){0};
     if (rv == 0)
         rv = image_layout_blob(j->layout, id, d, &config, &j->err);
-    if ((rv == ERR_NOT_FOUND || rv == ERR_CORRUPT) && j->layout == j->store->own && !r->pulled)
+    if (image_file_is_lost(rv) && j->layout == j->store->own && !r->pulled) {
+        log_warn(j->store->env->log, "ignoring a damaged image", "image=%s why=\"%s\"", j->ref.name, j->err.message);
         return ERR_NOT_FOUND; /* a pull restores it */
+    }
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
     if (j->layout == j->store->own && has_lost_layer(j))
@@ -365,6 +368,15 @@ static int layer_publish(const struct unpack *u, struct err *reterr)
     return rv;
 }
 
+static void pull_again(struct job *j, const char *layer)
+{
+    log_warn(j->store->env->log, "discarded a damaged blob", "image=%s layer=%s", j->ref.name, layer);
+    j->repairs++;
+    j->request->pulled = false;
+    begin(j);
+    pulls_start(j->store);
+}
+
 static void on_unpacked(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct unpack *u = container_of(run, struct unpack, run);
@@ -372,17 +384,20 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
     struct image_store *s = j->store;
     struct err err;
     list_remove(&u->link);
+    const bool is_damaged = u->layout == s->own && slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_DAMAGED));
     int rv = unpack_result(u, status, exit, &err);
     if (rv == 0)
         rv = layer_publish(u, &err);
     else if (!u->is_ahead && u->layout == s->own)
-        image_forget(j, u->layer, slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_DAMAGED)));
+        image_forget(j, u->layer, is_damaged);
     if (rv < 0 && layer_discard(s, u->layer) == 0 && s->collect != NULL) /* mostly it has removed itself */
         image_collect_discarded(s->collect);
     buf_release(&run->output);
     buf_release(&run->errors);
     if (j->state == JOB_OVER) {
         finish(j, j->status);
+    } else if (!u->is_ahead && is_damaged && !j->canceled && j->repairs < j->layer_count) {
+        pull_again(j, u->layer);
     } else if (!u->is_ahead && rv < 0) {
         j->err = err;
         finish(j, rv);
@@ -566,6 +581,7 @@ static int pull_store(struct job *j)
     struct json *index = NULL;
     struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
                                       .source = p->digest,
+                                      .durability = HOST_WRITE_SOON,
                                       .now_ms = image_layout_later_ms(s->imported, &j->ref, clock_wall_ms(&s->env->clock))};
     int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
     a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
@@ -861,6 +877,16 @@ static void on_layer_left(void *arg, const char *name)
     mem_free(layer);
 }
 
+static void index_check(const struct image_store *s, const char *layout, const char *remedy)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *index;
+    struct err why;
+    if (image_layout_index(layout, d, &index, &why) == ERR_CORRUPT)
+        log_warn(s->env->log, "ignoring a damaged image index", "why=\"%s\" remedy=\"%s\"", why.message, remedy);
+    json_doc_free(d);
+}
+
 int image_store_new(struct env *env, const struct image_store_options *o, struct image_store **ret, struct err *reterr)
 {
     struct image_store *s = NEW(struct image_store);
@@ -890,6 +916,8 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
         rv = host_facts(s->root, &facts, reterr);
     (void)snprintf(s->architecture, sizeof s->architecture, "%s", facts.architecture);
     mem_free(pulls);
+    index_check(s, s->own, "none: its images are pulled again");
+    index_check(s, s->imported, "import its images again");
     if (rv == 0 && s->preloaded != NULL) {
         struct json_doc *d = json_doc_new();
         struct json *index;

@@ -79,7 +79,10 @@ static struct slice victim(const struct image_collect *c, const struct json *ind
         struct slice digest = json_string(json_get(at.value, "digest"));
         struct json *manifest;
         const char *id = "";
-        if (image_layout_blob(c->o.layout, digest, d, &manifest, NULL) == 0)
+        const int rv = image_layout_blob(c->o.layout, digest, d, &manifest, NULL);
+        if (rv < 0 && !image_file_is_lost(rv))
+            continue; /* it may be in use */
+        if (rv == 0)
             id = json_string_at(manifest, "config.digest").data;
         uint64_t when = id == NULL ? 0 : used_ms(c, id);
         bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
@@ -152,9 +155,16 @@ static void round_plan(struct image_collect *c, bool removes_image)
     struct json_doc *d = json_doc_new();
     struct json *index = NULL;
     struct map needed = {0};
-    (void)image_layout_index(c->o.layout, d, &index, NULL); /* missing before the first pull */
+    const int rv = image_layout_index(c->o.layout, d, &index, NULL);
     struct slice image = removes_image ? victim(c, index, d) : (struct slice){0};
-    image_layout_needs(c->o.layout, index, image, d, &needed);
+    if ((rv < 0 && !image_file_is_lost(rv)) || !image_layout_needs(c->o.layout, index, image, d, &needed)) {
+        log_warn(c->o.env->log, "cannot read the index or a manifest, so no image is removed", "folder=%s",
+                 c->o.layout);
+        map_release(&needed);
+        json_doc_free(d);
+        return;
+    }
+
     struct sweep s = {.c = c, .needed = &needed};
     if (image.size > 0) {
         struct json *manifest = NULL;

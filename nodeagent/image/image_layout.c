@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "common/crypto/tls.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
@@ -21,10 +22,20 @@ bool image_digest_valid(struct slice digest)
     return true;
 }
 
-static int file_read(const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
+static bool has_sha256(struct slice content, const char *hex)
+{
+    char actual[TLS_SHA256_TEXT];
+    tls_sha256_text(content, actual);
+    return memcmp(actual, hex, IMAGE_DIGEST_HEX) == 0;
+}
+
+/* `hex` NULL: the file has no digest. */
+static int file_read(const char *path, const char *hex, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct buf text = {0};
     int rv = host_read_file(path, 0, IMAGE_JSON_BYTES_MAX, &text, reterr);
+    if (rv == 0 && hex != NULL && !has_sha256(buf_slice(&text), hex))
+        rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: its digest did not match", path);
     if (rv == 0 && (rv = json_parse(d, buf_slice(&text), ret, reterr)) < 0)
         rv = err_wrap(reterr, ERR_CORRUPT, "%s", path);
     buf_release(&text);
@@ -37,7 +48,7 @@ int image_layout_blob(const char *layout, struct slice digest, struct json_doc *
     if (!image_digest_valid(digest))
         return err_set(reterr, ERR_CORRUPT, "image layout %s has an invalid digest: %.*s", layout, SLICE_ARGS(digest));
     char *path = mem_printf("%s/blobs/sha256/%.*s", layout, IMAGE_DIGEST_HEX, digest.data + 7);
-    int rv = file_read(path, d, ret, reterr);
+    int rv = file_read(path, digest.data + 7, d, ret, reterr);
     mem_free(path);
     return rv;
 }
@@ -45,7 +56,9 @@ int image_layout_blob(const char *layout, struct slice digest, struct json_doc *
 int image_layout_index(const char *layout, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     char *path = mem_printf("%s/index.json", layout);
-    int rv = file_read(path, d, ret, reterr);
+    int rv = file_read(path, NULL, d, ret, reterr);
+    if (rv == 0 && json_type(*ret) != JSON_OBJECT)
+        rv = err_set(reterr, ERR_CORRUPT, "%s is not an image index", path);
     mem_free(path);
     return rv;
 }
@@ -90,22 +103,28 @@ int image_layout_manifest(const char *layout, struct slice digest, const char *a
     return err_set(reterr, ERR_CORRUPT, "image indexes are nested deeper than %d levels", IMAGE_INDEX_DEPTH_MAX);
 }
 
-void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
+bool image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
                         struct map *ret)
 {
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at)) {
         struct slice digest = image_layout_digest(at.value);
-        struct json *manifest;
-        if (slice_equal(digest, without) || map_get(ret, digest) != NULL ||
-            image_layout_blob(layout, digest, d, &manifest, NULL) < 0)
-            continue; /* unreadable: no pod can use it */
+        struct json *manifest = NULL;
+        if (slice_equal(digest, without) || map_get(ret, digest) != NULL)
+            continue;
+        const int rv = image_layout_blob(layout, digest, d, &manifest, NULL);
+        if (image_file_is_lost(rv))
+            continue; /* no pod can use it */
+        if (rv < 0)
+            return false;
+
         (void)map_put(ret, digest, manifest);
         (void)map_put(ret, json_string_at(manifest, "config.digest"), manifest);
         struct json_iterator layer = json_iterate(json_get(manifest, "layers"));
         while (json_next(&layer))
             (void)map_put(ret, image_layout_digest(layer.value), manifest);
     }
+    return true;
 }
 
 int64_t image_manifest_size(const struct json *manifest)
@@ -181,30 +200,29 @@ int64_t image_layout_later_ms(const char *layout, const struct image_ref *ref, i
     return added_ms < now_ms || added_ms == INT64_MAX ? now_ms : added_ms + 1;
 }
 
-static int index_write(const char *layout, const struct json *index, struct err *reterr)
+static int index_write(const char *layout, const struct json *index, enum host_durability durability,
+                       struct err *reterr)
 {
     char *path = mem_printf("%s/index.json", layout);
-    int rv = host_json_write(path, index, 0644, reterr);
+    int rv = host_json_replace(path, index, 0644, durability, reterr);
     mem_free(path);
     return rv;
 }
 
 /* Removes the entries that match `is_gone`, and appends `added` unless it is NULL. Creates the index if it is
- * missing. */
+ * missing or damaged. */
 static int index_change(const char *layout, bool (*is_gone)(const struct json *entry, const void *what),
-                        const void *what, const struct json *added, struct err *reterr)
+                        const void *what, const struct json *added, enum host_durability durability, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *index = NULL, *kept = json_new_array(d);
     const int lock = host_lock(layout, reterr);
     int rv = lock < 0 ? lock : image_layout_index(layout, d, &index, reterr);
-    if (rv == ERR_NOT_FOUND && lock >= 0) {
+    if (image_file_is_lost(rv) && lock >= 0) {
         index = json_new_object(d);
         json_set_int(d, index, "schemaVersion", 2);
         rv = 0;
     }
-    if (rv == 0 && json_type(index) != JSON_OBJECT)
-        rv = err_set(reterr, ERR_CORRUPT, "%s/index.json is not an image index", layout);
     if (rv == 0) {
         struct json_iterator at = json_iterate(json_get(index, "manifests"));
         while (json_next(&at))
@@ -213,7 +231,7 @@ static int index_change(const char *layout, bool (*is_gone)(const struct json *e
         if (added != NULL)
             json_append(kept, json_copy(d, added));
         json_set(d, index, "manifests", kept);
-        rv = index_write(layout, index, reterr);
+        rv = index_write(layout, index, durability, reterr);
     }
     host_unlock(lock);
     json_doc_free(d);
@@ -249,17 +267,18 @@ int image_layout_add(const char *layout, const struct image_layout_addition *a, 
     if (a->source[0] != '\0')
         json_set_str(d, annotations, SOURCE_KEY, a->source);
     json_set(d, entry, "annotations", annotations);
-    rv = index_change(layout, has_name, &ref, entry, reterr);
+    rv = index_change(layout, has_name, &ref, entry, a->durability, reterr);
     json_doc_free(d);
     return rv;
 }
 
 int image_layout_drop(const char *layout, struct slice digest, struct err *reterr)
 {
-    return index_change(layout, has_digest, &digest, NULL, reterr);
+    return index_change(layout, has_digest, &digest, NULL, HOST_WRITE_SOON, reterr);
 }
 
-int image_layout_untag(const char *layout, const struct image_ref *ref, struct err *reterr)
+int image_layout_untag(const char *layout, const struct image_ref *ref, enum host_durability durability,
+                       struct err *reterr)
 {
-    return index_change(layout, is_match, ref, NULL, reterr);
+    return index_change(layout, is_match, ref, NULL, durability, reterr);
 }

@@ -57,7 +57,7 @@ static bool list_lacks(struct slice body, const char *uid)
 {
     struct json_doc *d = json_doc_new();
     struct json *list;
-    const bool lacks = json_parse(d, body, &list, NULL) == 0 &&
+    const bool lacks = json_parse(d, body, &list, NULL) == 0 && json_type(json_get(list, "items")) == JSON_ARRAY &&
                        !slice_is(json_string_at(json_element(json_get(list, "items"), 0), "metadata.uid"), uid);
     json_doc_free(d);
     return lacks;

@@ -8,12 +8,14 @@
 #include "common/closing.h"
 #include "common/kube/amounts.h"
 #include "common/mem.h"
+#include "common/shortage.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/kubelet_pod.h"
 
 #define CHECK_MS 10000
+#define RECLAIM_WAIT_MS (2 * SHORTAGE_LASTS_MS) /* the longest that evictions wait for deleted volumes to go */
 #define FILES_TIMEOUT_MS 120000
 
 /* Directories whose disk usage is added up. */
@@ -38,7 +40,8 @@ struct evictor {
     const char **argv;
     struct proc_run run;
     bool running, pressed[EVICTION_RESOURCES];
-    bool images_gone;                     /* unused images were already removed for this disk pressure */
+    bool images_gone; /* unused images were already removed for this disk pressure */
+    uint64_t images_gone_ms;
     const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
     struct eviction_reading readings[EVICTION_RESOURCES];
     struct closing close;
@@ -351,6 +354,12 @@ static bool one_is_going(const struct evictor *e)
     return false;
 }
 
+/* The kept data of deleted volumes goes before a running pod does. */
+static bool awaits_reclaim(const struct evictor *e, uint64_t now_ms)
+{
+    return now_ms - e->images_gone_ms < RECLAIM_WAIT_MS && volume_reclaim_frees_space(e->a->reclaim);
+}
+
 static void look(struct timer *timer)
 {
     struct evictor *e = container_of(timer, struct evictor, timer);
@@ -368,8 +377,9 @@ static void look(struct timer *timer)
     const bool files = due != NULL && (due->resource == EVICTION_DISK || due->resource == EVICTION_INODES);
     if (files && !e->images_gone) {
         agent_runtime_collect_images(e->a);
+        e->images_gone_ms = now_ms;
         count_files(e, NULL);
-    } else if (due != NULL && !one_is_going(e)) {
+    } else if (due != NULL && !one_is_going(e) && !(files && awaits_reclaim(e, now_ms))) {
         if (files)
             count_files(e, due);
         else

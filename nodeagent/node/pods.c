@@ -108,11 +108,15 @@ void agent_pods_known(struct nodeagent *a)
     if (!informer_synced(a->pods) || !static_pods_known(a->static_pods))
         return;
     add_volume_holders(a);
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        if (pod_worker_pod(e->value) == NULL) {
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const char *uid = pod_worker_uid(e->value);
+        if (static_pods_keep_orphan(a->static_pods, slice_str(uid))) {
+            log_warn(a->env->log, "keeping a static pod until all manifests can be read", "uid=%s", uid);
+        } else if (pod_worker_pod(e->value) == NULL) {
             orphans++;
-            absent_pods_add(a->absent, pod_worker_uid(e->value));
+            absent_pods_add(a->absent, uid);
         }
+    }
     log_info(a->env->log, "listed the pods of this node", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
 }
 

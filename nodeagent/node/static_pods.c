@@ -7,7 +7,7 @@
  * Invariants:
  * - Only the manifests decide what runs. A static pod needs no API server, because it may be one.
  * - A name has at most one running pod. Its replacement waits, because both may need the same ports and files.
- * - A source that cannot be read stops no pod.
+ * - A source that cannot be read stops no pod, also none that an earlier agent has started.
  * - A mirror without a static pod is deleted only after the URL has been read, because the URL may define that pod. */
 #include "common/base.h"
 #include "nodeagent/node/static_pods.h"
@@ -25,6 +25,7 @@
 
 #define MIRROR_AGAIN_MS 2000 /* after a failed call */
 #define URL_TIMEOUT_MS 10000
+#define MOUNT_LINK "manifests-mount" /* points to the mount on which the directory last had files */
 
 enum source { DIRECTORY, SENT, URL, SOURCES };
 
@@ -52,10 +53,13 @@ struct static_pods {
     unsigned every_ms[SOURCES];
     struct timer timers[SOURCES];
     bool url_known, url_open, closing;
+    bool is_incomplete[SOURCES]; /* the last read has missed some manifests */
+    bool keeps_orphans;          /* for that reason */
     struct http_call fetch;
     struct map pods;    /* key → struct static_pod */
     struct map mirrors; /* key → struct mirror, while a mirror pod exists or is needed */
     const char *file;   /* being read */
+    size_t file_count;  /* in the current read */
     enum source source;
     struct closing close;
 };
@@ -176,6 +180,8 @@ static void listing_begin(struct static_pods *s, enum source source)
 {
     struct map_entry *e;
     s->source = source;
+    s->file_count = 0;
+    s->is_incomplete[source] = false;
     for (size_t i = 0; (e = map_next(&s->pods, &i)) != NULL;)
         ((struct static_pod *)e->value)->listed = false;
 }
@@ -211,40 +217,104 @@ static int take(struct static_pods *s, struct slice text, const char *where, str
     return manifest_read(text, &source, on_pod, s, reterr);
 }
 
+static int take_file(struct static_pods *s, const char *path, struct err *reterr)
+{
+    struct host_stat st;
+    int rv = host_stat(path, &st);
+    if (rv != 0) /* also a link whose target is missing */
+        return err_set(reterr, rv, "%s", err_text(rv));
+    if (st.is_folder)
+        return 0;
+    if (st.size_bytes > MANIFEST_BYTES_MAX)
+        return err_set(reterr, ERR_TOO_LARGE, "the manifest is larger than %d bytes", MANIFEST_BYTES_MAX);
+
+    struct buf text = {0};
+    rv = host_read_file(path, 0, MANIFEST_BYTES_MAX, &text, reterr);
+    if (rv == 0)
+        rv = take(s, buf_slice(&text), path, reterr);
+    buf_release(&text);
+    return rv;
+}
+
 /* Like the kubelet, this ignores names that begin with a dot, such as editors' temporary files. */
 static void read_file(void *arg, const char *name)
 {
     struct static_pods *s = arg;
-    struct host_stat st;
-    struct buf text = {0};
     struct err err;
+    if (*name == '.')
+        return;
+
     char *path = mem_printf("%s/%s", s->places[s->source], name);
     s->file = name;
-    if (*name != '.' && host_stat(path, &st) == 0 && !st.is_folder) {
-        int rv = st.size_bytes <= MANIFEST_BYTES_MAX
-                     ? host_read_file(path, 0, MANIFEST_BYTES_MAX, &text, &err)
-                     : err_set(&err, ERR_TOO_LARGE, "the manifest is larger than %d bytes", MANIFEST_BYTES_MAX);
-        if (rv == 0)
-            rv = take(s, buf_slice(&text), path, &err);
-        if (rv != 0) {
-            log_warn(s->a->env->log, "ignoring an invalid static pod manifest", "file=%s why=%s", path, err.message);
-            keep_those_of(s, name);
-        }
+    s->file_count++;
+    if (take_file(s, path, &err) != 0) {
+        log_warn(s->a->env->log, "ignoring an invalid static pod manifest", "file=%s why=%s", path, err.message);
+        keep_those_of(s, name);
+        s->is_incomplete[s->source] = true;
     }
-    buf_release(&text);
     mem_free(path);
+}
+
+/* A directory whose file system is not mounted looks empty or missing. */
+static int check_mounted(const struct static_pods *s, struct err *reterr)
+{
+    struct buf known = {0};
+    char *link = mem_printf("%s/" MOUNT_LINK, s->a->root);
+    char *mount = s->file_count > 0 ? host_mount_root_of(s->places[DIRECTORY]) : NULL;
+    const bool was_emptied = host_read_link(link, &known) == 0 && s->file_count == 0;
+    int rv = 0;
+
+    if (mount != NULL && !slice_is(buf_slice(&known), mount))
+        (void)host_symlink(mount, link, NULL); /* the next read tries again */
+    else if (was_emptied && (slice_is(buf_slice(&known), "/") || host_is_mount_root(known.data)))
+        (void)host_remove_empty(link, NULL); /* likewise */
+    else if (was_emptied)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not mounted: mount it, or remove %s to stop its pods", known.data,
+                     link);
+
+    mem_free(mount);
+    mem_free(link);
+    buf_release(&known);
+    return rv;
 }
 
 static void read_directory(struct static_pods *s, enum source source)
 {
     struct err err;
     listing_begin(s, source);
-    const int rv = host_list(s->places[source], read_file, s, &err);
+    int rv = host_list(s->places[source], read_file, s, &err);
     if (rv == 0 || rv == ERR_NOT_FOUND) /* a missing directory has no pods */
+        rv = source == DIRECTORY ? check_mounted(s, &err) : 0;
+    s->is_incomplete[source] |= rv != 0;
+    if (rv == 0)
         listing_end(s);
     else
         log_warn(s->a->env->log, "cannot read the static pod directory", "why=%s", err.message);
+
+    if (s->keeps_orphans) {
+        s->keeps_orphans = false;
+        static_pods_seen_all(s);
+        agent_pods_known(s->a);
+    }
     loop_timer_start(&s->a->env->loop, &s->timers[source], s->every_ms[source]);
+}
+
+/* Only the UIDs that an API server makes have dashes. */
+bool static_pods_keep_orphan(struct static_pods *s, struct slice uid)
+{
+    const struct pod_worker *w = map_get(&s->a->workers, uid);
+    const char *namespace, *name;
+    if (!s->is_incomplete[DIRECTORY] && !s->is_incomplete[SENT])
+        return false;
+    if (w == NULL || pod_worker_pod(w) != NULL || slice_find(uid, '-') < uid.size ||
+        !pod_worker_name(w, &namespace, &name))
+        return false;
+
+    char *key = mem_printf("%s/%s", namespace, name);
+    const bool is_replaced = map_get(&s->pods, slice_str(key)) != NULL;
+    mem_free(key);
+    s->keeps_orphans |= !is_replaced;
+    return !is_replaced;
 }
 
 static void on_fetched(struct http_call *call, int status, const struct err *why)
@@ -327,7 +397,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
         char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* strips the '-' before the empty node name */
-        rv = host_write_file(path, manifest, 0600, reterr);
+        rv = host_replace_file(path, manifest, 0600, HOST_WRITE_SOON, reterr);
         mem_free(path);
     }
     mem_free(key);
@@ -450,7 +520,8 @@ static void sync(struct mirror *m)
         make(m);
     else if (of.data == NULL)
         log_warn(s->a->env->log, "a pod that is not a mirror pod has the name of a static pod", "pod=%s", m->key);
-    else if (p == NULL ? static_pods_known(s) : !slice_is(of, p->uid) || shown->deleting)
+    else if (p == NULL ? static_pods_known(s) && !static_pods_keep_orphan(s, of)
+                       : !slice_is(of, p->uid) || shown->deleting)
         unmake(m, shown);
     else if (p != NULL)
         agent_mirrored(s->a, p->uid, shown->uid);

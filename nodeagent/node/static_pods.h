@@ -22,6 +22,9 @@ struct static_pods_options {
 struct static_pods *static_pods_new(const struct static_pods_options *o);
 /* Every source has been read once, so any other pod on the node is an orphan. */
 bool static_pods_known(const struct static_pods *s);
+/* True if this pod of an earlier agent may belong to a manifest that cannot be read. agent_pods_known is then called
+ * again after the next read. */
+bool static_pods_keep_orphan(struct static_pods *s, struct slice uid);
 
 bool static_pods_is_mirror(const struct object *pod);
 void static_pods_seen(struct static_pods *s,

@@ -1,18 +1,22 @@
 /* Removes the directories of deleted local-path volumes, one at a time; see volume_reclaim.h.
  *
- *   RESTING ──(a volume is deleted)──▶ REMOVING ──(removed)──▶ RELEASING the finalizer ──▶ RESTING
- *      │                                  └──(failed, or it was the data of a volume that is long gone)──▶ RESTING
- *      └──(its data is kept, deleted_volumes.h)──▶ RELEASING
+ *   RESTING ──(a volume is deleted, or kept data is due)──▶ CONFIRMING ──▶ HELPING ──▶ RELEASING the finalizer
+ *      │                                                       └──(its data is kept, deleted_volumes.h)──▶ RELEASING
+ *      └──(kept data is measured, or its removal continues)──▶ HELPING
  *
+ * Each state can return to RESTING. The cache may be stale, so only a fresh read of the volume decides a removal.
  * A failed volume is retried later, and does not block the others. */
 #include "common/base.h"
 #include "nodeagent/node/volume_reclaim.h"
 
 #include "common/closing.h"
+#include "common/decimal.h"
 #include "common/kube/archive_api.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/early_removals.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "common/transition.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/volume/deleted_volumes.h"
@@ -22,17 +26,21 @@
 #define SWEEP_MS 10000           /* while deleted volumes are kept */
 #define REMOVE_TIMEOUT_MS 600000 /* the next attempt continues the removal */
 
-enum reclaim_state { RECLAIM_RESTING, RECLAIM_REMOVING, RECLAIM_RELEASING };
+enum reclaim_state { RECLAIM_RESTING, RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING };
 
 struct volume_reclaim {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    char *self, *made, *directory_of_all, *directory_of_deleted;
+    char *node, *self, *made, *removals, *directory_of_all, *directory_of_deleted;
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
     struct map failed;                      /* names of volumes that wait for the retry timer */
     char *name, *uid, *version, *directory; /* describe the current volume; `uid` NULL: it is gone */
+    struct deleted_volumes kept;
+    struct deleted_step step; /* from the last sweep */
+    char *unrecorded;         /* an early removal whose record did not fit on the disk yet, or NULL */
+    void (*helped)(struct volume_reclaim *r, struct slice output);
     struct proc_run run;
     const char *argv[5];
     struct kube_call call;
@@ -61,6 +69,7 @@ const char *volume_reclaim_directory(const struct json *volume)
     const char *name = json_string_at(meta, "name").data;
     const char *uid = json_string_at(spec, "claimRef.uid").data;
     bool is_free = json_get(meta, "deletionTimestamp") != NULL && json_size(holders) == 1 &&
+                   !slice_is(json_string_at(volume, "status.phase"), "Bound") &&
                    slice_is(json_string(json_element(holders, 0)), LOCAL_PATH_PROVISIONER);
     bool is_ours =
         slice_is(json_string(json_get(json_get(meta, "annotations"), VOLUME_PROVISIONED_BY)), LOCAL_PATH_PROVISIONER) &&
@@ -70,6 +79,13 @@ const char *volume_reclaim_directory(const struct json *volume)
                    is_made_for_claim(path, name, may_be_restored ? NULL : uid)
                ? path
                : NULL;
+}
+
+/* A volume that is being deleted may have got the policy Retain after its directory was moved. */
+static bool wants_data(const struct json *volume)
+{
+    return volume != NULL && (json_at(volume, "metadata.deletionTimestamp") == NULL ||
+                              !slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete"));
 }
 
 /* --- one volume --- */
@@ -86,9 +102,16 @@ static void forget(struct volume_reclaim *r)
 static void rest(struct volume_reclaim *r)
 {
     forget(r);
-    TRANSITION(r->state, FROM(RECLAIM_REMOVING, RECLAIM_RELEASING), RECLAIM_RESTING);
+    TRANSITION(r->state, FROM(RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING), RECLAIM_RESTING);
     if (!r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
+}
+
+static void postpone(struct volume_reclaim *r)
+{
+    (void)map_put(&r->failed, slice_str(r->name), r);
+    if (!timer_armed(&r->timer))
+        loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
 }
 
 static void failed(struct volume_reclaim *r, const char *why)
@@ -98,15 +121,17 @@ static void failed(struct volume_reclaim *r, const char *why)
              why);
     if (r->uid != NULL)
         events_post(r->events, &s, true, "VolumeFailedDelete", "%s was not removed: %s", r->directory, why);
-    (void)map_put(&r->failed, slice_str(r->name), r);
-    if (!timer_armed(&r->timer))
-        loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
+    postpone(r);
 }
 
 static void reclaim_free(struct volume_reclaim *r)
 {
     forget(r);
     map_release(&r->failed);
+    deleted_volumes_release(&r->kept);
+    mem_free(r->node);
+    mem_free(r->removals);
+    mem_free(r->unrecorded);
     mem_free(r->self);
     mem_free(r->made);
     mem_free(r->directory_of_all);
@@ -119,7 +144,7 @@ static void on_volumes_closed(void *arg)
     struct volume_reclaim *r = arg;
     const struct closing closing = r->close;
     r->volumes = NULL;
-    if (r->state != RECLAIM_REMOVING) /* otherwise on_removed does it */
+    if (r->state != RECLAIM_HELPING) /* otherwise on_helper_exited does it */
         reclaim_free(r);
     closing_end(closing);
 }
@@ -141,7 +166,7 @@ static void release_finalizer(struct volume_reclaim *r)
     char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
     char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
                             r->version);
-    TRANSITION(r->state, FROM(RECLAIM_RESTING, RECLAIM_REMOVING), RECLAIM_RELEASING);
+    TRANSITION(r->state, FROM(RECLAIM_CONFIRMING, RECLAIM_HELPING), RECLAIM_RELEASING);
     r->call = (struct kube_call){.done = on_released, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
     mem_free(path);
@@ -156,11 +181,12 @@ static void unmark(const struct volume_reclaim *r, const char *name)
     mem_free(mark);
 }
 
-static void on_removed(struct proc_run *run, int status, const struct proc_exit *exit)
+static void on_helper_exited(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct volume_reclaim *r = run->data;
-    bool removed = status == 0 && exit->code == 0 && exit->signal == 0;
-    if (!removed && !r->close.begun) {
+    struct buf output = run->output;
+    const bool succeeded = status == 0 && exit->code == 0 && exit->signal == 0;
+    if (!succeeded && !r->close.begun) {
         struct slice rest = buf_slice(&run->errors), line = slice_cut(&rest, '\n');
         char *why = status < 0       ? mem_strdup(run->err.message)
                     : line.size == 0 ? mem_strdup("timed out")
@@ -168,18 +194,17 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
         failed(r, why);
         mem_free(why);
     }
-    buf_release(&run->output);
     buf_release(&run->errors);
     if (r->close.begun && r->volumes == NULL) {
         reclaim_free(r);
     } else if (r->close.begun) {
-        TRANSITION(r->state, FROM(RECLAIM_REMOVING), RECLAIM_RESTING);
-    } else if (removed && r->uid != NULL) {
-        unmark(r, r->name);
-        release_finalizer(r);
+        TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RESTING);
+    } else if (succeeded) {
+        r->helped(r, buf_slice(&output));
     } else {
         rest(r);
     }
+    buf_release(&output);
 }
 
 static bool is_below(const char *path, const char *root, const char *name)
@@ -188,82 +213,225 @@ static bool is_below(const char *path, const char *root, const char *name)
     return strncmp(path, root, size) == 0 && path[size] == '/' && strcmp(path + size + 1, name) == 0;
 }
 
-/* A helper process removes the directory, which may hold any number of files. */
-static void remove_begin(struct volume_reclaim *r, const char *parent)
+/* A helper process walks the directory, which may hold any number of files. */
+static void helper_begin(struct volume_reclaim *r, const char *const arguments[3],
+                         void (*helped)(struct volume_reclaim *r, struct slice output))
 {
-    log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", r->directory);
-    TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_REMOVING);
+    TRANSITION(r->state, FROM(RECLAIM_RESTING, RECLAIM_CONFIRMING), RECLAIM_HELPING);
+    r->helped = helped;
     r->argv[0] = r->self;
-    r->argv[1] = "reclaim";
-    r->argv[2] = parent;
-    r->argv[3] = r->name;
+    for (size_t i = 0; i < 3; i++)
+        r->argv[i + 1] = arguments[i];
     r->run = (struct proc_run){.argv = r->argv,
                                .stdout_fd = -1,
                                .stderr_fd = -1,
                                .timeout_ms = REMOVE_TIMEOUT_MS,
-                               .done = on_removed,
+                               .done = on_helper_exited,
                                .data = r};
     proc_run(&r->env->proc, &r->run);
 }
 
-static void reclaim_begin(struct volume_reclaim *r, const struct object *volume, const char *directory, int64_t keep_s)
+static void on_removed(struct volume_reclaim *r, struct slice output)
 {
-    struct err why;
-    r->name = mem_slice_dup(volume->name);
-    r->uid = mem_strdup(volume->uid);
-    r->version = mem_strdup(volume->resource_version);
-    r->directory = mem_strdup(directory);
-    const int rv = !is_below(directory, r->directory_of_all, r->name)
-                       ? err_set(&why, ERR_INVALID, "the path is outside this node's --volumes-folder")
-                   : keep_s > 0 ? deleted_volume_keep(r->directory_of_all, r->name,
-                                                      clock_wall_ms(&r->env->clock) / 1000 + keep_s, &why)
-                                : 0;
-    if (rv != 0) {
-        failed(r, why.message);
-        forget(r);
-    } else if (keep_s > 0) {
-        log_info(r->env->log, "keeping the data of a deleted volume", "volume=%s seconds=%lld", r->name,
-                 (long long)keep_s);
-        release_finalizer(r);
-    } else {
-        remove_begin(r, r->directory_of_all);
+    (void)output;
+    if (r->uid == NULL) {
+        rest(r);
+        return;
     }
+    unmark(r, r->name);
+    release_finalizer(r);
+}
+
+static void remove_begin(struct volume_reclaim *r, const char *parent)
+{
+    log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", r->directory);
+    helper_begin(r, (const char *[]){"reclaim", parent, r->name}, on_removed);
+}
+
+/* `volume` is from a fresh read; NULL: it is gone. */
+static int reclaim_volume(struct volume_reclaim *r, const struct json *volume, struct err *reterr)
+{
+    const char *directory = volume_reclaim_directory(volume);
+    if (directory == NULL || !slice_is(json_string_at(volume, "metadata.uid"), r->uid))
+        return err_set(reterr, ERR_CONFLICT, "its PersistentVolume has changed");
+    if (!is_below(directory, r->directory_of_all, r->name))
+        return err_set(reterr, ERR_INVALID, "the path is outside this node's --volumes-folder");
+
+    r->version = mem_slice_dup(json_string_at(volume, "metadata.resourceVersion"));
+    const int64_t keep_s = volume_keep_deleted_s(volume);
+    if (keep_s == 0) {
+        remove_begin(r, r->directory_of_all);
+        return 0;
+    }
+
+    const int rv = deleted_volume_keep(&r->kept, r->name, keep_s, reterr);
+    if (rv != 0)
+        return rv;
+    log_info(r->env->log, "keeping the data of a deleted volume", "volume=%s seconds=%lld", r->name, (long long)keep_s);
+    release_finalizer(r);
+    return 0;
 }
 
 /* --- kept data --- */
 
-static bool volume_exists(void *arg, const char *name)
+static bool is_wanted(void *arg, const char *name)
 {
     const struct object *volume = informer_get(((const struct volume_reclaim *)arg)->volumes, slice_str(name));
-    return volume != NULL && !volume->deleting;
+    if (volume == NULL)
+        return false;
+
+    struct json_doc *d = json_doc_new();
+    const bool is = wants_data(object_tree(volume, d));
+    json_doc_free(d);
+    return is;
+}
+
+static bool has_failed(void *arg, const char *entry)
+{
+    return map_get(&((const struct volume_reclaim *)arg)->failed, slice_str(entry)) != NULL;
+}
+
+/* On a full disk this fails until the data is gone, so each sweep tries again. */
+static void record_early_removal(struct volume_reclaim *r)
+{
+    struct buf content = {0};
+    (void)text_file_read(r->removals, &content, NULL); /* missing before the first removal */
+    early_removals_add(&content, clock_wall_ms(&r->env->clock) / 1000, r->unrecorded);
+    if (host_replace_file(r->removals, buf_slice(&content), 0644, HOST_WRITE_SOON, NULL) == 0) {
+        mem_free(r->unrecorded);
+        r->unrecorded = NULL;
+    }
+    buf_release(&content);
+}
+
+/* The next sweep removes the data. If it goes early, it keeps its marker: a volume that an undo brings back then gets
+ * no empty directory. */
+static int doom_kept(struct volume_reclaim *r, const struct json *volume, struct err *reterr)
+{
+    const char *name = deleted_volume_name(r->name);
+    const int rv = deleted_volume_doom(&r->kept, r->name, wants_data(volume), reterr);
+    if (rv != 0)
+        return rv;
+
+    if (r->step.action == DELETED_EARLY) {
+        log_warn(r->env->log, "the disk is short of space, so the data of a deleted volume is removed early",
+                 "volume=%s", name);
+        mem_free(r->unrecorded);
+        r->unrecorded = mem_printf("the data of the deleted volume %s, because the disk was nearly full", name);
+    } else if (volume == NULL) {
+        unmark(r, name);
+    }
+    rest(r);
+    return 0;
+}
+
+/* The helper prints "CAPACITY AVAILABLE USED INODES INODES_FREE INODES_USED". */
+static void on_measured(struct volume_reclaim *r, struct slice output)
+{
+    struct slice line = slice_cut(&output, '\n');
+    int64_t numbers[6];
+    for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
+        numbers[i] = decimal_parse(slice_cut(&line, ' '), INT64_MAX);
+
+    if (numbers[2] < 0 || numbers[5] < 0)
+        failed(r, "it cannot be measured");
+    else
+        deleted_volumes_measured(&r->kept, r->name, (struct deleted_size){(uint64_t)numbers[2], (uint64_t)numbers[5]});
+    rest(r);
+}
+
+/* --- the fresh read --- */
+
+static int act_on_list(struct volume_reclaim *r, struct slice body, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    int rv = json_parse(d, body, &list, reterr);
+    if (rv == 0 && json_type(json_get(list, "items")) != JSON_ARRAY)
+        rv = err_set(reterr, ERR_FORMAT, "the API server's response is not a list");
+
+    const struct json *volume = json_element(json_get(list, "items"), 0);
+    if (rv == 0)
+        rv = r->uid != NULL ? reclaim_volume(r, volume, reterr) : doom_kept(r, volume, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+static void on_confirmed(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct volume_reclaim *r = call->data;
+    struct err err;
+    if (r->close.begun) {
+        rest(r);
+        informer_close(r->volumes, on_volumes_closed, r);
+        return;
+    }
+
+    const int rv = status < 0 ? err_set(&err, status, "%s", why->message) : act_on_list(r, body, &err);
+    if (rv == 0)
+        return;
+    if (rv != ERR_CONFLICT)
+        failed(r, err.message);
+    else if (r->uid == NULL || informer_get(r->volumes, slice_str(r->name)) != NULL) /* the cache may be behind */
+        postpone(r);
+    rest(r);
+}
+
+/* A node may GET only the volumes of its pods, so it lists this one by its name. */
+static void confirm_begin(struct volume_reclaim *r, const char *name)
+{
+    char *path =
+        kube_path("/api/v1/persistentvolumes?fieldSelector=spec.nodeName%%3D%s,metadata.name%%3D%s", r->node, name);
+    TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_CONFIRMING);
+    r->call = (struct kube_call){.done = on_confirmed, .data = r};
+    kube_get(r->client, &r->call, path);
+    mem_free(path);
+}
+
+/* --- choosing the next volume --- */
+
+static void reclaim_begin(struct volume_reclaim *r, const struct object *volume, const char *directory)
+{
+    r->name = mem_slice_dup(volume->name);
+    r->uid = mem_strdup(volume->uid);
+    r->directory = mem_strdup(directory);
+    confirm_begin(r, r->name);
+}
+
+static void step_begin(struct volume_reclaim *r)
+{
+    r->name = mem_strdup(r->step.entry);
+    r->directory = mem_printf("%s/%s", r->directory_of_deleted, r->name);
+    if (r->step.action == DELETED_MEASURE)
+        helper_begin(r, (const char *[]){"measure", "--tree", r->directory}, on_measured);
+    else if (r->step.action == DELETED_DOOMED)
+        remove_begin(r, r->directory_of_deleted);
+    else
+        confirm_begin(r, deleted_volume_name(r->name));
 }
 
 static void sweep(struct volume_reclaim *r)
 {
-    struct deleted_volumes found = {0};
-    const bool is_synced = informer_synced(r->volumes);
-    if (is_synced)
-        deleted_volumes_sweep(r->directory_of_all, clock_wall_ms(&r->env->clock) / 1000, r->env->log, volume_exists, r,
-                              &found);
-    if (!is_synced || found.count > 0)
+    if (r->unrecorded != NULL)
+        record_early_removal(r);
+    r->step =
+        informer_synced(r->volumes) ? deleted_volumes_sweep(&r->kept) : (struct deleted_step){.action = DELETED_KEEP};
+
+    if (r->step.action == DELETED_WAIT)
+        loop_timer_start(&r->env->loop, &r->sweep, SHORTAGE_CHECK_MS);
+    else if (r->step.entry[0] != '\0')
+        step_begin(r);
+    else if (r->step.action == DELETED_KEEP || r->unrecorded != NULL)
         loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
-    if (found.doomed[0] == '\0' || map_get(&r->failed, slice_str(found.doomed)) != NULL)
-        return;
-    /* Data that goes early keeps its marker. A volume that an undo brings back then gets no empty directory. */
-    if (found.has_expired)
-        unmark(r, strchr(found.doomed, '-') + 1);
-    r->name = mem_strdup(found.doomed);
-    r->directory = mem_printf("%s/%s", r->directory_of_deleted, r->name);
-    remove_begin(r, r->directory_of_deleted);
 }
+
+bool volume_reclaim_frees_space(const struct volume_reclaim *r) { return r->step.entry[0] != '\0'; }
 
 static void on_sweep(struct timer *t)
 {
     struct volume_reclaim *r = container_of(t, struct volume_reclaim, sweep);
     loop_defer(&r->env->loop, &r->deferred);
 }
-
-/* --- choosing the next volume --- */
 
 static void look(struct deferred *d)
 {
@@ -277,7 +445,7 @@ static void look(struct deferred *d)
         const struct json *tree = object_tree(volume, doc);
         const char *directory = volume_reclaim_directory(tree);
         if (directory != NULL)
-            reclaim_begin(r, volume, directory, volume_keep_deleted_s(tree));
+            reclaim_begin(r, volume, directory);
         json_doc_free(doc);
     }
     if (r->state == RECLAIM_RESTING)
@@ -287,6 +455,8 @@ static void look(struct deferred *d)
 static void on_changed(void *arg, struct object *old, struct object *new)
 {
     struct volume_reclaim *r = arg;
+    if (old != NULL && new == NULL) /* an undo may bring the name back */
+        (void)map_remove(&r->failed, old->name);
     if (new != NULL && (new->deleting || old == NULL || strcmp(old->uid, new->uid) != 0) &&
         r->state == RECLAIM_RESTING && !r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
@@ -312,6 +482,14 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     r->made = mem_printf("%s/" VOLUMES_MADE, o->root);
     r->directory_of_all = mem_strdup(o->directory);
     r->directory_of_deleted = mem_printf("%s/" DELETED_VOLUMES, o->directory);
+    r->node = mem_strdup(o->node);
+    r->removals = mem_printf("%s/" EARLY_REMOVALS_OF_NODE, o->root);
+    r->kept = (struct deleted_volumes){.volumes = r->directory_of_all,
+                                       .log = r->env->log,
+                                       .clock = &r->env->clock,
+                                       .is_wanted = is_wanted,
+                                       .has_failed = has_failed,
+                                       .arg = r};
     timer_init(&r->timer, on_timer);
     timer_init(&r->sweep, on_sweep);
     loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
@@ -333,7 +511,7 @@ void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg), v
     loop_timer_stop(&r->env->loop, &r->timer);
     loop_timer_stop(&r->env->loop, &r->sweep);
     loop_undefer(&r->env->loop, &r->deferred);
-    if (r->state == RECLAIM_RELEASING)
+    if (r->state == RECLAIM_CONFIRMING || r->state == RECLAIM_RELEASING)
         kube_cancel(r->client, &r->call);
     else
         informer_close(r->volumes, on_volumes_closed, r);

@@ -29,6 +29,8 @@ struct volume_reclaim_options {
 }; /* texts are copied */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o);
+/* True while the kept data of a deleted volume is being removed, or may soon be for lack of space. */
+bool volume_reclaim_frees_space(const struct volume_reclaim *r);
 void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg),
                           void *arg); /* a running removal continues */
 

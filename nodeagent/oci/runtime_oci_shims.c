@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "common/process/oom_score.h"
 #include "nodeagent/runtime/container_id.h"
 #include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
@@ -226,6 +227,8 @@ static bool adopt(void *arg, const struct runtime_found *f, const char *id, cons
     (void)id;
     int pid = runtime_oci_pid(folder, "shim.pid");
     bool runs = pid > 0 && host_process_is(pid, folder);
+    if (runs) /* an older release may have started it */
+        (void)oom_score_set(pid, OOM_SCORE_SHIM, NULL);
     if (runs && f->container != NULL && f->started_ms == 0) /* whether it will run is known to who starts this attempt */
         return false;
     if (runs)

@@ -132,11 +132,21 @@ static int unneeded_remove(struct image_node *n, bool notifies_agent, struct err
     struct json *index = NULL;
     const char *layout = path_of(n, IMAGE_IMPORTED);
     const int rv = image_layout_index(layout, n->doc, &index, NULL);
-    image_layout_needs(layout, index, (struct slice){0}, n->doc, &s.needed);
-    if (rv == 0 || rv == ERR_NOT_FOUND)
+    if ((rv == 0 || rv == ERR_NOT_FOUND) && image_layout_needs(layout, index, (struct slice){0}, n->doc, &s.needed))
         (void)host_list(path_of(n, IMAGE_IMPORTED "/blobs/sha256"), blob_sweep, &s, NULL); /* nothing was imported */
     map_release(&s.needed);
     return notifies_agent ? host_write_file(path_of(n, IMAGE_COLLECT_WANTED), (struct slice){0}, 0644, reterr) : 0;
+}
+
+/* The blobs' contents are synced. Their names must be too, before the index refers to them. */
+static int blob_names_sync(struct image_node *n, struct err *reterr)
+{
+    static const char *const directories[] = {IMAGE_IMPORTED "/blobs/sha256", IMAGE_IMPORTED "/blobs", IMAGE_IMPORTED,
+                                              "."};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(directories); i++)
+        rv = host_sync_directory(path_of(n, directories[i]), reterr);
+    return rv;
 }
 
 static int blobs_link(struct image_node *n, const char *layout, struct err *reterr)
@@ -146,12 +156,13 @@ static int blobs_link(struct image_node *n, const char *layout, struct err *rete
     struct map_entry *e;
     struct host_blob blob;
     int rv = image_layout_index(layout, n->doc, &index, reterr);
-    image_layout_needs(layout, index, (struct slice){0}, n->doc, &needed);
+    if (rv == 0 && !image_layout_needs(layout, index, (struct slice){0}, n->doc, &needed))
+        rv = err_set(reterr, ERR_IO, "cannot read a manifest in %s", layout);
     for (size_t i = 0; rv == 0 && (e = map_next(&needed, &i)) != NULL;)
         rv = host_blob_store(layout, arena_printf(&n->arena, "blobs/sha256/%s", e->key + strlen("sha256:")), true,
                              path_of(n, IMAGE_IMPORTED), &blob, reterr);
     map_release(&needed);
-    return rv;
+    return rv < 0 ? rv : blob_names_sync(n, reterr);
 }
 
 /* --- containerd --- */
@@ -297,7 +308,7 @@ int image_node_add(struct image_node *n, const char *layout, const struct json *
         struct json *entry = json_copy(d, at.value);
         struct image_ref ref;
         struct image_layout_addition a = {entry, image_layout_name(at.value).data,
-                                          json_string_at(at.value, "source").data, now_ms};
+                                          json_string_at(at.value, "source").data, now_ms, HOST_DURABLE};
         (void)json_remove(entry, "source");
         if (image_ref_parse(a.name, &ref, NULL) == 0) {
             replaces |= image_layout_find(index, &ref, d) != NULL;
@@ -362,10 +373,14 @@ static int ctr_remove(struct image_node *n, const struct image_ref *ref, struct 
 
 int image_node_remove(struct image_node *n, const struct image_ref *ref, struct err *reterr)
 {
-    static const char *const layouts[] = {"images", IMAGE_IMPORTED, IMAGE_PINNED};
+    /* The agent's loop takes the lock of the first, so no sync may hold that. */
+    static const struct {
+        const char *name;
+        enum host_durability durability;
+    } layouts[] = {{"images", HOST_WRITE_SOON}, {IMAGE_IMPORTED, HOST_DURABLE}, {IMAGE_PINNED, HOST_DURABLE}};
     int rv = n->endpoint == NULL ? 0 : ctr_remove(n, ref, reterr);
     for (size_t i = 0; i < ARRAY_LEN(layouts) && rv == 0; i++)
-        if (image_layout_find(path_of(n, layouts[i]), ref, n->doc) != NULL)
-            rv = image_layout_untag(path_of(n, layouts[i]), ref, reterr);
+        if (image_layout_find(path_of(n, layouts[i].name), ref, n->doc) != NULL)
+            rv = image_layout_untag(path_of(n, layouts[i].name), ref, layouts[i].durability, reterr);
     return rv < 0 ? rv : unneeded_remove(n, true, reterr);
 }

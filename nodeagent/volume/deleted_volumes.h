@@ -1,31 +1,63 @@
 /* Keeps the data of deleted local-path volumes, so that a deletion can be undone. node/volume_reclaim.c calls this.
  *
- *   VOLUMES/NAME ──deleted──▶ VOLUMES/.deleted/EXPIRY-NAME ──expired, or the disk is short──▶ .deleted/0-NAME ──▶ removed
+ *   VOLUMES/NAME ──deleted──▶ VOLUMES/.deleted/EXPIRY-NAME ──expired, or the disk stays short──▶ .deleted/0-NAME ──▶ removed
  *        ▲                             │
  *        └── the PersistentVolume exists again
  *
- * The names are the only state. Data that has the last name may be incomplete, so it never comes back. */
+ * The names are the only state on disk. Data that has the last name may be incomplete, so it never comes back. */
 #ifndef NODEAGENT_VOLUME_DELETED_VOLUMES_H
 #define NODEAGENT_VOLUME_DELETED_VOLUMES_H
 
 #include "common/base.h"
 #include "common/env/log.h"
+#include "common/env/steady_clock.h"
 #include "common/err.h"
+#include "common/map.h"
+#include "common/shortage.h"
 
 #define DELETED_VOLUMES ".deleted"
-#define DELETED_VOLUMES_FREE_PERCENT 12 /* below which they give way: just before pods are evicted */
+#define DELETED_VOLUMES_FREE_PERCENT 12     /* below which they give way: just before pods are evicted */
+#define DELETED_VOLUMES_EVICTION_PERCENT 10 /* the default of nodefs.available; getting above it is a relief too */
 
-/* A volume without a directory has nothing to keep, which is no error. */
-int deleted_volume_keep(const char *volumes, const char *name, int64_t expiry_s, struct err *reterr);
-
+/* The owner sets the first group of members, which are borrowed, and zeroes the rest. */
 struct deleted_volumes {
-    size_t count;
-    char doomed[256]; /* the entry of DELETED_VOLUMES to remove now; empty: none */
-    bool has_expired; /* it goes because its time is over */
+    const char *volumes;
+    struct log *log;
+    struct clock *clock;
+    bool (*is_wanted)(void *arg, const char *name);   /* its PersistentVolume exists, and is to have its data */
+    bool (*has_failed)(void *arg, const char *entry); /* so that another entry is chosen */
+    void *arg;
+
+    struct steady_clock steady;
+    struct shortage shortage;
+    struct map sizes; /* entry → struct deleted_size, during a shortage */
 };
 
-/* Moves back the data of volumes that exist again, and chooses what to remove. `ret` must be zeroed. */
-void deleted_volumes_sweep(const char *volumes, int64_t now_s, struct log *log,
-                           bool (*exists)(void *arg, const char *name), void *arg, struct deleted_volumes *ret);
+struct deleted_size {
+    uint64_t bytes, inodes;
+};
+
+struct deleted_step {
+    enum {
+        DELETED_NONE,    /* no data is kept */
+        DELETED_KEEP,    /* all of it stays */
+        DELETED_MEASURE, /* the disk is short: call deleted_volumes_measured for `entry` */
+        DELETED_WAIT,    /* some data goes if the shortage lasts */
+        DELETED_EXPIRED, /* call deleted_volume_doom for `entry` */
+        DELETED_EARLY,   /* likewise, for lack of space */
+        DELETED_DOOMED,  /* remove `entry` */
+    } action;
+    char entry[256]; /* in DELETED_VOLUMES */
+};
+
+/* A volume without a directory has nothing to keep, which is no error. */
+int deleted_volume_keep(struct deleted_volumes *v, const char *name, int64_t keep_s, struct err *reterr);
+/* Moves back the data of volumes that exist again, and chooses the next step. */
+struct deleted_step deleted_volumes_sweep(struct deleted_volumes *v);
+void deleted_volumes_measured(struct deleted_volumes *v, const char *entry, struct deleted_size size);
+/* Renames the entry to 0-NAME. `is_wanted` comes from a fresh read. ERR_CONFLICT: the volume needs this data. */
+int deleted_volume_doom(struct deleted_volumes *v, const char *entry, bool is_wanted, struct err *reterr);
+static inline const char *deleted_volume_name(const char *entry) { return strchr(entry, '-') + 1; }
+void deleted_volumes_release(struct deleted_volumes *v);
 
 #endif

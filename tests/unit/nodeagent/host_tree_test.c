@@ -156,9 +156,26 @@ static void refusing_files_and_deep_directories_do_not_stop_the_walk(void **stat
     assert_ok(host_volume_remove(".", "v", NULL));
 }
 
+static void a_volume_that_is_bound_into_a_tree_keeps_its_files(void **state)
+{
+    (void)state;
+    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
+        skip();
+    assert_ok(host_mkdirs("volume", 0700, NULL));
+    assert_ok(host_mkdirs("pod/subpaths/0", 0700, NULL));
+    put("volume/f");
+    assert_ok(mount("volume", "pod/subpaths/0", NULL, MS_BIND, NULL));
+
+    assert_ok(host_remove_tree("pod", NULL));
+    assert_ok(access("volume/f", F_OK));
+    assert_int_equal(access("pod", F_OK), -1);
+    assert_ok(host_remove_tree("pod", NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_volume_that_is_bound_into_a_tree_keeps_its_files, setup, teardown),
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),
         cmocka_unit_test_setup_teardown(options_are_read_without_asking_the_file_system, setup, teardown),

@@ -464,6 +464,61 @@ static void a_layer_that_was_not_synced_before_a_crash_is_pulled_again(void **st
     buf_release(&layer);
 }
 
+/* Requests the image of the last `get` with the policy IfNotPresent. */
+static int get_again(struct fixture *f, struct get *g)
+{
+    char *file = mem_printf("{\"auths\":{\"%s\":{\"username\":\"ann\",\"password\":\"sesame\"}}}", f->address.data);
+    credentials_build(NULL, NULL, slice_str(file), &g->keyring);
+    mem_free(file);
+    g->request.credentials = buf_slice(&g->keyring);
+    g->request.pull = POD_PULL_IF_NOT_PRESENT;
+
+    f->open++;
+    image_ensure(f->images, &g->request);
+    await(f);
+    return g->status;
+}
+
+static void a_damaged_store_repairs_itself(void **state)
+{
+    static const char *const damages[] = {
+        ": >$index",
+        "truncate -s 40 $index",
+        "echo [] >$index",
+        ": >$manifest",
+        "shred -xzn0 $manifest",
+        "truncate -s 40 $config",
+        "echo {} >$config",
+        "rm -r $1/layers/* $layers",
+        "rm -r $1/layers/* $layers; touch $layers",
+        "rm -r $1/layers/* $layers; truncate -s 5M $layers",
+        "rm -r $1/layers/* $layers; truncate -s 5M $layers $index",
+    };
+    struct fixture *f = *state;
+    struct get g;
+    image_extend(f, "keelson/more:1");
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/more:1", "sesame"));
+
+    for (size_t i = 0; i < ARRAY_LEN(damages); i++) {
+        char *script = mem_printf("cd $1/images/blobs/sha256; index=../../index.json;"
+                                  "manifest=$(jq -r '.manifests[0].digest[7:]' $index);"
+                                  "config=$(jq -r '.config.digest[7:]' $manifest);"
+                                  "layers=$(jq -r '.layers[].digest[7:]' $manifest); %s",
+                                  damages[i]);
+        shell(f, script, NULL);
+        mem_free(script);
+
+        store_open(f, false, 0);
+        if (get_again(f, &g) != 0 || !g.request.pulled)
+            fail_msg("not pulled after `%s`: %s", damages[i], g.err.message);
+        shell(f, "[ -s $1/layers/*/bin/demo ] && [ -s $1/layers/*/d/x ]", NULL);
+    }
+    assert_ok(get_again(f, &g));
+    assert_false(g.request.pulled);
+}
+
 static void on_collected(void *arg)
 {
     struct fixture *f = arg;
@@ -500,6 +555,26 @@ static void only_commands_remove_imported_images(void **state)
     collect(f);
     shell(f, "[ -z \"$(ls $1/layers)\" ]", NULL);
     assert_ok(get(f, &g, "keelson/pause:1", NULL));
+}
+
+/* A directory in a file's place makes its read fail. */
+static void a_failed_read_removes_no_image(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    image_store_collect(f->images, &(struct image_users){0}, 0, 0);
+
+    shell(f, "cd $1/images; mv index.json saved; mkdir index.json", NULL);
+    collect(f);
+    shell(f,
+          "[ -s $1/layers/*/bin/demo ]; cd $1/images; rmdir index.json; mv saved index.json;"
+          "m=blobs/sha256/$(jq -r '.manifests[0].digest[7:]' index.json); rm $m; mkdir $m",
+          NULL);
+    collect(f);
+    shell(f, "[ -s $1/layers/*/bin/demo ]", NULL);
 }
 
 /* The teardown frees the store while the collector's helper runs. The sanitizer reports what the helper still borrows. */
@@ -562,6 +637,8 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_layer_with_a_wrong_digest_is_not_unpacked, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_is_stored_and_downloaded_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_that_was_not_synced_before_a_crash_is_pulled_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_store_repairs_itself, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_failed_read_removes_no_image, setup, teardown),
         cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
         cmocka_unit_test_setup_teardown(the_store_may_close_during_a_removal, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_may_be_discarded_twice_before_a_collection, setup, teardown),

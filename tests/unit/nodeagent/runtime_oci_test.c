@@ -496,12 +496,17 @@ static void unused_images_make_room(void **state)
     struct host_stat st;
     struct buf index = {0};
     char *own = mem_printf("%s/images", f->root), *names = mem_printf("%s/index.json", own);
-    char *blob = mem_printf("%s/blobs/sha256/%064d", own, 1), *layer = mem_printf("%s/layers/%064d", f->root, 1);
     char *filler = mem_printf("of=%s/filler", f->root);
     const char *images[] = {"bash", "tests/support/layers.sh", IMAGES, own, "/nowhere", NULL};
     const char *fill[] = {"dd", "if=/dev/zero", filler, "bs=1M", "count=120", "status=none", NULL};
     struct image_users users = runtime_oci_image_users(f->oci);
     assert_int_equal(run_it(f, images, NULL), 0);
+    struct buf digest = {0};
+    char *digest_file = mem_printf("%s/deep-layer", own);
+    assert_ok(host_read_file(digest_file, 0, 64, &digest, NULL));
+    char *blob = mem_printf("%s/blobs/sha256/%s", own, digest.data), *layer = mem_printf("%s/layers/%s", f->root, digest.data);
+    mem_free(digest_file);
+    buf_release(&digest);
     assert_ok(host_mkdirs(layer, 0755, NULL));
     pod_use(f, "{\"volumes\":[{\"name\":\"v\",\"image\":{\"reference\":\"keelson/demo:2\"}}],\"containers\":[{\"name\":\"main\","
                "\"image\":\"keelson/demo:1\",\"command\":[\"sleep\",\"1000\"],\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\"}]}]}");

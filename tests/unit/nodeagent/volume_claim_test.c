@@ -229,6 +229,8 @@ static void folders_to_remove(void **state)
         const char *folder = volume_reclaim_directory(volume);
         if ((folder != NULL) != cases[i].goes)
             fail_msg("%s", cases[i].volume);
+        json_set_str(d, json_ensure_object(d, volume, "status"), "phase", "Bound");
+        assert_null(volume_reclaim_directory(volume));
         json_doc_free(d);
     }
 }
