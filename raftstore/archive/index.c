@@ -144,10 +144,14 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
     DIR *listing = opendir(directory);
     if (listing == NULL)
         return err_set_errno(reterr, errno, "read the archive %s", directory);
-    for (const struct dirent *f; ret->total <= ARCHIVE_FILES_MAX && (f = readdir(listing)) != NULL;)
+    errno = 0;
+    for (const struct dirent *f; ret->total <= ARCHIVE_FILES_MAX && (f = readdir(listing)) != NULL; errno = 0)
         if (archive_entry_parse(f->d_name, &e))
             archive_index_add(ret, &e);
+    const int failure = errno;
     (void)closedir(listing);
+    if (failure != 0)
+        return err_set_errno(reterr, failure, "read the archive %s", directory);
     if (ret->total > ARCHIVE_FILES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the archive %s has more than %d files: move the old ones away",
                        directory, ARCHIVE_FILES_MAX);

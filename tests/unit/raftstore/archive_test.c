@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/text_file.h"
+#include "raftstore/archive/expiry.h"
 #include "tests/support/scratch_archive.h"
 
 #define OURS "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1"
@@ -144,6 +145,40 @@ static void files_expire_by_age_and_size_but_not_by_a_jump(void **state)
     jump.begin_ms = NOON + 9 * MINUTE;
     add(&x, jump);
     assert_int_equal(archive_expired_before(&x, &(struct archive_limits){60 * MINUTE, UINT64_MAX}), 0);
+    archive_index_release(&x);
+}
+
+/* The revision of the chosen base, or 0. */
+static int64_t expires_before(const struct archive_index *x, struct archive_demand demand, int cause)
+{
+    const struct archive_expiry expiry = archive_expiry_decide(x, &demand);
+    if (expiry.base == NULL)
+        return 0;
+    assert_int_equal(expiry.cause, cause);
+    return expiry.base->last;
+}
+
+static void only_copied_files_that_help_go_early(void **state)
+{
+    struct archive_index x = {0};
+    (void)state;
+    for (int64_t i = 1; i <= 4; i++) {
+        add(&x, base(i * 10, NOON + i * MINUTE));
+        add(&x, entry(i * 10, i * 10 + 10, NOON + (i + 1) * MINUTE));
+    }
+    for (size_t i = 0; i < x.count; i++)
+        x.entries[i].bytes = 50;
+
+    const struct archive_limits brief = {2 * MINUTE, UINT64_MAX}, small = {60 * MINUTE, 150};
+    assert_int_equal(expires_before(&x, (struct archive_demand){brief, INT64_MAX, 0}, ARCHIVE_BY_AGE), 30);
+    assert_int_equal(expires_before(&x, (struct archive_demand){brief, 10, 0}, ARCHIVE_BY_AGE), 0);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 0}, ARCHIVE_BY_SIZE), 40);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, 29, 0}, ARCHIVE_BY_SIZE), 20);
+
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 100}, ARCHIVE_BY_SPACE), 20);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 101}, ARCHIVE_BY_SPACE), 30);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, 20, 101}, ARCHIVE_BY_SPACE), 0);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 301}, ARCHIVE_BY_SPACE), 0);
     archive_index_release(&x);
 }
 
@@ -295,6 +330,7 @@ int main(void)
         cmocka_unit_test(only_its_own_names_are_files_of_an_archive),
         cmocka_unit_test(spans_and_gaps_are_printed),
         cmocka_unit_test(files_expire_by_age_and_size_but_not_by_a_jump),
+        cmocka_unit_test(only_copied_files_that_help_go_early),
         cmocka_unit_test(a_restored_cluster_continues_the_history),
         cmocka_unit_test(a_time_is_the_last_revision_before_it),
         cmocka_unit_test(every_flipped_bit_and_every_cut_is_named),

@@ -1,9 +1,8 @@
-/* The task that appends to the archive, and expires its old files; see archive.h. */
+/* The task that appends to the archive; see archive.h. */
 #include "common/base.h"
 #include "tools/keelson/backup/archive.h"
 
 #include <inttypes.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -14,8 +13,6 @@
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/cluster/files.h"
 
-#define RESERVE_BYTES ((uint64_t)512 << 20) /* stay free; twice the store's own floor, like the percentage */
-#define RESERVE_PERCENT 2
 #define CONFIGURATIONS_MAX 3 /* a value may have been encrypted before the last two changes of the keys */
 #define FETCH_FOR_MS 600000  /* after a gap, during which the other masters finish their files */
 
@@ -27,8 +24,6 @@ struct archiver {
     struct archive_append append;
 };
 
-/* --- space --- */
-
 static uint64_t bytes_of(const struct archive_index *x)
 {
     uint64_t bytes = 0;
@@ -36,50 +31,6 @@ static uint64_t bytes_of(const struct archive_index *x)
         bytes += x->entries[i].bytes;
     return bytes;
 }
-
-/* What the disk has beyond its reserve; negative if it lacks some of that. */
-static int64_t spare_bytes(const char *directory)
-{
-    struct statvfs fs;
-    if (statvfs(directory, &fs) != 0)
-        return 0;
-    return (int64_t)(fs.f_bavail * fs.f_frsize) -
-           (int64_t)MAX(RESERVE_BYTES, (uint64_t)fs.f_blocks * fs.f_frsize / 100 * RESERVE_PERCENT);
-}
-
-/* The files of an unrelated cluster that this host had before go with the first of ours. */
-static void expire(struct archiver *a)
-{
-    struct archive_index *x = &a->archive.index;
-    archive_index_order(x, a->c->id);
-    const int64_t base = archive_expired_before(x, &a->append.limits);
-    const size_t count = x->count, total = x->total;
-    x->count = x->total = 0;
-    for (size_t i = 0; i < total; i++) {
-        const struct archive_entry e = x->entries[i];
-        char *path = archive_entry_path(x, &e);
-        const bool has_expired = base != 0 && (i >= count || (e.after < base && e.last <= base));
-        if (has_expired && unlink(path) == 0)
-            archive_copy_forget(a->c, &e);
-        else
-            archive_index_add(x, &e);
-        mem_free(path);
-    }
-    archive_index_order(x, a->c->id);
-}
-
-/* A disk that runs short lowers the limit, so that the oldest files make room. */
-static void make_room(struct archiver *a)
-{
-    struct archive_index *x = &a->archive.index;
-    archive_index_measure(x);
-    const int64_t possible = (int64_t)bytes_of(x) + spare_bytes(x->directory);
-    a->append.limits.bytes_max = MIN(a->append.limits.bytes_max, (uint64_t)MAX(possible - possible / 4, (int64_t)0));
-    expire(a);
-    a->append.room_bytes = (uint64_t)MAX(spare_bytes(x->directory), (int64_t)0);
-}
-
-/* --- the task --- */
 
 /* A cluster of keelson up gets its backup key only here. */
 static int prepare_key(struct archiver *a, struct err *reterr)
@@ -176,6 +127,22 @@ static int append(struct archiver *a, bool needs_base, struct err *reterr)
     return a->append.failure.code == 0 ? 0 : err_set(reterr, a->append.failure.code, "%s", a->append.failure.message);
 }
 
+/* The supervisor soon repeats a task that has failed, and then finds the space that was freed. */
+static int expire_and_append(struct archiver *a, bool needs_base, struct err *reterr)
+{
+    int64_t spare = 0;
+    needs_base |= archive_expire(a->c, &a->archive, &a->append.limits);
+    int rv = archive_spare_bytes(&a->archive, &spare, reterr);
+    if (rv != 0)
+        return rv;
+
+    a->append.room_bytes = (uint64_t)MAX(spare, (int64_t)0);
+    rv = append(a, needs_base, reterr);
+    if (rv == ERR_NO_SPACE)
+        archive_relieve_disk(a->c, &a->archive, a->append.room_bytes);
+    return rv;
+}
+
 static void fill_gaps(struct archiver *a)
 {
     struct archive_span last = {0};
@@ -206,7 +173,7 @@ int archive_run(const struct cluster *c, struct err *reterr)
     if (rv == 0)
         rv = archive_index_read(directory, c->id, &a.archive.index, reterr);
     if (rv == 0) {
-        make_room(&a);
+        archive_index_measure(&a.archive.index);
         rv = prepare_key(&a, reterr);
     }
     if (rv == 0)
@@ -214,7 +181,7 @@ int archive_run(const struct cluster *c, struct err *reterr)
     if (rv == 0)
         rv = archive_copy_prepare(c, reterr);
     if (rv >= 0)
-        rv = append(&a, rv == 1, reterr);
+        rv = expire_and_append(&a, rv == 1, reterr);
     if (rv == 0)
         fill_gaps(&a);
     archive_index_order(&a.archive.index, c->id);
@@ -227,15 +194,13 @@ int archive_run(const struct cluster *c, struct err *reterr)
 
 void archive_leave(const struct cluster *c, bool is_wanted)
 {
-    struct json_doc *d = json_doc_new();
     struct archive_index x;
     char *backups = mem_printf("%s/backups", c->directory), *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
-    (void)archive_index_read(directory, NULL, &x, NULL); /* it is empty then */
-    if (x.total == 0 || (!is_wanted && json_size(backups_here(c, d)) == 0))
+    const bool is_empty = archive_index_read(directory, NULL, &x, NULL) == 0 && x.total == 0;
+    if (is_empty || (!is_wanted && backups_are_absent(c)))
         directory_remove(directory);
     (void)rmdir(backups); /* only if it is empty */
     archive_index_release(&x);
     mem_free(backups);
     mem_free(directory);
-    json_doc_free(d);
 }

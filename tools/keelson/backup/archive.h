@@ -1,7 +1,7 @@
 /* Keeps the archive of the store's changes (raftstore/archive.h) in backups/archive. Every master has its own. Two tasks
  * of the supervisor do the work, so neither a full disk nor a command that hangs can delay the cluster:
  *
- *   archive        the store's history ──▶ a file of changes ──▶ a base, if one is due ──▶ fill gaps ──▶ expire files
+ *   archive        expire files ──▶ a file of the store's changes ──▶ a base, if one is due ──▶ fill gaps
  *   archive-copy   each finished file ──▶ the backup command
  *
  * The files' names are the only state. */
@@ -13,6 +13,7 @@
 
 struct archive;
 struct archive_entry;
+struct archive_limits;
 
 /* archive.c */
 int64_t archive_due_s(const struct cluster *c);
@@ -27,7 +28,16 @@ bool archive_is_copied(const struct cluster *c);
 /* Returns 1 if the command is new, so that its target needs a base. */
 int archive_copy_prepare(const struct cluster *c, struct err *reterr);
 int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, struct err *reterr);
-void archive_copy_forget(const struct cluster *c, const struct archive_entry *e);
+/* No file up to this revision waits for the command. 0 if that is unknown. */
+int64_t archive_copied_revision(const struct cluster *c);
+
+/* archive_expire.c. A file goes only after it was copied, and after a later base was verified. The index is measured. */
+/* Returns true if a damaged base needs a replacement. */
+bool archive_expire(const struct cluster *c, struct archive *a, const struct archive_limits *limits);
+/* The free space beyond the disk's reserve; negative if it lacks some of that. */
+int archive_spare_bytes(const struct archive *a, int64_t *ret, struct err *reterr);
+/* After a file did not fit into `tried_bytes`. If old files can end the shortage, it waits whether the shortage lasts. */
+void archive_relieve_disk(const struct cluster *c, struct archive *a, uint64_t tried_bytes);
 
 /* archive_peers.c: adds the files of other masters that have what `a` lacks, up to so many bytes. */
 void archive_fetch_missing(const struct cluster *c, struct archive *a, uint64_t bytes_max);

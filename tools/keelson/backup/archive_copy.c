@@ -3,6 +3,7 @@
 #include "tools/keelson/backup/archive.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -56,11 +57,45 @@ int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, st
     return rv;
 }
 
-void archive_copy_forget(const struct cluster *c, const struct archive_entry *e)
+static void marker_remove(const struct cluster *c, const struct archive_entry *e)
 {
     char *marker = marker_path(c, e);
     (void)unlink(marker); /* it may not exist */
     mem_free(marker);
+}
+
+static bool is_missing(const char *path) { return access(path, F_OK) != 0 && errno == ENOENT; }
+
+static char *file_path(const struct cluster *c, const struct archive_entry *e)
+{
+    char name[ARCHIVE_NAME_MAX];
+    archive_entry_name(e, name);
+    return mem_printf(KEELSON_ARCHIVE_DIR "/%s", c->directory, name);
+}
+
+int64_t archive_copied_revision(const struct cluster *c)
+{
+    if (!archive_is_copied(c))
+        return INT64_MAX;
+
+    struct archive_index markers;
+    struct err why;
+    char *unsent = mem_printf(UNSENT, c->directory);
+    int64_t copied = INT64_MAX;
+    if (archive_index_read(unsent, NULL, &markers, &why) != 0) {
+        (void)fprintf(stderr, "no file of the archive expires: %s\n", why.message);
+        copied = 0;
+    }
+
+    for (size_t i = 0; i < markers.total; i++) {
+        char *path = file_path(c, &markers.entries[i]);
+        if (markers.entries[i].after < copied && !is_missing(path))
+            copied = markers.entries[i].after;
+        mem_free(path);
+    }
+    archive_index_release(&markers);
+    mem_free(unsent);
+    return copied;
 }
 
 /* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between. Returns the
@@ -68,16 +103,15 @@ void archive_copy_forget(const struct cluster *c, const struct archive_entry *e)
 static char *next_file(const struct cluster *c, struct archive_entry *ret)
 {
     struct archive_index markers;
-    char *unsent = mem_printf(UNSENT, c->directory), *found = NULL, name[ARCHIVE_NAME_MAX];
+    char *unsent = mem_printf(UNSENT, c->directory), *found = NULL;
     (void)archive_index_read(unsent, NULL, &markers, NULL); /* it is empty then */
     for (size_t i = 0; found == NULL && i < markers.total; i++) {
         *ret = markers.entries[i];
-        archive_entry_name(ret, name);
-        found = mem_printf(KEELSON_ARCHIVE_DIR "/%s", c->directory, name);
-        if (access(found, F_OK) == 0)
+        found = file_path(c, ret);
+        if (!is_missing(found))
             break;
         if (i + 1 < markers.count)
-            archive_copy_forget(c, ret);
+            marker_remove(c, ret);
         mem_free(found);
         found = NULL;
     }
@@ -108,7 +142,7 @@ int archive_copy_run(const struct cluster *c, struct err *reterr)
     for (int i = 0; rv == 0 && i < FILES_IN_A_RUN && archive_is_copied(c) && (path = next_file(c, &e)) != NULL; i++) {
         rv = backup_command_run(c, path, reterr);
         if (rv == 0)
-            archive_copy_forget(c, &e);
+            marker_remove(c, &e);
         mem_free(path);
     }
     return rv == 0 ? 0 : err_wrap(reterr, rv, "copy a file of the archive");

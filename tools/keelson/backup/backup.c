@@ -3,7 +3,7 @@
 #include "tools/keelson/backup/backup.h"
 
 #include <errno.h>
-#include <glob.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -23,8 +23,6 @@
 #include "tools/keelson/pki/rotation.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
-#define KEPT 10
-#define STAMP_SIZE 32
 #define LOOK_S 60
 #define NEW_MASTER_S 240 /* less than the time after which a missing backup is reported */
 #define CLAIM_S 900      /* a master that has not finished by then has failed */
@@ -98,6 +96,25 @@ static int put_store(struct sealed_file *a, const char *path, struct err *reterr
     return rv;
 }
 
+/* The file is synced, so without its cached pages the bytes come from the disk. */
+static int read_back(const uint8_t key[SEALED_KEY_SIZE], const char *path, struct err *reterr)
+{
+    struct sealed_file f = {.format = &backup_format};
+    struct buf block = {0};
+    memcpy(f.key, key, sizeof f.key);
+    int rv = sealed_file_open(&f, path, reterr);
+    if (rv == 0)
+        (void)posix_fadvise(fileno(f.file), 0, 0, POSIX_FADV_DONTNEED); /* otherwise the cache is checked */
+
+    while (rv == 0 && !f.ended) {
+        buf_reset(&block);
+        rv = sealed_file_take(&f, &block, reterr);
+    }
+    sealed_file_close(&f);
+    buf_release(&block);
+    return rv;
+}
+
 int backup_save(const struct cluster *c, const char *path, struct err *reterr)
 {
     struct sealed_file a = {.format = &backup_format};
@@ -111,6 +128,8 @@ int backup_save(const struct cluster *c, const char *path, struct err *reterr)
         rv = put_handover(c, &a, reterr);
     if (rv == 0)
         rv = put_store(&a, store, reterr);
+    if (rv == 0)
+        rv = read_back(a.key, part, reterr);
     sealed_file_close(&a);
     if (rv == 0)
         rv = file_rename(part, path, reterr);
@@ -174,57 +193,6 @@ static void set_time(struct record *r, const char *key)
 }
 
 /* --- the periodic task --- */
-
-static void print_stamp(time_t at_s, char ret[STAMP_SIZE])
-{
-    struct tm parts;
-    (void)strftime(ret, STAMP_SIZE, "%Y%m%dT%H%M%SZ", gmtime_r(&at_s, &parts));
-}
-
-static bool has_future_name(const char *path)
-{
-    char limit[STAMP_SIZE];
-    const char *name = strrchr(path, '/') + 1;
-    struct tm unused;
-    print_stamp(time(NULL) + CLOCKS_APART_S, limit);
-    return strptime(name, "%Y%m%dT%H%M%SZ", &unused) != NULL && strcmp(name, limit) > 0;
-}
-
-static void list_files(const glob_t *found, bool future, struct json_doc *d, struct json *list)
-{
-    for (size_t i = 0; i < found->gl_pathc; i++) {
-        struct stat file;
-        if (has_future_name(found->gl_pathv[i]) != future || stat(found->gl_pathv[i], &file) != 0)
-            continue;
-        struct json *one = json_new_object(d);
-        json_set_str(d, one, "file", found->gl_pathv[i]);
-        json_set_int(d, one, "bytes", file.st_size);
-        json_set_int(d, one, "taken", file.st_mtime);
-        json_append(list, one);
-    }
-}
-
-/* The file names sort by time. Those in the future were written before the clock was set back. */
-struct json *backups_here(const struct cluster *c, struct json_doc *d)
-{
-    struct json *list = json_new_array(d);
-    char *pattern = mem_printf("%s/backups/*.backup", c->directory);
-    glob_t found;
-    if (glob(pattern, 0, NULL, &found) == 0) {
-        list_files(&found, true, d, list);
-        list_files(&found, false, d, list);
-        globfree(&found);
-    }
-    mem_free(pattern);
-    return list;
-}
-
-static void remove_old(const struct cluster *c, struct json_doc *d)
-{
-    const struct json *all = backups_here(c, d);
-    for (size_t i = 0; i + KEPT < json_size(all); i++)
-        (void)unlink(json_string_at(json_element(all, i), "file").data); /* otherwise the next backup removes it */
-}
 
 static bool has_recent_backup(const struct cluster *c, struct json_doc *d)
 {
@@ -294,8 +262,8 @@ static bool is_due(const struct cluster *c, const struct record *r)
 
 int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr)
 {
-    char stamp[STAMP_SIZE];
-    print_stamp(time(NULL), stamp);
+    char stamp[BACKUP_STAMP_SIZE];
+    backup_stamp(time(NULL), stamp);
     buf_printf(ret_path, "%s/backups", c->directory);
     const int rv = directory_make(ret_path->data, 0700, reterr);
     buf_printf(ret_path, "/%s%s.backup", stamp, suffix);
@@ -309,7 +277,7 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
     hash_handover(c, hash); /* first, so that a change meanwhile causes another backup */
     const int rv = backup_save_here(c, "", &path, reterr);
     if (rv == 0) {
-        remove_old(c, r->d);
+        backups_remove_old(c, path.data);
         const bool was_ahead = time_is_future(time_of(r, "taken"), time(NULL));
         json_set_string(r->d, r->data, "previous", was_ahead ? json_string_at(r->data, "taken") : SLICE(""));
         set_time(r, "taken");

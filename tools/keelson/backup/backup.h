@@ -10,6 +10,9 @@
 #define TOOLS_KEELSON_BACKUP_BACKUP_H
 
 #include "common/base.h"
+
+#include <time.h>
+
 #include "common/encoding/json.h"
 #include "tools/keelson/cluster/api.h"
 #include "tools/keelson/cluster/members.h"
@@ -37,10 +40,18 @@ int64_t backup_due_s(const struct cluster *c);
 bool backup_is_due_at_start(const struct cluster *c);
 int backup_run(const struct cluster *c, struct err *reterr);
 
-/* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds. */
-struct json *backups_here(const struct cluster *c, struct json_doc *d);
 /* Appends a line about the last backup. `record` is the ConfigMap's data, and may be NULL. */
 void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,
                      struct buf *out);
+
+/* backup_files.c */
+#define BACKUP_STAMP_SIZE 32
+void backup_stamp(time_t at_s, char ret[BACKUP_STAMP_SIZE]); /* the beginning of a file's name */
+/* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds.
+ * It omits those that it cannot list. */
+struct json *backups_here(const struct cluster *c, struct json_doc *d);
+bool backups_are_absent(const struct cluster *c); /* the whole directory was listed, and has none */
+/* `newest` is the path that backup_save has just written. It stays, whatever the clock has done. */
+void backups_remove_old(const struct cluster *c, const char *newest);
 
 #endif

@@ -25,6 +25,7 @@
 
 #include "common/mem.h"
 #include "common/process/health.h"
+#include "common/process/oom_score.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/inherit.h"
@@ -57,6 +58,7 @@ static int run_argv(struct buf *out, struct err *reterr, char *const *argv)
     pid_t pid = fork();
     if (pid == 0) {
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* an orphan would run beside the command's next attempt */
+        oom_score_unprotect();                  /* a backup or its command may take much memory */
         (void)dup2(fds[1], 1);
         (void)dup2(fds[1], 2);
         (void)execvp(argv[0], argv);
@@ -502,6 +504,8 @@ static void child_main(const struct cluster *c, const struct member *m, const st
     (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
     for (size_t i = 0; i < p->variable_count; i++)
         (void)putenv(p->variables[i]);
+    if (c->installed || c->networked) /* other clusters have no pods to compete with */
+        process_protect(c, m, p->name);
     (void)execv(p->argv[0], p->argv);
     child_fail(report_fd, p->argv[0]);
 }
@@ -586,6 +590,35 @@ void haproxies_end(const struct cluster *c, const struct member *m, long spared_
     for (size_t i = 0; i < pids.count; i++)
         if (uid_of(pids.list[i]) != spared_uid)
             (void)kill(pids.list[i], SIGUSR1); /* gone already is as good */
+}
+
+/* Any process, also a pod's, can name the configuration in its command line. */
+static bool is_haproxy_of_host(int pid)
+{
+    char path[64], program[4096] = "";
+    (void)snprintf(path, sizeof path, "/proc/%d/exe", pid);
+    if (readlink(path, program, sizeof program - 1) < 0 || strstr(program, "/haproxy") == NULL)
+        return false;
+
+    (void)snprintf(path, sizeof path, "/proc/%d/ns/pid", pid);
+    return file_stamp(path).inode == file_stamp("/proc/self/ns/pid").inode;
+}
+
+void haproxies_protect(const struct cluster *c, const struct member *m)
+{
+    struct pids pids = {.count = 0};
+    pids_of_haproxy(c, m, &pids);
+    for (size_t i = 0; i < pids.count; i++)
+        if (is_haproxy_of_host(pids.list[i]))
+            (void)oom_score_set(pids.list[i], OOM_SCORE_CRITICAL, NULL); /* the node agent logs a missing capability */
+}
+
+void process_protect(const struct cluster *c, const struct member *m, const char *process)
+{
+    const bool is_of_node = strcmp(process, "nodeagent") == 0 || strcmp(process, "netproxy") == 0;
+    (void)oom_score_set(0, is_of_node ? OOM_SCORE_NODE : OOM_SCORE_CRITICAL, NULL); /* likewise */
+    if (strcmp(process, "ingress") == 0)
+        haproxies_protect(c, m);
 }
 
 static void member_pids(const struct cluster *c, const struct member *m, bool all, struct pids *ret)

@@ -42,6 +42,9 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
 int member_end(const struct cluster *c, const struct member *m, int signal, bool all, struct err *reterr);
 /* Asks each HAProxy to exit once its requests are complete, except those of the user `spared_uid` (-1: none). */
 void haproxies_end(const struct cluster *c, const struct member *m, long spared_uid);
+/* Gives this process the OOM score of `process`, as its unit would. Without CAP_SYS_RESOURCE it does nothing. */
+void process_protect(const struct cluster *c, const struct member *m, const char *process);
+void haproxies_protect(const struct cluster *c, const struct member *m); /* an older release may have started them */
 
 /* Returns the directory of the logs, or the command that shows them, for messages. */
 const char *log_location(const struct cluster *c, char *text, size_t size);

@@ -458,8 +458,10 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
 int sandbox_finish(const struct cluster *c, const struct member *m, const char *process)
 {
     const struct passwd *user = strcmp(process, "ingress") == 0 ? getpwnam(sandbox_of(process)->user) : NULL;
-    if (user != NULL)
+    if (user != NULL) {
         haproxies_end(c, m, (long)user->pw_uid);
+        haproxies_protect(c, m);
+    }
     return 0;
 }
 

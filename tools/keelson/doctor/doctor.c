@@ -27,6 +27,7 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/upgrade/trial.h"
 
 #define REQUEST_MS 5000
@@ -340,6 +341,7 @@ static void cluster(struct doctor *d)
     else
         no_master(d, &f.api);
     second_master(&f.masters);
+    removed_early_print(d->c, &f);
     if (f.api.code != 0) { /* the remaining checks would only time out */
         api_close(d->api);
         d->api = NULL;

@@ -12,6 +12,7 @@
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/backup/backup.h"
+#include "tools/keelson/cluster/removals.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/cluster/task.h"
@@ -76,6 +77,13 @@ static void add_certificate(void *arg, const char *file, int64_t until_s)
     json_set_bool(m->d, certificate, "ca", slice_has_suffix(slice_str(file), SLICE("ca")));
 }
 
+static void add_removals(const struct making *m)
+{
+    struct json *list = removals_here(m->c, m->d);
+    if (json_size(list) > 0)
+        json_set(m->d, m->report, "removedEarly", list);
+}
+
 struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
 {
     struct buf text = {0};
@@ -92,6 +100,7 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
     json_set_str(d, m.report, "host", c->host);
     certificates_each(c, add_certificate, &m);
     add_failures(&m);
+    add_removals(&m);
     json_set(d, m.report, "backups", backups_here(c, d));
     const struct json *manifests = json_get(report_manifests_state(c, d), "report");
     if (manifests != NULL)
@@ -134,6 +143,7 @@ static struct json *node_report_make(const struct cluster *c, struct json_doc *d
 {
     struct making m = {c, d, json_new_object(d)};
     certificates_each(c, add_certificate, &m);
+    add_removals(&m);
     return m.report;
 }
 

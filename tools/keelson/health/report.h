@@ -8,8 +8,9 @@
  *   failures      for each task of the supervisor that keeps failing, its last error
  *   backups       file, bytes, taken: the backups on that master
  *   manifests     objects, problems: from its directory of manifests (manifests/manifests.c); absent without one
+ *   removedEarly  time, text: users' data that went for lack of space or by a limit (cluster/removals.h); may be absent
  *
- * A node publishes only `certificate` and `newest`, in the annotation REPORT_ANNOTATION of its Node. */
+ * A node publishes only `certificate`, `newest` and `removedEarly`, in the annotation REPORT_ANNOTATION of its Node. */
 #ifndef TOOLS_KEELSON_HEALTH_REPORT_H
 #define TOOLS_KEELSON_HEALTH_REPORT_H
 

@@ -76,7 +76,7 @@ static void note(struct changes *w, enum change change)
 /* A directory that is created later is an event in its parent, after which this is called again. */
 static bool watch_directories(struct changes *w)
 {
-    static const char *const names[] = {".", "pids", "pki", "backups", "data", "data/balance"};
+    static const char *const names[] = {".", "pids", "pki", "backups", "data", "data/balance", "data/node"};
     bool watches = w->inotify != NULL;
     for (size_t i = 0; watches && i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", w->c->directory, names[i]);
