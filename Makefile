@@ -162,7 +162,7 @@ dist: all ## ARCH=arm64: an archive for any Linux with systemd and glibc, in bui
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-release: ## packages and archives for both architectures, once all of check-all has passed
+release: ## packages and archives for both architectures, once the release tier has passed
 	@tools/release.sh
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n
@@ -177,7 +177,7 @@ lint: all ## the order of directories, banned functions, formatters and linters
 fmt: ## format the sources that lint checks
 	@tools/format.sh
 
-check-all: ## the long checks; PART=changed, PART=status, PART=list, or the names of parts
+check-all: ## PART=change, release or search runs that tier; also status, list, or the names of parts
 	@tests/check-all $(PART)
 
 coverage: ## branch coverage of each directory, from `make test`'s tests and the parts that have run here; PART=names runs those first

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages and archives of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
 # It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
-#   tools/release.sh             for amd64 and arm64; refuses local changes, and a stale part of make check-all
+#   tools/release.sh             for amd64 and arm64; refuses local changes, a failed part, and an unfinished release tier
 #   tools/release.sh --unchecked ARCHITECTURE…     into build/keelson-VERSION-unchecked, to reproduce a release
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -13,8 +13,7 @@ if [ "${1:-}" = --unchecked ] && [ $# -gt 1 ]; then
 else
     [ $# = 0 ] || die "usage: tools/release.sh [--unchecked ARCHITECTURE…]"
     [ -z "$(git status --porcelain)" ] || die "the files differ from the commit: see git status"
-    status=$(tests/check-all status)
-    [[ $(tail -n 1 <<<"$status") == "0 of "* ]] || die "run make check-all PART=changed first:"$'\n'"$status"
+    status=$(tests/check-all status) || die "run make check-all PART=release first:"$'\n'"$status"
 fi
 
 work=$(mktemp -d)

@@ -67,9 +67,6 @@ class Coverage:
                     # Some counts are differences. A fork or a kill can make them negative, which is exported as huge.
                     self.taken[path, line, name, number, outcome] |= 0 < count < 2**62
 
-    def directories(self):
-        return {os.path.dirname(path) for (path, _, _), called in self.called.items() if called}
-
 
 def report(coverage):
     files = collections.defaultdict(list)

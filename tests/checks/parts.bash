@@ -1,11 +1,13 @@
-# The parts of tests/check-all. A part is a function part_NAME, and the end-to-end tests with a line "# check-all: NAME [VARIABLE=VALUE…]".
+# The parts of `make check-all`. A part is a function part_NAME, and the end-to-end tests with a line "# check-all: NAME [VARIABLE=VALUE…]".
 #   step KIND MINUTES NAME COMMAND…     a command with its timeout; steps.bash describes the kinds
 #   tested KIND MINUTES NAME COMMAND…   the same, with KEELSON_BIN set to the build with sanitizers and coverage
 #   e2e MINUTES TEST VARIABLE=VALUE…    the same for an end-to-end test
 #   shown step …                        prints the output also after a pass
 #   builds ARGUMENT…                    runs make before any step
 #   skips PATTERN REASON                allows a skip
-#   covers_everything                   the part's programs record no coverage, so any change of the product makes it stale
+
+# A release needs a pass of each of these on its version. All other parts belong to the search.
+release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
 
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
@@ -18,6 +20,11 @@ for part in cgroup2-{1..4} operators-{1..3} debian-{12,13}-{1..3}; do merged_int
 skips_of_make_test() {
     skips 'unit/(public_tests|cel_public)_test|e2e/released:' "their files are not in the repository"
     skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the part machines has"
+}
+
+part_test() {
+    skips_of_make_test
+    step alone 90 "make test" env -u E2E_KEEP -u TEST_CONFIG tests/run
 }
 
 part_sanitizers() {
@@ -63,7 +70,6 @@ part_cost() {
 
 part_threads() {
     local test
-    covers_everything
     builds CONFIG=tsan unit build/tsan/bin/apiserver
     builds "CONFIG=$config" unit
     for test in workers api kinds apply admission admitted custom_resources conversion aggregation access bad_input claims explain http2 proxy; do
@@ -153,15 +159,10 @@ part_operators() {
 part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
 
 part_mutants() {
-    covers_everything
     step alone 120 "each planted fault is found" tests/mutants/run
 }
 
-part_soak() { covers_everything; }
-part_package() { covers_everything; }
-
 part_conformance() {
-    covers_everything
     skips KEELSON_SUITE "the suite is not in the repository"
     step waits 120 "on the built-in runtime" tests/checks/commands suite conformance
     step waits 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
@@ -177,7 +178,6 @@ part_ingress() {
 
 part_suite() {
     local share
-    covers_everything
     skips KEELSON_SUITE "the suite is not in the repository"
     skips 'outside Conformance' "the suite skips the features that a storage driver lacks, and what needs ssh or a cloud"
     step waits 180 "parallel tests outside Conformance" env SHARE=parallel tests/checks/commands suite others
@@ -189,28 +189,24 @@ part_suite() {
 }
 
 part_addons() {
-    covers_everything
     skips KEELSON_ADDONS "the add-ons are not in the repository"
     step alone 60 "on the built-in runtime" tests/checks/commands addons
     step alone 60 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands addons
 }
 
 part_verdicts() {
-    covers_everything
     skips 'is missing' "the checkers are not in the repository"
     step alone 120 "Porcupine agrees with our checker" jepsen/porcupine "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
     step alone 120 "etcd's robustness suite" tests/robustness/run "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
 }
 
 part_debian() {
-    covers_everything
     skips_of_make_test
     step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
     step alone 120 "make up and make test on bare Debian 13" tests/machines/bare.sh trixie
 }
 
 part_arm64() {
-    covers_everything
     builds deps-arm64 build/release/sim
     builds ARCH=arm64 build unit build/arm64/sim
     step waits 90 "unit tests" tests/machines/arm64.sh units
@@ -220,7 +216,6 @@ part_arm64() {
 
 # The remaining parts boot a virtual machine.
 part_machines() {
-    covers_everything
     builds CONFIG=san build/san/unit/netproxy_listing_test
     step alone 30 "an NFS volume" tests/machines/nfs.sh
     step alone 30 "containers with cgroup v2, swap and AppArmor" tests/machines/node.sh
@@ -235,6 +230,5 @@ part_machines() {
 
 part_cgroup2() {
     local shard
-    covers_everything
     for shard in 1 2 3 4; do step alone 60 "pods as under a kubelet, $shard of 4" env "SHARD=$shard/4" tests/machines/node.sh pods; done
 }

@@ -1,4 +1,4 @@
-# Runs steps in parallel for tests/run and tests/check-all. Each step has a timeout, and fails on a report of a sanitizer from any
+# Runs steps in parallel for tests/run. Each step has a timeout, and fails on a report of a sanitizer from any
 # process that it started. The log of a failed step stays in $kept.
 # The caller defines step_exited NAME, which runs first, and step_counts NAME STATUS, whose exit code is the step's verdict.
 jobs=${JOBS:-$(($(nproc) + 1))}
@@ -10,10 +10,20 @@ launcher=""      # a command prefix for the steps that wait
 waits_left=() busy_left=() alone_left=()
 declare -A running=([waits]=0 [busy]=0 [alone]=0)
 declare -A kind=() limit=() runs=() began=() # by name
+declare -A cpu=()                            # by name: its CPU time, in hundredths of a second
+declare -A load=()                           # by name: the most that it has used in this clone, in percent of a core
 declare -A evidence=()                       # by name: the directory for reports and profiles; steps that share processes share it
 declare -A profiles=()                       # by name: the directory that keeps its coverage, if that is wanted
 declare -A step_of=()                        # by process ID
 export GOGC=400                              # kubectl starts thousands of times, and would spend a fifth of its time on garbage collection
+
+# Each run of a step adds a line: its seconds, its CPU time and its name. Short steps are too inexact for a load.
+step_times=$PWD/build/step-times
+mkdir -p build && touch "$step_times"
+while read -r percent name; do load[$name]=$percent; done < <(
+    awk -F '\t' '$1 >= 10 && $2 / $1 >= most[$3] { most[$3] = $2 / $1 }
+        END { for (name in most) print int(most[name]) + 1, name }' "$step_times"
+)
 
 file_of() { echo "${1//[^A-Za-z0-9_-]/_}"; } # name
 output_of() { echo "$log/$(file_of "$1")"; } # name
@@ -42,7 +52,8 @@ begin_step() { # kind
         export UBSAN_OPTIONS=print_stacktrace=1 TSAN_OPTIONS=log_path=$directory/report
         # Processes of one program share a mapped file of counters.
         export LLVM_PROFILE_FILE=$directory/%c%m.profraw E2E_KEEP=${E2E_KEEP:-$kept/$file}
-        eval "exec $prefix nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}" # so that a signal reaches the step itself
+        eval "set -- nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}"
+        exec $prefix tests/checks/measured.py "$log/$file.cpu" "$@" # so that a signal reaches the step itself
     ) >"$log/$file" 2>&1 </dev/null &
     step_of[$!]=$name began[$name]=$SECONDS
     running[$1]=$((running[$1] + 1))
@@ -73,7 +84,8 @@ end_step() { # name, status
     local name=$1 status=$2 output seconds=$((SECONDS - ${began[$1]}))
     output=$(output_of "$name")
     running[${kind[$name]}]=$((running[${kind[$name]}] - 1))
-    echo "$seconds $name" >>"$log/times"
+    cpu[$name]=$(cat "$output.cpu" || echo 0)
+    printf '%s\t%s\t%s\n' "$seconds" "${cpu[$name]}" "$name" | tee -a "$step_times" >>"$log/times"
     step_exited "$name"
     take_reports "$name" || status=1
     keep_profile "$name" || status=1
@@ -107,6 +119,18 @@ await_step() {
     end_step "$one" "$status"
 }
 
+# Beyond the number of jobs, a step begins only if the known loads leave a third of the cores idle.
+may_begin_waiting() {
+    local name sum=0
+    [ "${#waits_left[@]}" -gt 0 ] || return
+    [ "${running[waits]}" -ge "$jobs" ] || return 0
+    [ -z "${JOBS:-}" ] && [ "${running[waits]}" -lt $((3 * jobs)) ] || return
+    [ "${running[busy]}" = 0 ] && [ "${#busy_left[@]}" = 0 ] || return
+
+    for name in "${step_of[@]}" "${waits_left[0]}"; do sum=$((sum + ${load[$name]:-100})); done
+    [ "$sum" -le $((66 * (jobs - 1))) ]
+}
+
 may_begin_busy() {
     [ "${#busy_left[@]}" -gt 0 ] || return
     [ -z "$gate" ] || [ "${running[busy]}" = 0 ] || return
@@ -115,7 +139,7 @@ may_begin_busy() {
 
 run_steps() {
     while :; do
-        while [ "${#waits_left[@]}" -gt 0 ] && [ "${running[waits]}" -lt "$jobs" ]; do begin_step waits; done
+        while may_begin_waiting; do begin_step waits; done
         while may_begin_busy; do begin_step busy; done
         [ "${#step_of[@]}" -gt 0 ] || [ "${#alone_left[@]}" = 0 ] || begin_step alone
         [ "${#step_of[@]}" -gt 0 ] || return 0
@@ -130,12 +154,10 @@ stop_steps() {
 
 print_slowest() {
     [ -s "$log/times" ] || return 0
-    echo "the slowest steps, of $SECONDS s in all:"
-    sort -rn "$log/times" | head -n 10 | sed -E 's/^([0-9]+) /    \1 s\t/'
-}
-
-counts_text() { # passed, failed, skipped
-    echo "$1 passed, $2 failed$([ "$3" = 0 ] || echo ", $3 skipped")"
+    sort -rn "$log/times" | awk -F '\t' -v all="$SECONDS" '
+        NR <= 10 { lines = lines sprintf("%6d s, %5d s of CPU time  %s\n", $1, $2 / 100, $3) }
+        { cpu += $2 }
+        END { printf "the slowest steps, of %d s and %d s of CPU time in all:\n%s", all, cpu / 100, lines }'
 }
 
 # Sets `programs` to the command prefix with which a script tests a configuration's programs. A test of what only the release build

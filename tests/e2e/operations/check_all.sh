@@ -1,15 +1,15 @@
 #!/usr/bin/env bash
-# tests/check-all fails when it must, and knows what is stale. It runs in a small repository, whose one program has the real
+# The runner fails when it must, and selects the steps of each tier. It runs in a small repository, whose one program has the real
 # sanitizers and coverage.
 # check-all: tooling
 . tests/e2e/lib/lib.sh
 flags=$(make -n -B V=1 CONFIG=cov build/cov/common/buf.o | grep -oP -- '-O1.*(?= -MMD)') || fail "the compiler's flags"
 mkdir -p "$work"/repository/{tests/{checks,e2e/any,support,unit},tools,raftstore/{used,unused}}
-cp --parents tests/check-all tests/checks/{steps.bash,*.py} "$work/repository" && cd "$work/repository" || exit
-unset STEP TEST_CONFIG TEST_LOGS E2E_KEEP
+cp --parents tests/{run,check-all} tests/checks/*.{bash,py} "$work/repository" && cd "$work/repository" || exit
+unset JOBS MINUTES STEP TEST_CONFIG TEST_LOGS E2E_KEEP
 echo /build >.gitignore
-touch tests/checks/results.txt tests/e2e/any/{library.bash,other.sh} tools/{between_patterns,unnamed}
-echo 'make test' >tests/bare.sh && echo 'bash tests/e2e/any/other.sh' >tests/run
+touch tests/checks/results.txt tests/e2e/any/other.sh
+echo 1.0.0 >VERSION
 for script in tools/deps tools/deps_kube tests/support/kube_apiserver; do install /dev/stdin "$script.sh" <<<'#!/bin/sh'; done
 printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
 echo 'int unused(void) { return 1; }' >raftstore/unused/unused.c
@@ -29,19 +29,20 @@ int main(int count, char **words)
 }
 C
 cat >tests/e2e/any/good.sh <<'SCRIPT'
-. tests/e2e/any/library.bash # not tests/e2e/any/other.sh
-: build/* tools/between_patterns */none
 ! "$KEELSON_BIN/program" kill && [ -z "${BREAK:-}" ]
 SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
 shorteners=(SHORT)
+release_parts=(good listed)
 declare -A merged_into=([former]=good)
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
-    step busy 1 absent sh -c 'exit 77' tests/bare.sh
-    step alone 1 many echo "5 passed, 0 failed"
+    step busy 1 absent sh -c 'exit 77'
+    step alone 1 many echo "5 passed, 43 failed"
 }
+# The orphan uses two seconds of CPU time, and the step waits until it is reaped.
+part_orphan() { step waits 1 orphan sh -c 'p=$(sh -c "ulimit -t 2; yes >/dev/null & echo \$!"); tail -f --pid $p /dev/null'; }
 part_bad() {
     step waits 1/60 hangs sleep 600
     step waits 1 skips sh -c 'exit 77'
@@ -50,53 +51,73 @@ part_bad() {
 }
 PARTS
 commit() { git add -A && git -c user.name=test -c user.email=test@example.com commit -qm change || fail "git commit"; }
-stale() { tests/check-all status | awk '!/parts of make/ {print $1}' | xargs; }
+blocking() { tests/check-all status | awk '/ blocks a release/ {print $1}' | xargs; }
+ran() { tests/check-all "$@" | sed -nE 's/^part ([a-z]+):.*/\1/p' | sort | xargs; }
 git init -q && commit
 
 step "a timeout, a skip and a report of any process fail their steps"
 out=$(tests/check-all) && fail "it passes: $out"
-expect "the counts" '^6 passed, 6 failed, 1 skipped$' "$(tail -n 1 <<<"$out")"
+expect "the counts" '^7 passed, 6 failed, 43 known failures, 1 skipped$' "$(tail -n 1 <<<"$out")"
 for pair in hangs:timeout skips:list skips_inside:list overflow:'overflow|insufficient' undefined:'signed integer' abort:ABRT; do
     expect "the log of ${pair%:*}" "${pair#*:}" "$(cat "build/logs/bad__${pair%:*}.log")"
 done
 
-step "a pass is recorded with what it covers, also from a killed process"
-expect "the line" "^good +$(git rev-parse --short=12 HEAD) +1 +0 +[0-9]+ +raftstore/used/ " "$(cat tests/checks/results.txt)"
+step "a run is recorded with its CPU time and coverage, also that of orphaned and killed processes"
+results=$(<tests/checks/results.txt)
+expect "a pass" "^good +passed +1.0.0 .* $(git rev-parse --short=12 HEAD) cov +1 +0 +0 +0 " "$results"
+expect "known failures" "^listed +passed .* 5 +0 +43 +1 " "$results"
+expect "CPU time" "^orphan .* [12]$" "$results"
 expect "a missed branch" 'main.c:6: a condition in main is never true' "$(tests/checks/coverage.py missed raftstore)"
 refuse_output "a branch before the kill" 'main.c:8:' tests/checks/coverage.py missed raftstore
-expect "after the run" '^bad$' "$(stale)"
-commit
 
-step "a change makes the parts stale that cover it"
-after() { # file, its new line, the stale parts
-    echo "$2" >>"$1"
-    expect "after a change of $1" "^$3$" "$(stale)"
-    git checkout -q . && git clean -qf
-}
-after raftstore/used/main.c "" "bad good listed"
-after raftstore/used/new.h "" "bad good listed"
-after raftstore/unused/unused.c "" "bad listed" # that part has no coverage
-after raftstore/used/README.md "" bad
-after tests/e2e/any/library.bash "" "bad good"
-after tests/e2e/any/other.sh "" "bad listed" # through make test
-after tests/e2e/any/other.sh "# check-all: good" "bad good listed"
-after tools/between_patterns "" "bad good"
-after tools/unnamed "" "bad good listed"
-after tools/new "" "bad good listed"
-after tests/checks/results.txt "good HEAD 1 0 1 tests/checks/" bad
-after Makefile "" "bad good listed"
-after tests/checks/parts.bash "part_good() { e2e 2 good; }" "bad good"
-after tests/checks/parts.bash $'part_listed() {\n    step busy 1 new true\n}' "bad listed"
-after tests/checks/parts.bash "for_all=1" "bad good listed"
-
-step "only a whole pass on a commit counts"
-echo >>tests/e2e/any/library.bash
-expect "local changes" 'not recorded' "$(tests/check-all former)"
+step "a failure blocks a release, and age does not"
+expect "after the run" '^bad$' "$(blocking)"
+tests/check-all status >/dev/null && fail "the status passes"
+echo 'part_bad() { step busy 1 fixed true; }; part_orphan() { part_bad; }' >>tests/checks/parts.bash
+expect "local changes" 'not recorded' "$(tests/check-all bad)"
 commit
-expect "a shorter run" 'not recorded' "$(SHORT=1 tests/check-all good)"
-expect "some steps of the changed parts" '^1 passed, 0 failed$' "$(STEP='good|many' tests/check-all changed)"
-expect "after these" '^bad good$' "$(stale)"
-tests/check-all good >/dev/null
-expect "after a pass" '^bad$' "$(stale)"
-BREAK=1 tests/check-all good >/dev/null
-expect "after a failure of the same code" '^bad good$' "$(stale)"
+expect "a shorter run" 'not recorded' "$(SHORT=1 tests/check-all bad)"
+expect "some steps" 'not recorded' "$(STEP=fixed tests/check-all bad)"
+expect "after these" '^bad$' "$(blocking)"
+tests/check-all bad >/dev/null && tests/check-all status >/dev/null || fail "after a pass: $(blocking)"
+
+step "a second run does not hide a failure"
+BREAK=1 tests/check-all former >/dev/null && fail "a broken test passes"
+commit
+for _ in 1 2; do
+    out=$(tests/check-all good) && fail "the second run passes"
+    expect "the second run" 'recorded as flaky' "$out"
+done
+expect "after it" '^good$' "$(blocking)"
+
+step "the release tier resumes, and the search takes the oldest part"
+echo 1.0.1 >VERSION && commit
+expect "a new version" '^good listed$' "$(blocking)"
+tests/check-all listed >/dev/null
+expect "the rest of the tier" '^good$' "$(ran release)"
+tests/check-all release >/dev/null || fail "after the tier: $(blocking)"
+for part in orphan bad; do expect "the search" "^$part$" "$(MINUTES=0 ran search)"; done
+expect "a longer search" '^bad orphan$' "$(ran search)"
+
+step "steps that are known to wait run beyond the number of jobs"
+steps=$(($(nproc) + 3))
+mkdir build/met
+echo "touch build/met/\$1; until [ \$(ls build/met | wc -l) = $steps ]; do sleep 0.1; done" >build/meet
+echo "part_idle() { for n in {1..$steps}; do step waits 1/6 \$n sh build/meet \$n; done; }" >>tests/checks/parts.bash
+seq "$steps" | sed 's/^/60\t60\tidle: /' >>build/step-times
+out=$(tests/check-all idle) || fail "they do not meet: $out"
+
+step "a change selects the programs that link it, and its directory's end-to-end tests"
+mkdir -p tests/e2e/store && touch tests/e2e/store/near.sh raftstore/unused/unused.h
+echo '#include "raftstore/unused/unused.h"' >>raftstore/unused/unused.c
+echo 'int unused(void); int outer(void) { return unused(); }' >raftstore/outer.c
+echo 'int outer(void); int main(void) { return outer(); }' | tee tests/unit/{links,replaces}_test.c >/dev/null
+echo 'int unused(void) { return 0; }' >>tests/unit/replaces_test.c
+for object in $(tests/checks/affected.py objects build); do
+    source=${object#build/}
+    mkdir -p "${object%/*}" && gcc -I. -MMD -c -o "$object" "${source%.o}.c" || fail "compile $object"
+done
+for file in raftstore/unused/unused.{c,h}; do
+    expect "$file" '^e2e/near unit/links_test$' "$(tests/checks/affected.py tests build "$file" | xargs)"
+done
+expect "a test" '^e2e/other$' "$(tests/checks/affected.py tests build tests/e2e/any/other.sh | xargs)"

@@ -29,12 +29,12 @@ done
 step "copies of the sources"
 mkdir -p "$work/origin/"{tools,tests} "$work/unpacked"
 cp --parents .gitattributes VERSION tools/{commit,release}.sh "$work/origin"
-printf '#!/bin/sh\necho "1 of 9 parts of make check-all are stale"\n' >"$work/origin/tests/check-all" && chmod +x "$work/origin/tests/check-all"
+printf '#!/bin/sh\necho "2 parts block the release" && exit 1\n' >"$work/origin/tests/check-all" && chmod +x "$work/origin/tests/check-all"
 in_origin() { git -C "$work/origin" -c user.name=test -c user.email=test@localhost "$@"; }
 in_origin init -q && in_origin add . && in_origin commit -qm first && in_origin commit -q --allow-empty -m second || fail "a repository"
 in_origin archive HEAD | tar -x -C "$work/unpacked" && git clone -q --depth 1 "file://$work/origin" "$work/shallow" || fail "its copies"
 for copy in unpacked shallow; do expect "$copy" "^$(in_origin rev-parse --short=12 HEAD)$" "$("$work/$copy/tools/commit.sh")"; done
-out=$("$work/shallow/tools/release.sh" 2>&1) && fail "a release with a stale part: $out"
-expect "a stale part" "^1 of 9 parts" "$out"
+out=$("$work/shallow/tools/release.sh" 2>&1) && fail "a release with a failed part: $out"
+expect "a failed part" "^2 parts block" "$out"
 touch "$work/shallow/new"
 expect "local changes" "the files differ from the commit" "$("$work/shallow/tools/release.sh" 2>&1)"

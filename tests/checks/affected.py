@@ -1,0 +1,120 @@
+#!/usr/bin/python3 -B
+"""Finds the tests of `make test` that a change affects. suite.bash calls it from the repository's root.
+
+affected.py objects BUILD          prints the objects that must be built first
+affected.py tests BUILD FILE...    prints the programs that link these files, and their directories' end-to-end tests
+
+It follows the objects' symbols as the linker would, so that only the affected programs have to be linked.
+"""
+
+import collections
+import pathlib
+import subprocess
+import sys
+
+LIBRARIES = "common raftstore apiserver controllers scheduler nodeagent netproxy jepsen".split()
+LIBRARIES += ["tests/support", "tests/samples", "tests/sim"]
+
+# The first prefix that matches a file names its scripts in tests/e2e.
+END_TO_END = {
+    "apiserver/": "api/*",
+    "controllers/": "workloads/*",
+    "scheduler/": "workloads/*",
+    "nodeagent/": "node/*",
+    "netproxy/ingress/": "network/ingress*",
+    "netproxy/": "network/*",
+    "raftstore/": "store/* etcd/*",
+    "jepsen/": "store/jepsen store/nemesis operations/chaos*",
+    "tools/rsctl/": "store/rsctl* etcd/*",
+    "tools/": "operations/*",
+    "common/": "clients/*",
+    "docs/": "clients/docs operations/manual",
+    "README.md": "clients/docs operations/manual",
+    "examples/": "clients/docs",
+    "tests/e2e/lib/": "*/*",
+    "tests/cases/": "api/* clients/*",
+    "Makefile": "*/*",
+    "VERSION": "operations/version",
+}
+
+
+def sources(directory: str, pattern: str = "*.c") -> list[pathlib.Path]:
+    return sorted(pathlib.Path(directory).rglob(pattern))
+
+
+def library_sources() -> list[pathlib.Path]:
+    found = [path for directory in LIBRARIES for pattern in ("*.c", "*.cc") for path in sources(directory, pattern)]
+    return [path for path in found if not path.name.endswith("main.c") and not path.is_relative_to("jepsen/faults")]
+
+
+def programs() -> dict[str, list[pathlib.Path]]:
+    """The test programs, with the sources that each links directly."""
+    fuzz_main = pathlib.Path("tests/fuzz/main.c")
+    found = {f"unit/{path.stem}": [path] for path in sources("tests/unit", "*_test.c")}
+    found |= {f"fuzz/{path.stem}": [path, fuzz_main] for path in sources("tests/fuzz") if path != fuzz_main}
+    return found | {name: sources(f"tests/{name}") for name in ("sim", "explore", "model")}
+
+
+def objects_of(build: str, paths: list[pathlib.Path]) -> set[str]:
+    return {f"{build}/{path.with_suffix('.o')}" for path in paths}
+
+
+def all_objects(build: str) -> set[str]:
+    return objects_of(build, sum(programs().values(), library_sources()))
+
+
+def is_changed(built: str, changed: set[str]) -> bool:
+    """A file that is no C source, such as a script of the web UI, may be embedded by a source in a directory above."""
+    inputs = pathlib.Path(built).with_suffix(".d").read_text().replace("\\", " ").split()[1:]
+    directory = pathlib.Path(inputs[0]).parent
+    embedded = (pathlib.Path(path) for path in changed if not path.endswith((".c", ".h", ".md")))
+    return not changed.isdisjoint([*inputs, "Makefile"]) or any(path.is_relative_to(directory) for path in embedded)
+
+
+class Linker:
+    def __init__(self, build: str) -> None:
+        self.defines: dict[str, set[str]] = collections.defaultdict(set)
+        self.needs: dict[str, set[str]] = collections.defaultdict(set)
+        for line in subprocess.check_output(["nm", "-APg", *all_objects(build)], text=True).splitlines():
+            built, symbol, kind = line.split()[:3]
+            (self.needs if kind == "U" else self.defines)[built.rstrip(":")].add(symbol)
+
+        libraries = sorted(objects_of(build, library_sources()))
+        self.home = {symbol: built for built in libraries for symbol in self.defines[built]}
+
+    def linked(self, direct: set[str]) -> set[str]:
+        """A test may define a library's symbol itself, which keeps that object out."""
+        own = set().union(*(self.defines[built] for built in direct))
+        found, left = set(direct), list(direct)
+        while left:
+            new = {self.home[symbol] for symbol in self.needs[left.pop()] - own if symbol in self.home} - found
+            found |= new
+            left += new
+        return found
+
+
+def affected_programs(build: str, changed: set[str]) -> list[str]:
+    linker = Linker(build)
+    rebuilt = {built for built in all_objects(build) if is_changed(built, changed)}
+    return [name for name, paths in programs().items() if rebuilt & linker.linked(objects_of(build, paths))]
+
+
+def affected_scripts(path: str) -> set[str]:
+    patterns = next((names for prefix, names in END_TO_END.items() if path.startswith(prefix)), "").split()
+    return {
+        f"e2e/{script.stem}"
+        for script in sources("tests/e2e", "*.sh")
+        if str(script) == path or path in script.read_text() or any(script.match(f"{p}.sh") for p in patterns)
+    }
+
+
+def main(verb: str, build: str, *changed: str) -> None:
+    if verb == "objects":
+        names = all_objects(build)
+    else:
+        names = set(affected_programs(build, set(changed))).union(*map(affected_scripts, changed))
+    print(*sorted(names), sep="\n")
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,180 @@
+# The steps of `make test`, for tests/run: lint, unit tests, simulations and the quick end-to-end tests.
+config=${TEST_CONFIG:-san} e2e_config=${TEST_CONFIG:-release} shard=${TEST_SHARD:-1/1}
+[[ $shard =~ ^[1-9]/[1-9]$ ]] && [ "${shard%/*}" -le "${shard#*/}" ] || die "TEST_SHARD=$shard must have the form 2/3"
+make=(make -j"$(nproc)" --no-print-directory)
+filter=""
+changed=()             # files; none: the filter selects the tests
+declare -A affected=() # by program or end-to-end test
+targets=()
+
+# --- the cluster that the tests with `one_master` share (tests/e2e/lib/lib.sh) ---
+
+sharing=0    # tests left
+in_shared=() # a command prefix that enters its network namespace
+
+script_of() { echo tests/e2e/*/"${1#e2e/}.sh"; }                           # step
+shares() { [[ $1 == e2e/* ]] && grep -qx one_master "$(script_of "$1")"; } # step
+
+share_network() {
+    in_shared=(env "KEELSON_SHARED=$log/shared") # the first of its tests starts it
+    [ "$(id -u)" = 0 ] && [ -z "${KEELSON_ISOLATED:-}" ] || return 0
+    touch "$log/network" && unshare --net="$log/network" ip link set lo up || exit
+    in_shared=(nsenter --net="$log/network" "${in_shared[@]}" KEELSON_ISOLATED=1)
+}
+
+end_shared() {
+    [ -e "$log/shared/cluster.json" ] || return 0
+    "${in_shared[@]}" "${KEELSON_BIN:-build/release/bin}/keelson" down --dir "$log/shared" >/dev/null
+}
+
+step_exited() { ! shares "$1" || [ $((sharing -= 1)) -gt 0 ] || end_shared; } # name
+
+steps_ended() {
+    end_shared
+    [ ! -e "$log/network" ] || umount "$log/network"
+}
+
+# --- selection ---
+
+# A case may follow a unit test's name. An end-to-end test's name begins with "e2e/".
+wanted() { # name, program
+    local part=$filter
+    [[ $filter == e2e/* ]] || part=${filter%%/*}
+    [[ $1 == e2e/* || $shard == 1/* ]] || return
+    [ "${#changed[@]}" = 0 ] || [ -n "${affected[${2:-$1}]:-}" ] || return
+    [[ $1 == *"$part"* ]]
+}
+
+# The timeout only ends a step that hangs. It counts the time in which the step yields to others, and beside the
+# end-to-end tests a unit test gets a quarter of a core or less. The build and lint may yield as long as those run.
+add_test() { # kind, name, command…
+    local seconds=900
+    [[ $2 != lint && $2 != "$gate" ]] || seconds=3000
+    [ "$config" != cov ] || seconds=$((3 * seconds))
+    add_step "$1" "$seconds" "${@:2}"
+    profiles[$2]=${TEST_PROFILES:-}
+}
+
+add_program() { # name for the filter, name of the step, program, command…
+    wanted "$1" "$3" || return 0
+    targets+=("build/$config/$3")
+    add_test busy "$2" "${@:4}"
+}
+
+add_simulation() { add_program "sim: $1" "sim: $1" "$2" "build/$config/$2" "${@:3}"; } # name, program, arguments…
+
+add_programs() {
+    local name build=build/$config
+    for name in $(find tests/unit -name '*_test.c' | sort | xargs basename -s .c); do
+        add_program "$name" "unit/$name" "unit/$name" "$build/unit/$name"
+    done
+
+    add_simulation "400 seeds" sim --seeds 1-400 --reach
+    add_simulation "200 seeds of the whole store" sim --store --seeds 1-200
+    add_simulation "60 seeds with an archive" sim --archive --seeds 1-60
+    add_simulation "200 seeds with a witness" sim --witness --seeds 1-200
+    add_simulation "200 seeds of the whole store with a witness" sim --witness --store --seeds 1-200
+    add_simulation "every state within two deviations" explore 2
+    add_program "sim: seeds of old bugs" "sim: seeds of old bugs" sim tests/sim/old_seeds "$build/sim"
+
+    for name in $(basename -s .c tests/fuzz/*.c | grep -vx main); do
+        add_program fuzz "fuzz: seeds and old findings of $name" "fuzz/$name" \
+            "$build/fuzz/$name" "tests/fuzz/regressions/$name"
+    done
+    add_program model "model: 300000 random requests against the reference" model "$build/model" --operations 300000
+}
+
+# The longest come first, so that the others fill the time beside them. A test with a line "# check-all: PART" runs here
+# only when it is asked for by its full name.
+list_end_to_end() {
+    local name
+    for name in operator_model mixed_versions docs exec hosts $(basename -s .sh tests/e2e/*/*.sh | sort); do
+        [ "$filter" = "e2e/$name" ] || ! grep -q '^# check-all: ' "$(script_of "$name")" || continue
+        [ "$name" = lib ] || ! wanted "e2e/$name" || echo "e2e/$name"
+    done | awk -v shard="${shard%/*}" -v shards="${shard#*/}" \
+        '!seen[$0]++ && (shards == 1 || 2 + ++n % (shards - 1) == shard)'
+}
+
+add_end_to_end() { # names…
+    local name
+    for name; do ! shares "$name" || sharing=$((sharing + 1)); done
+    [ "$sharing" -lt 2 ] || share_network
+
+    for name; do
+        choose_programs "$e2e_config" "$(script_of "$name")"
+        if shares "$name"; then
+            add_test waits "$name" "${in_shared[@]}" "${programs[@]}" bash "$(script_of "$name")"
+            evidence[$name]=$log/shared.evidence
+        else
+            add_test waits "$name" "${programs[@]}" bash "$(script_of "$name")"
+        fi
+    done
+}
+
+# --- the run ---
+
+step_counts() { # name, status
+    local count least=1
+    if [ "$1" = "$gate" ]; then
+        [ "$2" != 0 ] || return 0 # it is no test
+        busy_left=()
+    fi
+
+    if [[ $1 == unit/* ]]; then
+        [[ $filter != */* ]] || least=0
+        count=$(counts_of_cases "$2" "$(output_of "$1")" "$least")
+        sed -nE "s|^(not )?ok .*# SKIP|skipped $1:|p" "$(output_of "$1")"
+    else
+        count=$(counts_of_status "$2")
+    fi
+    total=$(counts_add "$total" "$count")
+    ! has_failures "$count" || return 1
+    return "$2"
+}
+
+build_first() { # arguments of make
+    "${make[@]}" "$@" >"$log/build" 2>&1 && return
+    tail -n 40 "$log/build"
+    echo "FAILED build of the product"
+    total=$(counts_of_status 1)
+    return 1
+}
+
+run_suite() { # filter
+    local end_to_end programs_left
+    filter=$1
+    export CMOCKA_MESSAGE_OUTPUT=TAP TEST_FILTER=""
+    [[ $filter != */* || $filter == e2e/* ]] || TEST_FILTER="*${filter#*/}*"
+
+    mapfile -t end_to_end < <(list_end_to_end)
+    if [ "${#end_to_end[@]}" -gt 0 ] || wanted lint; then
+        [ -n "$filter" ] || echo "building the product"
+        build_first all && { [ "$e2e_config" = release ] || build_first CONFIG=cov build; } || return
+    fi
+    add_end_to_end "${end_to_end[@]}"
+    [ "$config" != san ] || ! wanted lint || add_test busy lint tools/lint.sh "${changed[@]}"
+    add_programs
+
+    if [ "${#targets[@]}" -gt 0 ]; then
+        programs_left=("${busy_left[@]}") busy_left=() gate="build of units and simulation"
+        add_test busy "$gate" sh -c '"$@" >/dev/null' sh "${make[@]}" "CONFIG=$config" "${targets[@]}"
+        busy_left+=("${programs_left[@]}")
+    fi
+    run_steps
+    [ -n "$filter" ] || print_slowest
+}
+
+# Without BASE, the changes are those that are not pushed. Without an upstream, they are those that are not committed.
+run_affected() {
+    local base names name
+    base=${BASE:-$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)}
+    names=$(git diff --name-only --no-renames "$base" -- && git ls-files -o --exclude-standard) || exit
+    [ -n "$names" ] || die "no file has changed since $base: set BASE to an earlier commit"
+    mapfile -t changed <<<"$names"
+
+    mapfile -t names < <(tests/checks/affected.py objects "build/$config")
+    build_first "CONFIG=$config" "${names[@]}" || return
+    tests/checks/affected.py tests "build/$config" "${changed[@]}" >"$log/affected" || exit
+    for name in lint $(<"$log/affected"); do affected[$name]=1; done
+    run_suite ""
+}
