@@ -70,6 +70,10 @@ xargs -r grep -nE 'SLICE_ARGS\((slice_cut|[a-z_]+_next)\(' <<<"$code" | complain
 # Only kube_path encodes the names in an API path.
 xargs -r grep -nE 'printf\((.*, )?"/apis?/[^"]*%[.s]' <<<"$code" | grep -E '^(common|controllers|scheduler|nodeagent|netproxy|tools/keelson)/' |
     complain "an API path that kube_path does not build"
+# The executor and the scheduler's writer send options that kube_deletion_options has built.
+xargs -r grep -nF 'kube_delete(' <<<"$code" | grep -E '^(common|controllers|scheduler|nodeagent|netproxy|tools/keelson)/' |
+    grep -vE '^(common/kube/client/(client|deletion)\.[ch]|controllers/engine/executor\.c|scheduler/loop/write\.h):' |
+    complain "a deletion without struct kube_deletion: see docs/internals/deletions.md"
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
     grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|common/nft/nft_batch\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
     complain "a system header outside the implementations of struct env"

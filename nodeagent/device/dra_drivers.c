@@ -5,6 +5,7 @@
 #include "nodeagent/device/dra_drivers.h"
 
 #include "common/closing.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "nodeagent/device/device_records.h"
@@ -134,7 +135,9 @@ static void on_wipe(struct timer *t)
     d->is_wiping = true;
     d->all->calls++;
     d->call = (struct kube_call){.done = on_wiped, .data = d};
-    kube_delete(d->all->o->client, &d->call, path, SLICE("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\"}"));
+    kube_deletion_send(
+        d->all->o->client, &d->call, path,
+        &(struct kube_deletion){.exception = "all slices go with their driver, which publishes them again"});
     mem_free(selector);
     mem_free(path);
 }

@@ -5,6 +5,7 @@
 #include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/path.h"
@@ -229,12 +230,10 @@ static void done(struct kube_call *call, int status, struct slice body, const st
 
 static void let_go(struct pod_call *c, const struct object *o, const char *path)
 {
-    char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
-                               "\"preconditions\":{\"uid\":\"%s\"}}",
-                               o->uid);
+    const struct kube_deletion deletion = {
+        .uid = o->uid, .exception = "no change cancels the deletion of a pod", .without_grace = true};
     c->deletes = true;
-    kube_delete(c->pods->client, &c->call, path, slice_str(options));
-    mem_free(options);
+    kube_deletion_send(c->pods->client, &c->call, path, &deletion);
 }
 
 static void run(struct pod_call *c, const struct object *o, struct hollow_node *n, const char *path)

@@ -16,6 +16,7 @@
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
@@ -495,14 +496,12 @@ static void make(struct mirror *m)
 static void unmake(struct mirror *m, const struct object *pod)
 {
     char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
-    char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
-                               "\"preconditions\":{\"uid\":\"%s\"}}",
-                               pod->uid);
+    const struct kube_deletion deletion = {
+        .uid = pod->uid, .exception = "a mirror pod always mirrors the same static pod", .without_grace = true};
     m->calling = true;
     m->call = (struct kube_call){.done = on_called, .data = m};
-    kube_delete(m->of->a->client, &m->call, path, slice_str(options));
+    kube_deletion_send(m->of->a->client, &m->call, path, &deletion);
     mem_free(path);
-    mem_free(options);
 }
 
 /* A pod's spec is mostly immutable, so an outdated mirror is deleted and then created again, as by the kubelet. */

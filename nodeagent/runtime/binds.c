@@ -31,11 +31,10 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
         *ret = arena_strdup(b->arena, slice_str(environment_expand(e, text)));
         rv = environment_check(e, reterr);
     }
+    /* The message reaches Events, so it omits the result, which may come from a Secret. */
     if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
-        rv = err_set(
-            reterr, ERR_INVALID,
-            "subPathExpr %s expands to '%.200s': it must be a relative path without '..' or undefined variables", text,
-            *ret);
+        rv = err_set(reterr, ERR_INVALID,
+                     "subPathExpr %s must expand to a relative path without '..' or undefined variables", text);
     return rv;
 }
 

@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "common/kube/client/deletion.h"
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
@@ -689,12 +690,11 @@ static void on_confirmed(struct kube_call *call, int status, struct slice body, 
 static void confirm(struct pod_worker *w)
 {
     char *path = kube_path("/api/v1/namespaces/%s/pods/%s", w->pod->namespace, w->pod->name);
-    char *options = mem_printf("{\"kind\":\"DeleteOptions\",\"apiVersion\":\"v1\",\"gracePeriodSeconds\":0,"
-                               "\"preconditions\":{\"uid\":\"%s\"}}", w->uid);
+    const struct kube_deletion deletion = {
+        .uid = w->uid, .exception = "no change cancels the deletion of a pod", .without_grace = true};
     w->confirm = (struct kube_call){.done = on_confirmed, .data = w};
-    kube_delete(w->o->client, &w->confirm, path, slice_str(options));
+    kube_deletion_send(w->o->client, &w->confirm, path, &deletion);
     mem_free(path);
-    mem_free(options);
 }
 
 static void tell_killing(struct pod_worker *w, size_t index)
