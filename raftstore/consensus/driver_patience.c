@@ -8,8 +8,8 @@
 
 #include "raftstore/consensus/driver_parts.h"
 
-#define SYNC_FACTOR 2     /* a vote can wait behind another write */
-#define QUICK_TERMS 2     /* a single split vote is no sign of slow disks */
+#define SYNC_FACTOR 2 /* a vote can wait behind another write */
+#define QUICK_TERMS 2 /* a single split vote is no sign of slow disks */
 #define DOUBLINGS_MAX 5
 #define WAIT_MAX_MS 10000 /* before it is randomized, to twice as much at most */
 

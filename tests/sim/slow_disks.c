@@ -3,7 +3,8 @@
 
 #include "tests/sim/sim.h"
 
-#define ELECTION_SYNCS 60 /* a member that has just started needs several for each write, because it prepares segments */
+#define ELECTION_SYNCS                                                                                                 \
+    60 /* a member that has just started needs several for each write, because it prepares segments */
 #define STEADY_SYNCS 10
 #define QUICK_FAILOVER_MS 2000
 

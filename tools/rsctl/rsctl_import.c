@@ -18,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define DOWNLOAD_NAME ".rsctl-import" /* it is overwritten and removed, so no user's file may have this name */
+#define DOWNLOAD_NAME ".rsctl-import"       /* it is overwritten and removed, so no user's file may have this name */
 #define EVENTS_BYTES_MAX (64 * 1024 * 1024) /* per message: etcd fragments those larger than a request */
 #define LOOK_MS 250                         /* interval of checking standard input and the watch */
 #define REPORT_MS 1000

@@ -56,7 +56,7 @@ lacks() {                                                                       
     local text
     text=$(state "$1") && [[ $text != *"$2"* ]]
 }
-has_logged() { grep -qF "$2" "$dir/m$1.log"; }                                        # member, text
+has_logged() { grep -qF "$2" "$dir/m$1.log"; }       # member, text
 exceeds() { (($(field "$1" "$2" || echo 0) > $3)); } # member, field, number
 has_voters() { [ "$(at 1 member list 2>/dev/null | grep -c ', false$')" = "$1" ]; }
 can_write() { at "$1" --command-timeout "${2:-1}s" put probe yes >/dev/null 2>&1; } # member, seconds
