@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "raftstore/api/client.h"
 #include "raftstore/state/mvcc.h"
+#include "tests/support/mvcc_decoded.h"
 
 #include <stdio.h>
 
@@ -218,7 +219,7 @@ static void direct_apply(struct direct *d, struct kv_op op)
     const struct kv_event *events = NULL;
     size_t n = 0;
     int status =
-        mvcc_apply(d->mvcc, &(struct kv_txn){.success = &op, .success_count = 1}, &a, &result, &events, &n, NULL);
+        mvcc_decoded(d->mvcc, &(struct kv_txn){.success = &op, .success_count = 1}, &a, &result, &events, &n, NULL);
     ASSERT(status == 0);
     direct_publish(d, events, n, mvcc_revision(d->mvcc));
     arena_clear(&a);
@@ -321,7 +322,7 @@ static void direct_run(struct deferred *x)
         size_t n = 0;
         status = mvcc_check(&c->txn, &why);
         if (status == 0)
-            status = mvcc_apply(c->d->mvcc, &c->txn, &call->arena, &call->txn, &events, &n, &why);
+            status = mvcc_decoded(c->d->mvcc, &c->txn, &call->arena, &call->txn, &events, &n, &why);
         if (status == 0 && n > 0)
             direct_publish(c->d, events, n, mvcc_revision(c->d->mvcc));
     } else {
