@@ -52,7 +52,7 @@ def programs() -> dict[str, list[pathlib.Path]]:
     fuzz_main = pathlib.Path("tests/fuzz/main.c")
     found = {f"unit/{path.stem}": [path] for path in sources("tests/unit", "*_test.c")}
     found |= {f"fuzz/{path.stem}": [path, fuzz_main] for path in sources("tests/fuzz") if path != fuzz_main}
-    return found | {name: sources(f"tests/{name}") for name in ("sim", "explore", "model")}
+    return found | {name: sources(f"tests/{name}") for name in ("sim", "explore", "model", "budgets")}
 
 
 def objects_of(build: str, paths: list[pathlib.Path]) -> set[str]:

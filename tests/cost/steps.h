@@ -1,5 +1,5 @@
 /* Counts steps: the basic blocks of code built with CONFIG=cost, and the bytes that it passes to libc's functions for
- * memory and strings. libraries.c adds heap memory and RE2. The count does not depend on the machine's
+ * memory and strings. heap.c adds heap memory, and libraries.c RE2. The count does not depend on the machine's
  * load. */
 #ifndef TESTS_COST_STEPS_H
 #define TESTS_COST_STEPS_H
