@@ -3,7 +3,7 @@
 //   compare.js [PATTERN]     only cases with a line that the pattern matches
 //
 // A case is some requests, a line each, `[UNTIL STATUS] [USER] VERB PATH [BODY]`, that run in order; what they made is deleted after them. What
-// takes a moment, such as a new definition, is asked UNTIL both give that status. In bodies ' stands for " and ` for '; <resourceVersion>, <uid> and
+// takes a moment, such as a new definition, is asked UNTIL kube-apiserver gives that status. In bodies ' stands for " and ` for '; <resourceVersion>, <uid> and
 // <continue> are those of the last answer. Cases come from requests/*.txt, with a blank line between them, from $ROWS (what the unit tests' tables
 // ask), from $MANIFESTS (a folder), and from the objects of requests/smallest.txt, broken in one place after the other.
 //
@@ -162,10 +162,13 @@ async function run(lines) {
   // a case: [line, what it is called]…
   const made = [],
     last = servers.map(() => ({}));
+  let followsCrd = false; // keelson establishes a CRD after its response. All else must apply at once.
   for (const [line, name = line] of lines) {
     const r = request(line),
       fill = (i, text) => text.replace(/<(resourceVersion|uid|continue)>/g, (_, what) => last[i][what]);
-    const answers = await Promise.all(servers.map((s, i) => sendUntil(s, { ...r, path: fill(i, r.path), body: fill(i, r.body) }, r.wanted)));
+    const wantedOf = server => (server.url === process.env.REAL || followsCrd ? r.wanted : 0);
+    const answers = await Promise.all(servers.map((s, i) => sendUntil(s, { ...r, path: fill(i, r.path), body: fill(i, r.body) }, wantedOf(s))));
+    followsCrd = r.verb !== 'GET' && r.path.includes('/customresourcedefinitions');
     for (const [field, real, here] of compare(...answers)) found.push({ where: name, field, real, here, status: answers[1].status });
     answers.forEach(({ object }, i) => {
       last[i] = object.metadata || {};

@@ -3,7 +3,8 @@
 //
 // A step is over when both sides agree and are quiet. A difference counts only when it has outlasted every timer of the controllers.
 // Time is counted in round trips through both clusters' controllers, so a busy machine makes the test slower and no less patient.
-// Kubernetes' own results depend on races, so a scenario with a difference is played again, and fails if it differs every time.
+// Kubernetes' own results depend on races, so a scenario with a difference is played again. keelson gets no second chance: Kubernetes
+// must then produce the very result of keelson that had differed.
 const { EventEmitter, once } = require('events');
 const { setTimeout: pause } = require('timers/promises');
 const { servers, Accepted, lineOf } = require('./client.js');
@@ -101,27 +102,48 @@ async function settle(scenes, step, hands) {
   }
 }
 
-/** Returns the differences after the step. @type {(scenes: Scene[], step: Step) => Promise<string[]>} */
-async function playStep(scenes, step) {
+/** @typedef {{outcomes: string, view: Map<string, string[]>}} Result what one side has made of a step */
+
+/** @type {(real: Result, ours: Result, scene: Scene) => string[]} */
+function unexplained(real, ours, scene) {
+  if (real.outcomes !== ours.outcomes) return [`responses | real ${real.outcomes} | ours ${ours.outcomes}`];
+  return differences(real.view, ours.view, scene.set)
+    .filter(one => !acceptedInPassing.accepts(one))
+    .map(lineOf);
+}
+
+/**
+ * Returns the differences after the step. `disputed` has keelson's results of this step that Kubernetes has not produced in any play.
+ * @type {(scenes: Scene[], step: Step, disputed: Set<Result>) => Promise<string[]>}
+ */
+async function playStep(scenes, step, disputed) {
   const hands = scenes.map((scene, i) => ({ cluster: clusters[i], scene, written: new Map(), outcomes: [] }));
   await Promise.all(hands.map(hand => step.run(hand)));
-  const [real, ours] = hands.map(hand => hand.outcomes.join('; '));
-  if (real !== ours) return [`responses | real ${real} | ours ${ours}`];
-  if (/invalid/.test(real)) return [`the scenario is wrong: ${real}`];
-  return settle(scenes, step, hands);
+  const outcomes = hands.map(hand => hand.outcomes.join('; '));
+  if (outcomes.every(text => /invalid/.test(text))) return [`the scenario is wrong: ${outcomes[0]}`];
+
+  const open = await settle(scenes, step, hands);
+  const [real, ours] = scenes.map((scene, i) => ({ outcomes: outcomes[i], view: viewOf(scene) }));
+  disputed.add(ours);
+  for (const result of disputed) {
+    const lines = unexplained(real, result, scenes[0]);
+    if (lines.length === 0) disputed.delete(result);
+    open.push(...lines);
+  }
+  return [...new Set(open)];
 }
 
 let played = 0;
 let steps = 0;
 
-/** Returns the report of the first step with differences; empty if there is none. @type {(list: Step[]) => Promise<string[]>} */
-async function play(list) {
+/** Returns the report of the first step with differences; empty if there is none. @type {(list: Step[], disputed: Set<Result>[]) => Promise<string[]>} */
+async function play(list, disputed) {
   const id = `s${++played}x`;
   const scenes = clusters.map(cluster => cluster.open(id));
   const whole = [begin, ...list];
   let report = [];
   for (let i = 0; i < whole.length && report.length === 0; i++) {
-    const open = await playStep(scenes, whole[i]);
+    const open = await playStep(scenes, whole[i], disputed[i]);
     steps++;
     if (open.length > 0)
       report = [
@@ -158,11 +180,12 @@ async function main() {
     for (let i = 0; i < n / 4; i++) await once(clock, 'tick');
     while (queue.length > 0) {
       const [name, list] = queue.shift();
-      let report = await play(list);
+      const disputed = [begin, ...list].map(() => new Set());
+      let report = await play(list, disputed);
       for (let attempt = 1; attempt < ATTEMPTS && report.length > 0; attempt++) {
         console.log(`replay ${name}: ${report[1]}`);
         count.replayed += attempt === 1 ? 1 : 0;
-        report = await play(list);
+        report = await play(list, disputed);
       }
       count[report.length > 0 ? 'failed' : 'passed']++;
       console.log(report.length > 0 ? `FAILED ${name}\n    ${report.join('\n    ')}` : `ok     ${name}`);

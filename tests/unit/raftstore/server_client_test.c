@@ -952,6 +952,7 @@ struct relay {
     struct net_listener listener;
     struct relayed *to_member; /* the last one */
     struct relayed *stopped;   /* it stays open when its client gives up, which a slow machine sees first */
+    bool is_blocked;           /* no connection delivers anything, so a client that gives up gains nothing */
     size_t open, connections;
     int listener_gone;
 };
@@ -959,7 +960,9 @@ struct relay {
 static void relay_read(struct net_conn *c, struct slice bytes)
 {
     struct relayed *from = container_of(c, struct relayed, conn);
-    if (from->other != NULL)
+    if (from->relay->is_blocked && from->other != from->relay->stopped)
+        net_close(&from->relay->cluster->env->net, c, false);
+    else if (from->other != NULL)
         net_write(&from->relay->cluster->env->net, &from->other->conn, &bytes, 1);
 }
 
@@ -1039,6 +1042,7 @@ static void starved_stream(void **state)
     wait_for(k, is_set, &starved.synced);
     wait_for(k, is_set, &fed.synced);
     relay.stopped = relay.to_member;
+    relay.is_blocked = true;
     net_read_pause(&k->env->net, &relay.stopped->conn, true);
     char *value = mem_zalloc(BYTES + 1), key[16];
     memset(value, 'v', BYTES);
@@ -1049,6 +1053,8 @@ static void starved_stream(void **state)
     }
     mem_free(value);
     wait_for(k, was_cut_off, &k->nodes[0]);
+    assert_true(starved.events < PUTS);
+    relay.is_blocked = false;
     if (relay.stopped != NULL)
         net_read_pause(&k->env->net, &relay.stopped->conn, false); /* what was on its way comes, and the end of it */
     wait_for(k, all_seen, &(struct all_seen){&starved, PUTS});
