@@ -102,7 +102,8 @@ all: ## build everything into build/bin
 
 build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(B)/bench_nodes $(FAULTS)
 
-test: deps ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
+test: ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
+	@tools/deps.sh packages
 	@tests/run $(if $(T),"$(T)")
 
 unit: $(UNITS)
@@ -265,9 +266,12 @@ $(B)/libsamples.a: $(call objects,$(wildcard tests/samples/*.c))
 	@rm -f $@ && ar rcs $@ $^
 
 # Needs CONFIG=cost.
-$(B)/tests/cost/steps.o $(B)/tests/cost/libraries.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
+$(B)/tests/cost/steps.o $(B)/tests/cost/heap.o $(B)/tests/cost/libraries.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
 $(B)/cost: $(call objects,$(wildcard tests/cost/*.c)) $(B)/libsamples.a $(LIBS)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen,--wrap=regex_new,--wrap=regex_find,--wrap=regex_matches
+
+$(B)/budgets: $(B)/tests/budgets/requests.o $(B)/tests/cost/heap.o $(SUPPORT) $(B)/libsim.a $(LIBS)
+	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka
 
 $(B)/unit/mutator_sim_test $(B)/unit/reductions_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
 $(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(call objects,$(source))))

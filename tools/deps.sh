@@ -2,6 +2,7 @@
 # Installs what is needed, from Debian; only the JavaScript client, linter and type checker and the Lua formatter come from npm, and Helm and CoreDNS from conda-forge.
 # Idempotent; with everything present it needs neither network nor root.
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
+#   deps.sh packages only Debian's packages of those; tests/run gets the rest while its first tests run
 #   deps.sh run      the build and the product: `make up`
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
 #   deps.sh long     all, and what only `make check-all` uses
@@ -15,7 +16,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 [ "${ID:-}" = debian ] || die "this script supports Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
 
 what=${1:-tests}
-case "$what" in run | tests | bench | long | arm64) ;; *) die "deps.sh $what: the argument must be run, tests, bench, long or arm64" ;; esac
+case "$what" in run | packages | tests | bench | long | arm64) ;; *) die "deps.sh $what: the argument must be run, packages, tests, bench, long or arm64" ;; esac
 cross=""
 [ "$what" != arm64 ] || cross=$what what=run
 
@@ -27,7 +28,7 @@ run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmo
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git e2fsprogs xz-utils zsh \
-debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
+debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry valgrind \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
@@ -40,7 +41,7 @@ want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want llvm valgrind strace user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client"
+[ "$what" != long ] || want="$want llvm strace user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
@@ -65,7 +66,7 @@ report() {
 clients() {
     # shellcheck disable=SC2086 # one word for each package
     [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
-    [ "$what" != run ] || return 0
+    [ "$what" != run ] && [ "$what" != packages ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&

@@ -92,7 +92,7 @@ end_step() { # name, status
     rm -rf "$output.evidence"
     step_counts "$name" "$status"
     case $? in
-    0) echo "ok     $name ($seconds s)" ;;
+    0) echo "ok     $name ($seconds s), step $(wc -l <"$log/times") of ${#kind[@]}" ;;
     77) echo "skipped $name: $(tail -n 1 "$output")" ;;
     *)
         mkdir -p "$kept" && cp "$output" "$kept/${output##*/}.log"

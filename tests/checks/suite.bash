@@ -111,6 +111,43 @@ add_end_to_end() { # names…
     done
 }
 
+# --- the programs that are not Debian's packages ---
+
+downloads="downloads and builds of other programs"
+held=() # the steps that wait for them
+
+needs_downloads() { # step
+    local script included
+    [ "$1" != lint ] || return 0
+    [[ $1 == e2e/* ]] || return
+    script=$(script_of "$1")
+    mapfile -t included < <(grep -oE 'tests/[a-z0-9_/]+\.(ba)?sh' "$script")
+    grep -qsE 'tools/deps_|released/build\.sh' "$script" "${included[@]}"
+}
+
+# They take minutes on a new machine, so they begin before the build, and print their progress.
+begin_downloads() {
+    add_step waits 3600 "$downloads" sh -c 'tools/deps.sh >&9'
+    begin_step waits 9>&1
+}
+
+hold_for_downloads() { # kind
+    local -n steps=$1_left
+    local name free=()
+    for name in "${steps[@]}"; do
+        if needs_downloads "$name"; then held+=("$name"); else free+=("$name"); fi
+    done
+    steps=("${free[@]}")
+}
+
+release_held() {
+    local name first=()
+    for name in "${held[@]}"; do
+        if [ "${kind[$name]}" = busy ]; then busy_left=("$name" "${busy_left[@]}"); else first+=("$name"); fi
+    done
+    waits_left=("${first[@]}" "${waits_left[@]}")
+}
+
 # --- the run ---
 
 step_counts() { # name, status
@@ -118,6 +155,9 @@ step_counts() { # name, status
     if [ "$1" = "$gate" ]; then
         [ "$2" != 0 ] || return 0 # it is no test
         busy_left=()
+    elif [ "$1" = "$downloads" ] && [ "$2" = 0 ]; then
+        release_held
+        return 0
     fi
 
     if [[ $1 == unit/* ]]; then
@@ -148,11 +188,15 @@ run_suite() { # filter
 
     mapfile -t end_to_end < <(list_end_to_end)
     if [ "${#end_to_end[@]}" -gt 0 ] || wanted lint; then
+        begin_downloads
         [ -n "$filter" ] || echo "building the product"
         build_first all && { [ "$e2e_config" = release ] || build_first CONFIG=cov build; } || return
     fi
     add_end_to_end "${end_to_end[@]}"
     [ "$config" != san ] || ! wanted lint || add_test busy lint tools/lint.sh "${changed[@]}"
+    [ "$config" != san ] || ! wanted budgets || add_test busy budgets tests/budgets/run
+    hold_for_downloads waits
+    hold_for_downloads busy
     add_programs
 
     if [ "${#targets[@]}" -gt 0 ]; then

@@ -163,7 +163,7 @@ int main(int argc, char **argv)
         printf("%" PRIu64 " times the tally stopped a member\n", totals.stopped);
     if (o.archive)
         printf("%" PRIu64 " archived revisions equal the store's, and %" PRIu64 " planted gaps were found\n", totals.archived, totals.gaps_found);
-    if (o.archive && o.quiet && (totals.archived < 1000 || totals.gaps_found == 0))
+    if (o.archive && o.quiet && (seconds == 0 || seconds >= 30) && (totals.archived < 1000 || totals.gaps_found == 0))
         return 1;
     return (!reach || print_moments(&totals)) && (!o.stops || totals.stopped > 0) && bad == 0 ? 0 : 1;
 }

@@ -1,6 +1,7 @@
 # Hosts that share nothing, for stories about installed clusters: each has a network namespace and a folder of its own, $work/N. Sourced
 # after lib.sh by a story that has set `hosts`, their number; needs root.
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+need_space_for_nodes
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 name=kh$$ # tests that run at the same time share /run/netns

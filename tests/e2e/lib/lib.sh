@@ -23,6 +23,7 @@ patience=${E2E_PATIENCE:-1} # 20: the stories wait twenty times as long, on a ma
 keelson() { # what a story kills stays dead until it starts it again
     local verb=$1 tries=$patience status
     shift
+    [[ $verb != up || " $* " == *" --nodes 0 "* ]] || need_space_for_nodes
     [ "$verb" = up ] && set -- "$@" --keep=false || tries=1
     until "$bin/keelson" "$verb" "$@" --dir "$CLUSTER_DIR"; do # one that is up already is waited for
         status=$?
@@ -52,6 +53,13 @@ trap 'trap "" INT TERM; exit 130' INT TERM
 
 step() { echo "• $*"; }
 fail() { echo "FAILED: $*"; exit 1; }
+# Below 12 % a node removes the data of deleted volumes, and below 10 % it evicts pods.
+need_space_for_nodes() {
+    local free size
+    read -r free size < <(stat -f -c '%a %b' "$work")
+    [ $((100 * free)) -ge $((12 * size)) ] ||
+        fail "this test needs 12 % of the disk of $work free, and has $((100 * free / size)) %: free some space, or set TMPDIR" >&2
+}
 expect() { # what, wanted extended regular expression, text
     grep -qE -- "$2" <<<"$3" || fail "$1: wanted /$2/, got: $3"
 }
