@@ -169,11 +169,11 @@ do_reboot() { # one host, or all
     for h in $all; do power_off "$h"; done
     for h in $all; do power_on "$h"; done
 }
-sees_full_disk() { grep "the disk of the master h$1 is nearly full" <<<"$(host "$1" status)"; }
-leave_free() { resize_disk "$1" "$(($(df --output=used -m "$work/$1" | tail -n 1) + $2))m"; } # host, MiB
-do_full() {
+sees_full_disk() { grep "the disk of the master h$1 is nearly full" <<<"$(host "${2:-$1}" status)"; } # host, where to ask
+leave_free() { resize_disk "$1" "$(($(df --output=used -m "$work/$1" | tail -n 1) + $2))m"; }         # host, MiB
+do_full() {                                                                                           # free MiB
     pick_among is_master
-    leave_free "$picked" 160 # below the store's floor, but with room to finish one log segment of 64 MiB and allocate the next
+    leave_free "$picked" "${1:-32}"
     until_true 30 "status names the full disk" sees_full_disk "$picked"
     [ "$(count is_master)" -lt 3 ] || until_true 30 "writes continue" has_more_writes "$(wc -l <"$work/acknowledged")"
 }
@@ -184,11 +184,13 @@ stops_under_writes() { # host
 }
 # Only for a fixed plan with three masters: the other two accept the writes that fill the log segment.
 do_overflow() {
-    do_full
+    local h
+    do_full 160 # below the store's floor, but enough to finish one log segment of 64 MiB and allocate the next
     until_output 120 "its archive fails" "the supervisor of h$picked fails" problems_of "$at"
     leave_free "$picked" 32
     until_true 60 "the store has no room for its next log segment" stops_under_writes "$picked"
     expect "doctor" "only [0-9]+ MiB are free" "$(problems_of "$picked")"
+    for h in $(those is_master); do until_true 30 "status on h$h names the full disk" sees_full_disk "$picked" "$h"; done
 }
 do_rotate() {
     rm -f "$work/backup" # its CAs are no longer the nodes'

@@ -81,6 +81,7 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
     int64_t created_us;
     *ret = (struct health_probe){.host = c->installed ? c->host : "this machine",
                                  .backup_s = c->installed && c->masters > 0 ? c->backup_s : 0,
+                                 .disk_is_full = report_disk_is_full(c),
                                  .d = json_doc_new()};
     if (c->masters > 0 || c->witness)
         collect_store(c, ret);

@@ -4,6 +4,7 @@
 
 #include <glob.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -20,7 +21,8 @@
 #include "tools/keelson/membership/clocks.h"
 
 #define LOOK_S 10
-#define REPEAT_S 3600 /* in case the ConfigMap was deleted */
+#define REPEAT_S 3600                              /* in case the ConfigMap was deleted */
+#define STORE_FREE_BYTES_MIN ((uint64_t)128 << 20) /* to finish one log segment, and allocate the next */
 #define FAILURE_FILE "%s/pids/failing-task.%s"
 #define PUBLISHED_FILE "%s/pids/report"
 
@@ -94,12 +96,23 @@ struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
     return json_type(state) == JSON_OBJECT ? state : json_new_object(d);
 }
 
+bool report_disk_is_full(const struct cluster *c)
+{
+    struct statvfs disk;
+    char *store = mem_printf("%s/data/%s/store", c->directory, c->witness ? "witness" : "master");
+    const bool is_full = statvfs(store, &disk) == 0 && (uint64_t)disk.f_bavail * disk.f_frsize < STORE_FREE_BYTES_MIN;
+    mem_free(store);
+    return is_full;
+}
+
 struct json *report_make(const struct cluster *c, struct json_doc *d)
 {
     struct making m = {c, d, json_new_object(d)};
     json_set_str(d, m.report, "host", c->host);
     certificates_each(c, add_certificate, &m);
     add_failures(&m);
+    if (report_disk_is_full(c))
+        json_set_bool(d, m.report, "diskFull", true);
     add_removals(&m);
     json_set(d, m.report, "backups", backups_here(c, d));
     const struct json *manifests = json_get(report_manifests_state(c, d), "report");

@@ -6,6 +6,7 @@
  *   certificate   file, until, late, ca: the certificate whose renewal is overdue first, with times in Unix seconds
  *   newest        file, since: the certificate that was issued last
  *   failures      for each task of the supervisor that keeps failing, its last error
+ *   diskFull      true if the store's disk is too full for it to run; otherwise absent
  *   backups       file, bytes, taken: the backups on that master
  *   manifests     objects, problems: from its directory of manifests (manifests/manifests.c); absent without one
  *   removedEarly  time, text: users' data that went for lack of space or by a limit (cluster/removals.h); may be absent
@@ -22,6 +23,8 @@
 #define REPORT_MANIFESTS_FILE "data/master/manifests.json" /* the supervisor watches no file there */
 
 struct json *report_manifests_state(const struct cluster *c, struct json_doc *d); /* that file, or an empty object */
+/* True if this host's store may have exited for lack of space. It cannot raise its alarm then. */
+bool report_disk_is_full(const struct cluster *c);
 struct json *report_make(const struct cluster *c, struct json_doc *d);
 /* Records that the supervisor's task keeps failing with `why`, or with NULL that it does not. */
 void report_task(const struct cluster *c, const char *task, const struct err *why);

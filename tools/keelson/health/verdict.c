@@ -15,6 +15,7 @@
 #define BEHIND_MAX 10000 /* log entries */
 #define BACKUP_GRACE_S 300
 #define NODES_NAMED_MAX 10
+#define REMEDY_FREE_SPACE "free disk space on %s, for example by deleting logs or old backups"
 
 /* Takes ownership of both texts. */
 static void report(const struct verdict *v, char *problem, char *remedy)
@@ -86,9 +87,17 @@ static const char *a_master(const struct health_probe *f)
     return best == NULL ? f->host : best->name;
 }
 
+static void stopped_by_disk(const char *name, const struct verdict *v)
+{
+    report(v, mem_printf("the disk of the master %s is nearly full, and its store does not respond", name),
+           mem_printf(REMEDY_FREE_SPACE, name));
+}
+
 static void judge_master(const struct health_probe *f, size_t at, bool quorum, const struct verdict *v)
 {
     const struct member_state *m = &f->masters.list[at];
+    if (!m->responds && json_bool_at(health_probe_report(f, m), "diskFull", false))
+        stopped_by_disk(m->name, v);
     if (!m->responds && quorum)
         report(v, mem_printf("the master %s (%s) does not respond", m->name, m->address),
                mem_printf("once it is up, on %s: keelson doctor\n"
@@ -101,7 +110,7 @@ static void judge_master(const struct health_probe *f, size_t at, bool quorum, c
         report(v,
                mem_printf("the disk of the master %s is nearly full: %" PRIu64 " MiB are free", m->name,
                           m->disk_free_bytes >> 20),
-               mem_printf("free disk space on %s, for example by deleting logs or old backups", m->name));
+               mem_printf(REMEDY_FREE_SPACE, m->name));
     if (f->alarms[at].corrupt)
         report(v, mem_printf("the state of the master %s is damaged, and it serves no clients", m->name),
                mem_printf("on %s: keelson stop master && keelson start master\n"
@@ -115,6 +124,8 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
     const struct votes n = votes_of(&f->masters);
     const bool quorum = n.responding >= n.needed;
     if (f->store.code != 0) {
+        if (f->disk_is_full)
+            stopped_by_disk(f->host, v);
         report(v, mem_strdup(f->store.message), mem_printf("on %s: keelson doctor", f->host));
         return false;
     }

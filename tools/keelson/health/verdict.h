@@ -20,7 +20,8 @@ struct health_probe {
     const char *host;         /* this one */
     int64_t now_s, created_s; /* created_s: when the cluster was created; 0: unknown */
     unsigned backup_s;
-    struct err store; /* why this host's store does not respond; code 0: it does */
+    struct err store;  /* why this host's store does not respond; code 0: it does */
+    bool disk_is_full; /* that of this host's store */
     struct members_state masters;
     struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
     struct err write;         /* why the store refuses writes; code 0: it accepts them, or was not asked */
