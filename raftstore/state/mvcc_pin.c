@@ -25,6 +25,7 @@ struct mvcc_pin {
     uint64_t live_sum, event_chain;
     bool header_read, base_read;
     uint64_t read_sum;     /* of the current versions that were read */
+    uint64_t replaced_sum; /* of the replaced versions that were read, less the hashes that their successors keep */
     int64_t read_revision; /* of the last version of the history that was read */
     bool disordered;
 };
@@ -75,6 +76,8 @@ static void put_record(struct mvcc_pin *p, struct buf *out, char kind, const str
     buf_append_slice(out, kv->value);
     if (is_newest && version_live(v))
         p->read_sum += hash_kv(kv);
+    else if (version_live(v))
+        p->replaced_sum += hash_kv(kv);
     p->disordered |= kv->mod_revision < 1 || kv->version < 0 || kv->version >= VERSION_NUMBER_END || version_live(v) != (kv->version != 0);
     arena_clear(&arena);
 }
@@ -113,7 +116,7 @@ static void read_base(struct mvcc_pin *p, size_t end, struct buf *out)
     p->base_read = tree_at(&p->cursor) == NULL;
 }
 
-/* No hash covers replaced versions. This checks what restoring relies on: their keys and revisions. */
+/* No hash covers deletions. This checks what restoring relies on: their keys and revisions. */
 static bool is_in_order(const struct mvcc_pin *p, const struct version *v)
 {
     const struct version *older = version_older(v);
@@ -131,6 +134,8 @@ static void read_history(struct mvcc_pin *p, size_t end, struct buf *out)
         }
         const struct version *v = p->chunk->items[p->chunk_at++];
         put_record(p, out, 'E', v, tree_get(p->root, version_key(v)) == v);
+        if (version_older(v) != NULL)
+            p->replaced_sum -= version_past(v)->older_hash;
         p->disordered |= !is_in_order(p, v);
         p->read_revision = v->mod_revision;
         p->history_left--;
@@ -149,7 +154,10 @@ void mvcc_pin_read(struct mvcc_pin *p, size_t bytes_max, struct buf *out, bool *
     *ret_last = p->base_read && p->history_left == 0;
 }
 
-bool mvcc_pin_intact(const struct mvcc_pin *p) { return !p->disordered && p->read_sum == p->live_sum; }
+bool mvcc_pin_intact(const struct mvcc_pin *p)
+{
+    return !p->disordered && p->read_sum == p->live_sum && (p->replaced_sum & OLDER_HASH_MASK) == 0;
+}
 
 /* --- restoring --- */
 

@@ -23,10 +23,14 @@ struct version {
 };
 
 #define VERSION_PACKED_MAX ((1u << 17) - 1)
+#define VERSION_NUMBER_MASK ((1ull << 40) - 1)
+#define OLDER_HASH_MASK ((1u << 24) - 1)
 
 struct version_past {
     struct version *older; /* NULL: none, or compacted */
-    int64_t create_revision, number; /* 0 of a deletion */
+    int64_t create_revision;  /* 0 of a deletion, as is the number */
+    uint64_t number : 40;
+    uint64_t older_hash : 24; /* the lowest bits; 0 if `older` is a deletion. The state's sum covers only current versions */
 };
 
 struct tree_node;

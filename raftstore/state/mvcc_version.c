@@ -46,7 +46,7 @@ int64_t version_create(const struct version *v)
 int64_t version_number(const struct version *v)
 {
     const struct version_past *past = version_past(v);
-    return past == NULL ? 1 : past->number;
+    return past == NULL ? 1 : (int64_t)past->number;
 }
 
 int64_t version_lease(const struct version *v)
@@ -96,7 +96,7 @@ struct version *version_new(struct mvcc *m, const struct kv *kv, struct version 
         .packed_size = packed.size & VERSION_PACKED_MAX,
     };
     if (has_past)
-        *version_past(v) = (struct version_past){older, kv->create_revision, kv->version};
+        *version_past(v) = (struct version_past){older, kv->create_revision, (uint64_t)kv->version & VERSION_NUMBER_MASK, 0};
     memcpy(v->bytes + past_size, &dictionary, dictionary_size);
     memcpy(v->bytes + past_size + dictionary_size, &kv->lease, lease_size);
     memcpy(v->bytes + head, kv->key.data, kv->key.size);
@@ -145,8 +145,11 @@ void version_put(struct mvcc *m, struct version *v, struct slice value, struct s
 {
     const struct version *older = version_older(v);
     const uint64_t sum_before = m->live_sum, hash = hash_with(v, value);
-    if (older != NULL && version_live(older))
-        m->live_sum -= hash_with(older, older_value);
+    if (older != NULL && version_live(older)) {
+        const uint64_t older_hash = hash_with(older, older_value);
+        m->live_sum -= older_hash;
+        version_past(v)->older_hash = older_hash & OLDER_HASH_MASK;
+    }
     tree_put(&m->tree, v);
     if (version_live(v))
         m->live_sum += hash;

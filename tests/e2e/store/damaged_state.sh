@@ -29,6 +29,18 @@ snapshot() {
     has_logged 1 quarantined || fail "the member did not quarantine itself"
     ok "damaged memory does not replace the log"
 }
+replaced() {
+    found_with_key
+    at 1 put key newer >/dev/null || fail "put"
+    damage
+    make_snapshot_due
+    until_true 30 "a snapshot is attempted" grep -qE 'snapshot (taken|failed)' "$dir/m1.log"
+    crash 1
+    launch 1
+    ready 1
+    is "the earlier value after a restart" $marker "$(at 1 get key --rev 2 --print-value-only)"
+    ok "damaged history does not replace the log"
+}
 clients() {
     found_with_key
     etcdctl --endpoints "$(client_address 1)" watch --rev 1 key >"$dir/watch.log" 2>&1 &
@@ -104,5 +116,5 @@ received() {
     ok "a received snapshot that does not load replaces nothing"
 }
 
-[ $# -gt 0 ] || set -- snapshot clients changed cut_off received
+[ $# -gt 0 ] || set -- snapshot replaced clients changed cut_off received
 for variant in "$@"; do $variant; done

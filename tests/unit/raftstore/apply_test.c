@@ -599,13 +599,16 @@ static void damaged_state_makes_no_snapshot(void **state UNUSED)
     put(&f, 1, 1, SLICE("base"), SLICE("1"), 0);
     put(&f, 2, 1, SLICE("key"), SLICE("2"), 0);
     put(&f, 3, 1, SLICE("key"), SLICE("3"), 0);
-    add(&f, f.client, 4, 1, COMMAND_LEASE_GRANT, SLICE("\x07\x3c")); /* ID 7, 60 seconds */
+    put(&f, 4, 1, SLICE("key"), SLICE("4"), 0);
+    add(&f, f.client, 5, 1, COMMAND_LEASE_GRANT, SLICE("\x07\x3c")); /* ID 7, 60 seconds */
     commit(&f);
-    assert_ok(mvcc_compact(apply_mvcc(f.apply), 3, NULL));
+    const void *replaced_base = stored_kv(&f, "key", 3).value.data;
+    assert_ok(mvcc_compact(apply_mvcc(f.apply), 4, NULL));
 
     const void *places[] = {stored_kv(&f, "base", 0).value.data, stored_kv(&f, "base", 0).key.data,
                             stored_kv(&f, "key", 0).value.data,  stored_kv(&f, "key", 0).key.data,
-                            stored_kv(&f, "key", 3).key.data,    &leases_find(apply_leases(f.apply), 7)->expires_ms};
+                            stored_kv(&f, "key", 4).value.data,  replaced_base,
+                            stored_kv(&f, "key", 4).key.data,    &leases_find(apply_leases(f.apply), 7)->expires_ms};
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
         char *byte = (char *)(uintptr_t)places[i];
         *byte ^= 16;
