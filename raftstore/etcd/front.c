@@ -162,7 +162,8 @@ static const struct caller_front front = {.error = on_error,
                                           .progress = etcd_watch_progress,
                                           .closed = etcd_watch_closed,
                                           .full = is_full,
-                                          .refuse = on_refuse};
+                                          .refuse = on_refuse,
+                                          .awaits_elections = true};
 
 static void on_deadline(struct timer *t)
 {

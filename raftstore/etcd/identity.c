@@ -122,7 +122,7 @@ static void refused(struct caller *caller, uint64_t id, const struct kv_header *
 
 void identity_begin(struct etcd_identity *i, struct etcd_front *f)
 {
-    static const struct caller_front front = {.error = refused, .written = opened};
+    static const struct caller_front front = {.error = refused, .written = opened, .awaits_elections = true};
     *i = (struct etcd_identity){.state = IDENTITY_NONE};
     list_init(&i->in_flight);
     list_init(&i->waiting);

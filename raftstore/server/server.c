@@ -26,9 +26,9 @@ void server_note_leader(struct server *s)
         s->leaderless_ms = MAX(server_now_ms(s), (uint64_t)1);
 }
 
-static bool leaderless_for(struct server *s, uint64_t ms) { return s->leaderless_ms != 0 && server_now_ms(s) - s->leaderless_ms >= ms; }
+bool server_leaderless_for(struct server *s, uint64_t ms) { return s->leaderless_ms != 0 && server_now_ms(s) - s->leaderless_ms >= ms; }
 
-bool server_leaderless(struct server *s) { return leaderless_for(s, LEADERLESS_MS); }
+bool server_leaderless(struct server *s) { return server_leaderless_for(s, LEADERLESS_MS); }
 
 const struct configuration *server_configuration(struct server *s, bool newest)
 {
@@ -177,7 +177,7 @@ void caller_require_leader(struct caller *c)
 /* A watch on a member that is cut off is as quiet as one whose keys do not change. */
 static void callers_tick(struct server *s)
 {
-    if (!leaderless_for(s, LEADERLESS_STREAM_MS))
+    if (!server_leaderless_for(s, LEADERLESS_STREAM_MS))
         return;
     LIST_FOR_EACH(node, &s->callers) {
         struct caller *c = container_of(node, struct caller, link);

@@ -161,6 +161,7 @@ struct mvcc *server_store(struct server *s);
 struct driver_status server_status(struct server *s);
 bool server_leads(struct server *s); /* and takes what others pass on: a witness never does */
 void server_note_leader(struct server *s); /* role, leader or term changed, or it begins */
+bool server_leaderless_for(struct server *s, uint64_t ms);
 bool server_leaderless(struct server *s); /* for LEADERLESS_MS: nobody should wait here */
 const struct configuration *server_configuration(struct server *s, bool newest); /* valid until the next event */
 struct kv_header server_header(struct server *s);

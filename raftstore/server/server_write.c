@@ -328,6 +328,13 @@ static void give_up(struct server *s, struct write *w, bool leaderless)
  * every write, and repeating it would only add entries. */
 static uint64_t disk_allowance_ms(struct server *s) { return MIN(4 * server_status(s).write_ms, (uint64_t)WRITE_SLOW_DISK_MS_MAX); }
 
+/* As in etcd, a slow election fails no write. A member that stays without a leader is probably cut off. */
+static bool awaits_election(const struct caller *c, uint64_t allowance_ms)
+{
+    return c != NULL && c->front->awaits_elections && !c->wants_leader &&
+           !server_leaderless_for(c->server, WRITE_PARKED_MS + allowance_ms);
+}
+
 void writes_tick(struct server *s)
 {
     uint64_t now = server_now_ms(s), allowance_ms = disk_allowance_ms(s);
@@ -335,7 +342,7 @@ void writes_tick(struct server *s)
     LIST_FOR_EACH(node, &s->writes)
     {
         struct write *w = container_of(node, struct write, link);
-        if (w->deadline_ms + allowance_ms < now || leaderless) {
+        if (w->deadline_ms + allowance_ms < now || (leaderless && !awaits_election(w->caller, allowance_ms))) {
             give_up(s, w, leaderless);
         } else if (w->sent_ms == 0 || w->sent_ms + WRITE_RETRY_MS + allowance_ms < now) {
             write_send(s, w);

@@ -86,6 +86,8 @@ struct caller_front {
 
     bool (*full)(const struct caller *c); /* so much is unsent that long answers and history wait for caller_drained */
     void (*refuse)(struct caller *c, int status, const char *message); /* nothing it asks will be answered any more: close it */
+
+    bool awaits_elections; /* its clients do not repeat a failed write at another member */
 };
 
 /* One who asks. Embedded in the front's connection; the fields are the server's but for `closing`. */
