@@ -3,6 +3,8 @@
 
 #include "raftstore/founding.h"
 
+#define RETRY_MS 2000
+
 static void save(struct founding *f);
 
 static void saved(struct file_save *s, int status, const struct err *why)
@@ -27,6 +29,23 @@ static void save(struct founding *f)
     f->save.done = saved;
     identity_roster_save(&f->save, &f->env->disk, &f->writing);
 }
+
+static void retry_due(struct timer *t) { save(container_of(t, struct founding, retry)); }
+
+void founding_init(struct founding *f, struct env *env,
+                   void (*on_saved)(struct founding *f, int status, const struct err *why))
+{
+    *f = (struct founding){.env = env, .saved = on_saved};
+    timer_init(&f->retry, retry_due);
+}
+
+void founding_save_later(struct founding *f, const struct err *why)
+{
+    log_warn(f->env->log, "cannot save the roster", "why=\"%s\"", why->message);
+    loop_timer_start(&f->env->loop, &f->retry, RETRY_MS);
+}
+
+void founding_stop(struct founding *f) { loop_timer_stop(&f->env->loop, &f->retry); }
 
 static bool have_same_ids(const struct configuration *a, const struct configuration *b)
 {
@@ -92,6 +111,8 @@ void founding_begin(struct founding *f, const struct configuration *flags, const
         presume_all_ran(f, d);
     if (!founding_is_durable(f) || !have_same_ids(&f->roster.founders, &f->durable.founders))
         save(f);
+    if (adopted) /* a restart would presume the same, so nothing waits for the file */
+        f->durable = f->roster;
 }
 
 bool founding_is_durable(const struct founding *f)

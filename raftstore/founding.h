@@ -12,9 +12,16 @@ struct founding {
 
     struct roster roster, writing, durable;
     struct file_save save;
+    struct timer retry;
     bool adopts; /* the log is older than the roster */
     bool saving, changed;
 };
+
+void founding_init(struct founding *f, struct env *env,
+                   void (*on_saved)(struct founding *f, int status, const struct err *why));
+/* Logs a failed write, and repeats it after a pause, unless founding_stop comes first. */
+void founding_save_later(struct founding *f, const struct err *why);
+void founding_stop(struct founding *f);
 
 /* Before the log is opened: loads the roster, and sets the first configuration in `o`. `flags` has the members of the
  * command line, or none unless this member starts as a founder. ERR_IO. */

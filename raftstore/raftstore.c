@@ -165,10 +165,11 @@ static bool on_expected(void *arg, uint64_t member, uint32_t own_mark)
     return false;
 }
 
-static void on_mark(void *arg, uint64_t member, uint32_t mark)
+static bool on_mark(void *arg, uint64_t member, uint32_t mark)
 {
     struct raftstore *r = arg;
     founding_see(&r->founding, member, mark, r->driver);
+    return !roster_contradicts(&r->founding.roster, member, mark);
 }
 
 static void roster_saved(struct founding *f, int status, const struct err *why)
@@ -176,6 +177,8 @@ static void roster_saved(struct founding *f, int status, const struct err *why)
     struct raftstore *r = container_of(f, struct raftstore, founding);
     if (is_stopping(r))
         close_next(r);
+    else if (status != 0 && founding_is_durable(f)) /* on a full disk, the log can still have space */
+        founding_save_later(f, why);
     else if (status != 0)
         r->options.failed(r->options.arg, why);
     else if (r->peer != NULL)
@@ -619,8 +622,7 @@ int raftstore_new(struct env *env, const struct raftstore_options *o, struct raf
     struct raftstore *r = *ret = NEW(struct raftstore);
     r->env = env;
     r->metrics = metrics_new();
-    r->founding.env = env;
-    r->founding.saved = roster_saved;
+    founding_init(&r->founding, env, roster_saved);
     deferred_init(&r->retire_turn, retire_turn);
     r->keys = (struct http_keys_options){http_store, http_round, r, http_quarantined};
     r->options = *o;
@@ -692,6 +694,7 @@ static void close_parts(struct raftstore *r)
 {
     r->parts_closing = true;
     introduction_end(&r->introduction);
+    founding_stop(&r->founding);
     if (r->server != NULL)
         server_close(r->server, server_is_closed, r);
     if (r->driver != NULL)

@@ -80,7 +80,7 @@ struct peer {
     bool is_alone; /* this is the only member, so no configuration can be newer than its own */
     uint32_t (*mark_of)(void *arg, uint64_t member);
     bool (*on_expected)(void *arg, uint64_t member, uint32_t own_mark);
-    void (*on_mark)(void *arg, uint64_t member, uint32_t mark);
+    bool (*on_mark)(void *arg, uint64_t member, uint32_t mark);
     char advertised_address[MEMBER_TEXT_MAX], certificate_name[NET_PEER_NAME_MAX];
     struct tls *tls;
     void (*on_message)(void *arg, uint64_t from, struct slice message);
@@ -459,10 +459,13 @@ static void guest_hello(struct guest *g, struct slice hello)
     }
     if (old != NULL)
         guest_close(old);
-    if (p->on_mark != NULL)
-        p->on_mark(p->arg, member, mark_in(g, g->run >> MARK_SHIFT));
+    const bool has_its_log = p->on_mark == NULL || p->on_mark(p->arg, member, mark_in(g, g->run >> MARK_SHIFT));
     note_address(p, member, address);
     dial_back(p, member);
+    if (!has_its_log) { /* it may lead other such members until our hello reaches it */
+        guest_refuse(g, "it has lost its log, and must rejoin under a new ID");
+        return;
+    }
     known = link_to(p, member, false);
     ASSERT(known != NULL); /* at the latest since we have met */
     if (!g->bulk && known->run != g->run) {

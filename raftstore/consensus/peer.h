@@ -44,10 +44,10 @@ struct peer_options {
     unsigned formats;                  /* that this member says it reads (raftstore/api/formats.h); 0: nothing is said */
     uint32_t mark;                     /* of this member's log */
     bool waits;                        /* no member is dialled before peer_dial */
-    /* The roster; all three or none. `on_expected` comes before anything else of a peer, and refuses it with false. */
+    /* The roster; all three or none. `on_expected` comes before anything else of a peer. It and `on_mark` refuse with false. */
     uint32_t (*mark_of)(void *arg, uint64_t member);
     bool (*on_expected)(void *arg, uint64_t member, uint32_t own_mark);
-    void (*on_mark)(void *arg, uint64_t member, uint32_t mark);
+    bool (*on_mark)(void *arg, uint64_t member, uint32_t mark);
     /* `member` has connected for the first time since it started, or since we did. May be NULL. */
     void (*on_started)(void *arg, uint64_t member);
     /* The connection from `member` broke and no newer one has replaced it: see driver_peer_lost. May be NULL. */

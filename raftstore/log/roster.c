@@ -53,14 +53,25 @@ bool roster_see(struct roster *r, uint64_t member, uint32_t mark, const struct c
     return true;
 }
 
+/* An adopted log is older than its mark, so another mark shows only that the roster was lost. */
+static bool is_from_creation(uint32_t mark) { return mark > MARK_RAN && (mark & MARK_ADOPTED) == 0; }
+
+static bool is_another_log(uint32_t mark, uint32_t expected)
+{
+    return is_from_creation(mark) && expected > MARK_RAN && mark != expected;
+}
+
+bool roster_contradicts(const struct roster *r, uint64_t member, uint32_t mark)
+{
+    return is_another_log(mark, roster_mark_of(r, member));
+}
+
 bool roster_proves_loss(const struct roster *r, uint32_t expected, bool has_entries)
 {
-    if (r->mark == MARK_NONE || expected == MARK_NONE)
-        return false;
     /* A log with entries may have run beside that peer before the peer was upgraded. */
     if (expected == MARK_RAN)
-        return (r->mark & MARK_ADOPTED) == 0 && !has_entries;
-    return expected != r->mark;
+        return is_from_creation(r->mark) && !has_entries;
+    return is_another_log(r->mark, expected);
 }
 
 struct configuration roster_readdress(const struct configuration *stored, const struct configuration *flags)

@@ -28,11 +28,13 @@ struct roster {
     size_t seen_count;
 };
 
-/* `adopted`: for a log that an earlier release has created. */
+/* `adopted`: for a log without a roster, as an earlier release creates it. */
 uint32_t roster_new_mark(struct random *random, bool adopted);
 uint32_t roster_mark_of(const struct roster *r, uint64_t member);
 /* Records that `member` runs with `mark`. A full roster forgets a member that is not in `current`. True: it changed. */
 bool roster_see(struct roster *r, uint64_t member, uint32_t mark, const struct configuration *current);
+/* True: `member` has run with another log than the one with `mark`. */
+bool roster_contradicts(const struct roster *r, uint64_t member, uint32_t mark);
 /* A peer remembers `expected` of this member. True: this member's ID has run with another log. */
 bool roster_proves_loss(const struct roster *r, uint32_t expected, bool has_entries);
 /* The members of `stored`, at the addresses that `flags` has for them. */

@@ -71,6 +71,48 @@ single() {
     has_key 1
     ok "the only founder of a cluster that has grown loses its disk"
 }
+has_judged_peers() { has_logged 1 "it has lost its log" || exceeds 1 term "$1"; } # its term
+lost_majority() {
+    local term
+    founders 3
+    start 1 && start 2 && start 3
+    serves 1 2 3
+    at 1 put key $marker >/dev/null || fail "put"
+    term=$(field 1 term)
+    crash 1 2 3
+    rm -r "$dir"/m[23]
+    # Nothing listens at these ports, so member 1 cannot notify the others of their loss.
+    start 2 --advertise-peer "$(peer_address 8)"
+    start 3 --advertise-peer "$(peer_address 9)"
+    until exceeds 2 term "$term"; do lead 2 && lead 3; done
+    members=$(first_id 1)=$(peer_address 1),$(first_id 2)=$(peer_address 8),$(first_id 3)=$(peer_address 9) start 1
+    until_true 30 "member 1 hears the others" has_judged_peers "$term"
+    crash 1 2 3
+    [[ $(at 1 recover --dry-run --data-dir "$dir/m1") == *" 2 keys"* ]] || fail "the only good log was overwritten"
+    has_logged 1 "it has lost its log" || fail "member 1 followed a leader that had lost its log"
+    ok "two founders without their disks do not lead the third"
+}
+lost_roster() {
+    founders 2
+    launch 1 2
+    serves 1 2
+    crash 1
+    rm "$dir/m1/roster"
+    launch 1
+    serves 1 2
+    ok "a founder that has lost only its roster keeps its vote"
+}
+unsaved_roster() {
+    found
+    crash 1
+    rm "$dir/m1/roster"
+    mkdir "$dir/m1/roster.part" # only this file cannot be written, as on a full disk with a preallocated log
+    launch 1
+    grow
+    rmdir "$dir/m1/roster.part"
+    until_true 10 "the roster is saved" test -e "$dir/m1/roster"
+    ok "a member that cannot save its roster starts, and accepts new members"
+}
 late() {
     founders 3
     launch 1 2
@@ -132,5 +174,5 @@ contradicted() {
     grep -qF $marker "$dir"/m1/damaged-1-log-* || fail "the only copy of the write is gone"
     ok "a log with committed entries that the others have lost is kept"
 }
-[ $# -gt 0 ] || set -- lost_last lost_first upgraded single late edited contradicted
+[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster unsaved_roster late edited contradicted
 for variant in "$@"; do $variant; done
