@@ -68,8 +68,11 @@ void compact_tick(struct server *s)
     }
     if (o->compact_revisions > 0)
         target = MAX(target, by_number(s, mvcc_revision(m), mvcc_compact_revision(m)));
-    if (o->compact_bytes != 0)
-        target = MAX(target, by_size(s, m));
+    if (o->compact_bytes != 0 && server_leads(s) && by_size(s, m) > MAX(target, mvcc_compact_revision(m))) {
+        target = by_size(s, m);
+        log_info(s->env->log, "the state exceeds --auto-compaction-bytes: compacting half of the history", "revision=%lld state_bytes=%llu",
+                 (long long)target, (unsigned long long)mvcc_bytes(m));
+    }
     if (server_leads(s) && target > mvcc_compact_revision(m))
         propose_compaction(s, target);
 }
