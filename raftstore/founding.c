@@ -105,8 +105,9 @@ void founding_begin(struct founding *f, const struct configuration *flags, const
     struct driver_status status;
     driver_status(d, &status);
     const bool adopted = f->adopts && status.last_index > 0;
+    const bool ran_unmarked = status.last_index > 0 && (f->adopts || founding_is_durable(f));
     if (f->roster.mark == MARK_NONE && flags->count > 0)
-        f->roster.mark = roster_new_mark(&f->env->random, adopted);
+        f->roster.mark = roster_new_mark(&f->env->random, ran_unmarked);
     if (adopted)
         presume_all_ran(f, d);
     if (!founding_is_durable(f) || !have_same_ids(&f->roster.founders, &f->durable.founders))

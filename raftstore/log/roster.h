@@ -28,7 +28,7 @@ struct roster {
     size_t seen_count;
 };
 
-/* `adopted`: for a log without a roster, as an earlier release creates it. */
+/* `adopted`: for a log that has run without a mark, as under an earlier release. */
 uint32_t roster_new_mark(struct random *random, bool adopted);
 uint32_t roster_mark_of(const struct roster *r, uint64_t member);
 /* Records that `member` runs with `mark`. A full roster forgets a member that is not in `current`. True: it changed. */

@@ -102,6 +102,25 @@ lost_roster() {
     serves 1 2
     ok "a founder that has lost only its roster keeps its vote"
 }
+has_snapshot() { compgen -G "$dir/m$1/snap-*" >/dev/null; }
+writes_or_rejoins() { rejoins "$1" || can_write "$1"; }
+late_mark() {
+    local store_flags=("${store_flags[@]}" --snapshot-log-bytes 64k)
+    founders 2
+    launch 1 2
+    serves 1 2
+    fill 1 4
+    until_true 30 "a snapshot holds the configuration" has_snapshot 1
+    crash 1
+    rm -f "$dir/m1/roster"
+    start 1 --join "$(client_address 2)"
+    serves 1
+    stop 1 TERM
+    launch 1
+    until_true 30 "member 1 meets member 2" writes_or_rejoins 1
+    ! rejoins 1 || fail "an intact log was set aside"
+    ok "it also keeps its vote if it runs with --join in between"
+}
 unsaved_roster() {
     found
     crash 1
@@ -174,5 +193,5 @@ contradicted() {
     grep -qF $marker "$dir"/m1/damaged-1-log-* || fail "the only copy of the write is gone"
     ok "a log with committed entries that the others have lost is kept"
 }
-[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster unsaved_roster late edited contradicted
+[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster late_mark unsaved_roster late edited contradicted
 for variant in "$@"; do $variant; done
