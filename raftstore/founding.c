@@ -127,6 +127,13 @@ void founding_see(struct founding *f, uint64_t member, uint32_t mark, const stru
         save(f);
 }
 
+bool founding_is_stranger(const struct founding *f, uint64_t member, const struct driver *d)
+{
+    const struct configuration *c = driver_newest(d, NULL);
+    const bool is_restored = f->roster.founders.count == 0; /* the first configuration came from a snapshot */
+    return is_restored && c->count > 1 && configuration_member(c, member) == NULL;
+}
+
 bool founding_remembers(const struct founding *f, uint64_t member)
 {
     return roster_mark_of(&f->durable, member) != MARK_NONE || roster_mark_of(&f->roster, member) <= MARK_RAN;

@@ -30,6 +30,9 @@ int founding_load(struct founding *f, const struct configuration *flags, struct 
 void founding_begin(struct founding *f, const struct configuration *flags, const struct driver *d);
 bool founding_is_durable(const struct founding *f);
 void founding_see(struct founding *f, uint64_t member, uint32_t mark, const struct driver *d);
+/* `member` remembers another log of ours. True: it is left over from an earlier restore with the same cluster ID, and
+ * proves no loss. Never true for a cluster's only member, which would go on alone beside the cluster that it left. */
+bool founding_is_stranger(const struct founding *f, uint64_t member, const struct driver *d);
 /* False: `member` is a founder that a crash would make us forget, so its messages must not count yet. */
 bool founding_remembers(const struct founding *f, uint64_t member);
 

@@ -158,6 +158,10 @@ static bool on_expected(void *arg, uint64_t member, uint32_t own_mark)
     driver_status(r->driver, &s);
     if (!roster_proves_loss(&r->founding.roster, own_mark, s.last_index > 0))
         return true;
+    if (founding_is_stranger(&r->founding, member, r->driver)) {
+        log_warn(r->env->log, "refused a member of an earlier cluster with the same ID", "member=%016llx", (unsigned long long)member);
+        return false;
+    }
 
     const struct err why = {ERR_IDENTITY, "this member has run before, and its log is gone: it must rejoin under a new ID"};
     log_error(r->env->log, why.message, "member=%016llx known_to=%016llx", (unsigned long long)s.member_id, (unsigned long long)member);

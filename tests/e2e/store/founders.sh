@@ -132,6 +132,38 @@ unsaved_roster() {
     until_true 10 "the roster is saved" test -e "$dir/m1/roster"
     ok "a member that cannot save its roster starts, and accepts new members"
 }
+restore() { # member…
+    local i
+    for i in "$@"; do
+        rm -rf "$dir/m$i"
+        at "$i" snapshot restore "$dir/backup" --data-dir "$dir/m$i" --member-id "$(first_id "$i")" --cluster-id "$cluster" \
+            --members "$members" --clients "$clients" >/dev/null || fail "restore"
+    done
+    launch "$@"
+}
+has_judged_stranger() { rejoins 1 || has_logged 1 "of an earlier cluster"; }
+restored_twice() {
+    write_without_3
+    at 1 snapshot save "$dir/backup" >/dev/null || fail "save"
+    crash 1 2
+    local cluster=fedcba9876543210fedcba9876543210
+    restore 1 2 3
+    lead 1
+    members='' launch 4
+    serves 4
+    crash 1 2 3 4
+    restore 1 2 3
+    serves 1 2 3
+    members='' launch 4
+    until_true 30 "member 1 hears member 4" has_judged_stranger
+    ! rejoins 1 || fail "an intact log was set aside"
+    serves 1 2 3
+
+    crash 2
+    restore 2
+    until_true 60 "a member that is restored alone votes under a new ID" is_replaced 1 2
+    ok "a member that had joined an earlier restore does not stop a repeated one"
+}
 late() {
     founders 3
     launch 1 2
@@ -193,5 +225,5 @@ contradicted() {
     grep -qF $marker "$dir"/m1/damaged-1-log-* || fail "the only copy of the write is gone"
     ok "a log with committed entries that the others have lost is kept"
 }
-[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster late_mark unsaved_roster late edited contradicted
+[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster late_mark unsaved_roster restored_twice late edited contradicted
 for variant in "$@"; do $variant; done
