@@ -211,13 +211,14 @@ static const char responses[] =
     "    http-after-response set-header strict-transport-security \"max-age=31536000; includeSubDomains\" "
     "if { var(txn.hsts) -m found }\n";
 
+/* A pod may read another name than HAProxy in a host such as "a:80,b". */
 static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
                          struct buf *out)
 {
     buf_append_str(out, "frontend requests\n");
     put_binds(m, g, o, out);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
-                        "    http-request deny deny_status 400 if { var(txn.host) -m sub / }\n"
+                        "    http-request deny deny_status 400 if { req.fhdr(host) -m sub / , ? @ '#' }\n"
                         "    http-request set-var(txn.port) so_name,field(2,-)\n"
                         "    http-request set-var(txn.port) dst_port if { var(txn.port) -m str 0 }\n"
                         "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
@@ -233,6 +234,11 @@ static void put_frontend(const struct model *m, const struct gateways *g, const 
     buf_append_str(out, use_backend);
     buf_append_str(out, responses);
 }
+
+/* For the processes that this one has replaced; see router/sites.lua. */
+static const char guard_lookups[] =
+    "    http-request return status 200 content-type text/plain string ok "
+    "hdr x-entry %[query,url_dec,map(" GUARD_MAP_FILE ",none)] if { var(txn.backend) -m str guards }\n";
 
 static void put_subrequests(const struct config_options *o, struct buf *out)
 {
@@ -250,6 +256,7 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
                "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
                o->secret, o->secret, PROOF(o));
+    buf_append_str(out, guard_lookups);
     buf_append_str(out, use_backend);
 }
 

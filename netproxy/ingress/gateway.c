@@ -94,7 +94,8 @@ static void add_matches(struct gateway_work *w, const struct attached *a, const 
                         struct gateway_match like)
 {
     struct gateways *g = w->out;
-    const struct json *owners = like.host.size == 0 || like.host.data[0] == '*' ? owners_for(w, a, l) : NULL;
+    const bool owns_host = a->invalid == NULL && like.host.size > 0 && like.host.data[0] != '*';
+    const struct json *owners = !owns_host ? owners_for(w, a, l) : NULL;
     for (const struct rule *r = a->rules; r < a->rules + a->rule_count; r++)
         for (struct json_iterator i = json_iterate(r->matches); json_next(&i);) {
             like.rule = json_share(w->d, i.value);
@@ -152,6 +153,23 @@ static const char *attach(struct gateway_work *w, struct attached *a, struct lis
     return any ? NULL : a->taken;
 }
 
+/* A rejected route claims no host, so it closes paths only where no other namespace has one. */
+static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
+{
+    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway};
+    struct slice hosts[HOSTNAMES_MAX];
+
+    if (a->rule_count == 0 || l->refusal != NULL || !l->good || !listener_allows(w, l, a))
+        return;
+
+    const size_t count = common_hosts(l, a->route, hosts);
+    for (size_t i = 0; i < count; i++) {
+        const bool yields = l->door == 0 && host_owners_check(&w->model->owners, hosts[i], claimant) != NULL;
+        if (!listener_cedes(l, hosts[i]) && (hosts[i].size == 0 || (!yields && model_is_host(hosts[i]))))
+            add_matches(w, a, l, (struct gateway_match){l->door, hosts[i], .fallback = yields});
+    }
+}
+
 /* Handles a parent of the route that is a Gateway of this controller. */
 static void add_parent(struct gateway_work *w, struct attached *a, const struct json *parent, struct json *parents)
 {
@@ -164,6 +182,9 @@ static void add_parent(struct gateway_work *w, struct attached *a, const struct 
             accepted |= message == NULL;
         }
     if (a->invalid != NULL) {
+        for (size_t i = 0; i < of->count; i++)
+            if (selects(&of->all[i], parent))
+                attach_rejected(w, a, &of->all[i]);
         reason = "UnsupportedValue";
         message = a->invalid;
     }

@@ -107,7 +107,7 @@ void grants_read(struct gateway_work *w);
 bool grants_allow(struct gateway_work *w, enum gateway_kind kind, const struct json *from, const char *to_kind,
                   const struct json *reference);
 
-/* gateway_rules.c: sets the rules, or `invalid`. */
+/* gateway_rules.c: sets the rules. If it sets `invalid`, they only close the paths that a filter may guard. */
 void gateway_read_rules(struct gateway_work *w, struct attached *a);
 
 /* gateway_backend_tls.c */

@@ -159,6 +159,51 @@ static int read_rule(struct attached *a, const struct json *rule, struct rule *r
     return rv != 0 ? rv : charge_rule(a, ret, reterr);
 }
 
+static bool has_guarding_filter(const struct json *object)
+{
+    for (struct json_iterator i = json_iterate(json_get(object, "filters")); json_next(&i);) {
+        const struct slice type = json_string_at(i.value, "type");
+        if (slice_is(type, "ExtensionRef") || slice_is(type, "ExternalAuth"))
+            return true;
+    }
+    return false;
+}
+
+static bool may_be_guarded(const struct json *rule)
+{
+    for (struct json_iterator i = json_iterate(json_get(rule, "backendRefs")); json_next(&i);)
+        if (has_guarding_filter(i.value))
+            return true;
+    return json_size(json_get(rule, "backendRefs")) > 0 && has_guarding_filter(rule);
+}
+
+/* The Gateway API demands an error response for the requests of a custom filter that cannot be resolved. They would
+ * otherwise reach a wider rule without that filter. */
+static void keep_guarded_rules(struct gateway_work *w, struct attached *a, const struct json *rules)
+{
+    const struct route_context c = {w->d, a->route, a->kind == GATEWAY_GRPC_ROUTES, mirror_backend, a};
+
+    a->budget = (struct work_budget){.work = ROUTE_MATCHES_MAX, .bytes = GATEWAY_ROUTE_BYTES_MAX};
+    a->rule_count = 0;
+    if (a->copies == 0 || a->kind == GATEWAY_TLS_ROUTES) /* lists beyond their limits are not counted */
+        return;
+
+    for (struct json_iterator i = json_iterate(rules); json_next(&i);) {
+        struct rule *r = &a->rules[a->rule_count];
+        if (!may_be_guarded(i.value) || read_matches(&c, json_get(i.value, "matches"), r, NULL) != 0)
+            continue;
+        r->action = json_new_object(w->d);
+        json_append(rule_list(w->d, r->action, "targets"),
+                    rule_response(w->d, 500, "a filter of the route is not supported"));
+        if (charge_rule(a, r, NULL) != 0)
+            break;
+        a->rule_count++;
+    }
+
+    if (a->rule_count > 0 && gateway_charge(w, a->route, GATEWAY_ROUTE_BYTES_MAX - a->budget.bytes) != NULL)
+        a->rule_count = 0;
+}
+
 void gateway_read_rules(struct gateway_work *w, struct attached *a)
 {
     const struct json *rules = json_at(a->route, "spec.rules");
@@ -173,4 +218,6 @@ void gateway_read_rules(struct gateway_work *w, struct attached *a)
         a->invalid = gateway_charge(w, a->route, GATEWAY_ROUTE_BYTES_MAX - a->budget.bytes);
     for (size_t r = 0; a->invalid == NULL && r < a->rule_count; r++)
         a->rules[r].action = route_map_share(&w->model->table, w->d, a->rules[r].action);
+    if (a->invalid != NULL)
+        keep_guarded_rules(w, a, rules);
 }

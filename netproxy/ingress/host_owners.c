@@ -38,11 +38,18 @@ static bool yields(const struct host_owner *claimant, const struct host_owner *o
     return claimant->kind != OWNER_INGRESS || owner->kind == OWNER_ROUTE;
 }
 
+const struct host_owner *host_owners_check(const struct host_owners *o, struct slice pattern,
+                                           struct host_owner claimant)
+{
+    const struct host_owner *equal = map_get(&o->by_pattern, pattern);
+    const struct host_owner *owner = equal != NULL ? equal : wider_owner(o, pattern);
+    return owner != NULL && yields(&claimant, owner) ? owner : NULL;
+}
+
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)
 {
-    struct host_owner *equal = map_get(&o->by_pattern, pattern);
-    const struct host_owner *owner = equal != NULL ? equal : wider_owner(o, pattern);
-    if (owner != NULL && yields(&claimant, owner))
+    const struct host_owner *equal = map_get(&o->by_pattern, pattern), *owner = host_owners_check(o, pattern, claimant);
+    if (owner != NULL)
         return owner;
     if (equal != NULL && equal->kind != OWNER_LISTENER)
         return NULL;

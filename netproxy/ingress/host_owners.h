@@ -31,6 +31,9 @@ struct host_owners {
 
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
+/* The same result, but the claimant does not become an owner. */
+const struct host_owner *host_owners_check(const struct host_owners *o, struct slice pattern,
+                                           struct host_owner claimant);
 const char *host_owner_name(const struct host_owner *owner, struct arena *arena); /* "Ingress shop/web" */
 const char *host_owner_text(struct slice pattern, const struct host_owner *owner, struct arena *arena);
 

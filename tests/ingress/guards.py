@@ -12,6 +12,7 @@ import itertools
 import os
 import pathlib
 import random
+import socket
 import time
 
 from fixture import WORK, certificate, client_context, get, read, received, run, secret, serve, service, thing, until
@@ -356,6 +357,92 @@ def passthrough(history):
     delete(*objects)
 
 
+def exchange(connection, host, target, *lines):
+    """Sends a request as it is given, and returns the status."""
+    connection.sendall("\r\n".join([f"GET {target} HTTP/1.1", f"Host: {host}", *lines, "", ""]).encode())
+    response = http.client.HTTPResponse(connection)
+    response.begin()
+    response.read()
+    return response.status
+
+
+def connect(source=STRANGER):
+    return socket.create_connection(("127.0.0.1", 80), PATIENCE_S, (source, 0))
+
+
+def odd_requests(history):
+    """Applications find a guarded path or host in these."""
+    guard_admin(history, "allowed")
+    history.await_rules()
+
+    passed = []
+    for host in HOSTS[:2]:
+        targets = ["admin", "admin/x", "http:/admin", "*/../admin", f"http://{host}/admin"]
+        hosts = [f"{host}:80,open.mark", f"open.mark:80@{host}"]
+        for request in [*((host, target) for target in targets), *((name, "/admin") for name in hosts)]:
+            with connect() as connection:
+                passed += [request] if exchange(connection, *request) not in (400, 403) else []
+        with connect() as connection:
+            assert exchange(connection, host, f"http://{host}") == 200, "a URL without a path is refused"
+    assert not passed, f"{passed} have passed a guard"
+
+
+def old_connections(history):
+    """They stay with the process that a reload has replaced. The guard is too long for one entry of the map."""
+    history.add(Rule("ingress", HOST, "/"))
+    history.await_rules()
+    sources = ",".join([INSIDER, *(f"10.0.{i // 250}.{i % 250}" for i in range(1000))])
+    reloader = ingress("reloader", "reloader.mark", "/", "mark", {"proxy-read-timeout": "778"})
+    guarded = ingress("own", HOST, "/admin", "mark", {"whitelist-source-range": sources})
+
+    with connect() as stranger, connect() as visitor, connect(INSIDER) as insider:
+        assert all(exchange(one, HOST, "/admin") == 200 for one in [stranger, visitor, insider])
+        before = controller.haproxy_pid()
+        put(reloader)
+        until("the reload", lambda: controller.haproxy_pid() != before, PATIENCE_S)
+        put(guarded)
+        history.await_guards()
+
+        assert exchange(stranger, HOST, "/admin", "X-Keelson-Depth: 9") == 403, "the old process ignores a new guard"
+        assert exchange(visitor, HOST, "/") == exchange(insider, HOST, "/admin") == 200, "a request is lost"
+    delete(reloader, guarded)
+
+
+def filtered_route(name, host, path, kind, **settings):
+    made = route(name, host, path, "mark")
+    made["spec"]["rules"][0]["filters"] = [{"type": kind, **settings}]
+    return made
+
+
+def rejected_route(history):
+    """A filter that keelson lacks may be a login. The route closes nothing of another namespace."""
+    objects = [
+        route("own", "own.mark", "/", "mark"),
+        filtered_route("custom", "own.mark", "/custom", "ExtensionRef"),
+        filtered_route("external", "own.mark", "/external", "ExternalAuth"),
+        filtered_route("foreign", "tenant.mark", "/", "ExtensionRef"),
+        ingress("younger", "tenant.mark", "/", "tenant", namespace="z-tenant"),
+    ]
+    put(thing("v1", "Namespace", "z-tenant", ""), *service_of("tenant", "z-tenant"), *objects)
+    history.await_rules()
+
+    statuses = [plain("own.mark", path)[0] for path in ["/", "/custom/x", "/external"]]
+    assert statuses == [200, 500, 500], f"a filter is skipped: {statuses}"
+    assert plain("tenant.mark")[1] == {"tenant"}, "a rejected route closes the host of another namespace"
+    delete(*objects)
+
+
+def modified_headers(history):
+    changes = {"set": [{"name": "X-Role", "value": "guest"}], "remove": ["Remote-User"]}
+    made = filtered_route("own", "own.mark", "/", "RequestHeaderModifier", requestHeaderModifier=changes)
+    put(made)
+    history.await_rules()
+
+    seen = get("own.mark/", {"X_Role": "forged", "Remote_User": "forged", "api_key": "1"}).seen
+    assert "forged" not in str(seen) and (seen["x-role"], seen["api_key"]) == ("guest", "1"), f"the pod got {seen}"
+    delete(made)
+
+
 CASES = [
     refusal,
     outside_login,
@@ -366,6 +453,10 @@ CASES = [
     failed_reload,
     other_namespace,
     passthrough,
+    odd_requests,
+    old_connections,
+    rejected_route,
+    modified_headers,
 ]
 
 

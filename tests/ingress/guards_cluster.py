@@ -1,6 +1,5 @@
 """Turns the rules of guards_oracle.py into objects, and runs the controller, for guards.py."""
 
-import configparser
 import ctypes
 import http.client
 import json
@@ -94,13 +93,15 @@ def object_of(rule, classes):
 
 def confinement():
     """The unit's settings that need no systemd, as a command's prefix."""
-    unit = configparser.ConfigParser(strict=False, interpolation=None)
-    unit.read("tools/systemd/keelson-ingress.service")
-    capabilities = [f"+{name[4:].lower()}" for name in unit["Service"]["CapabilityBoundingSet"].split()]
+    with open("tools/systemd/keelson-ingress.service") as file:
+        unit = file.read()
+    capabilities = [f"+{name[4:].lower()}" for name in re.search("(?m)^CapabilityBoundingSet=(.*)", unit)[1].split()]
     prefix = ["setpriv", "--pdeathsig=TERM", "--no-new-privs", "--bounding-set=" + ",".join(["-all", *capabilities])]
 
-    has_landlock = ctypes.CDLL(None).syscall(444, 0, 0, 1) > 0  # landlock_create_ruleset
-    return [*prefix, "env", f"KEELSON_HAPROXY_CONFINE={str(has_landlock).lower()}"]
+    if ctypes.CDLL(None).syscall(444, 0, 0, 1) <= 0:  # landlock_create_ruleset
+        print("  this kernel has no Landlock, so HAProxy can read all files", flush=True)
+        return [*prefix, "env", "NO_LANDLOCK=1"]
+    return [*prefix, "env", *re.findall("(?m)^Environment=(KEELSON_HAPROXY_.*)", unit)]
 
 
 class Controller:
@@ -122,12 +123,14 @@ class Controller:
         return read("ingress.log").count("cannot update HAProxy")
 
     @staticmethod
-    def kill_haproxy():
+    def haproxy_pid():
         with socket.socket(socket.AF_UNIX) as commands:
             commands.connect(f"{WORK}/state/admin.sock")
             commands.sendall(b"show info\n")
-            process = os.pidfd_open(int(re.search(r"(?m)^Pid: (\d+)", commands.makefile().read())[1]))
+            return int(re.search(r"(?m)^Pid: (\d+)", commands.makefile().read())[1])
 
+    def kill_haproxy(self):
+        process = os.pidfd_open(self.haproxy_pid())
         signal.pidfd_send_signal(process, signal.SIGKILL)
         assert select.select([process], [], [], 60)[0], "HAProxy does not exit"
         os.close(process)

@@ -38,7 +38,8 @@ end
 --- Removes the client's headers that an application may take for this one.
 ---@param name string in lower case
 function M.remove_other_spellings(r, name)
-    for _, other in ipairs(r.spellings[request.canonical(name)] or {}) do
+    local canonical = request.canonical(name)
+    for _, other in ipairs(r.spellings[canonical] or { canonical }) do
         if other ~= name and r.headers[other] then
             r.txn.http:req_del_header(other)
             r.headers[other] = nil
@@ -47,6 +48,12 @@ function M.remove_other_spellings(r, name)
 end
 
 function steps.request_headers(r, step)
+    for _, verb in ipairs({ "set", "remove" }) do
+        for _, header in ipairs(step[verb] or {}) do
+            M.remove_other_spellings(r, header.name)
+        end
+    end
+
     for _, header in ipairs(step.set or {}) do
         M.set_header(r, header.name, text_of(r, step, header.value))
     end

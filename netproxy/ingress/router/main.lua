@@ -109,7 +109,7 @@ end
 local function choose(r)
     local listener = r.txn.f:so_name()
     r.chain = sites.chain(sites.ROUTES, listener, r.host)
-    r.guard_chain = sites.chain(sites.GUARDS, listener, r.host) -- last, so that it is never older than the rules
+    r.guard_chain = sites.guard_chain(r, listener) -- last, so that it is never older than the rules
 
     local preferred = open_route(r, "routes")
     if preferred then

@@ -147,8 +147,19 @@ function facts.path(r)
     return r.txn.f:path() or ""
 end
 
+--- HAProxy finds no path in the targets "*/../admin" and "http://host", but applications do.
+local function normalize_pathless(target)
+    if target == "*" then
+        return "", false
+    end
+    return target:find("^%a+://[^/]+$") and "/" or false, false
+end
+
 function facts.normal_path(r)
     local path, has_dots = normalize(r.path)
+    if path == "" and r.is_http then
+        path, has_dots = normalize_pathless(r.txn.f:url() or "")
+    end
     r.has_dots = has_dots
     return path
 end
@@ -186,13 +197,19 @@ function facts.port(r)
     return tonumber(r.txn:get_var("txn.port"))
 end
 
---- Canonical name → the names of the client's headers.
+--- Canonical name → itself and its other spellings, if the client has sent any.
 function facts.spellings(r)
-    local all = {}
+    local all, names = {}, r.txn.f:req_hdr_names()
+    if names and names:find("^[a-z0-9,-]*$") then -- the usual case needs no table of headers
+        return all
+    end
+
     for name in pairs(r.headers) do
-        local key = M.canonical(name)
-        all[key] = all[key] or {}
-        table.insert(all[key], name)
+        if not name:find("^[a-z0-9-]*$") then
+            local key = M.canonical(name)
+            all[key] = all[key] or { key }
+            table.insert(all[key], name)
+        end
     end
     return all
 end

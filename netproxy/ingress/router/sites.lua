@@ -1,12 +1,14 @@
 -- Reads the maps of routes and guards, which the controller changes while HAProxy runs; route_map.h has their format.
 -- A site holds the entries for one host pattern at one door. Each thread parses only the sites that it is asked for.
 local request = require("request")
+local subrequest = require("subrequest")
 
 local M = {}
 
 local CHAINS_MAX = 10000 -- clients choose the host names
 local TRIES_MAX = 3
-local REMOVED = {}
+local KEY_BYTES_MAX = 300 -- a door and a host name
+local REMOVED, NO_SUCCESSOR = {}, {}
 
 --- How closely a site names a host.
 M.EXACT, M.WILDCARD, M.ANY = 1, 2, 3
@@ -17,8 +19,8 @@ local function parse(map, text)
     return assert(load("return " .. text, map.file, "t", map.functions))()
 end
 
-local function open(file)
-    local map = { file = file, entries = Map.new(file, Map._str), functions = { S = request.decode } }
+local function open(file, entries)
+    local map = { file = file, entries = entries or Map.new(file, Map._str), functions = { S = request.decode } }
     function map.functions.R(id, count)
         local value = shared[id]
         if value == nil then
@@ -94,6 +96,46 @@ function M.chain(map, listener, host)
         end
     end
     error(map.file .. " keeps changing")
+end
+
+--- Looks up a key among the guards of the newest process, which has taken over the internal socket.
+local function ask_successor(_, key)
+    if #key > KEY_BYTES_MAX then
+        return nil
+    end
+    local socket = subrequest.send({ headers = {} }, {
+        to = { backend = "guards" },
+        method = "GET",
+        uri = "/?" .. request.encode_component(key),
+        headers = {},
+        set = { host = "guards" },
+        body = "",
+    })
+
+    local status, headers = subrequest.receive(socket or error(NO_SUCCESSOR))
+    local entry = status == 200 and headers["x-entry"] or error(NO_SUCCESSOR)
+    return entry[1] ~= "none" and entry[1] or nil
+end
+
+local successors_guards = open("guards.map", { lookup = ask_successor })
+
+local function newest_chain(listener, host)
+    local is_current = successors_guards.entries:lookup("version") == M.GUARDS.entries:lookup("version")
+    return M.chain(is_current and M.GUARDS or successors_guards, listener, host)
+end
+
+--- The chain of guards. A process that a reload has replaced gets no more updates, but still has open connections. It
+--- uses its own table only if its successor has exited, or is of a release without that table.
+function M.guard_chain(r, listener)
+    if request.is_true(r.txn.f:stopping()) then
+        local is_read, chain = pcall(newest_chain, listener, r.host)
+        if is_read then
+            return chain
+        elseif chain ~= NO_SUCCESSOR then
+            error(chain, 0)
+        end
+    end
+    return M.chain(M.GUARDS, listener, r.host)
 end
 
 return M

@@ -22,6 +22,7 @@ helpers+=("$!")
 # While the file "frozen" exists, it also fails to start with a third kind of line, for which no object gets the blame.
 cat >"$work/haproxy" <<SH
 #!/bin/sh
+if [ -z "\$NO_LANDLOCK" ] && ls /run >/dev/null 2>&1; then echo "[ALERT] HAProxy is not confined" >&2; exit 1; fi
 if line=\$(grep -m 1 -e 'server 4242000ms' -e poison $state/haproxy.cfg); then echo "[ALERT] \$line" >&2; exit 1; fi
 if [ "\$1" != -c ] && [ -e $work/frozen ] && grep -q 'server 777000ms' $state/haproxy.cfg; then
     echo "[ALERT] frozen" >&2
