@@ -13,6 +13,7 @@
 #include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
 #include "apiserver/read/view.h"
+#include "apiserver/read/watch_rights.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
@@ -34,6 +35,7 @@ struct watch_stream {
     struct fanout_member member; /* replaces `watcher` for a view */
     struct selection selection;
     struct fair_claim terms;
+    struct watch_rights *rights;     /* of a watch of Secrets; may be NULL */
     struct buf namespace;            /* of the selection, once the request's head is gone */
     bool live, bookmarks, described; /* described: a Table's columns were sent */
     bool over_socket;
@@ -69,6 +71,7 @@ void watch_stream_free(struct watch_stream *w)
     heartbeat_stop(&w->heartbeat);
     selection_release(&w->selection);
     fair_leave(&w->terms);
+    watch_rights_free(w->rights);
     buf_release(&w->namespace);
     metric_add(w->request->api->count.watches, -1);
     mem_free(w);
@@ -382,6 +385,10 @@ static void pump_live(struct watch_stream *w)
         }
         if (e == NULL)
             return;
+        if (!watch_rights_hold(w->rights)) {
+            finish(w);
+            return;
+        }
         if (event_type_for(e, &w->selection, w->request->route.kind, &type))
             send_event(w, e, type);
         w->last_sent = e->revision;
@@ -596,6 +603,8 @@ static void begin(struct api_request *r, int status)
         w->revision = watch_cache_revision(c);
     if (w->initial_events)
         select_initial(w, c);
+    if (r->route.kind == &kind_secret)
+        w->rights = watch_rights_new(&r->basis);
     if (!begin_stream(w) || r->x == NULL)
         return;
     loop_timer_start(loop, &w->timeout, w->timeout_ms);
