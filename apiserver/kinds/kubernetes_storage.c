@@ -186,7 +186,6 @@ int kubernetes_stored(struct slice key, struct slice value, struct buf *out, str
     json_doc_free(d);
     if (code >= 0)
         return code;
-    if (reterr != NULL && reterr->code == ERR_BAD_REQUEST) /* the decoder reports errors as for a request */
-        reterr->code = ERR_CORRUPT;
-    return err_wrap(reterr, ERR_CORRUPT, "it cannot be read");
+    /* The decoder reports errors as for a request. */
+    return err_wrap(reterr, code == ERR_BAD_REQUEST ? ERR_CORRUPT : code, "it cannot be read");
 }

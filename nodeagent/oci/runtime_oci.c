@@ -182,7 +182,7 @@ static int seccomp_read(const char *root, const struct pod_container *container,
     char *path = runtime_seccomp_path(root, container);
     int rv = host_read_file(path, 0, SECCOMP_BYTES_MAX, out, reterr);
     if (rv != 0)
-        rv = err_wrap(reterr, ERR_INVALID, "cannot load seccomp profile \"%s\"", path);
+        rv = err_wrap(reterr, rv, "cannot load seccomp profile \"%s\"", path);
     mem_free(path);
     return rv;
 }

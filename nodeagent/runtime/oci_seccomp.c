@@ -202,7 +202,7 @@ int oci_seccomp_put_profile(struct json_doc *d, struct json *platform, struct sl
 {
     struct json *seccomp = NULL;
     if (json_parse(d, profile, &seccomp, reterr) != 0)
-        return err_wrap(reterr, ERR_INVALID, "the profile is not valid JSON");
+        return err_wrap(reterr, ERR_BAD_REQUEST, "the profile is not valid JSON");
     if (json_string(json_get(seccomp, "defaultAction")).size == 0)
         return err_set(reterr, ERR_INVALID, "the profile has no defaultAction");
     json_set(d, platform, "seccomp", seccomp);

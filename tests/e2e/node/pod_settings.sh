@@ -207,6 +207,7 @@ until_true 20 "it has ended" phase_is filtered Failed
 expect "what it saw" "can't create directory '/tmp/d': Operation not permitted" "$(kubectl logs filtered)"
 no_profile() { kubectl get pod no-profile -o 'jsonpath={.status.containerStatuses[0].state.waiting.message}' | grep 'cannot load seccomp profile "/var/lib/kubelet/seccomp/x.json"'; }
 until_true 20 "a missing one is told" no_profile
+expect "the reason, as under a kubelet" ' CreateContainerError ' "$(kubectl get pod no-profile)"
 kubectl delete pod filtered no-profile --now >/dev/null 2>&1 || fail "delete"
 
 step "a probe of gRPC's health protocol"
