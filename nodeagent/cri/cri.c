@@ -656,9 +656,9 @@ static void on_container_started(struct call *c, int status)
         return;
     }
     refusal_unwrap(c);
-    struct err why = c->w.err;
     if (runtime_work_attempt_unstarted(&c->w, c->directory) < 0)
         log_warn(c->rt->env->log, "cannot record a failed container start", "id=%s folder=%s", c->id, c->directory);
+    struct err why = c->w.err;
     started_report(c, runtime_name(c));
     c->w.request->unstarted = true;
     c->w.err = why;

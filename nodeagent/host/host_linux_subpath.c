@@ -193,6 +193,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         const char *volume = json_string(json_get(at.value, "volume")).data,
                    *root = json_string(json_get(at.value, "root")).data;
         const char *path = json_string(json_get(at.value, "path")).data;
+        const char *expression = json_string(json_get(at.value, "expression")).data;
         char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", directory, i);
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_node(root) ? node_mounts : machine_mounts;
@@ -202,8 +203,8 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
             rv = err_set(reterr, ERR_INVALID,
                          "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
         else if ((rv = bind_below(root, path, shared ? mounts : -1, target, reterr)) < 0)
-            (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ", path,
-                           *path == '\0' ? "" : " of ", volume);
+            (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
+                           expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
         mem_free(target);
     }
     mem_free(file);

@@ -50,6 +50,8 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const char 
     json_set_str(b->doc, part, "volume", m->volume);
     json_set_str(b->doc, part, "root", *source);
     json_set_str(b->doc, part, "path", path);
+    if (m->expand) /* for messages, because the path may come from a Secret */
+        json_set_str(b->doc, part, "expression", m->sub_path);
     json_set_bool(b->doc, part, "shared", is_shared);
     *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
     json_append(b->subpaths, part);

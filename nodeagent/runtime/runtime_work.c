@@ -584,6 +584,28 @@ int runtime_work_stop_signal(const char *directory)
     return signal;
 }
 
+static bool has_secret_variables(const struct pod_container *c)
+{
+    bool has = false;
+    for (size_t i = 0; i < c->env_count; i++)
+        has |= c->env[i].from == POD_ENV_SECRET;
+    for (size_t i = 0; i < c->env_all_count; i++)
+        has |= c->env_all[i].secret;
+    return has;
+}
+
+/* crun and runc quote a program that they cannot execute, after its variables were expanded. */
+static void hide_expanded_program(const struct pod_container *c, struct err *why)
+{
+    const char *program = c->command != NULL ? c->command[0] : c->args != NULL ? c->args[0] : NULL;
+    if (program != NULL && strstr(program, "$(") != NULL && has_secret_variables(c) &&
+        strstr(why->message, "exec") != NULL)
+        (void)err_set(why, why->code,
+                      "cannot execute the command with \"%.200s\"; the runtime's message is omitted, because it may "
+                      "quote a Secret",
+                      program);
+}
+
 /* Kubernetes shows a failed start as a terminated container, to which the restart policy and back-off apply. */
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory)
 {
@@ -591,6 +613,7 @@ int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory
     const int64_t now_ms = clock_wall_ms(&w->place->env->clock);
     const struct runtime_exit exit = {.code = RUNTIME_UNSTARTED_CODE, .unstarted = true, .finished_ms = now_ms};
     const char *message = arena_printf(&w->arena, "%s/" RUNTIME_MESSAGE_FILE, directory);
+    hide_expanded_program(runtime_work_container(w), &w->err);
     int rv = host_write_file(message, slice_str(w->err.message), 0640, NULL);
     if (rv == 0)
         rv = recovery_exit_write(directory, &exit, NULL);

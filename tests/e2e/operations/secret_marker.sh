@@ -94,6 +94,9 @@ pod mounts "$from_db, volumeMounts: [{name: v, mountPath: /v}]" 'volumes: [{name
 pod binary 'envFrom: [{secretRef: {name: binary}}]'
 pod path "$from_db, volumeMounts: [{name: v, mountPath: /v, subPathExpr: '\$(up)'}]" 'volumes: [{name: v}],'
 pod start "$from_db, command: [/absent, '\$(pin)']"
+pod program "$from_db, command: ['login -p\$(pin)']"
+pod below "$from_db, volumeMounts: [{name: v, mountPath: /v, subPathExpr: 'pin/\$(pin)'}]" \
+    'volumes: [{name: v, secret: {secretName: db}}],'
 pod probe "$from_db, readinessProbe: {periodSeconds: 1, exec: {command: [/absent, '\$(pin)']}}"
 image=127.0.0.1:1/private pod pull '' 'imagePullSecrets: [{name: pull}, {name: db}],'
 nginx=--annotation=nginx.ingress.kubernetes.io
@@ -101,7 +104,7 @@ must -n shop create ingress login --rule 'a.test/*=web:80' $nginx/auth-type=basi
 must -n shop create ingress tls --rule 'b.test/*=web:80,tls=tls' $nginx/auth-tls-secret=shop/db
 must -n shop wait --for=condition=Ready pod/mounts --timeout=60s
 expect "the mounted value" $marker "$(kubectl -n shop exec mounts -- cat /v/pin)"
-for object in path start probe pull tls; do
+for object in path start program below probe pull tls; do
     until_output 30 "a warning about $object" "Warning.*/$object " kubectl -n shop get events
 done
 until_output 60 "the report on the manifests" number.json kubectl -n kube-system get configmap keelson-reports -o json
