@@ -260,6 +260,9 @@ static const char *view_lags_behind(const struct view *v, const struct object *o
 {
     const struct controller_runtime *r = v->impl;
     *ret_version = (uintptr_t)map_get(&r->orphaning, slice_str(owner->uid));
+    for (size_t i = 0; i < watched_count(r); i++) /* first, because one that does not load holds up the metadata stream */
+        if (!has_reached(r, i, 0))
+            return watched_at(r, i)->resource->name;
     for (size_t i = 0; i < watched_count(r); i++)
         if (!has_reached(r, i, *ret_version))
             return watched_at(r, i)->resource->name;
