@@ -58,7 +58,7 @@ struct err {
  * `reterr` may be NULL. `code` must be in the table. */
 int err_set(struct err *reterr, int code, const char *format, ...) PRINTF_ARGS(3, 4);
 
-/* Puts context before the message: "<context>: <message>". Returns the code of `reterr`, or `code` where that is NULL. */
+/* Puts context before the message: "<context>: <message>". Sets the code to `code`, and returns it. */
 int err_wrap(struct err *reterr, int code, const char *format, ...) PRINTF_ARGS(3, 4);
 
 /* The code for an errno value, with its text appended: "<context>: No space left on device". */
