@@ -17,6 +17,8 @@ declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compile
     [stack]=clients [upgrade]=operations [versions]=api)
 for part in cgroup2-{1..4} operators-{1..3} debian-{12,13}-{1..3}; do merged_into[$part]=${part%%-*}; done
 
+several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
+
 skips_of_make_test() {
     skips 'unit/(public_tests|cel_public)_test|e2e/released:' "their files are not in the repository"
     skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the part machines has"
@@ -29,7 +31,8 @@ part_test() {
 
 part_sanitizers() {
     skips_of_make_test
-    step alone 180 "the tests of make test" env -u E2E_KEEP TEST_CONFIG=cov "TEST_PROFILES=$(profiles_of sanitizers)" tests/run
+    step alone 180 "the tests of make test" env -u E2E_KEEP "$several_processes" TEST_CONFIG=cov \
+        "TEST_PROFILES=$(profiles_of sanitizers)" tests/run
 }
 
 part_sim() {
@@ -51,7 +54,11 @@ part_store() {
     step busy 90 "10 million random requests against the reference" build/release/model --seed 1001 --operations 10000000
 }
 
-part_jepsen() { tested waits 60 "every workload under several faults" tests/isolated jepsen/campaign selection; }
+part_jepsen() {
+    tested waits 60 "every workload under several faults" "$several_processes" tests/isolated jepsen/campaign selection
+}
+
+part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
 
 part_etcd() {
     tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh

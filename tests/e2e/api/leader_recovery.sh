@@ -36,8 +36,8 @@ for i in 1 2 3; do
     server=$(address_of $((i % 3 + 1)))
     frozen=$(pid_of "master-$i.apiserver")
     (
-        trap 'kill -CONT "$frozen"' EXIT
-        kill -STOP "$frozen"
+        trap 'signal_all CONT "$frozen"' EXIT
+        signal_all STOP "$frozen"
         both_work "frozen-$i"
     ) || exit 1
 done

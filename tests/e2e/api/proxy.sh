@@ -91,7 +91,7 @@ read -rt 3 line <&"${COPROC[0]}" || fail "the first line waits for the rest"
 [ "$line" = first ] || fail "the first line: $line"
 read -rt 10 line <&"${COPROC[0]}" || fail "the second line"
 [ "$line" = second ] || fail "the second line: $line"
-memory_kb() { awk '/^VmRSS/{print $2}' "/proc/$(awk 'NR==1{print $1}' "$CLUSTER_DIR/pids/master-1.apiserver")/status"; }
+memory_kb() { ps -o rss= --sid "$(awk 'NR==1{print $1}' "$CLUSTER_DIR/pids/master-1.apiserver")" | awk '{sum += $1} END {print sum}'; }
 before=$(memory_kb)
 ask -m 3 --limit-rate 1M -o /dev/null "$server$prefix/cgi-bin/big" # a reader too slow for it
 after=$(memory_kb)

@@ -23,7 +23,8 @@ drop() { on_first nft "add table inet lost { chain c { type filter hook $1 prior
 undrop() { on_first nft delete table inet lost || fail nft; }
 number_of() { for i in 1 2 3; do [[ $1 != *"${hosts[i]}:"* ]] || echo "$i"; done; }
 leader() { number_of "$(rsctl endpoint status -w json | jq -r '.[] | select(.Status.leader == .Status.header.member_id).Endpoint')"; }
-member_of_first() { number_of "$(on_first ss -Htnp state established dport = :2379 | awk '/apiserver/ { print $4 }')"; }
+# Each process of an API server chooses its own member. This is that of one of them.
+member_of_first() { number_of "$(on_first ss -Htnp state established dport = :2379 | awk '/apiserver/ { member = $4 } END { print member }')"; }
 ready() { for host in "${hosts[@]}"; do "${curl[@]}" -fm 2 "https://$host:6443/readyz" || return; done; }
 healthy() { ready && rsctl endpoint health; }
 client() { # name, command…
@@ -43,7 +44,7 @@ write() { # waits until the named clients have received it
 stay_open() {
     write "$@"
     sleep 5
-    [ "$(count_open "$@")" = $# ] || fail "a watch has ended"
+    [ "$(count_open "$@")" = $# ] || fail "a watch has ended: $(for name; do ! ended "$name" || echo "$name"; done)"
 }
 streams=(http1 http2 list socket metadata)
 open_streams() {
@@ -103,10 +104,10 @@ done
 
 step "a paused API server keeps its watches; the load balancer leaves it"
 open_idle
-signal STOP 1.apiserver
+signal_all STOP "$(pid_of 1.apiserver)"
 until_true 8 "its connections are closed" some_idle_closed
 sleep 5 # longer than the store may be silent
-signal CONT 1.apiserver
+signal_all CONT "$(pid_of 1.apiserver)"
 stay_open watch{1..3}
 
 step "a master is cut off from the other two"

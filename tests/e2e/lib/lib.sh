@@ -114,6 +114,8 @@ one_master() {
     kubectl config set-context --current --namespace="$ns" >/dev/null && kubectl create namespace "$ns" >/dev/null || fail "namespace $ns"
     until_true 20 "the default account" kubectl get serviceaccount default
 }
+# An API server may have several processes. keelson starts each component in a process group of its own.
+signal_all() { kill "-$1" -- "-$2"; } # signal, the ID in the component's pid file
 kill_agent() { # of node-1, $agent; the next one begins when it has ended
     read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
     kill -9 "$agent" || fail "no agent"

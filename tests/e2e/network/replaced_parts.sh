@@ -119,12 +119,12 @@ since=$SECONDS
 expect "the node's own query, which the successor rejects unless it translates it" '^10.96.0.1$' "$(on 2 python3 tests/support/dns_query.py 10.96.0.10 53 udp "$api")"
 expect "pods' queries stay on the node" '^10.96.0.1$' "$(client_asks 10.96.0.10 53 udp "$api")"
 read -r apiserver _ <"$work/1/pids/master.apiserver"
-kill -STOP "$apiserver"
+signal_all STOP "$apiserver"
 on 2 nft delete table ip keelson-parts && restart_netproxy 2 # as after a boot
 restart_netproxy 1
 for i in 1 2; do until_output 30 "host $i waits for the API" 'not been listed' curl -s -m 1 "$network.$i:10252/readyz"; done
 refuse_output "the ports of host 1" ':(10256|10249) ' on 1 ss -Hltn
-kill -CONT "$apiserver"
+signal_all CONT "$apiserver"
 for i in 1 2; do until_true 40 "host $i is ready" curl -sf -m 1 "$network.$i:10252/readyz"; done
 expect "the successor's table" nat-prerouting "$(on 1 nft list table ip kube-proxy)"
 in_client curl -sf -m 2 10.96.0.80 >/dev/null || fail "the successor's chains"

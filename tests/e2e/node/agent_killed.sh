@@ -69,11 +69,11 @@ has_begun() { is_beginning || at_least containers/first/0/started "$i"; } # the 
 shim=""
 at_once has_begun
 # shellcheck disable=SC2086 # it may be empty
-kill -STOP $shim "$apiserver"
+kill -STOP -- $shim "-$apiserver"
 kill_agent
 until_true 10 "the next agent has looked at the containers" curl -sk -m 1 "https://$(grep -oE -m 1 '172\.30\.[0-9]+' "$KUBECONFIG").101:10250"
 [ -z "$shim" ] || { kill -CONT "$shim" && until_true 10 "the container has ended" test ! -e "/proc/$shim"; }
-kill -CONT "$apiserver"
+signal_all CONT "$apiserver"
 wait "$!"
 until_true 30 "the pod runs" running app=one "$i"
 started_once one

@@ -31,8 +31,8 @@ until_true 15 "a pause of three seconds" last_pause_is_long
 
 step "a frozen master is left without a request"
 read -r frozen _ <"$CLUSTER_DIR/pids/$master.apiserver"
-trap 'status=$?; kill -CONT "$frozen" 2>/dev/null; (exit "$status"); cleanup' EXIT
-kill -STOP "$frozen"
+trap 'status=$?; signal_all CONT "$frozen" 2>/dev/null; (exit "$status"); cleanup' EXIT
+signal_all STOP "$frozen"
 has_ended() { ! kill -0 "$watch"; }
 until_true 12 "the watch has ended" has_ended
 until_true 10 "another master responds" ask /api/v1/namespaces/default

@@ -60,7 +60,7 @@ step "the apiserver of its holder stands still"
 ip link set "$name.1" up && host 1 start master >/dev/null && host 1 start balance >/dev/null || fail "start"
 until_true 30 "three stores are healthy" stores
 read -r pid _ <"$work/$holder/pids/master.apiserver"
-kill -STOP "$pid" || fail "halt"
+signal_all STOP "$pid" || fail "halt"
 moved() { # asked once: between two questions the old holder may give it up
     local now
     now=$(who)
@@ -68,7 +68,7 @@ moved() { # asked once: between two questions the old holder may give it up
 }
 until_true 15 "another master has it" moved
 until_true 5 "it answers" outside get configmap first
-kill -CONT "$pid"
+signal_all CONT "$pid"
 
 step "its keeper dies, too, and cannot give it up"
 holder=$(who)

@@ -512,7 +512,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     if (plan_tunnels_to_pods(c))
         p->variables[p->variable_count++] = mem_strdup("KEELSON_TUNNEL_TO_PODS=true");
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
-    if (!c->installed) /* all members share this machine's cores */
+    if (!c->installed && getenv("KEELSON_APISERVER_PROCESSES") == NULL) /* all members share this machine's cores */
         p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_PROCESSES=1");
     p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_DIR=" KEELSON_ARCHIVE_DIR, c->directory);
     p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_KEY_FILE=" KEELSON_ARCHIVE_KEY_FILE, c->directory);
