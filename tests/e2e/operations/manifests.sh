@@ -104,7 +104,7 @@ value_is wide utf16 || fail "the object of a file that was invalid is gone"
 value_is good 2 || fail "an object that another master declares is gone"
 value_is replaced mine || fail "another object of the same name is gone"
 value_is neighbour 1 || fail "an object that left before the setting is gone"
-rm "$second/good.yaml" && touch "$second.confirm" # it was the last file
+rm "$second/good.yaml"
 until_true 40 "the last master prunes it" is_gone configmap good
 
 step "a directory that is gone deletes nothing, and keelson down keeps the files"

@@ -32,7 +32,7 @@ has_retried_since() { [ "$(retried_at)" -ge "$1" ]; }
 outlasts_delay() { until_true 40 "a pass after the delay of pruning" has_retried_since $(($(retried_at) + 10)); }
 
 step "a master whose manifests are mounted"
-mkdir -p "$files" "$work/disk" "$work/checkout"/{mounted,emptied} && mount --bind "$work/checkout" "$files" ||
+mkdir -p "$files" "$work/disk" "$work/checkout"/{mounted,emptied,cleared} && mount --bind "$work/checkout" "$files" ||
     fail "mount"
 map beneath >"$files/mounted/beneath.yaml"
 mount --bind "$work/disk" "$files/mounted" || fail "mount"
@@ -40,11 +40,14 @@ for file in empty comment list renamed mounted/a emptied/b; do namespace "${file
 { map first && namespace cut; } >"$files/cut.yaml"
 map halved lost >"$files/halved.yaml"
 map kept removed >"$files/edited.yaml"
+{ map bumped && namespace dropped; } >"$files/release.yaml"
+printf %s "$(map unended tail)" >"$files/unended.yaml"
+namespace cleared >"$files/cleared/c.yaml"
 echo '# nothing yet' >"$files/placeholder.yaml"
 echo 'manifests: {prune: true}' >"$work/config"
 succeeds 1 init --host h1 --config "$work/config"
 use 1
-until_true 30 "the namespaces" active_are 7
+until_true 30 "the namespaces" active_are 9
 
 step "a refused Secret's value is not reported"
 secret number 'stringData: {pin: 73914628}'
@@ -64,7 +67,12 @@ until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v1/widge
 widgets_in v2
 rm "$files/widget.yaml"
 map kept >"$files/edited.yaml"
+map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
+printf %s "$(map unended)" >"$files/unended.yaml"
+rm "$files/cleared/c.yaml"
 until_true 40 "the object is pruned" is_gone configmap removed
+until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
+until_true 20 "the last object of a file, and the last file of a subdirectory, are pruned" active_are 7
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "accidents prune nothing"
@@ -72,9 +80,9 @@ step "accidents prune nothing"
 printf ' \n# Error\n---\n' >"$files/comment.yaml"
 echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
 : >"$files/successor.yaml"
-map first >"$files/cut.yaml"
+map first | head -c -1 >"$files/cut.yaml"
 map halved | head -n 4 >"$files/halved.yaml"
-rm "$files/renamed.yaml" "$files/emptied/b.yaml"
+rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
 umount "$files/mounted"
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
     {cut,halved}".yaml: the file has lost its end" "emptied: the directory has no manifests"; do
@@ -94,6 +102,8 @@ reports "manifests: it is no longer mounted"
 outlasts_delay
 active_are 1 || fail "an unmounted directory has pruned"
 
-step "the last file is pruned with a confirmation"
+step "a directory without any manifest prunes a namespace only with a confirmation"
+find "$work/checkout" -type f -delete && mount --bind "$work/checkout" "$files" || fail "mount"
+reports "manifests: the directory has no manifests"
 touch "$work/1/manifests.confirm"
 until_true 40 "the last namespace is pruned" active_are 0

@@ -6,15 +6,29 @@
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/settings/settings.h"
 
-struct reading reading_begin(struct json_doc *d, const char *directory)
+struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied)
 {
     return (struct reading){
-        d, directory, directory_mounts(d), json_new_object(d), json_new_object(d), json_new_object(d)};
+        d, directory, applied, directory_mounts(d), json_new_object(d), json_new_object(d), json_new_object(d)};
 }
 
-void reading_add(struct reading *r, const char *path, struct slice text, const char *last_id, bool last_has_changed)
+/* Each line of a text counts, because a cut may fall into a block scalar. The parser limits the depth. */
+static int64_t count_values(const struct json *v)
 {
-    if (last_id == NULL) {
+    const struct slice text = json_string(v);
+    int64_t count = 1;
+    for (size_t i = 0; i < text.size; i++)
+        count += text.data[i] == '\n';
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        count += count_values(i.value);
+    return count;
+}
+
+void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
+                 const char *last_id)
+{
+    const char *path = json_string_at(listed, "path").data;
+    if (last == NULL) {
         json_set_bool(r->d, r->empty, path, true);
         return;
     }
@@ -22,19 +36,23 @@ void reading_add(struct reading *r, const char *path, struct slice text, const c
     struct json *file = json_new_object(r->d), *source = json_ensure_object(r->d, file, "source");
     json_set_str(r->d, source, "path", path);
     json_set_string(r->d, source, "mount", directory_mount_of(r->mounts, path));
+    json_set(r->d, source, "parents", json_copy(r->d, json_get(listed, "parents")));
     json_set_int(r->d, source, "size", (int64_t)text.size);
     json_set_str(r->d, source, "last", last_id);
+    json_set_bool(r->d, source, "newline", slice_has_suffix(text, SLICE("\n")));
 
     json_set_bool(r->d, file, "isJSON", json_check(text, NULL) == 0);
-    json_set_bool(r->d, file, "endsAbruptly", last_has_changed || !slice_has_suffix(text, SLICE("\n")));
+    json_set_bool(r->d, file, "lastHasShrunk",
+                  count_values(last) < json_int_at(json_get(r->applied, last_id), "values", 0));
     json_set(r->d, r->files, path, file);
 }
 
-void reading_record(const struct reading *r, const char *path, struct json *entry)
+void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry)
 {
     const struct json *source = json_get(json_get(r->files, path), "source");
     ASSERT(source != NULL);
     json_set(r->d, entry, "source", json_copy(r->d, source));
+    json_set_int(r->d, entry, "values", count_values(object));
 }
 
 /* Applying the complete file again would not bring back what these held. A custom resource may be a database. */
@@ -49,13 +67,15 @@ static bool may_hold_data(const struct json *entry)
                     json_string_at(entry, "kind"));
 }
 
-/* YAML that is cut between two documents looks like an edit, so that counts only if data is at stake. */
+/* YAML that is cut between two documents is the same text as an edit that removes the later ones. */
 static bool is_truncated(const struct json *file, const struct json *entry, const struct json *missing)
 {
     const bool lost_its_end = json_get_slice(missing, json_string_at(entry, "source.last")) != NULL &&
                               json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
+    const bool lost_newline =
+        json_bool_at(entry, "source.newline", false) && !json_bool_at(file, "source.newline", false);
     return lost_its_end && !json_bool_at(file, "isJSON", false) &&
-           (json_bool_at(file, "endsAbruptly", false) || may_hold_data(entry));
+           (lost_newline || json_bool_at(file, "lastHasShrunk", false));
 }
 
 static bool has_files_in(const struct reading *r, struct slice directory)
@@ -66,11 +86,31 @@ static bool has_files_in(const struct reading *r, struct slice directory)
     return false;
 }
 
-static void check_removed_file(struct reading *r, const char *path)
+static bool was_parent(const struct json *entry, const char *directory)
 {
+    const int64_t identity = directory_identity(directory);
+    int64_t recorded;
+    for (struct json_iterator i = json_iterate(json_at(entry, "source.parents")); identity != 0 && json_next(&i);)
+        if (json_int(i.value, &recorded) && recorded == identity)
+            return true;
+    return false;
+}
+
+/* An input without any manifest may prune only the last file, and only if applying it again would repair that. */
+static bool is_too_much_for_no_input(const struct json *entry, const struct json *missing)
+{
+    struct json_iterator first = json_iterate(missing);
+    return may_hold_data(entry) ||
+           (json_next(&first) && !json_same(json_at(first.value, "source.path"), json_at(entry, "source.path")));
+}
+
+static void check_removed_file(struct reading *r, const struct json *entry, const struct json *missing)
+{
+    const char *path = json_string_at(entry, "source.path").data;
     struct buf parent = {0};
     directory_nearest(path, &parent);
-    if (!has_files_in(r, buf_slice(&parent)))
+    if (!has_files_in(r, buf_slice(&parent)) &&
+        (!was_parent(entry, parent.data) || (json_size(r->files) == 0 && is_too_much_for_no_input(entry, missing))))
         json_set_str(r->d, r->accidents, parent.data, "the directory has no manifests");
     else if (!path_is_absent(path))
         json_set_str(r->d, r->accidents, path, "it exists, but was not read");
@@ -89,7 +129,7 @@ static void check_entry(struct reading *r, const struct json *entry, const struc
     else if (json_get_slice(r->empty, path) != NULL)
         json_set_str(r->d, r->accidents, path.data, "the file has no objects");
     else if (file == NULL)
-        check_removed_file(r, path.data);
+        check_removed_file(r, entry, missing);
     else if (is_truncated(file, entry, missing))
         json_set_str(r->d, r->accidents, path.data, "the file has lost its end");
 }

@@ -10,17 +10,19 @@
 struct reading {
     struct json_doc *d;
     const char *directory;
-    const struct json *mounts; /* from directory_mounts */
-    struct json *files;        /* for the path of each file that has objects: what reading_add has seen */
-    struct json *empty;        /* the keys are the paths of the files without objects */
-    struct json *accidents;    /* for the path of each suspect file or directory: the cause */
+    const struct json *applied; /* the entries of the earlier passes, by ID */
+    const struct json *mounts;  /* from directory_mounts */
+    struct json *files;         /* for the path of each file that has objects: what reading_add has seen */
+    struct json *empty;         /* the keys are the paths of the files without objects */
+    struct json *accidents;     /* for the path of each suspect file or directory: the cause */
 };
 
-struct reading reading_begin(struct json_doc *d, const char *directory);
-/* `last_id` is that of the file's last object; NULL: it has none. */
-void reading_add(struct reading *r, const char *path, struct slice text, const char *last_id, bool last_has_changed);
+struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied);
+/* `listed` is from directory_list. `last` is the file's last object, with that ID; NULL: it has none. */
+void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
+                 const char *last_id);
 /* Records in an applied object's entry where it comes from, for the time when it is missing. */
-void reading_record(const struct reading *r, const char *path, struct json *entry);
+void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry);
 /* Fills `accidents`. `missing` has the entries of the objects that would be pruned, by ID. The files in `placeholders`
  * were already empty while no object was missing. */
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders);

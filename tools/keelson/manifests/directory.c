@@ -34,6 +34,18 @@ static struct json *add_entry(struct json_doc *d, struct json *files, const char
     return file;
 }
 
+/* File systems reuse an inode's number at once, so its time of birth counts too, where there is one. */
+int64_t directory_identity(const char *path)
+{
+    struct statx s;
+    if (statx(AT_FDCWD, path, 0, STATX_INO | STATX_BTIME, &s) != 0)
+        return 0;
+
+    const uint64_t born =
+        (s.stx_mask & STATX_BTIME) == 0 ? 0 : (uint64_t)s.stx_btime.tv_sec << 30 | s.stx_btime.tv_nsec;
+    return (int64_t)((s.stx_ino ^ born) & INT64_MAX);
+}
+
 static void add_file(struct json_doc *d, struct json *files, const FTSENT *e)
 {
     const struct stat *s = e->fts_statp;
@@ -44,10 +56,17 @@ static void add_file(struct json_doc *d, struct json *files, const FTSENT *e)
     json_set_int(d, file, "changed", s->st_ctime);
     json_set_str(d, file, "version", version);
     mem_free(version);
+
+    struct json *parents = json_new_array(d);
+    for (const FTSENT *above = e->fts_parent; above->fts_level >= FTS_ROOTLEVEL; above = above->fts_parent)
+        json_append(parents, json_new_int(d, above->fts_number));
+    json_set(d, file, "parents", parents);
 }
 
-static void visit(struct json_doc *d, struct json *files, const FTSENT *e, off_t *bytes_left)
+static void visit(struct json_doc *d, struct json *files, FTSENT *e, off_t *bytes_left)
 {
+    if (e->fts_info == FTS_D)
+        e->fts_number = directory_identity(e->fts_path);
     if (e->fts_info == FTS_D || e->fts_info == FTS_DP || e->fts_info == FTS_DC)
         return;
     if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS)

@@ -6,8 +6,8 @@
  *
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
  *   report.problems   texts for keelson status
- *   applied           for each ID: its reference (objects.h), "source" (accidents.h), "hash" if it is current,
- *                     "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
+ *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
+ *                     current, "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
  *   placeholders      the files that were empty while no object was missing
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
@@ -132,23 +132,20 @@ static void declare(struct pass *p, const struct json *file, const struct json *
     declared_free(o);
 }
 
-static void note_file(struct pass *p, const char *path, struct slice text, const struct json *objects)
+static void note_file(struct pass *p, const struct json *file, struct slice text, const struct json *objects)
 {
     if (json_size(objects) == 0) {
-        reading_add(&p->reading, path, text, NULL, false);
+        reading_add(&p->reading, file, text, NULL, NULL);
         return;
     }
 
     const struct json *last = json_element(objects, json_size(objects) - 1);
     struct buf name = {0};
-    char id[ID_SIZE], hash[ID_SIZE];
+    char id[ID_SIZE];
     documents_name(last, &name);
     hash_text(p, buf_slice(&name), id);
-    hash_json(p, last, hash);
     buf_release(&name);
-
-    const struct slice applied = json_string_at(json_get(p->applied, id), "hash");
-    reading_add(&p->reading, path, text, id, applied.size > 0 && !slice_is(applied, hash));
+    reading_add(&p->reading, file, text, last, id);
 }
 
 static void read_file(struct pass *p, const struct json *file)
@@ -162,7 +159,7 @@ static void read_file(struct pass *p, const struct json *file)
     else if (directory_read(path, &text, &why) != 0 || documents_parse(p->d, buf_slice(&text), &objects, &why) != 0)
         problem(p, path, "", why.message);
     else
-        note_file(p, path, buf_slice(&text), objects);
+        note_file(p, file, buf_slice(&text), objects);
     for (struct json_iterator i = json_iterate(objects); json_next(&i);)
         declare(p, file, i.value);
     buf_release(&text);
@@ -316,7 +313,7 @@ static void apply(struct pass *p, const struct declared *o)
     if (json_get(p->reading.accidents, o->path) != NULL) /* its last object may have lost fields */
         return;
 
-    reading_record(&p->reading, o->path, entry);
+    reading_record(&p->reading, o->path, o->object, entry);
     if (winner == NULL && !p->is_full && slice_is(json_string_at(entry, "hash"), o->hash))
         return;
     (void)json_remove(entry, "hash");
@@ -383,7 +380,7 @@ static void prune_all(struct pass *p)
 static int converge(struct pass *p, const struct json *files, struct err *reterr)
 {
     const bool confirms = take_confirmation(p);
-    p->reading = reading_begin(p->d, p->directory);
+    p->reading = reading_begin(p->d, p->directory, p->applied);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
     if (files != NULL && p->c->prune_manifests && p->problem_count == 0)
