@@ -82,6 +82,37 @@ twice() {
     undoes "${back[@]}"
     until_true 30 "the printed command reverts the undo" is_gone namespace twice
 }
+twice_replaced() {
+    local before between
+    must create configmap again --from-literal value=old
+    before=$(now)
+    must delete configmap again
+    between=$(now)
+    must create configmap again --from-literal value=new
+    undoes configmap/again --since "$before"
+    undoes configmap/again --since "$between"
+    has old .data.value configmap again
+}
+claim_user() { # pod
+    echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {terminationGracePeriodSeconds: 0,
+  containers: [{name: c, image: 'keelson/demo:1'}], volumes: [{name: v, persistentVolumeClaim: {claimName: new}}]}}"
+}
+new_claim() {
+    as fay create -f - <<END
+$(claim_user fays)
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: new},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+END
+    until_output 30 "the claim is bound" Bound field .status.phase pvc new
+    as bob create -f <(claim_user bobs)
+    fails_with 3 'it is used by pods/bobs' --user fay --since 10m --dry-run
+
+    must delete pod bobs
+    undoes --user fay --since 10m
+    until_true 30 "the claim is deleted" is_gone pvc new
+}
 without_unit() {
     must create namespace unit
     must create configmap unit
@@ -192,7 +223,7 @@ has_no_live_volume() { [ -z "$(ls "$work/1/data/node/volumes")" ]; }
 succeeds 1 init --host h1 --pods
 use 1
 all="too_soon scaled_down twice without_unit shared while_asking next_tenant unreadable_owner replaced new_owner"
-for scenario in ${SCENARIOS:-$all host_cleared}; do
+for scenario in ${SCENARIOS:-$all twice_replaced new_claim host_cleared}; do
     step "$scenario"
     "$scenario"
 done

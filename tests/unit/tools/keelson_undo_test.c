@@ -251,17 +251,53 @@ static void a_claim_is_awaited_before_its_deletion_begins(UNUSED void **state)
     "{'spec':{'replicas':" count ",'volumeClaimTemplates':[{}],"                                                       \
     "'persistentVolumeClaimRetentionPolicy':{'whenScaled':'Delete'}}}"
 
-static void deleting_a_volumes_data_is_a_conflict(UNUSED void **state)
+#define DELETES_CLAIM                                                                                                  \
+    "- persistentvolumeclaims/c -n n\n    note: this deletes its volume's data, unless the volume is retained\n"
+
+static void deleting_older_data_is_a_conflict(UNUSED void **state)
 {
     happens("ann", "created", "persistentvolumeclaims/n/c", NULL, "{" NAMED("c", "1") "}}");
+    choose_user("ann");
+    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
+    assert_plan(NOON_MS, DELETES_CLAIM);
+
+    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
+    assert_plan(NOON_MS, DELETES_CLAIM "    CONFLICT: its volume may hold older data\n");
+}
+
+static void a_volume_stays_with_its_claim(UNUSED void **state)
+{
+    happens("ann", "created", "persistentvolumes//v", NULL, "{'metadata':{'uid':'1'}}");
+    choose_user("ann");
+    at("persistentvolumes//v")->live = object("{'metadata':{'uid':'1'},'spec':{'claimRef':{'uid':'2'}}}");
+    exists(CLAIMS, "{" NAMED("c", "2") "}}");
+    assert_plan(NOON_MS, "- persistentvolumes/v\n    CONFLICT: it is bound to persistentvolumeclaims/c -n n\n");
+}
+
+static void a_scale_down_follows_the_policy(UNUSED void **state)
+{
     happens("ann", "changed", "statefulsets.apps/n/s", REPLICAS("1"), REPLICAS("2"));
     choose_user("ann");
-    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
     at("statefulsets.apps/n/s")->live = object(REPLICAS("2"));
-    assert_plan(NOON_MS, "- persistentvolumeclaims/c -n n\n"
-                         "    CONFLICT: it is bound, and its volume may hold data that was written since\n"
-                         "~ statefulsets.apps/s -n n\n    spec.replicas: 2 → 1\n"
-                         "    CONFLICT: this would delete the claims of the replicas that it removes\n");
+    assert_plan(NOON_MS, "~ statefulsets.apps/s -n n\n    spec.replicas: 2 → 1\n"
+                         "    note: this deletes the claims of the replicas that it removes\n");
+}
+
+static void a_statefulset_takes_along_no_adopted_claim(UNUSED void **state)
+{
+    static const char set[] = "{" NAMED("s", "1") ",'creationTimestamp':'2026'},"
+                                                  "'spec':{'volumeClaimTemplates':[{'metadata':{'name':'a-b'}}]}}";
+    happens("ann", "created", "statefulsets.apps/n/s", NULL, set);
+    choose_user("ann");
+    at("statefulsets.apps/n/s")->live = object(set);
+    exists(STATEFULSETS, set);
+    exists(CLAIMS, "{" NAMED("a-b-s-0", "2") ",'creationTimestamp':'2026'," OWNED("apps/v1", "StatefulSet", "1") "}}");
+    assert_plan(NOON_MS, "- statefulsets.apps/s -n n\n");
+
+    exists(CLAIMS, "{" NAMED("a-b-s-1", "3") ",'creationTimestamp':'2025'," OWNED("apps/v1", "StatefulSet", "1") "}}");
+    assert_plan(
+        NOON_MS,
+        "- statefulsets.apps/s -n n\n    CONFLICT: this would also delete persistentvolumeclaims/a-b-s-1 -n n\n");
 }
 
 static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
@@ -289,7 +325,10 @@ int main(void)
         CASE(an_owner_takes_along_what_it_made_but_no_claim),
         CASE(a_list_that_fails_is_not_empty),
         CASE(a_claim_is_awaited_before_its_deletion_begins),
-        CASE(deleting_a_volumes_data_is_a_conflict),
+        CASE(deleting_older_data_is_a_conflict),
+        CASE(a_volume_stays_with_its_claim),
+        CASE(a_scale_down_follows_the_policy),
+        CASE(a_statefulset_takes_along_no_adopted_claim),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
     };
     return RUN_TESTS(tests);

@@ -99,8 +99,9 @@ static struct tally print_plan(const struct undo_session *s, struct undo_object 
         t.actions += acts && !is_held;
         t.conflicts += acts && is_held;
         t.impossible += steps[i]->unavailable != NULL;
-        t.deletes_data |= steps[i]->action == UNDO_DELETE &&
-                          list_has(NAMESPACES " " CRDS " " CLAIMS " " VOLUMES, slice_str(steps[i]->resource));
+        t.deletes_data |=
+            steps[i]->action == UNDO_DELETE &&
+            list_has(NAMESPACES " " CRDS " " CLAIMS " " VOLUMES " " STATEFULSETS, slice_str(steps[i]->resource));
     }
     if (s->plan.skips_undo)
         buf_append_str(&text, "the writes of an earlier undo stay: to continue it, give an earlier --since; to revert "

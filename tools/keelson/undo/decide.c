@@ -147,14 +147,23 @@ static void decide_existing(struct undo_plan *p, struct undo_object *o, bool is_
     struct json *target = object_essence(p->doc, o->live);
     object_revert(p->doc, target, o->target, now);
     o->target = target;
-    if (o->conflict == NULL && is(o, STATEFULSETS) && statefulset_drops_claims(o->live, target))
-        o->conflict = "this would delete the claims of the replicas that it removes";
+    if (!is(o, STATEFULSETS) || !statefulset_drops_claims(o->live, target))
+        return;
+
+    o->note = "this deletes the claims of the replicas that it removes";
+    if (o->conflict == NULL && !statefulset_deletes_claims(o->live, "whenScaled"))
+        o->conflict = "its present policy retains those claims";
 }
 
-static bool is_bound(const struct undo_object *o)
+/* Provisioners name a volume after its claim's UID. */
+static bool has_older_volume(const struct undo_plan *p, const struct undo_object *claim)
 {
-    return (is(o, CLAIMS) && json_string_at(o->live, "spec.volumeName").size > 0) ||
-           (is(o, VOLUMES) && json_string_at(o->live, "spec.claimRef.uid").size > 0);
+    const struct slice name = json_string_at(claim->live, "spec.volumeName");
+    const struct undo_object *volume = undo_plan_find(p, VOLUMES, "", name);
+    for (size_t i = 0; volume != NULL && i < volume->count; i++)
+        if (volume->changes[i].is_chosen && volume->changes[i].event == EVENT_CREATED)
+            return false;
+    return !slice_has_suffix(name, uid_of(claim->live));
 }
 
 static void decide_object(struct undo_plan *p, struct undo_object *o)
@@ -183,8 +192,12 @@ static void decide_object(struct undo_plan *p, struct undo_object *o)
 
     const bool is_restored = later.creation != NULL && later.creation->is_undo;
     o->stays_deleted = is_deleted && !is_restored && o->target != NULL && o->conflict != NULL;
-    if (o->action == UNDO_DELETE && o->conflict == NULL && !is_restored && is_bound(o))
-        o->conflict = "it is bound, and its volume may hold data that was written since";
+    if (o->action != UNDO_DELETE || !is(o, CLAIMS) || json_string_at(o->live, "spec.volumeName").size == 0)
+        return;
+
+    o->note = "this deletes its volume's data, unless the volume is retained";
+    if (o->conflict == NULL && !is_restored && has_older_volume(p, o))
+        o->conflict = "its volume may hold older data";
 }
 
 /* --- claims and volumes --- */

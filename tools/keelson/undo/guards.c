@@ -5,6 +5,8 @@
 #include "common/decimal.h"
 #include "tools/keelson/undo/objects.h"
 
+#define OWNER_DEPTH_MAX 16 /* owner references may form a cycle */
+
 static bool is_of(const struct undo_object *o, const char *resource) { return strcmp(o->resource, resource) == 0; }
 static struct slice live_uid(const struct undo_object *o) { return json_string_at(o->live, "metadata.uid"); }
 
@@ -41,6 +43,12 @@ void undo_neighbors_add(struct undo_neighbors *n, const char *resource, struct s
     json_set_string(n->doc, live, "apiVersion", version);
     json_set_string(n->doc, live, "kind", kind);
     json_set(n->doc, live, "metadata", json_copy(n->doc, json_get(item, "metadata")));
+
+    for (struct json_iterator i = json_iterate(json_at(item, "spec.volumes")); json_next(&i);) {
+        const struct slice claim = json_string_at(i.value, "persistentVolumeClaim.claimName");
+        if (claim.size > 0)
+            json_set_bool(n->doc, json_ensure_object(n->doc, live, "claims"), claim.data, true);
+    }
 
     const struct undo_object o = {.resource = resource,
                                   .namespace = arena_strdup(&n->memory, json_string_at(live, "metadata.namespace")),
@@ -93,6 +101,7 @@ struct guarding {
     const struct undo_neighbors *n;
     struct map deleted; /* from collect_deleted */
     struct map reached; /* the UIDs of the neighbors that must stay */
+    struct map users;   /* "NAMESPACE/CLAIM" → a pod that uses it, and that the plan leaves */
     bool has_added;     /* a conflict, in this round */
 };
 
@@ -115,26 +124,116 @@ static struct undo_object *step_of(const struct guarding *g, const struct undo_o
     return o != NULL && o->is_wanted && slice_equal(live_uid(o), live_uid(neighbor)) ? o : NULL;
 }
 
+static bool is_deleted_by(const struct undo_object *step)
+{
+    return step != NULL && step->action == UNDO_DELETE && step->conflict == NULL;
+}
+
+static const struct undo_object *live_controller(const struct guarding *g, const struct undo_object *o)
+{
+    const struct json *reference = controller_of(o->live);
+    return reference == NULL ? NULL : map_get(&g->n->objects, json_string_at(reference, "uid"));
+}
+
+static bool is_older(const struct undo_object *a, const struct undo_object *b)
+{
+    return slice_compare(json_string_at(a->live, "metadata.creationTimestamp"),
+                         json_string_at(b->live, "metadata.creationTimestamp")) < 0;
+}
+
+/* --- claims --- */
+
+static bool is_claim_of(const struct undo_object *claim, const struct json *set)
+{
+    bool is = false;
+    if (!slice_is(json_string_at(set, "metadata.namespace"), claim->namespace))
+        return false;
+
+    for (struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates")); json_next(&i);) {
+        char *prefix = mem_printf("%.*s-%.*s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                                  SLICE_ARGS(json_string_at(set, "metadata.name")));
+        is |= slice_has_prefix(slice_str(claim->name), slice_str(prefix)) &&
+              decimal_parse(slice_str(claim->name + strlen(prefix)), INT32_MAX) >= 0;
+        mem_free(prefix);
+    }
+    return is;
+}
+
+/* Under the default policy, such a claim has no owner. */
+static bool is_made_by_deleted_set(const struct guarding *g, const struct undo_object *claim)
+{
+    for (const char *begin = claim->name, *end = strrchr(begin, '-'); (begin = strchr(begin, '-')) != end;) {
+        begin++;
+        const struct undo_object *set =
+            undo_plan_find(g->p, STATEFULSETS, claim->namespace, slice_of(begin, (size_t)(end - begin)));
+        if (is_deleted_by(set) && is_claim_of(claim, set->live) && !is_older(claim, set))
+            return true;
+    }
+    return false;
+}
+
+/* True unless the plan deletes or changes the pod or one of its controllers. */
+static bool is_left_running(const struct guarding *g, const struct undo_object *o)
+{
+    for (int depth = 0; o != NULL && depth < OWNER_DEPTH_MAX; depth++, o = live_controller(g, o)) {
+        const struct undo_object *step = step_of(g, o);
+        if (json_at(o->live, "metadata.deletionTimestamp") != NULL ||
+            (step != NULL && step->action != UNDO_NOTHING && step->conflict == NULL))
+            return false;
+    }
+    return true;
+}
+
+static void note_user(struct guarding *g, struct undo_object *pod)
+{
+    for (struct json_iterator i = json_iterate(json_get(pod->live, "claims"));
+         json_next(&i) && is_left_running(g, pod);) {
+        char *key = mem_printf("%s/%s", pod->namespace, i.key.data);
+        g->has_added |= map_put(&g->users, slice_str(key), pod) == NULL;
+        mem_free(key);
+    }
+}
+
+static const struct undo_object *user_of(const struct guarding *g, const struct undo_object *claim)
+{
+    char *key = mem_printf("%s/%s", claim->namespace, claim->name);
+    const struct undo_object *pod = map_get(&g->users, slice_str(key));
+    mem_free(key);
+    return pod;
+}
+
+static void guard_storage_deletion(struct guarding *g, struct undo_object *step)
+{
+    const struct undo_object *pod = is_of(step, CLAIMS) ? user_of(g, step) : NULL;
+    if (pod != NULL)
+        hold(g, step, "it is used by", pod);
+    if (!is_of(step, VOLUMES))
+        return;
+
+    const struct undo_object *claim = map_get(&g->n->objects, json_string_at(step->live, "spec.claimRef.uid"));
+    if (claim != NULL && !is_deleted_by(step_of(g, claim)))
+        hold(g, step, "it is bound to", claim);
+}
+
 /* --- cascading deletions --- */
 
 /* An object that is older than its controller was adopted. */
 static bool is_made_by_owner(const struct guarding *g, const struct undo_object *o)
 {
-    const struct json *reference = controller_of(o->live);
-    const struct undo_object *owner =
-        reference == NULL ? NULL : map_get(&g->n->objects, json_string_at(reference, "uid"));
-    return owner != NULL && slice_compare(json_string_at(o->live, "metadata.creationTimestamp"),
-                                          json_string_at(owner->live, "metadata.creationTimestamp")) >= 0;
+    const struct undo_object *owner = live_controller(g, o);
+    return owner != NULL && !is_older(o, owner);
 }
 
 static bool may_go(const struct guarding *g, const struct undo_object *neighbor)
 {
     const struct undo_object *step = step_of(g, neighbor);
     if (step != NULL)
-        return step->action == UNDO_DELETE && step->conflict == NULL;
+        return is_deleted_by(step);
     if (object_is_derived(neighbor->resource, neighbor->live))
         return true;
-    return !is_of(neighbor, CLAIMS) && !is_of(neighbor, VOLUMES) && is_made_by_owner(g, neighbor);
+    if (is_of(neighbor, CLAIMS))
+        return is_made_by_deleted_set(g, neighbor) && user_of(g, neighbor) == NULL;
+    return !is_of(neighbor, VOLUMES) && is_made_by_owner(g, neighbor);
 }
 
 static void hold_deletion(struct guarding *g, struct undo_object *step, const struct undo_object *kept)
@@ -164,6 +263,7 @@ static void guard_neighbor(struct guarding *g, struct undo_object *o)
 {
     struct undo_object *kept = map_get(&g->reached, live_uid(o));
     const bool has_contents = (is_of(o, NAMESPACES) || is_of(o, CRDS)) && step_of(g, o) == NULL;
+    note_user(g, o);
     if (kept != NULL)
         hold_above(g, o, kept);
     else if (has_contents || !may_go(g, o))
@@ -179,6 +279,10 @@ static const char *find_unlisted(const struct guarding *g, const struct undo_obj
         return first == NULL ? NULL : first->value;
     if (o->action == UNDO_DELETE && is_of(o, CRDS))
         return map_get(&g->n->unlisted, slice_str(o->name));
+    if (o->action == UNDO_DELETE && is_of(o, CLAIMS) && json_at(o->live, "spec.volumeName") != NULL)
+        return map_get(&g->n->unlisted, SLICE("pods"));
+    if (o->action == UNDO_DELETE && is_of(o, VOLUMES) && json_at(o->live, "spec.claimRef.uid") != NULL)
+        return map_get(&g->n->unlisted, SLICE(CLAIMS));
     if (!is_of(o, STATEFULSETS))
         return NULL;
 
@@ -212,25 +316,13 @@ static void require(struct guarding *g, struct undo_object *step, const struct u
         hold(g, step, "it needs an object that is not restored:", needed);
 }
 
-static bool is_claim_of(const struct undo_object *claim, const struct undo_object *set)
-{
-    bool is = false;
-    for (struct json_iterator i = json_iterate(json_at(set->target, "spec.volumeClaimTemplates")); json_next(&i);) {
-        char *prefix = mem_printf("%.*s-%s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")), set->name);
-        is |= slice_has_prefix(slice_str(claim->name), slice_str(prefix)) &&
-              decimal_parse(slice_str(claim->name + strlen(prefix)), INT32_MAX) >= 0;
-        mem_free(prefix);
-    }
-    return is && strcmp(claim->namespace, set->namespace) == 0;
-}
-
 /* The controller would replace a missing claim with an empty one. */
 static void require_claims(struct guarding *g, struct undo_object *set)
 {
     const struct map_entry *e;
     for (size_t at = 0; (e = map_next(&g->deleted, &at)) != NULL;) {
         const struct undo_object *o = e->value;
-        if (o->stays_deleted && is_of(o, CLAIMS) && is_claim_of(o, set))
+        if (o->stays_deleted && is_of(o, CLAIMS) && is_claim_of(o, set->target))
             require(g, set, o);
     }
 }
@@ -260,7 +352,9 @@ static void guard_step(struct guarding *g, struct undo_object *o)
     if (unlisted != NULL) {
         o->conflict = arena_printf(&g->p->memory, "the objects that go with it are unknown, because %s", unlisted);
         g->has_added = true;
-    } else if (o->action != UNDO_DELETE) {
+    } else if (o->action == UNDO_DELETE) {
+        guard_storage_deletion(g, o);
+    } else {
         guard_write(g, o);
     }
 }
@@ -280,4 +374,5 @@ void undo_guard(struct undo_plan *p, const struct undo_neighbors *n)
     }
     map_release(&g.deleted);
     map_release(&g.reached);
+    map_release(&g.users);
 }

@@ -6,7 +6,8 @@
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
-/* The live objects near a plan. Each has only its resource, namespace and name, and its metadata in `live`. */
+/* The live objects near a plan. Each has only its resource, namespace and name, and its metadata in `live`.
+ * A pod also has "claims" there, whose keys are the names of its claims. */
 struct undo_neighbors {
     struct json_doc *doc;
     struct arena memory;

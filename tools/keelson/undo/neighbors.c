@@ -26,7 +26,9 @@ static int list_page(struct undo_session *s, const struct json *resource, const 
     struct buf path = {0};
     buf_append_str(&path, collection);
     kube_path_append(&path, "?limit=500&continue=%.*s", SLICE_ARGS(buf_slice(next)));
-    int status = api_list_metadata(s->api, path.data, d, &page, why);
+    int status = slice_is(json_string_at(resource, "fullName"), "pods") /* their claims are needed too */
+                     ? api_request(s->api, "GET", path.data, NULL, d, &page, why)
+                     : api_list_metadata(s->api, path.data, d, &page, why);
     if (status == 200 && json_get(page, "items") == NULL)
         status = err_set(why, ERR_CORRUPT, "the response is not a list");
 

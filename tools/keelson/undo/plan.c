@@ -281,10 +281,14 @@ static void want_volumes(struct undo_plan *p)
     mem_free(claims);
 }
 
-/* An age selects another span in each run. Once the mistake has left it, only the undo's own writes would remain. */
+/* An age selects another span in each run. Once the mistake has left it, only the undo's own writes would remain.
+ * An undo that changes an object right after its creation has restored a deleted predecessor into it. */
 static bool is_earlier_undo(const struct undo_scope *s, const struct undo_object *o, size_t at)
 {
-    return s->since_ms > 0 && o->changes[at].is_undo && (at == 0 || !o->changes[at - 1].is_chosen);
+    const struct undo_change *c = &o->changes[at];
+    const bool is_restored_into =
+        c->event == EVENT_CREATED && at + 1 < o->count && c[1].is_undo && c[1].event == EVENT_CHANGED;
+    return s->since_ms > 0 && (c->is_undo || is_restored_into) && (at == 0 || !c[-1].is_chosen);
 }
 
 void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)

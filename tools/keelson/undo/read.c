@@ -301,7 +301,7 @@ int undo_read(struct undo_session *s, const struct undo_scope *given, unsigned w
             buf_printf(&s->gaps, "%.*s\n", SLICE_ARGS(line));
     }
     buf_append_slice(&s->gaps, buf_slice(&s->neighbors.failures));
-    s->plan.skips_undo = first.skips_undo;
+    s->plan.skips_undo |= first.skips_undo;
     if (rv == 0) {
         undo_plan_decide(&s->plan, time(NULL) * 1000);
         undo_guard(&s->plan, &s->neighbors);
