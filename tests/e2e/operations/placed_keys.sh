@@ -60,6 +60,14 @@ leftovers() {
     ! cmp -s "$work/own.key" "$pki/ca.key" || fail "the new cluster has the CA of another one"
     succeeds 2 down
 }
+unreadable_encryption_keys() {
+    local keys=$work/1/pki/encryption.json
+    mv "$keys" "$work/keys" && cp -P "$work/dangling" "$keys" || fail "no encryption keys"
+    echo '{archive: {keep: 6d}}' >"$work/change"
+    is_refused encryption.json 1 config apply "$work/change"
+    [ -L "$keys" ] || fail "the encryption keys are replaced"
+    mv "$work/keys" "$keys"
+}
 unreadable_volumes() {
     mkdir -p "$work/1/data/node" && cp -P "$work/dangling" "$work/1/data/node/volumes"
     succeeds 1 down
@@ -72,10 +80,11 @@ certificate leaf -addext basicConstraints=CA:FALSE
 certificate admin -subj /O=system:masters/CN=old -CA "$work/own.crt" -CAkey "$work/own.key"
 ln -s "$work/unmounted/file" "$work/dangling"
 place own.crt:ca.crt own.key:ca.key leaf.key:sa.key && mv "$work/2" "$work/1"
-succeeds 1 init --host h1
+echo '{encryptSecrets: true}' >"$work/config"
+succeeds 1 init --host h1 --config "$work/config"
 take_lines "$out"
 succeeds 1 snapshot save "$work/saved"
-for scenario in ${SCENARIOS:-used unusable foreign leftovers unreadable_volumes}; do
+for scenario in ${SCENARIOS:-used unusable foreign leftovers unreadable_encryption_keys unreadable_volumes}; do
     step "$scenario"
     "$scenario"
 done

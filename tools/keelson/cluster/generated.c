@@ -2,12 +2,11 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/generated.h"
 
-#include <unistd.h>
-
 #include "common/crypto/sha256.h"
 #include "common/encoding/yaml.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 
 /* Takes `path`. */
 static int write_durably(char *path, struct slice text, struct err *reterr)
@@ -55,7 +54,7 @@ static int write_encryption(const struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *all = NULL;
     struct buf yaml = {0}, text = {0};
-    int rv = access(path, F_OK) == 0 ? text_file_read(path, &yaml, reterr) : first_encryption(c, &yaml, reterr);
+    int rv = path_is_absent(path) ? first_encryption(c, &yaml, reterr) : text_file_read(path, &yaml, reterr);
     if (rv == 0 &&
         (yaml_to_json(buf_slice(&yaml), &text, reterr) != 0 || json_parse(d, buf_slice(&text), &all, reterr) != 0))
         rv = err_wrap(reterr, ERR_CORRUPT, "%s", path);
