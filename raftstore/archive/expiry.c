@@ -10,7 +10,7 @@ bool archive_expiry_takes(const struct archive_expiry *expiry, const struct arch
     if (expiry->base == NULL)
         return false;
     if (position >= x->count)
-        return expiry->cause != ARCHIVE_BY_SIZE;
+        return expiry->cause == ARCHIVE_BY_AGE || expiry->cause == ARCHIVE_BY_SPACE;
     return e->after < expiry->base->last && e->last <= expiry->base->last;
 }
 
@@ -39,11 +39,16 @@ static struct archive_expiry for_limits(const struct archive_index *x, const str
 {
     const int64_t by_age = archive_expired_before(x, &(struct archive_limits){demand->limits.keep_ms, UINT64_MAX});
     const int64_t by_both = archive_expired_before(x, &demand->limits);
+    const struct archive_limits backlog = {INT64_MAX, 2 * MIN(demand->limits.bytes_max, UINT64_MAX / 2)};
+    const int64_t by_backlog = archive_expired_before(x, &backlog);
+
     struct archive_expiry expiry = {0};
     for (size_t i = 0; i < x->count; i++) {
         const struct archive_entry *e = &x->entries[i];
         if (e->is_base && e->last <= MIN(by_both, demand->copied))
             expiry = (struct archive_expiry){e, e->last > by_age ? ARCHIVE_BY_SIZE : ARCHIVE_BY_AGE};
+        else if (e->is_base && e->last <= by_backlog)
+            expiry = (struct archive_expiry){e, ARCHIVE_BY_BACKLOG};
     }
     return freed_bytes(&expiry, x) > 0 ? expiry : (struct archive_expiry){0};
 }

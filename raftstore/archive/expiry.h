@@ -13,10 +13,11 @@ struct archive_demand {
 
 struct archive_expiry {
     const struct archive_entry *base; /* the files before it go; NULL: none does */
-    enum { ARCHIVE_BY_AGE, ARCHIVE_BY_SIZE, ARCHIVE_BY_SPACE } cause;
+    enum { ARCHIVE_BY_AGE, ARCHIVE_BY_SIZE, ARCHIVE_BY_SPACE, ARCHIVE_BY_BACKLOG } cause;
 };
 
-/* Needs measured entries. For missing space it chooses the fewest files that free all of it, or none. */
+/* Needs measured entries. For missing space it chooses the fewest files that free all of it, or none.
+ * Files that were not copied go only BY_BACKLOG, beyond twice the size limit, because they would fill the disk. */
 struct archive_expiry archive_expiry_decide(const struct archive_index *x, const struct archive_demand *demand);
 bool archive_expiry_takes(const struct archive_expiry *expiry, const struct archive_index *x, size_t position);
 

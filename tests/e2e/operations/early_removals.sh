@@ -72,7 +72,7 @@ case_archive_size() {
     touch "$work/refuse"
     archived 10
     unsent=$(has_revision "$out" | head -n 1)
-    grow 12
+    grow 10
     [ -e "$unsent" ] || fail "a file went before it was copied"
 
     succeeds 1 stop balance
@@ -84,6 +84,14 @@ case_archive_size() {
         --archive "$archive" --backup-key "$work/1/backup.key" 2>&1) || fail "the new base: $out"
     shows "h1 .*archive.size is too small"
     expect "keelson doctor" "archive.size is too small" "$(host 1 doctor)"
+}
+
+case_backlog() {
+    touch "$work/refuse"
+    grow 20
+    shows "h1 .*twice archive.size"
+    rm "$work/refuse"
+    until_true 90 "the other files are copied" is_copied
 }
 
 # --- backups ---
@@ -165,7 +173,7 @@ new_lines 1
 echo "{arguments: {nodeagent: [--volumes-folder=$volumes]}}" >"$work/config"
 succeeds 2 "${node[@]}" --host h2 --config "$work/config"
 
-[ $# -gt 0 ] || set -- short_archive archive_size backups short_volumes stale_cache
+[ $# -gt 0 ] || set -- short_archive archive_size backlog backups short_volumes stale_cache
 for case in "$@"; do
     step "$case"
     "case_$case"

@@ -174,6 +174,7 @@ static void only_copied_files_that_help_go_early(void **state)
     assert_int_equal(expires_before(&x, (struct archive_demand){brief, 10, 0}, ARCHIVE_BY_AGE), 0);
     assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 0}, ARCHIVE_BY_SIZE), 40);
     assert_int_equal(expires_before(&x, (struct archive_demand){small, 29, 0}, ARCHIVE_BY_SIZE), 20);
+    assert_int_equal(expires_before(&x, (struct archive_demand){small, 10, 0}, ARCHIVE_BY_BACKLOG), 20);
 
     assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 100}, ARCHIVE_BY_SPACE), 20);
     assert_int_equal(expires_before(&x, (struct archive_demand){small, INT64_MAX, 101}, ARCHIVE_BY_SPACE), 30);

@@ -31,7 +31,7 @@ int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, st
 /* No file up to this revision waits for the command. 0 if that is unknown. */
 int64_t archive_copied_revision(const struct cluster *c);
 
-/* archive_expire.c. A file goes only after it was copied, and after a later base was verified. The index is measured. */
+/* archive_expire.c. A file goes only after a later base was verified. The index is measured. */
 /* Returns true if a damaged base needs a replacement. */
 bool archive_expire(const struct cluster *c, struct archive *a, const struct archive_limits *limits);
 /* The free space beyond the disk's reserve; negative if it lacks some of that. */

@@ -83,7 +83,7 @@ int64_t archive_copied_revision(const struct cluster *c)
     char *unsent = mem_printf(UNSENT, c->directory);
     int64_t copied = INT64_MAX;
     if (archive_index_read(unsent, NULL, &markers, &why) != 0) {
-        (void)fprintf(stderr, "no file of the archive expires: %s\n", why.message);
+        (void)fprintf(stderr, "all files of the archive count as not copied: %s\n", why.message);
         copied = 0;
     }
 
@@ -98,8 +98,9 @@ int64_t archive_copied_revision(const struct cluster *c)
     return copied;
 }
 
-/* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between. Returns the
- * path of the oldest marked file, or NULL. The target can restore a time only when it has all files before it. */
+/* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between or the
+ * file expires. Returns the path of the oldest marked file, or NULL.
+ * The target can restore a time only when it has all files before it. */
 static char *next_file(const struct cluster *c, struct archive_entry *ret)
 {
     struct archive_index markers;

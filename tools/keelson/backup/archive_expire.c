@@ -36,11 +36,15 @@ static bool base_is_safe(const struct archive *a, const struct archive_entry *ba
 
 static void record(const struct cluster *c, const struct archive_expiry *expiry)
 {
+    static const char *const causes[] = {
+        [ARCHIVE_BY_SIZE] = "archive.size is too small for archive.keep",
+        [ARCHIVE_BY_SPACE] = "the disk was nearly full",
+        [ARCHIVE_BY_BACKLOG] = "it reached twice archive.size before the backup command had copied it",
+    };
     char time[TIME_TEXT_MAX];
     time_format(expiry->base->end_ms * 1000, 0, time);
-    removals_add(
-        c, REMOVAL_ARCHIVE, "the archive before %s (revision %" PRId64 "), because %s", time, expiry->base->last,
-        expiry->cause == ARCHIVE_BY_SIZE ? "archive.size is too small for archive.keep" : "the disk was nearly full");
+    removals_add(c, REMOVAL_ARCHIVE, "the archive before %s (revision %" PRId64 "), because %s", time,
+                 expiry->base->last, causes[expiry->cause]);
 }
 
 static bool file_remove(const struct archive_index *x, const struct archive_entry *e)

@@ -88,7 +88,7 @@ static int64_t periodic_time_s(const char *path)
     return rest != NULL && strcmp(rest, ".backup") == 0 ? timegm(&parts) : -1;
 }
 
-/* A new backup does not replace one of an earlier cluster on this host, which has another key. */
+/* A new backup does not replace one with another key, which belongs to another cluster. */
 static bool is_replaceable(const struct cluster *c, const struct json *backup)
 {
     const char *path = json_string_at(backup, "file").data;
