@@ -92,6 +92,20 @@ bool state_exists(const struct cluster *c, const char *name)
     return exists;
 }
 
+bool path_is_absent(const char *path)
+{
+    struct stat st;
+    return lstat(path, &st) != 0 && errno == ENOENT;
+}
+
+bool state_is_absent(const struct cluster *c, const char *name)
+{
+    char *path = mem_printf("%s/%s", c->directory, name);
+    const bool is = path_is_absent(path);
+    mem_free(path);
+    return is;
+}
+
 void state_remove(const struct cluster *c, const char *name)
 {
     char *path = mem_printf("%s/%s", c->directory, name);

@@ -58,4 +58,8 @@ struct api *cluster_admin(const struct cluster *c, struct tls **ret_tls, struct 
 int programs_find(struct cluster *c, struct err *reterr); /* sets `programs` */
 int images_find(struct cluster *c, struct err *reterr);   /* sets `images` */
 
+/* True only if the name certainly does not exist. An error or a dangling link is no absence. */
+bool path_is_absent(const char *path);
+bool state_is_absent(const struct cluster *c, const char *name); /* relative to the cluster's directory */
+
 #endif

@@ -6,7 +6,6 @@
 #include "common/encoding/yaml.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
-#include "tools/keelson/pki/keys.h"
 
 /* Takes `path`. */
 static int write_durably(char *path, struct slice text, struct err *reterr)

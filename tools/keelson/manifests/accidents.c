@@ -2,8 +2,8 @@
 #include "common/base.h"
 #include "tools/keelson/manifests/accidents.h"
 
+#include "tools/keelson/cluster/files.h"
 #include "tools/keelson/manifests/directory.h"
-#include "tools/keelson/pki/keys.h"
 #include "tools/keelson/settings/settings.h"
 
 struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied)

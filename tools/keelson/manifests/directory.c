@@ -12,8 +12,8 @@
 
 #include "common/mem.h"
 #include "common/text_file.h"
+#include "tools/keelson/cluster/files.h"
 #include "tools/keelson/manifests/documents.h"
-#include "tools/keelson/pki/keys.h"
 
 static int by_name(const FTSENT **a, const FTSENT **b) { return strcmp((*a)->fts_name, (*b)->fts_name); }
 

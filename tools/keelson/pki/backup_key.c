@@ -9,7 +9,6 @@
 #include "common/hex.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
-#include "tools/keelson/pki/keys.h"
 
 bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
 {

@@ -39,20 +39,6 @@ static struct pki_path pki_path(const struct cluster *c, const char *name, const
     return path;
 }
 
-bool path_is_absent(const char *path)
-{
-    struct stat st;
-    return lstat(path, &st) != 0 && errno == ENOENT;
-}
-
-bool state_is_absent(const struct cluster *c, const char *name)
-{
-    char *path = mem_printf("%s/%s", c->directory, name);
-    const bool is = path_is_absent(path);
-    mem_free(path);
-    return is;
-}
-
 static bool lacks(const struct cluster *c, const char *name, const char *ending)
 {
     return path_is_absent(pki_path(c, name, ending).text);

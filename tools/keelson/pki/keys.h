@@ -11,10 +11,6 @@
 
 #define KEYS_ENCRYPTION "encryption.json"
 
-/* True only if the name certainly does not exist. An error or a dangling link is no absence. */
-bool path_is_absent(const char *path);
-bool state_is_absent(const struct cluster *c, const char *name); /* relative to the cluster's directory */
-
 /* For a new cluster or host: creates the subdirectories, and removes the provisional files. */
 int keys_prepare(const struct cluster *c, struct err *reterr);
 /* Checks the CAs and the ServiceAccount key that exist, and then creates the others. */
