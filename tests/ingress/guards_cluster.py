@@ -1,6 +1,5 @@
 """Turns the rules of guards_oracle.py into objects, and runs the controller, for guards.py."""
 
-import ctypes
 import http.client
 import json
 import os
@@ -10,6 +9,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 
 from fixture import PREFIX, WORK, read, thing
 from guards_oracle import ALIAS, DEFAULT, REGEX, SOLVER
@@ -91,26 +91,14 @@ def object_of(rule, classes):
     return ingress(rule.name, rule.host, rule.path, rule.name, annotations, classes[rule.host])
 
 
-def confinement():
-    """The unit's settings that need no systemd, as a command's prefix."""
-    with open("tools/systemd/keelson-ingress.service") as file:
-        unit = file.read()
-    capabilities = [f"+{name[4:].lower()}" for name in re.search("(?m)^CapabilityBoundingSet=(.*)", unit)[1].split()]
-    prefix = ["setpriv", "--pdeathsig=TERM", "--no-new-privs", "--bounding-set=" + ",".join(["-all", *capabilities])]
-
-    if ctypes.CDLL(None).syscall(444, 0, 0, 1) <= 0:  # landlock_create_ruleset
-        print("  this kernel has no Landlock, so HAProxy can read all files", flush=True)
-        return [*prefix, "env", "NO_LANDLOCK=1"]
-    return [*prefix, "env", *re.findall("(?m)^Environment=(KEELSON_HAPROXY_.*)", unit)]
-
-
 class Controller:
     process = None
 
     def start(self, api=API):
         flags = f"--node-name test --state {WORK}/state --haproxy {WORK}/haproxy --address 127.0.0.1 --apiservers {api}"
-        keys = f"--ca {PKI}/ca.crt --cert {PKI}/admin.crt --key {PKI}/admin.key"
-        command = [*confinement(), f"{WORK}/ingress", "--haproxy-user", "", *flags.split(), *keys.split()]
+        keys = f"--ca {WORK}/keys/ca.crt --cert {WORK}/keys/admin.crt --key {WORK}/keys/admin.key"
+        as_unit = [sys.executable, "tests/ingress/as_unit.py", "nobody", f"{WORK}/state"]
+        command = [*as_unit, f"{WORK}/ingress", *flags.split(), *keys.split()]
         with open(f"{WORK}/ingress.log", "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log)
 

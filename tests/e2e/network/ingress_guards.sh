@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # No request that a guard covers reaches a pod without passing it, while Ingresses, routes, Secrets and Services are
-# added, broken and removed; tests/ingress/guards.py has the steps. The real HAProxy runs with the Landlock rules and
-# the capabilities of the installed unit, and /etc/resolv.conf is a link into /run. Needs root.
+# added, broken and removed; tests/ingress/guards.py has the steps. The real HAProxy runs with the confinement of the
+# installed unit (tests/ingress/as_unit.py), and /etc/resolv.conf is a link into /run. Needs root.
 #   SEED=n   repeats one history          SEEDS=n   runs that many new ones
 #   CASE=x   runs one fixed case          HAPROXY_PROGRAM=PATH   another HAProxy, below /usr
 own_mounts=1
@@ -23,6 +23,7 @@ helpers+=("$!")
 cat >"$work/haproxy" <<SH
 #!/bin/sh
 if [ -z "\$NO_LANDLOCK" ] && ls /run >/dev/null 2>&1; then echo "[ALERT] HAProxy is not confined" >&2; exit 1; fi
+if [ "\$(id -u)" = 0 ] || [ -w /var/tmp ]; then echo "[ALERT] HAProxy is privileged" >&2; exit 1; fi
 if line=\$(grep -m 1 -e 'server 4242000ms' -e poison $state/haproxy.cfg); then echo "[ALERT] \$line" >&2; exit 1; fi
 if [ "\$1" != -c ] && [ -e $work/frozen ] && grep -q 'server 777000ms' $state/haproxy.cfg; then
     echo "[ALERT] frozen" >&2
@@ -30,10 +31,12 @@ if [ "\$1" != -c ] && [ -e $work/frozen ] && grep -q 'server 777000ms' $state/ha
 fi
 exec $haproxy "\$@"
 SH
-chmod +x "$work/haproxy" && cp "$bin/ingress" "$work/ingress" || fail "the programs"
+chmod 755 "$work/haproxy" && install "$bin/ingress" "$work/ingress" || fail "the programs"
 
 step "histories"
 ingress_cluster
+chmod 711 "$work" && install -d -o nobody -m 700 "$state" "$work/keys" &&
+    install -o nobody -m 400 "$CLUSTER_DIR"/pki/{ca.crt,admin.crt,admin.key} "$work/keys" || fail "the user's files"
 kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
     kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
 API=$(api_url) ingress_python guards.py || fail "the histories"
