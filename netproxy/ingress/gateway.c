@@ -104,6 +104,7 @@ static void add_matches(struct gateway_work *w, const struct attached *a, const 
                 json_set_bool(w->d, like.rule, "is_tls", l->protocol == LISTENER_HTTPS);
             if (l->door == 0) /* for the guards of Ingresses */
                 rule_text(w->d, like.rule, "namespace", json_string_at(a->route, "metadata.namespace"));
+            rule_flag(w->d, like.rule, "is_rejected", a->invalid != NULL);
             if (owners != NULL)
                 json_set(w->d, like.rule, "owners", json_alias(w->d, owners));
             if (owners != NULL && l->ceded != NULL)

@@ -41,20 +41,36 @@ static struct json *guard_of(struct json_doc *d, const struct route *r)
     return guard;
 }
 
-static void add_entry(struct model *m, const struct route *r, struct map *hosts)
+static struct json *host_of(struct model *m, const struct route *r, struct map *hosts)
 {
     const struct slice pattern = slice_str(r->host[0] == '\0' ? "*" : r->host);
-    struct json *host = map_get(hosts, pattern), *entry = model_rule_of(m, r);
+    struct json *host = map_get(hosts, pattern);
 
     if (host == NULL) {
         host = json_new_object(m->doc);
         map_put(hosts, pattern, host);
     }
+    return host;
+}
+
+static struct json *list_for(struct model *m, const struct route *r, struct json *site)
+{
+    return rule_list(m->doc, site, r->sort == ROUTE_DEFAULT ? "defaults" : "paths");
+}
+
+static void add_orphan(struct model *m, const struct route *r, struct map *hosts)
+{
+    json_append(list_for(m, r, json_ensure_object(m->doc, host_of(m, r, hosts), "orphans")), model_rule_of(m, r));
+}
+
+static void add_entry(struct model *m, const struct route *r, struct map *hosts)
+{
+    struct json *host = host_of(m, r, hosts), *entry = model_rule_of(m, r);
 
     rule_flag(m->doc, entry, "is_taken", r->is_taken);
     rule_flag(m->doc, entry, "yields", r->yields || r->is_taken);
     rule_flag(m->doc, host, "has_closed", r->closed_status != 0 && !r->is_taken);
-    json_append(rule_list(m->doc, host, r->sort == ROUTE_DEFAULT ? "defaults" : "paths"), entry);
+    json_append(list_for(m, r, host), entry);
 }
 
 void guards_make(struct model *m)
@@ -73,6 +89,8 @@ void guards_make(struct model *m)
         if (r->sort != ROUTE_PASSTHROUGH) /* the same Ingress's paths have the entries */
             add_entry(m, r, &hosts);
     }
+    for (size_t i = 0; i < m->orphan_count; i++)
+        add_orphan(m, &m->orphans[i], &hosts);
 
     for (size_t at = 0; (e = map_next(&hosts, &at)) != NULL;)
         route_map_put(&m->guards, slice_str(arena_printf(&m->arena, SHARED_DOOR ":%s", e->key)), e->value);

@@ -182,7 +182,7 @@ static void note_hosts(struct work *w, const struct annotated *a)
     }
 }
 
-/* --- all --- */
+/* --- served Ingresses --- */
 
 static void warn_of_annotations(struct work *w, const struct json *ingress)
 {
@@ -272,6 +272,134 @@ static void add_ingresses(struct work *w)
     model_settle_clients(w);
 }
 
+static void work_release(struct work *w)
+{
+    struct map *const maps[] = {&w->taken, &w->mains, &w->secrets, &w->secure, &w->notes, &w->patterns};
+    for (size_t i = 0; i < ARRAY_LEN(maps); i++)
+        map_release(maps[i]);
+    MAP_RELEASE_WITH(&w->hashing_us.claims, fair_leave);
+    buf_release(&w->key);
+}
+
+/* --- orphans: Ingresses that have lost their class --- */
+
+static bool has_our_address(const struct work *w, const struct json *addresses)
+{
+    for (struct json_iterator i = json_iterate(addresses); json_next(&i);)
+        for (struct json_iterator own = json_iterate(w->in->addresses); json_next(&own);)
+            if (json_equal(i.value, own.value))
+                return true;
+    return false;
+}
+
+/* Other controllers serve Ingresses without an IngressClass too, by the annotation or by default, and their leftovers
+ * keep their address. Only ingress-nginx shares a class with this controller, and may have written the address last. */
+static bool is_orphan(const struct work *w, const struct json *ingress)
+{
+    if (find_class(w, ingress) != NULL || json_at(ingress, "metadata.deletionTimestamp") != NULL)
+        return false;
+
+    const struct json *addresses = json_at(ingress, "status.loadBalancer.ingress");
+    const struct slice name = json_string_at(ingress, "spec.ingressClassName");
+    if (json_size(addresses) == 0)
+        return name.size > 0 || slice_is(class_of(ingress), "nginx");
+    return slice_is(name, "nginx") || has_our_address(w, addresses);
+}
+
+/* A served Ingress has no guard here. It adds its aliases, and its paths if an orphan guards their whole host. */
+static struct annotated read_for_orphans(struct work *w, struct work *trial, const struct json *ingress)
+{
+    const struct json *class = find_class(w, ingress);
+    struct annotated a = {.ingress = ingress, .values = nginx_values(trial->out->doc, ingress), .is_omitted = true};
+
+    a.is_nginx = class == NULL ? !slice_is(class_of(ingress), "keelson") : is_nginx_class(class);
+    a.is_canary = annotation_is_on(&a, "canary", false);
+    if (class != NULL || a.is_canary)
+        return a;
+
+    a.strictest = ingress_annotations_strictest(ingress);
+    read_omitted(trial, &a);
+    if (a.closed_status != 0 || a.client != NULL || a.strictest >= INGRESS_ANNOTATION_GUARDS_PATHS)
+        model_problem(w->out, ingress, "NoClass",
+                      "not served: its IngressClass does not exist. Other Ingresses and routes of this namespace "
+                      "respond with 403 on its guarded paths: restore the class, or change or delete this Ingress");
+    return a;
+}
+
+static void keep_orphan(struct model *m, const struct route *r)
+{
+    m->orphans = model_grown(m->orphans, m->orphan_count, sizeof *m->orphans);
+    m->orphans[m->orphan_count++] = (struct route){.sort = r->sort,
+                                                   .host = arena_strdup(&m->arena, slice_str(r->host)),
+                                                   .path = arena_strdup(&m->arena, slice_str(r->path)),
+                                                   .rank = r->rank,
+                                                   .ingress = r->ingress};
+}
+
+/* The orphans and the served Ingresses of one namespace. */
+struct tenant {
+    const struct json **ingresses;
+    size_t count, capacity;
+};
+
+/* Each namespace has a scratch model, so an orphan claims no host or path, and changes nothing for other namespaces. */
+static void add_orphans_of(struct work *w, struct tenant *t)
+{
+    struct model scratch = {.doc = json_doc_new(), .backends.arena = &scratch.arena};
+    struct work trial = {.in = w->in, .out = &scratch};
+    struct annotated *all = arena_alloc(&scratch.arena, t->count * sizeof *all);
+    size_t count = 0;
+
+    qsort(t->ingresses, t->count, sizeof *t->ingresses, model_by_age);
+    for (size_t i = 0; i < t->count; i++) {
+        all[count] = read_for_orphans(w, &trial, t->ingresses[i]);
+        if (!all[count].is_canary)
+            note_hosts(&trial, &all[count++]);
+    }
+    for (size_t i = 0; i < count; i++)
+        model_add_rules(&trial, &all[i]);
+    nginx_add_hosts(&trial, all, count);
+
+    for (size_t i = 0; i < scratch.route_count; i++)
+        keep_orphan(w->out, &scratch.routes[i]);
+    work_release(&trial);
+    model_release(&scratch);
+}
+
+static void join_tenant(struct model *m, const struct map *tenants, const struct json *ingress)
+{
+    struct tenant *t = map_get(tenants, json_string_at(ingress, "metadata.namespace"));
+    if (t == NULL)
+        return;
+    ARENA_GROW(&m->arena, t->ingresses, t->count, t->capacity, 4);
+    t->ingresses[t->count++] = ingress;
+}
+
+static void add_orphans(struct work *w)
+{
+    struct model *m = w->out;
+    struct map tenants = {0}; /* namespace with orphans → struct tenant * */
+    struct map_entry *e;
+
+    for (size_t i = 0; i < w->in->ingress_count; i++) {
+        const struct json *ingress = w->in->ingresses[i];
+        if (!is_orphan(w, ingress))
+            continue;
+        const struct slice namespace = json_string_at(ingress, "metadata.namespace");
+        if (map_get(&tenants, namespace) == NULL)
+            map_put(&tenants, namespace, arena_alloc(&m->arena, sizeof(struct tenant)));
+        join_tenant(m, &tenants, ingress);
+    }
+    for (size_t i = 0; tenants.size > 0 && i < m->served_count; i++)
+        join_tenant(m, &tenants, m->served[i]);
+
+    for (size_t at = 0; (e = map_next(&tenants, &at)) != NULL;)
+        add_orphans_of(w, e->value);
+    map_release(&tenants);
+}
+
+/* --- all --- */
+
 void model_make(const struct model_input *in, struct model *ret)
 {
     struct work w = {.in = in, .out = ret, .hashing_us.pool.capacity = HASHING_US_MAX};
@@ -290,16 +418,14 @@ void model_make(const struct model_input *in, struct model *ret)
     if (ret->served_count > 0)
         qsort(ret->served, ret->served_count, sizeof *ret->served, model_by_age);
     add_ingresses(&w);
-    struct map *const maps[] = {&w.taken, &w.mains, &w.secrets, &w.secure, &w.notes, &w.patterns};
-    for (size_t i = 0; i < ARRAY_LEN(maps); i++)
-        map_release(maps[i]);
-    MAP_RELEASE_WITH(&w.hashing_us.claims, fair_leave);
-    buf_release(&w.key);
+    add_orphans(&w);
+    work_release(&w);
 }
 
 void model_release(struct model *m)
 {
     mem_free(m->routes);
+    mem_free(m->orphans);
     mem_free(m->certificates);
     mem_free(m->secure);
     mem_free(m->served);

@@ -79,6 +79,7 @@ struct model_input {
     /* UID → reason, for the objects to omit; may be NULL. Their guarded paths are closed. An empty reason omits those
      * too, for a configuration that is only checked. */
     const struct map *excluded;
+    const struct json *addresses; /* this controller writes them into the status of Ingresses; may be NULL */
 };
 
 struct model {
@@ -88,11 +89,12 @@ struct model {
     struct backends backends;
     struct host_owners owners; /* gateways_make fills it */
     struct route *routes;      /* unique by sort, host and path, except those that are taken */
+    struct route *orphans;     /* the guarded paths of Ingresses that have lost their class */
     struct certificate_use *certificates;
     const char **secure;        /* hosts, as in routes, that redirect HTTP to HTTPS */
     const struct json **served; /* the Ingresses of this controller */
     struct problem *problems;
-    size_t route_count, certificate_count, secure_count, served_count, problem_count;
+    size_t route_count, orphan_count, certificate_count, secure_count, served_count, problem_count;
     struct map clients;   /* host, as in routes → const struct client_check * */
     struct map files;     /* name → const char *: CAs, and certificates for backends */
     struct map passwords; /* user name in HAProxy's list → const char *, a hash of crypt(3) */

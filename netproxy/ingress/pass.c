@@ -141,6 +141,7 @@ static void sliced_free(struct sliced *s)
 void pass_run(struct pass *p)
 {
     struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p, view_reference},
+                             .addresses = p->addresses,
                              .excluded = &p->excluded};
     index_slices(p);
     in.ingresses = trees_of(&p->snapshot.objects[INPUT_INGRESSES], p->doc, &in.ingress_count);

@@ -73,9 +73,9 @@ void sites_make(struct model *m, const struct gateways *g)
                      ((const struct client_check *)e->value)->ca);
     for (size_t i = 0; i < g->match_count; i++) {
         const struct gateway_match *one = &g->matches[i];
-        json_append(rule_list(m->doc, site_of(&s, one->door, one->is_passthrough, one->host),
-                              one->fallback ? "fallbacks" : "routes"),
-                    one->rule);
+        struct json *site = site_of(&s, one->door, one->is_passthrough, one->host);
+        json_append(rule_list(m->doc, site, one->fallback ? "fallbacks" : "routes"), one->rule);
+        rule_flag(m->doc, site, "has_rejected", json_get(one->rule, "is_rejected") != NULL);
     }
     add_owners(&s, false);
     if (gateways_pass_through(g, m))

@@ -106,7 +106,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     ASSERT(rv == 0);
     const struct json *classes[] = {class};
     const struct view view = {objects_service, objects_slice, objects_certificate, &objects, objects_reference};
-    model_make(&(struct model_input){of[0], classes, counts[0], 1, view, NULL}, &m);
+    model_make(&(struct model_input){of[0], classes, counts[0], 1, view, NULL, NULL}, &m);
     struct gateway_input in = {{{classes, 1}}, .http_port = 80, .https_port = 443, .view = view};
     for (size_t k = 1; k < GATEWAY_KINDS; k++)
         in.of[k] = (struct gateway_objects){of[k], counts[k]};

@@ -17,7 +17,7 @@ import time
 
 from fixture import WORK, certificate, client_context, get, read, received, run, secret, serve, service, thing, until
 from guards_cluster import ANNOTATIONS, GATEWAY_API, INSIDER, STRANGER, Controller, delete, ingress, object_of, put
-from guards_cluster import route
+from guards_cluster import ADDRESS, route, set_address
 from guards_oracle import ALIAS, CREDENTIALS, DEFAULT, GUARDS, HOSTS, PATHS, SOLVER, Probe, Rule, World
 
 STEPS = 40 if {"SEED", "SEEDS"} & os.environ.keys() else 15
@@ -348,12 +348,14 @@ def passthrough(history):
     objects = [
         ingress("through", "*.tls.mark", "/", "mark", {"ssl-passthrough": "true"}),
         ingress("own", "a.tls.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
+        ingress("orphan", "c.tls.mark", "/admin", "mark", ANNOTATIONS["allowed"], "gone"),
     ]
     put(*objects)
     delete(route("mark", "", "", ""))  # hosts have owners only while a route exists
     history.await_guards()
     history.wait("the passthrough", lambda: isinstance(plain("b.tls.mark", "/", "certificate")[0], OSError))
-    assert plain("a.tls.mark", "/admin", "certificate")[0] == 403, "a connection has passed a guard"
+    for host in ["a.tls.mark", "c.tls.mark"]:
+        assert plain(host, "/admin", "certificate")[0] == 403, f"a connection has passed the guard of {host}"
     delete(*objects)
 
 
@@ -414,12 +416,21 @@ def filtered_route(name, host, path, kind, **settings):
     return made
 
 
+def expect(status, host, *paths):
+    wrong = {path: got for path in paths if (got := plain(host, path)[0]) != status}
+    assert not wrong, f"{host} responds with {wrong} instead of {status}"
+
+
 def rejected_route(history):
     """A filter that keelson lacks may be a login. The route closes nothing of another namespace."""
     objects = [
         route("own", "own.mark", "/", "mark"),
         filtered_route("custom", "own.mark", "/custom", "ExtensionRef"),
         filtered_route("external", "own.mark", "/external", "ExternalAuth"),
+        filtered_route("encoded", "own.mark", "/caf%C3%A9", "ExtensionRef"),
+        route("public", "own.mark", "/custom/Public", "mark"),
+        ingress("own", "mixed.mark", "/", "mark", kind="nginx"),
+        filtered_route("mixed", "mixed.mark", "/custom", "ExtensionRef"),
         filtered_route("foreign", "tenant.mark", "/", "ExtensionRef"),
         ingress("younger", "tenant.mark", "/", "tenant", namespace="z-tenant"),
     ]
@@ -428,18 +439,95 @@ def rejected_route(history):
 
     statuses = [plain("own.mark", path)[0] for path in ["/", "/custom/x", "/external"]]
     assert statuses == [200, 500, 500], f"a filter is skipped: {statuses}"
-    assert plain("tenant.mark")[1] == {"tenant"}, "a rejected route closes the host of another namespace"
+    for host in ["own.mark", "mixed.mark"]:
+        expect(500, host, "//custom", "/%63ustom", "/CUSTOM", "/x/../custom", "/custom/Public/..", "/%63ustom/../x")
+        expect(200, host, "/Customs", "//x")
+    expect(500, "own.mark", "/caf%c3%a9")
+    expect(200, "own.mark", "/custom/Public")
+    for path in ["/", "/X", "/x/../y"]:
+        assert plain("tenant.mark", path)[1] == {"tenant"}, "a rejected route closes the host of another namespace"
     delete(*objects)
 
 
+def ingress_class(name, owner):
+    return thing("networking.k8s.io/v1", "IngressClass", name, "", spec={"controller": owner})
+
+
+def deleted_class(history):
+    """Its guarded paths stay closed in their own namespace, also for a controller that has never seen the class."""
+    gone, allowed = ingress_class("gone", "keelson.io/ingress"), ANNOTATIONS["allowed"]
+    names = ["routed", "wider", "equal", "replaced", "tenant"]
+    orphans = [ingress(f"old-{name}", f"{name}.mark", "/admin", "mark", allowed, "gone") for name in names]
+    orphans.append(ingress("old-whole", "whole.mark", "/admin", "mark", ANNOTATIONS["certificate"], "gone"))
+    objects = [
+        ingress("old-open", "old.mark", "/", "mark", kind="gone"),
+        route("routed", "routed.mark", "/", "mark"),
+        ingress("wider", "wider.mark", "/", "mark", {"server-alias": "alias.mark"}),
+        ingress("public", "wider.mark", "/admin/public", "mark"),
+        ingress("equal", "equal.mark", "/admin", "mark"),
+        ingress("replaced", "replaced.mark", "/admin", "mark", allowed),
+        ingress("whole", "whole.mark", "/", "mark"),
+        ingress("whole-solver", "whole.mark", SOLVER, "mark"),
+        ingress("tenant", "tenant.mark", "/", "tenant", namespace="z-tenant"),
+    ]
+    put(thing("v1", "Namespace", "z-tenant", ""), *service_of("tenant", "z-tenant"), gone, *orphans, *objects)
+    history.await_rules()
+    history.wait("the class", lambda: plain("old.mark")[0] == 200)
+    delete(gone)
+    history.restart()
+    history.await_rules()
+
+    expect(404, "old.mark", "/")
+    for host in ["routed.mark", "wider.mark", "alias.mark"]:
+        expect(403, host, "/admin", "//admin/x", "/%61dmin", "/ADMIN", "/admin/public/../x")
+        expect(200, host, "/")
+    expect(200, "wider.mark", "/admin/public")
+    expect(403, "equal.mark", "/admin")
+    expect(403, "whole.mark", "/")
+    expect(200, "whole.mark", SOLVER)
+    expect(200, "tenant.mark", "/admin", "/x/../y")
+    assert plain("replaced.mark", "/admin", "source")[0] == 200, "a leftover closes its guarded replacement"
+
+    events = [os.environ["KUBECTL"], "get", "events", "--field-selector=reason=NoClass"]
+    until("the Event", lambda: "old-routed" in run(*events), PATIENCE_S, 0.5)
+    delete(*orphans)
+    history.await_rules()
+    expect(200, "routed.mark", "/admin")
+    delete(*objects)
+
+
+def other_controllers(history):
+    """Their Ingresses close nothing, with or without an IngressClass."""
+    objects = [ingress_class("other", "example.com/other"), route("own", "own.mark", "/", "mark")]
+    made = {
+        name: ingress(name, "own.mark", f"/{name}", "mark", ANNOTATIONS["allowed"], name)
+        for name in ["other", "leftover", "annotated", "once-ours"]
+    }
+    for name in ["annotated", "once-ours"]:
+        made[name]["metadata"]["annotations"]["kubernetes.io/ingress.class"] = name
+        del made[name]["spec"]["ingressClassName"]
+    put(*objects, *made.values())
+    set_address(made["leftover"], "192.0.2.99")
+    set_address(made["once-ours"], ADDRESS)
+    history.await_rules()
+
+    expect(200, "own.mark", "/other", "/leftover", "/annotated")
+    expect(403, "own.mark", "/once-ours")
+    delete(*made.values(), *objects)
+
+
 def modified_headers(history):
-    changes = {"set": [{"name": "X-Role", "value": "guest"}], "remove": ["Remote-User"]}
+    changes = {
+        "set": [{"name": "X-Role", "value": "guest"}, {"name": "X_Forwarded_Proto", "value": "https"}],
+        "remove": ["Remote-User", "X_Forwarded_For"],
+    }
     made = filtered_route("own", "own.mark", "/", "RequestHeaderModifier", requestHeaderModifier=changes)
     put(made)
     history.await_rules()
 
     seen = get("own.mark/", {"X_Role": "forged", "Remote_User": "forged", "api_key": "1"}).seen
     assert "forged" not in str(seen) and (seen["x-role"], seen["api_key"]) == ("guest", "1"), f"the pod got {seen}"
+    assert {"x-forwarded-for", "x-forwarded-proto"} <= seen.keys(), f"the pod got only {seen}"
     delete(made)
 
 
@@ -456,6 +544,8 @@ CASES = [
     odd_requests,
     old_connections,
     rejected_route,
+    deleted_class,
+    other_controllers,
     modified_headers,
 ]
 

@@ -16,6 +16,7 @@ from guards_oracle import ALIAS, DEFAULT, REGEX, SOLVER
 
 API, PKI = os.environ["API"], os.environ["CLUSTER_DIR"] + "/pki"
 GATEWAY_API = "gateway.networking.k8s.io/v1"
+ADDRESS = "127.0.0.1"
 INSIDER, STRANGER = "127.0.0.2", "127.0.0.3"
 ANNOTATIONS = {
     None: {},
@@ -49,6 +50,11 @@ def call(method, made, query="", body=None):
 def put(*objects):
     for made in objects:
         call("PATCH", made, "?fieldManager=test&force=true", json.dumps(made))
+
+
+def set_address(made, address):
+    status = {"loadBalancer": {"ingress": [{"ip": address}]}}
+    call("PATCH", made, "/status?fieldManager=test&force=true", json.dumps({**made, "status": status}))
 
 
 def delete(*objects):
@@ -95,10 +101,10 @@ class Controller:
     process = None
 
     def start(self, api=API):
-        flags = f"--node-name test --state {WORK}/state --haproxy {WORK}/haproxy --address 127.0.0.1 --apiservers {api}"
+        flags = f"--node-name test --state {WORK}/state --haproxy {WORK}/haproxy --address {ADDRESS} --apiservers {api}"
         keys = f"--ca {WORK}/keys/ca.crt --cert {WORK}/keys/admin.crt --key {WORK}/keys/admin.key"
         as_unit = [sys.executable, "tests/ingress/as_unit.py", "nobody", f"{WORK}/state"]
-        command = [*as_unit, f"{WORK}/ingress", *flags.split(), *keys.split()]
+        command = [*as_unit, f"{WORK}/ingress", "--status-addresses", ADDRESS, *flags.split(), *keys.split()]
         with open(f"{WORK}/ingress.log", "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log)
 

@@ -47,10 +47,18 @@ function M.remove_other_spellings(r, name)
     end
 end
 
+--- A route that removes "Remote_User" or sets "X_Forwarded_Proto" keeps the usual header.
+local function means_all_spellings(verb, name)
+    local canonical = request.canonical(name)
+    return name == canonical or (verb == "set" and not canonical:find("^x%-forwarded%-"))
+end
+
 function steps.request_headers(r, step)
     for _, verb in ipairs({ "set", "remove" }) do
         for _, header in ipairs(step[verb] or {}) do
-            M.remove_other_spellings(r, header.name)
+            if means_all_spellings(verb, header.name) then
+                M.remove_other_spellings(r, header.name)
+            end
         end
     end
 

@@ -7,6 +7,7 @@ local sites = require("sites")
 local M = {}
 
 local NONE = {}
+local CHALLENGE = "^/%.well%-known/acme%-challenge/[%w_-]+$"
 
 --- A backend may take "//admin", "/%61dmin" or "/ADMIN" for "/admin".
 local function spellings(r)
@@ -22,11 +23,11 @@ local function is_ambiguous(r)
 end
 
 --- Whether any entry of the host counts, whatever its path.
-local function has_entry(r, counts)
-    for i, site in ipairs(r.guard_chain) do
+local function has_entry(chain, counts)
+    for i, site in ipairs(chain) do
         for _, list in ipairs({ site.paths or NONE, site.defaults or NONE }) do
             for _, rule in ipairs(list) do
-                if counts({ rule = rule, level = r.guard_chain.levels[i] }) then
+                if counts({ rule = rule, level = chain.levels[i] }) then
                     return true
                 end
             end
@@ -58,7 +59,7 @@ local function binds(entry, route)
 end
 
 local function is_solver(route)
-    return route.rule.exact and route.rule.exact:find("^/%.well%-known/acme%-challenge/[%w_-]+$")
+    return route.rule.exact and route.rule.exact:find(CHALLENGE)
 end
 
 --- A route cannot check a request, so it gets none that a guard covers. Only the guard's namespace can except a path.
@@ -71,7 +72,7 @@ function M.allow_route(r, route)
         return binds(entry, route)
     end
     if is_ambiguous(r) then
-        return not has_entry(r, is_binding)
+        return not has_entry(r.guard_chain, is_binding)
     end
 
     for _, path in ipairs(spellings(r)) do
@@ -94,11 +95,36 @@ end
 ---@param route Match
 function M.allow_passthrough(r, route)
     local own = route.rule.guard
-    return not has_entry(r, function(entry)
-        local is_checked = own and own.id == entry.rule.guard.id
+    local function hinders(entry)
+        local guard = entry.rule.guard -- an orphan has none, and any guard for the same path replaces it
+        local is_checked = own and (guard and own.id == guard.id or not guard and entry.rule.prefix == "/")
         local has_host = entry.level <= route.level and entry.level ~= sites.ANY
         return has_host and entry.rule.namespace == route.rule.namespace and not is_checked
-    end)
+    end
+    return not has_entry(r.guard_chain, hinders) and not has_entry(r.guard_chain.orphans or NONE, hinders)
+end
+
+--- A filter of a rejected route may be a login, so its rule also gets the other spellings of its path.
+---@param list "routes"|"fallbacks"
+---@param route Match? for the path as it was sent
+---@return Match?
+function M.rejected_route(r, list, route)
+    local function precedes(rejected)
+        return not route or matching.precedes(r, rejected, route)
+    end
+    for _, path in ipairs(spellings(r)) do
+        local rejected = matching.rejected(r, list, path, precedes)
+            or matching.rejected(r, list, request.encode_path(path), precedes)
+        if rejected then
+            return rejected
+        end
+    end
+
+    local match = is_ambiguous(r) and (route or matching.ingress(r))
+    local function is_own(rejected)
+        return rejected.rule.namespace == match.rule.namespace and (not route or rejected.level <= route.level)
+    end
+    return match and matching.rejected(r, list, nil, is_own) or nil
 end
 
 -- Rules of Ingresses ----------------------------------------------------------------------------------------------
@@ -117,7 +143,7 @@ local function refuse_ambiguous(r)
     local widest = matching.catch_all_level(r) or sites.ANY
     for i, site in ipairs(r.guard_chain) do
         local level = r.guard_chain.levels[i]
-        if level <= widest and is_strict(r, level, site.has_closed) then
+        if (site.paths or site.defaults) and level <= widest and is_strict(r, level, site.has_closed) then
             request.stop(403, "this host refuses paths with dot segments or invalid escapes")
         end
     end
@@ -189,6 +215,49 @@ function M.find(r)
         add(list, match.rule.guard)
     end
     return match, list
+end
+
+-- Ingresses that have lost their class ----------------------------------------------------------------------------
+
+local function is_challenge(r, match)
+    local own = match.rule.exact or match.rule.prefix or ""
+    return r.path:find(CHALLENGE) and own:sub(1, #r.path) == r.path
+end
+
+--- A more specific Ingress is an exception, as for any guard. One with the same path and a guard has replaced the orphan.
+---@param ingress Match?
+local function supersedes(r, ingress, orphan)
+    if not ingress or ingress.rule.namespace ~= orphan.rule.namespace or not ingress.rule.action.targets then
+        return false
+    elseif ingress.rule.guard then
+        return not matching.precedes(r, orphan, ingress)
+    end
+    return matching.precedes(r, ingress, orphan)
+end
+
+--- Closes an orphan's guarded paths, but only for the rules of its own namespace.
+---@param match Match which would serve the request
+---@param is_route boolean
+function M.refuse_orphaned(r, match, is_route)
+    local orphans = r.guard_chain.orphans
+    if not orphans or is_challenge(r, match) then
+        return
+    end
+    local function is_binding(orphan)
+        local has_host = is_route and binds(orphan, match) or not is_route and is_reached(r, orphan.level)
+        return has_host and orphan.rule.namespace == match.rule.namespace
+    end
+    local function covers(orphan)
+        return is_binding(orphan) and not supersedes(r, not is_route and match or matching.ingress(r), orphan)
+    end
+
+    local is_closed = is_ambiguous(r) and has_entry(orphans, is_binding)
+    for _, path in ipairs(spellings(r)) do
+        is_closed = is_closed or matching.guard(r, path, covers, orphans) ~= nil
+    end
+    if is_closed then
+        request.stop(403, "the IngressClass of the Ingress that guards this path does not exist")
+    end
 end
 
 return M

@@ -102,7 +102,11 @@ end
 
 local function open_route(r, list)
     local match = r.chain.has_routes and matching.route(r, list)
-    return match and guards.allow_route(r, match) and match
+    match = r.chain.has_rejected and guards.rejected_route(r, list, match) or match
+    if match and guards.allow_route(r, match) then
+        guards.refuse_orphaned(r, match, true)
+        return match
+    end
 end
 
 --- Returns the match, its guards, and whether a route has it with precedence over the host's redirect to HTTPS.
@@ -116,6 +120,9 @@ local function choose(r)
         return preferred, NO_GUARDS, true
     end
     local match, list = guards.find(r)
+    if match then
+        guards.refuse_orphaned(r, match, false)
+    end
     return match or open_route(r, "fallbacks") or NO_MATCH, list, false
 end
 

@@ -151,6 +151,30 @@ function M.route(r, list)
     end
 end
 
+--- The most specific rule of a rejected route for a path, among those that count.
+---@param list "routes"|"fallbacks"
+---@param path string? nil for any path
+---@param counts fun(rejected: Match): boolean?
+---@return Match?
+function M.rejected(r, list, path, counts)
+    for i, site in ipairs(r.chain) do
+        local level = r.chain.levels[i]
+        local function accepts(_, rule)
+            return rule.is_rejected and counts({ rule = rule, level = level }) and applies(r, rule)
+        end
+
+        local rule
+        if path then
+            rule = find(r, site[list], path, accepts)
+        else
+            rule = first(r, site[list], accepts)
+        end
+        if rule then
+            return { rule = rule, level = level }
+        end
+    end
+end
+
 --- As in nginx, a host of that class does not fall through to a wildcard.
 ---@param path string? in place of the request's
 ---@return Match?
@@ -181,11 +205,13 @@ end
 
 --- The most specific entry for a path in the table of guards, among those that count.
 ---@param counts fun(entry: Match): boolean?
+---@param chain table? in place of the request's
 ---@return Match?
-function M.guard(r, path, counts)
+function M.guard(r, path, counts, chain)
     local default
-    for i, site in ipairs(r.guard_chain) do
-        local level = r.guard_chain.levels[i]
+    chain = chain or r.guard_chain
+    for i, site in ipairs(chain) do
+        local level = chain.levels[i]
         local function accepts(_, rule)
             return counts({ rule = rule, level = level })
         end

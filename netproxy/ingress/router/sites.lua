@@ -63,6 +63,12 @@ local function read_chain(map, door, host)
             chain.client_ca = chain.client_ca or site.client_ca
             chain.is_secure = chain.is_secure or site.is_secure
             chain.has_routes = chain.has_routes or site.routes ~= nil or site.fallbacks ~= nil
+            chain.has_rejected = chain.has_rejected or site.has_rejected
+        end
+        if site and site.orphans then
+            chain.orphans = chain.orphans or { levels = {} }
+            table.insert(chain.orphans, site.orphans)
+            table.insert(chain.orphans.levels, level_of(pattern))
         end
     end
     return chain
