@@ -39,6 +39,7 @@ mount --bind "$work/disk" "$files/mounted" || fail "mount"
 for file in empty comment list renamed mounted/a emptied/b; do namespace "${file%/*}" >"$files/$file.yaml"; done
 { map first && namespace cut; } >"$files/cut.yaml"
 map halved lost >"$files/halved.yaml"
+printf 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: named\n  namespace: kube-public\n' >"$files/named.yaml"
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
@@ -76,16 +77,20 @@ until_true 20 "the last object of a file, and the last file of a subdirectory, a
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "accidents prune nothing"
+echo '{' >"$files/invalid.yaml"
+map halved | head -n 4 >"$files/halved.yaml"
+reports invalid.yaml
+rm "$files/invalid.yaml"
 : >"$files/empty.yaml"
 printf ' \n# Error\n---\n' >"$files/comment.yaml"
 echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
 : >"$files/successor.yaml"
 map first | head -c -1 >"$files/cut.yaml"
-map halved | head -n 4 >"$files/halved.yaml"
+sed -i '$d' "$files/named.yaml"
 rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
 umount "$files/mounted"
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
-    {cut,halved}".yaml: the file has lost its end" "emptied: the directory has no manifests"; do
+    {cut,halved,named}".yaml: the file has lost its end" "emptied: the directory has no manifests"; do
     reports "$text"
 done
 outlasts_delay

@@ -24,6 +24,22 @@ static int64_t count_values(const struct json *v)
     return count;
 }
 
+/* A cut between an object's name and its namespace gives it another ID. NULL: the object is new. */
+static const struct json *earlier_entry(const struct reading *r, const char *path, const struct json *object,
+                                        const char *id)
+{
+    const struct json *entry = json_get(r->applied, id);
+    if (entry != NULL || json_string_at(object, "metadata.namespace").size > 0)
+        return entry;
+
+    for (struct json_iterator i = json_iterate(r->applied); json_next(&i);)
+        if (slice_is(json_string_at(i.value, "source.path"), path) &&
+            json_same(json_get(i.value, "kind"), json_get(object, "kind")) &&
+            json_same(json_get(i.value, "name"), json_at(object, "metadata.name")))
+            return i.value;
+    return NULL;
+}
+
 void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
                  const char *last_id)
 {
@@ -43,7 +59,7 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
 
     json_set_bool(r->d, file, "isJSON", json_check(text, NULL) == 0);
     json_set_bool(r->d, file, "lastHasShrunk",
-                  count_values(last) < json_int_at(json_get(r->applied, last_id), "values", 0));
+                  count_values(last) < json_int_at(earlier_entry(r, path, last, last_id), "values", 0));
     json_set(r->d, r->files, path, file);
 }
 
@@ -130,8 +146,16 @@ static void check_entry(struct reading *r, const struct json *entry, const struc
         json_set_str(r->d, r->accidents, path.data, "the file has no objects");
     else if (file == NULL)
         check_removed_file(r, entry, missing);
-    else if (is_truncated(file, entry, missing))
-        json_set_str(r->d, r->accidents, path.data, "the file has lost its end");
+}
+
+void reading_find_cuts(struct reading *r, const struct json *missing)
+{
+    for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
+        const struct slice path = json_string_at(i.value, "source.path");
+        const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
+        if (file != NULL && is_truncated(file, i.value, missing))
+            json_set_str(r->d, r->accidents, path.data, "the file has lost its end");
+    }
 }
 
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders)

@@ -23,7 +23,9 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
                  const char *last_id);
 /* Records in an applied object's entry where it comes from, for the time when it is missing. */
 void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry);
-/* Fills `accidents`. `missing` has the entries of the objects that would be pruned, by ID. The files in `placeholders`
+/* Adds the truncated files to `accidents`. `missing` has the entries of the objects that would be pruned, by ID. */
+void reading_find_cuts(struct reading *r, const struct json *missing);
+/* Adds the other accidents, and requires that all files were read. The files in `placeholders`
  * were already empty while no object was missing. */
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders);
 

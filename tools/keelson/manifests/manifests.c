@@ -190,9 +190,15 @@ static struct json *unconfirmed_missing(struct pass *p, bool confirms)
     return missing;
 }
 
+/* A cut is reported even beside an invalid file, because applying the rest would erase its sign. */
 static void report_accidents(struct pass *p, bool confirms)
 {
-    reading_find_accidents(&p->reading, unconfirmed_missing(p, confirms), json_get(p->state, "placeholders"));
+    const bool has_read_all = p->problem_count == 0;
+    const struct json *missing = unconfirmed_missing(p, confirms && has_read_all);
+    reading_find_cuts(&p->reading, missing);
+    if (has_read_all)
+        reading_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
+
     for (struct json_iterator i = json_iterate(p->reading.accidents); json_next(&i);) {
         char *text = mem_printf("%s, so nothing is pruned. To delete the missing objects, run: touch %s/" CONFIRMATION,
                                 json_string(i.value).data, p->c->directory);
@@ -383,7 +389,7 @@ static int converge(struct pass *p, const struct json *files, struct err *reterr
     p->reading = reading_begin(p->d, p->directory, p->applied);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
-    if (files != NULL && p->c->prune_manifests && p->problem_count == 0)
+    if (files != NULL && p->c->prune_manifests)
         report_accidents(p, confirms);
 
     int rv = publish_declared(p, reterr);
