@@ -105,7 +105,8 @@ expect "a time before the archive" "the archive begins only at" "$(laptop get -k
 expect "a text that is no time" "is not a revision, or a time such as" "$(laptop tree --at lunch)"
 if grep -rqaE 'first-password|settings' "$work/laptop"; then fail "the archive's files are not encrypted"; fi
 
-undo -n shop --since 10m --dry-run || fail "the plan of a whole namespace: $out"
+fails_with 3 "REFUSED: an earlier undo wrote it" -n shop --since 10m --dry-run
+undo -n shop --since "$(sed -n 's/.*give a revision: --since //p' <<<"$out")" --dry-run || fail "the plan of a whole namespace: $out"
 expect "the plan of a whole namespace" "^- configmaps/settings -n shop" "$out"
 
 step "a user sees and undoes only what the user may"

@@ -89,9 +89,19 @@ twice_replaced() {
     must delete configmap again
     between=$(now)
     must create configmap again --from-literal value=new
+    must label configmap again edited=yes
     undoes configmap/again --since "$before"
-    undoes configmap/again --since "$between"
+    undoes configmap/again --since "$before"
+    fails_with 3 'REFUSED: an earlier undo wrote it' configmap/again --since "$between" --yes --force
     has old .data.value configmap again
+}
+restored_contents() {
+    as gus create namespace contents
+    must -n contents create secret generic restored
+    must -n contents delete secret restored
+    undoes secret/restored -n contents
+    fails_with 3 'an earlier undo wrote: secrets/restored' --user gus --since 10m --yes --force
+    stays namespace contents
 }
 claim_user() { # pod
     echo "---
@@ -223,7 +233,7 @@ has_no_live_volume() { [ -z "$(ls "$work/1/data/node/volumes")" ]; }
 succeeds 1 init --host h1 --pods
 use 1
 all="too_soon scaled_down twice without_unit shared while_asking next_tenant unreadable_owner replaced new_owner"
-for scenario in ${SCENARIOS:-$all twice_replaced new_claim host_cleared}; do
+for scenario in ${SCENARIOS:-$all twice_replaced restored_contents new_claim host_cleared}; do
     step "$scenario"
     "$scenario"
 done

@@ -30,7 +30,7 @@ static struct json *object(const char *text)
     return v;
 }
 
-/* An empty user is a controller. */
+/* An empty user is a controller, and the user "undo" is an undo. */
 static void happens(const char *user, const char *event, const char *key, const char *before, const char *after)
 {
     struct json_doc *d = plan.doc;
@@ -44,6 +44,7 @@ static void happens(const char *user, const char *event, const char *key, const 
     json_set_str(d, item, "user", user);
     json_set(d, item, "revision", json_new_int(d, ++revision));
     json_set(d, item, "automatic", json_new_bool(d, user[0] == '\0'));
+    json_set_bool(d, item, "undo", strcmp(user, "undo") == 0);
     if (before != NULL)
         json_set(d, item, "previous", object(before));
     if (after != NULL)
@@ -300,6 +301,124 @@ static void a_statefulset_takes_along_no_adopted_claim(UNUSED void **state)
         "- statefulsets.apps/s -n n\n    CONFLICT: this would also delete persistentvolumeclaims/a-b-s-1 -n n\n");
 }
 
+#define DATABASE(count)                                                                                                \
+    "{" NAMED("s", "1") "},'spec':{'replicas':" count ",'volumeClaimTemplates':[{'metadata':{'name':'c'}}],"           \
+                        "'persistentVolumeClaimRetentionPolicy':{'whenScaled':'Delete'}}}"
+#define SCALES_DOWN                                                                                                    \
+    "~ statefulsets.apps/s -n n\n    spec.replicas: 3 → 1\n"                                                           \
+    "    note: this deletes the claims of the replicas that it removes\n"
+
+static void a_scale_down_takes_along_no_adopted_claim(UNUSED void **state)
+{
+    happens("ann", "changed", "statefulsets.apps/n/s", DATABASE("1"), DATABASE("3"));
+    choose_user("ann");
+    at("statefulsets.apps/n/s")->live = object(DATABASE("3"));
+    exists(CLAIMS, "{" NAMED("c-s-0", "2") ",'creationTimestamp':'2026-03-01T11:00:00Z'}}");
+    exists(CLAIMS, "{" NAMED("c-s-1", "3") ",'creationTimestamp':'2026-03-01T12:00:00Z'}}");
+    assert_plan(NOON_MS, SCALES_DOWN);
+
+    exists(CLAIMS, "{" NAMED("c-s-2", "4") ",'creationTimestamp':'2026-03-01T11:00:00Z'}}");
+    assert_plan(NOON_MS, SCALES_DOWN "    CONFLICT: this would delete the older persistentvolumeclaims/c-s-2 -n n\n");
+}
+
+#define CLAIM_USER(label)                                                                                              \
+    "{" NAMED("p", "2") ",'labels':{'a':'" label "'}},"                                                                \
+                        "'spec':{'volumes':[{'persistentVolumeClaim':{'claimName':'c'}}]}}"
+
+static void an_edited_pod_still_uses_its_claim(UNUSED void **state)
+{
+    happens("ann", "created", "persistentvolumeclaims/n/c", NULL, "{" NAMED("c", "1") "}}");
+    happens("ann", "changed", "pods/n/p", CLAIM_USER("x"), CLAIM_USER("y"));
+    choose_user("ann");
+    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
+    at("pods/n/p")->live = object(CLAIM_USER("y"));
+    exists("pods", CLAIM_USER("y"));
+    assert_plan(NOON_MS, DELETES_CLAIM "    CONFLICT: it is used by pods/p -n n\n"
+                                       "~ pods/p -n n\n    metadata.labels.a: \"y\" → \"x\"\n");
+}
+
+static void choose_by_time(const char *user, int64_t after)
+{
+    undo_plan_choose(&plan, &(struct undo_scope){"", "", "", user, .after = after, .until = INT64_MAX, .since_ms = 1,
+                                                 .until_ms = INT64_MAX});
+}
+
+static void a_restored_dependent_keeps_its_owner(UNUSED void **state)
+{
+    static const char secret[] = "{" NAMED("s", "2") "," OWNED("example.com/v1", "Db", "1") "}}";
+    happens("ann", "created", "dbs.example.com/n/db", NULL, "{" NAMED("db", "1") "}}");
+    happens("undo", "created", "secrets/n/s", NULL, secret);
+    choose_by_time("ann", 0);
+    at("dbs.example.com/n/db")->live = object("{" NAMED("db", "1") "}}");
+    exists("dbs.example.com", "{" NAMED("db", "1") "}}");
+    exists("secrets", secret);
+    assert_plan(NOON_MS, "- dbs.example.com/db -n n\n"
+                         "    REFUSED: this would delete what an earlier undo wrote: secrets/s -n n\n");
+}
+
+static void an_interrupted_undo_still_adds_owners(UNUSED void **state)
+{
+    static const char changed[] = "{" NAMED("c", "2") "},'a':2}", undone[] = "{" NAMED("c", "2") "},'a':1}";
+    happens("ann", "changed", "configmaps/n/c", "{" NAMED("c", "2") "," OWNED("v1", "Secret", "1") "},'a':1}", changed);
+    happens("undo", "changed", "configmaps/n/c", changed, undone);
+    choose_by_time("", 0);
+    at("configmaps/n/c")->live = object(undone);
+    undo_plan_decide(&plan, NOON_MS);
+    assert_int_equal(at("configmaps/n/c")->action, UNDO_UPDATE);
+    assert_null(at("configmaps/n/c")->conflict);
+}
+
+#define HISTORY_STATES 6
+#define HISTORY_UNDO 4 /* the state that an undo writes */
+
+/* Each two bits of `history` are a state of one object: absent, or one of three values. */
+static int state_at(int history, int index) { return history >> 2 * index & 3; }
+
+static struct undo_object *play(int history)
+{
+    const char *before = NULL;
+    for (int i = 0, uid = 0; i < HISTORY_STATES; i++) {
+        const int value = state_at(history, i);
+        uid += before == NULL;
+        const char *after =
+            value == 0 ? NULL : arena_printf(&plan.memory, "{'metadata':{'uid':'%d'},'a':%d}", uid, value);
+        const char *event = before == NULL ? "created" : after == NULL ? "deleted" : "changed";
+        if (i > 0)
+            happens(i == HISTORY_UNDO ? "undo" : "ann", event, "configmaps/n/c", before, after);
+        before = after;
+    }
+    at("configmaps/n/c")->live = before == NULL ? NULL : object(before);
+    return at("configmaps/n/c");
+}
+
+static void check_history(int history, const char *user, int skipped)
+{
+    const int64_t after = revision + skipped;
+    const struct undo_object *o = play(history);
+    choose_by_time(user, after);
+    undo_plan_decide(&plan, NOON_MS);
+    if (o->action != UNDO_NOTHING && !undo_step_is_held(o, true) &&
+        json_int_at(o->target, "a", 0) != state_at(history, HISTORY_UNDO))
+        fail_msg("history %#x without its first %d changes overrides the undo", (unsigned)history, skipped);
+    if (state_at(history, HISTORY_UNDO + 1) != state_at(history, HISTORY_UNDO)) /* a new mistake */
+        assert_false(undo_step_is_held(o, false));
+
+    undo_plan_release(&plan);
+    undo_plan_init(&plan);
+}
+
+static void no_time_overrides_an_earlier_undo(UNUSED void **state)
+{
+    for (int history = 0; history < 1 << 2 * HISTORY_STATES; history++) {
+        if (state_at(history, HISTORY_UNDO) == state_at(history, HISTORY_UNDO - 1))
+            continue;
+        for (int skipped = 0; skipped <= HISTORY_UNDO; skipped++) {
+            check_history(history, "", skipped);
+            check_history(history, "ann", skipped);
+        }
+    }
+}
+
 static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
 {
     static const char now[] = "{'metadata':{'annotations':{'copy':'new'}}}";
@@ -329,6 +448,11 @@ int main(void)
         CASE(a_volume_stays_with_its_claim),
         CASE(a_scale_down_follows_the_policy),
         CASE(a_statefulset_takes_along_no_adopted_claim),
+        CASE(a_scale_down_takes_along_no_adopted_claim),
+        CASE(an_edited_pod_still_uses_its_claim),
+        CASE(a_restored_dependent_keeps_its_owner),
+        CASE(an_interrupted_undo_still_adds_owners),
+        CASE(no_time_overrides_an_earlier_undo),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
     };
     return RUN_TESTS(tests);

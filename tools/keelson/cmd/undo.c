@@ -86,6 +86,7 @@ static int parse_scope(struct undo_session *s, const struct undo_options *o, con
 
 struct tally {
     size_t actions, conflicts, impossible;
+    size_t refused; /* the conflicts that --force does not override */
     bool deletes_data;
 };
 
@@ -94,10 +95,11 @@ static struct tally print_plan(const struct undo_session *s, struct undo_object 
     struct tally t = {0};
     struct buf text = {0};
     for (size_t i = 0; i < count; i++) {
-        const bool acts = steps[i]->action != UNDO_NOTHING, is_held = steps[i]->conflict != NULL && !s->overwrites;
+        const bool acts = steps[i]->action != UNDO_NOTHING, is_held = undo_step_is_held(steps[i], s->overwrites);
         undo_step_print(steps[i], &text);
         t.actions += acts && !is_held;
         t.conflicts += acts && is_held;
+        t.refused += acts && steps[i]->is_refused;
         t.impossible += steps[i]->unavailable != NULL;
         t.deletes_data |=
             steps[i]->action == UNDO_DELETE &&
@@ -108,8 +110,13 @@ static struct tally print_plan(const struct undo_session *s, struct undo_object 
                               "it, use the command that it printed\n");
     if (s->gaps.size > 0)
         buf_printf(&text, "GAP: the plan may be incomplete, because %s", s->gaps.data);
-    if (t.conflicts > 0)
-        buf_printf(&text, "objects with a conflict are left as they are, unless you add --force: %zu\n", t.conflicts);
+    if (t.refused > 0)
+        buf_printf(&text,
+                   "a time never overrides an earlier undo. If you mean to, give a revision: --since %" PRId64 "\n",
+                   s->plan.first_revision - 1);
+    if (t.conflicts > t.refused)
+        buf_printf(&text, "objects with a conflict are left as they are, unless you add --force: %zu\n",
+                   t.conflicts - t.refused);
     if (text.size > 0)
         (void)fputs(text.data, stdout);
     (void)fflush(stdout); /* a refusal on stderr comes after the plan */

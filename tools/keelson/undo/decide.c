@@ -200,6 +200,57 @@ static void decide_object(struct undo_plan *p, struct undo_object *o)
         o->conflict = "its volume may hold older data";
 }
 
+/* --- earlier undos --- */
+
+/* The last write of an undo; NULL: none. A deletion includes the removal of the object's finalizers. */
+static const struct undo_change *last_undo(const struct undo_object *o)
+{
+    const struct undo_change *last = NULL, *deletion = NULL;
+    for (const struct undo_change *c = o->changes; c < o->changes + o->count; c++) {
+        if (c->is_undo && c->event == EVENT_DELETED && c->previous != NULL)
+            deletion = c;
+        if (c->is_undo || (deletion != NULL && slice_equal(uid_of(c->previous), uid_of(deletion->previous))))
+            last = c;
+    }
+    return last;
+}
+
+/* True if the step only adds the owners that an interrupted undo has left out. */
+static bool completes_undo(struct undo_plan *p, const struct undo_object *o, const struct undo_change *undo)
+{
+    const struct json *owners = json_at(o->target, "metadata.ownerReferences");
+    if (o->action != UNDO_UPDATE || json_size(owners) <= json_size(json_at(o->live, "metadata.ownerReferences")) ||
+        json_same(owners, json_at(undo->previous, "metadata.ownerReferences")))
+        return false;
+
+    struct json *completed = object_essence(p->doc, o->live);
+    json_set(p->doc, json_ensure_object(p->doc, completed, "metadata"), "ownerReferences", json_copy(p->doc, owners));
+    return json_equal(completed, o->target);
+}
+
+/* The archive does not say which changes an undo took back, so a span that begins in the middle of those looks like a
+ * wider one. The object therefore goes back no further than to the undo's write. */
+static void keep_earlier_undo(struct undo_plan *p, struct undo_object *o)
+{
+    const struct undo_change *undo = last_undo(o);
+    if (undo == NULL || o->action == UNDO_NOTHING || o->action == UNDO_REPAIR || completes_undo(p, o, undo))
+        return;
+    if (last_chosen(o, EVENT_CREATED) <= undo) {
+        o->conflict = "an earlier undo wrote it";
+        o->is_refused = true;
+        o->stays_deleted = o->action == UNDO_CREATE;
+        return;
+    }
+
+    for (struct undo_change *c = o->changes; c <= undo; c++) {
+        p->skips_undo |= c->is_chosen;
+        c->is_chosen = false;
+    }
+    o->action = UNDO_NOTHING;
+    o->note = NULL;
+    decide_object(p, o);
+}
+
 /* --- claims and volumes --- */
 
 static bool has_data(const struct undo_object *volume, int64_t now_ms)
@@ -246,6 +297,8 @@ void undo_plan_decide(struct undo_plan *p, int64_t now_ms)
     for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;)
         if (((struct undo_object *)e->value)->is_wanted)
             decide_object(p, e->value);
+    for (size_t at = 0; p->is_by_time && (e = map_next(&p->objects, &at)) != NULL;)
+        keep_earlier_undo(p, e->value);
     for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;)
         if (((struct undo_object *)e->value)->is_wanted && is(e->value, VOLUMES))
             decide_volume(p, e->value, now_ms);
@@ -282,6 +335,11 @@ size_t undo_plan_steps(struct undo_plan *p, struct undo_object ***ret)
     }
     qsort(*ret, count, sizeof(struct undo_object *), by_rank);
     return count;
+}
+
+bool undo_step_is_held(const struct undo_object *o, bool is_forced)
+{
+    return o->conflict != NULL && (!is_forced || o->is_refused);
 }
 
 const char *undo_object_version(const struct undo_object *o)
@@ -355,5 +413,5 @@ void undo_step_print(const struct undo_object *o, struct buf *out)
     if (o->unavailable != NULL)
         buf_printf(out, "    CANNOT BE UNDONE: %s\n", o->unavailable);
     if (o->action != UNDO_NOTHING && o->conflict != NULL)
-        buf_printf(out, "    CONFLICT: %s\n", o->conflict);
+        buf_printf(out, "    %s: %s\n", o->is_refused ? "REFUSED" : "CONFLICT", o->conflict);
 }

@@ -3,6 +3,7 @@
 #include "tools/keelson/undo/guards.h"
 
 #include "common/decimal.h"
+#include "common/env/clock.h"
 #include "tools/keelson/undo/objects.h"
 
 #define OWNER_DEPTH_MAX 16 /* owner references may form a cycle */
@@ -102,7 +103,9 @@ struct guarding {
     struct map deleted; /* from collect_deleted */
     struct map reached; /* the UIDs of the neighbors that must stay */
     struct map users;   /* "NAMESPACE/CLAIM" → a pod that uses it, and that the plan leaves */
-    bool has_added;     /* a conflict, in this round */
+    struct map
+        restored;   /* the UIDs of the neighbors that an earlier undo wrote, and of their owners → such a neighbor */
+    bool has_added; /* a conflict, in this round */
 };
 
 static void hold(struct guarding *g, struct undo_object *step, const char *text, const struct undo_object *cause)
@@ -116,6 +119,16 @@ static void hold(struct guarding *g, struct undo_object *step, const char *text,
     step->stays_deleted = step->action == UNDO_CREATE;
     g->has_added = true;
     buf_release(&name);
+}
+
+static void refuse_step(struct guarding *g, struct undo_object *step, const struct undo_object *restored)
+{
+    if (step->is_refused)
+        return;
+
+    step->is_refused = true;
+    step->conflict = NULL;
+    hold(g, step, "this would delete what an earlier undo wrote:", restored);
 }
 
 static struct undo_object *step_of(const struct guarding *g, const struct undo_object *neighbor)
@@ -172,13 +185,32 @@ static bool is_made_by_deleted_set(const struct guarding *g, const struct undo_o
     return false;
 }
 
-/* True unless the plan deletes or changes the pod or one of its controllers. */
-static bool is_left_running(const struct guarding *g, const struct undo_object *o)
+static int64_t ordinal_of(const struct undo_object *claim)
 {
+    return decimal_parse(slice_str(strrchr(claim->name, '-') + 1), INT32_MAX);
+}
+
+/* `workload` is a pod or a built-in controller, or NULL. */
+static bool mounts_claim(const struct json *workload, const struct undo_object *claim)
+{
+    static const char *const paths[] = {"spec.volumes", "spec.template.spec.volumes",
+                                        "spec.jobTemplate.spec.template.spec.volumes"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        for (struct json_iterator v = json_iterate(json_at(workload, paths[i])); json_next(&v);)
+            if (slice_is(json_string_at(v.value, "persistentVolumeClaim.claimName"), claim->name))
+                return json_int_at(workload, "spec.replicas", 1) > 0;
+    return is_claim_of(claim, workload) && statefulset_has_ordinal(workload, ordinal_of(claim));
+}
+
+/* True unless the plan deletes the pod or one of its controllers, or leaves one of them without the claim. */
+static bool keeps_using(const struct guarding *g, const struct undo_object *o, const char *claim_name)
+{
+    const struct undo_object claim = {.namespace = o->namespace, .name = claim_name};
     for (int depth = 0; o != NULL && depth < OWNER_DEPTH_MAX; depth++, o = live_controller(g, o)) {
         const struct undo_object *step = step_of(g, o);
         if (json_at(o->live, "metadata.deletionTimestamp") != NULL ||
-            (step != NULL && step->action != UNDO_NOTHING && step->conflict == NULL))
+            (step != NULL && step->action != UNDO_NOTHING && step->conflict == NULL &&
+             !mounts_claim(step->target, &claim)))
             return false;
     }
     return true;
@@ -186,8 +218,9 @@ static bool is_left_running(const struct guarding *g, const struct undo_object *
 
 static void note_user(struct guarding *g, struct undo_object *pod)
 {
-    for (struct json_iterator i = json_iterate(json_get(pod->live, "claims"));
-         json_next(&i) && is_left_running(g, pod);) {
+    for (struct json_iterator i = json_iterate(json_get(pod->live, "claims")); json_next(&i);) {
+        if (!keeps_using(g, pod, i.key.data))
+            continue;
         char *key = mem_printf("%s/%s", pod->namespace, i.key.data);
         g->has_added |= map_put(&g->users, slice_str(key), pod) == NULL;
         mem_free(key);
@@ -213,6 +246,66 @@ static void guard_storage_deletion(struct guarding *g, struct undo_object *step)
     const struct undo_object *claim = map_get(&g->n->objects, json_string_at(step->live, "spec.claimRef.uid"));
     if (claim != NULL && !is_deleted_by(step_of(g, claim)))
         hold(g, step, "it is bound to", claim);
+}
+
+/* A creationTimestamp has whole seconds. */
+static bool existed_before(const struct undo_object *claim, const struct undo_object *set)
+{
+    int64_t created_us = 0;
+    (void)time_parse(json_string_at(claim->live, "metadata.creationTimestamp"), &created_us); /* unknown is old */
+    for (size_t i = 0; i < set->count; i++)
+        if (set->changes[i].is_chosen)
+            return created_us / 1000000 < set->changes[i].time_ms / 1000;
+    return false;
+}
+
+/* The scale-up may have adopted claims that an earlier policy had retained. */
+static void guard_scale_down(struct guarding *g, struct undo_object *set)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&g->n->objects, &at)) != NULL;) {
+        const struct undo_object *o = e->value;
+        if (!is_of(o, CLAIMS) || !is_claim_of(o, set->live) || !mounts_claim(set->live, o) ||
+            mounts_claim(set->target, o))
+            continue;
+        if (map_get(&g->restored, live_uid(o)) != NULL)
+            refuse_step(g, set, o);
+        else if (existed_before(o, set))
+            hold(g, set, "this would delete the older", o);
+    }
+}
+
+/* --- the writes of earlier undos --- */
+
+static bool is_written_by_undo(const struct guarding *g, const struct undo_object *neighbor)
+{
+    const struct undo_object *o =
+        undo_plan_find(g->p, neighbor->resource, neighbor->namespace, slice_str(neighbor->name));
+    bool is = false;
+    for (size_t i = 0; o != NULL && i < o->count; i++)
+        is = o->changes[i].event <= EVENT_CHANGED && (is || o->changes[i].is_undo);
+    return is;
+}
+
+static void refuse_deletion(struct guarding *g, struct undo_object *step, const struct undo_object *restored)
+{
+    if (step != NULL && step->action == UNDO_DELETE && restored != NULL)
+        refuse_step(g, step, restored);
+}
+
+static void protect_restored(struct guarding *g, struct undo_object *o)
+{
+    struct undo_object *restored = is_written_by_undo(g, o) ? o : map_get(&g->restored, live_uid(o));
+    if (restored == NULL)
+        return;
+
+    refuse_deletion(g, step_of(g, o), restored);
+    refuse_deletion(g, undo_plan_find(g->p, NAMESPACES, "", slice_str(o->namespace)), restored);
+    refuse_deletion(g, undo_plan_find(g->p, CRDS, "", slice_str(o->resource)), restored);
+
+    (void)map_put(&g->restored, live_uid(o), restored);
+    for (struct json_iterator i = owners_of(o->live); json_next(&i);)
+        g->has_added |= map_put(&g->restored, json_string_at(i.value, "uid"), restored) == NULL;
 }
 
 /* --- cascading deletions --- */
@@ -264,6 +357,8 @@ static void guard_neighbor(struct guarding *g, struct undo_object *o)
     struct undo_object *kept = map_get(&g->reached, live_uid(o));
     const bool has_contents = (is_of(o, NAMESPACES) || is_of(o, CRDS)) && step_of(g, o) == NULL;
     note_user(g, o);
+    if (g->p->is_by_time)
+        protect_restored(g, o);
     if (kept != NULL)
         hold_above(g, o, kept);
     else if (has_contents || !may_go(g, o))
@@ -287,7 +382,8 @@ static const char *find_unlisted(const struct guarding *g, const struct undo_obj
         return NULL;
 
     const struct json *set = o->action == UNDO_DELETE ? o->live : o->target;
-    const bool affects_claims = o->action == UNDO_UPDATE ? statefulset_drops_claims(o->target, o->live)
+    const bool affects_claims = o->action == UNDO_UPDATE ? statefulset_drops_claims(o->target, o->live) ||
+                                                               statefulset_drops_claims(o->live, o->target)
                                                          : statefulset_deletes_claims(set, "whenDeleted");
     return affects_claims ? map_get(&g->n->unlisted, SLICE(CLAIMS)) : NULL;
 }
@@ -345,7 +441,14 @@ static void guard_write(struct guarding *g, struct undo_object *step)
 
 static void guard_step(struct guarding *g, struct undo_object *o)
 {
-    if (o->action == UNDO_NOTHING || o->action == UNDO_REPAIR || o->conflict != NULL || o->is_written)
+    if (o->action == UNDO_NOTHING || o->action == UNDO_REPAIR || o->is_written)
+        return;
+
+    if (is_of(o, VOLUMES) && json_at(o->live, "spec.claimRef.uid") != NULL)
+        refuse_deletion(g, o, map_get(&g->restored, json_string_at(o->live, "spec.claimRef.uid")));
+    if (is_of(o, STATEFULSETS) && statefulset_drops_claims(o->live, o->target))
+        guard_scale_down(g, o);
+    if (o->conflict != NULL)
         return;
 
     const char *unlisted = find_unlisted(g, o);
@@ -375,4 +478,5 @@ void undo_guard(struct undo_plan *p, const struct undo_neighbors *n)
     map_release(&g.deleted);
     map_release(&g.reached);
     map_release(&g.users);
+    map_release(&g.restored);
 }

@@ -90,7 +90,8 @@ static bool can_be_collected(const struct json *resource)
 static bool may_have_dependents(const struct undo_object *o, const struct undo_change *c)
 {
     if (c->event == EVENT_CHANGED)
-        return strcmp(o->resource, STATEFULSETS) == 0 && statefulset_drops_claims(c->previous, c->object);
+        return strcmp(o->resource, STATEFULSETS) == 0 &&
+               (statefulset_drops_claims(c->previous, c->object) || statefulset_drops_claims(c->object, c->previous));
     return c->event == EVENT_CREATED || !list_has(NAMESPACES " " VOLUMES, slice_str(o->resource));
 }
 

@@ -282,13 +282,11 @@ static void want_volumes(struct undo_plan *p)
 }
 
 /* An age selects another span in each run. Once the mistake has left it, only the undo's own writes would remain.
- * An undo that changes an object right after its creation has restored a deleted predecessor into it. */
+ * If a part of the mistake remains too, undo_plan_decide protects them. */
 static bool is_earlier_undo(const struct undo_scope *s, const struct undo_object *o, size_t at)
 {
     const struct undo_change *c = &o->changes[at];
-    const bool is_restored_into =
-        c->event == EVENT_CREATED && at + 1 < o->count && c[1].is_undo && c[1].event == EVENT_CHANGED;
-    return s->since_ms > 0 && (c->is_undo || is_restored_into) && (at == 0 || !c[-1].is_chosen);
+    return s->since_ms > 0 && c->is_undo && (at == 0 || !c[-1].is_chosen);
 }
 
 void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)
@@ -308,6 +306,9 @@ void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)
             first = MIN(first, o->changes[i].revision);
         }
     }
+
+    p->first_revision = first;
+    p->is_by_time = s->since_ms > 0;
     choose_consequences(p, first);
     want_volumes(p);
 }

@@ -47,6 +47,7 @@ struct undo_object {
     struct json *target;         /* without a UID */
     const struct json *original; /* the stored version that it comes from, with the UID and the managed fields */
     const char *conflict;        /* the action needs --force */
+    bool is_refused;             /* the conflict is with an earlier undo, so --force does not help */
     const char *note;
     bool is_written;
     bool stays_deleted; /* its deletion is chosen, but a conflict or an error keeps it from returning */
@@ -57,7 +58,9 @@ struct undo_plan {
     struct arena memory;
     struct map objects; /* "RESOURCE/NAMESPACE/NAME" → struct undo_object */
     size_t change_count, chosen_count;
-    bool skips_undo; /* the scope's times include the write of an undo, which is not chosen */
+    int64_t first_revision; /* the first chosen change has it */
+    bool is_by_time;        /* the span may move between two runs, so the writes of earlier undos stay */
+    bool skips_undo;        /* the scope's times include the write of an undo, which is not chosen */
 };
 
 void undo_plan_init(struct undo_plan *p);
@@ -84,6 +87,7 @@ void undo_plan_decide(struct undo_plan *p, int64_t now_ms);
 
 /* The objects that have an action or a note, in the order in which they are written. It lives as long as the plan. */
 size_t undo_plan_steps(struct undo_plan *p, struct undo_object ***ret);
+bool undo_step_is_held(const struct undo_object *o, bool is_forced);
 const char *undo_object_version(const struct undo_object *o); /* its apiVersion */
 void undo_object_print_name(const struct undo_object *o, struct buf *out);
 void undo_step_print(const struct undo_object *o, struct buf *out); /* as a diff */

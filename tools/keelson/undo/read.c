@@ -118,6 +118,13 @@ static void add_place(struct map *places, const char *resource, const char *name
     buf_release(&one);
 }
 
+/* True if the change has deleted other objects, or if its reversal could delete what an earlier undo wrote. */
+static bool affects_others(const struct undo_plan *p, const struct undo_change *c)
+{
+    return c->event >= EVENT_DELETED || statefulset_drops_claims(c->previous, c->object) ||
+           (p->is_by_time && (c->event == EVENT_CREATED || statefulset_drops_claims(c->object, c->previous)));
+}
+
 /* Returns the revision of the first chosen change. The dependents of a cluster-scoped object may be anywhere. */
 static int64_t select_surroundings(const struct undo_plan *p, struct buf *out)
 {
@@ -132,7 +139,7 @@ static int64_t select_surroundings(const struct undo_plan *p, struct buf *out)
             first = MIN(first, c->revision);
             add_place(&places, o->resource, o->namespace);
             add_place(&places, NAMESPACES, "");
-            if (c->event < EVENT_DELETED && !statefulset_drops_claims(c->previous, c->object))
+            if (!affects_others(p, c))
                 continue;
             add_place(&places, "", strcmp(o->resource, NAMESPACES) == 0 ? o->name : o->namespace);
             add_place(&places, VOLUMES, "");

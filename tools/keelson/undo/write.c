@@ -198,7 +198,7 @@ static int repair(struct writing *w, const struct undo_object *o)
 
 static bool is_held(const struct undo_session *s, const struct undo_object *o)
 {
-    return o->conflict != NULL && !s->overwrites;
+    return undo_step_is_held(o, s->overwrites);
 }
 
 /* An object that has failed takes no part in the next round. */
