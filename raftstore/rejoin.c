@@ -123,9 +123,6 @@ static void asked(struct store_call *call, int status, const struct err *why)
         return; /* the client is being closed, which ends it all */
     const bool listed = status == 0 && take_members(r, &call->members);
     bool used = listed ? configuration_member(&r->members, r->options.identity.member_id)->voter : member_refused(why, MEMBER_ID_REMOVED);
-#ifdef PLANT_KEEPS_ID
-    used = used && !listed;
-#endif
     if (used) {
         renew(r);
         return;

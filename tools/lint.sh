@@ -80,6 +80,7 @@ xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pt
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"
 sources 'tests/e2e/*' | xargs grep -nE '^ *refuse .* "\$\(kubectl [^|]*\)"$' | complain "this passes when kubectl fails: use refuse_output"
+run_tool "a planted fault no longer matches its file" tests/mutants/faults.py <<<check
 
 grep -v '^#' tools/older_files.txt | grep -vxFf <(sources) | complain "tools/older_files.txt names a file that is gone"
 newer=$(sources | grep -vxFf tools/older_files.txt)

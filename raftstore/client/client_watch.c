@@ -8,13 +8,7 @@ static void send_start(struct client_watch *w)
     struct buf b = {0};
     pack_uint(&b, w->id);
     span_encode(&b, &w->span);
-#if defined(PLANT_WATCH_DROP)
-    pack_int(&b, w->synced ? w->next + 1 : w->next);
-#elif defined(PLANT_WATCH_REPEAT)
-    pack_int(&b, w->synced ? w->next - 1 : w->next);
-#else
     pack_int(&b, w->next);
-#endif
     pack_bool(&b, w->prev_kv);
     pack_uint(&b, w->progress_ms);
     pack_uint(&b, (w->no_put ? WATCH_NO_PUT : 0u) | (w->no_delete ? WATCH_NO_DELETE : 0u));
@@ -186,9 +180,6 @@ static void deliver(struct client_watch *w, int64_t revision)
     size_t n = w->event_count;
     w->arena = (struct arena){0};
     forget_parts(w);
-#ifdef PLANT_WATCH_REPEAT
-    w->next = revision;
-#endif
     if (revision >= w->next) { /* else it was delivered on an earlier connection */
         w->next = revision + 1;
         w->watch->on_events(w->watch, revision, events, n);

@@ -287,14 +287,10 @@ static uint64_t rejection_hint(const struct consensus *c, uint64_t rejected)
     uint64_t last = trail_last(&c->raft.trail);
     if (last < rejected)
         return last;
-#ifdef PLANT_NO_R2
-    return rejected - 1;
-#else
     uint64_t run_start;
     if (trail_term(&c->raft.trail, rejected, &run_start) == 0)
         return rejected - 1;
     return MIN(rejected - 1, MAX(c->raft.commit_index, run_start - 1));
-#endif
 }
 
 static bool message_of_raft(const struct consensus *c, const struct raft_message *from, struct message *to)
@@ -584,17 +580,9 @@ static bool follow_changes(struct consensus *c, struct consensus_update *u)
     if (c->followed_version == c->changes_version)
         return false;
     c->followed_version = c->changes_version;
-#ifdef PLANT_NO_R17
-    if (c->tally.quorum > 0) /* after the start */
-        return true;
-#endif
     uint64_t uncommitted = c->change_count > 1 ? newest_change(c)->index : 0;
     core_configuration_set(&c->raft.configuration_committed, &c->changes[0].configuration);
     c->raft.configuration_committed_index = MAX(c->changes[0].index, (uint64_t)1); /* the core takes the founding one for entry 1 */
-#ifdef PLANT_R17_BY_INDEX
-    if (c->tally.quorum > 0 && c->raft.configuration_uncommitted_index == uncommitted)
-        return true;
-#endif
     ASSERT(c->raft.state == RAFT_FOLLOWER || consensus_core_has(c, &newest_change(c)->configuration)); /* others count by position */
     core_configuration_set(&c->raft.configuration, &newest_change(c)->configuration);
     c->raft.configuration_uncommitted_index = uncommitted;
@@ -648,12 +636,10 @@ static int update_end(struct consensus *c, int rv, struct consensus_update *u)
     role = role_of(c);
     check_core(c);
     if (c->disagreement.code != 0 || verify(c, u, reconfigured, &c->disagreement) != 0) {
-#ifndef PLANT_NO_TALLY
         for (size_t i = 0; i < u->entry_count; i++)
             bytes_unref(u->entries[i].data);
         *u = (struct consensus_update){.stop = &c->disagreement};
         return rv;
-#endif
     }
     u->term = raft_current_term(&c->raft);
     u->vote = raft_voted_for(&c->raft);
@@ -772,9 +758,6 @@ static void note_named(struct consensus *c, const struct message *m)
 /* May a log that ends so have all of them? */
 static bool has_named(const struct consensus *c, uint64_t term, uint64_t index)
 {
-#ifdef PLANT_NO_R22
-    return true;
-#endif
     return term >= c->joined_term && (term > c->named_term || (term == c->named_term && index >= c->named_index));
 }
 
@@ -840,9 +823,6 @@ static void progress_rearrange(struct consensus *c, const struct configuration *
     struct raft_progress moved[CONSENSUS_MEMBERS_MAX];
     const struct raft_progress fresh = {.state = PROGRESS_PROBE, .next_index = trail_last(&c->raft.trail) + 1, .last_send = PROGRESS_NEVER,
                                         .last_recv = PROGRESS_NEVER, .snapshot.last_send = PROGRESS_NEVER};
-#ifdef PLANT_NO_R24
-    return;
-#endif
     if (next->count != c->raft.configuration.n)
         return;
     for (size_t i = 0; i < next->count; i++) {
@@ -856,9 +836,6 @@ int consensus_restarted(struct consensus *c, uint64_t now_ms, uint64_t member, s
 {
     update_begin(c, now_ms, ret);
     struct raft_progress *p = member == c->raft.id ? NULL : progress_of(c, member);
-#ifdef PLANT_NO_R21
-    p = NULL;
-#endif
     if (p == NULL)
         return update_end(c, 0, ret);
     p->state = PROGRESS_PROBE;
@@ -907,7 +884,6 @@ int consensus_tick(struct consensus *c, uint64_t now_ms, struct consensus_update
  * term not below ours has every entry that we know to be committed. */
 static void append_normalise(const struct consensus *c, struct message *m)
 {
-#ifndef PLANT_NO_R1
     uint64_t commit = c->raft.commit_index;
     if (m->append.term < raft_current_term(&c->raft) || c->raft.snapshot.installing || m->append.prev_index >= commit)
         return;
@@ -917,9 +893,6 @@ static void append_normalise(const struct consensus *c, struct message *m)
     m->append.prev_index = commit;
     m->append.prev_term = term_at(c, commit);
     ASSERT(m->append.prev_term != 0);
-#else
-    (void)c, (void)m;
-#endif
 }
 
 static int append_step(struct consensus *c, const struct message *m, const char *address, struct consensus_update *u)
@@ -950,9 +923,6 @@ static int append_step(struct consensus *c, const struct message *m, const char 
 static size_t append_piece(const struct message *m)
 {
     size_t n = MIN(m->entry_count, (size_t)1);
-#ifdef PLANT_NO_R3
-    n = m->entry_count;
-#endif
     while (n < m->entry_count && m->entries[n].kind != ENTRY_CHANGE)
         n++;
     return n;
@@ -1082,10 +1052,6 @@ static bool append_plausible(const struct message *m)
 static bool refuse_old(struct consensus *c, const struct message *m, struct consensus_update *u)
 {
     const bool append = m->kind == MESSAGE_APPEND;
-#ifdef PLANT_OLD_SNAPSHOT
-    if (!append)
-        return false;
-#endif
     if ((append ? m->append.term : m->install_snapshot.term) >= raft_current_term(&c->raft))
         return false;
     struct message *answer = message_room(c, u);
@@ -1195,9 +1161,6 @@ static void count_result(struct consensus *c, uint64_t member, struct raft_appen
         return;
     }
     r->last_log_index = tally_acknowledged(&c->tally, member, index, &ask);
-#ifdef PLANT_NO_TALLY
-    r->last_log_index = index, ask = false;
-#endif
     if (ask)
         ask_for_entry(c, member, index, u);
     struct raft_progress *p = progress_of(c, member);
@@ -1251,10 +1214,8 @@ static int submit_change(struct consensus *c, const struct entry *e, struct cons
     const struct member *self = configuration_member(&configuration, c->raft.id);
     if (self == NULL || !self->voter || !configuration_adjacent(&newest_change(c)->configuration, &configuration))
         return ERR_INVALID;
-#ifndef PLANT_CHANGE_BEFORE_NOOP
     if (!consensus_ready(c)) /* R4: Ongaro's mail of July 2015: else two leaders' changes may not overlap */
         return ERR_BUSY;
-#endif
     if (c->change_count > 1)
         return ERR_BUSY;
     progress_rearrange(c, &configuration);

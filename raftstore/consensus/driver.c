@@ -98,15 +98,11 @@ static void write_done(struct wal_append *a)
     write_free(w);
     if (report)
         driver_pace_persisted(d, last);
-#ifndef PLANT_ACK_BEFORE_SYNC
     if (report) {
         struct consensus_update u;
         (void)consensus_persisted(d->consensus, driver_now_ms(d), last, &u); /* R6: it ignores what is stale */
         driver_carry_out(d, &u);
     }
-#else
-    (void)report, (void)last;
-#endif
     driver_snapshot_consider(d);
 }
 
@@ -207,9 +203,6 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
     }
     if (u->hard_state || u->entry_count > 0)
         write_log(d, u);
-#ifdef PLANT_ACK_BEFORE_SYNC
-    uint64_t early = u->entry_count > 0 ? u->entries_index + u->entry_count - 1 : 0;
-#endif
     for (size_t i = 0; i < u->message_count && !d->failed; i++) {
         if (d->barrier != NULL)
             hold(d->barrier, &u->messages[i]);
@@ -233,13 +226,6 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
         loop_defer(&d->env->loop, &d->announce_turn);
     uint64_t now = driver_now_ms(d), next = consensus_next_timeout_ms(d->consensus);
     loop_timer_start(&d->env->loop, &d->tick, next > now ? next - now : 1);
-#ifdef PLANT_ACK_BEFORE_SYNC
-    if (early > 0) {
-        struct consensus_update more;
-        (void)consensus_persisted(d->consensus, now, early, &more);
-        driver_carry_out(d, &more);
-    }
-#endif
 }
 
 static void carry_out_checked(struct driver *d, int rv, struct consensus_update *u, const char *doing)
@@ -332,12 +318,10 @@ static void submit_queue(struct driver *d)
         refuse(d, first, ERR_BUSY); /* the learner may have fallen behind since the decision */
         return;
     }
-#ifndef PLANT_STALE_CHANGE
     if (first->change && first->configuration_version != consensus_configuration_version(d->consensus)) {
         refuse(d, first, ERR_BUSY); /* it would undo what has changed since it was derived */
         return;
     }
-#endif
     size_t n = gather(d);
     int rv = consensus_submit(d->consensus, driver_now_ms(d), d->entries, n, &u);
     for (size_t i = 0; i < n; i++) {

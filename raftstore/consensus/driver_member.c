@@ -86,22 +86,15 @@ bool driver_settled(const struct driver *d)
 
 bool driver_in_sync(struct driver *d, uint64_t member)
 {
-#ifdef PLANT_PROMOTE_EARLY
-    return consensus_role(d->consensus) == ROLE_LEADER && member != 0;
-#else
     const struct contact *c = contact_known(d, member);
     return consensus_role(d->consensus) == ROLE_LEADER && c != NULL && c->in_sync &&
            driver_now_ms(d) - c->round_began_ms < d->options.election_timeout_ms;
-#endif
 }
 
 bool driver_promotable(struct driver *d, uint64_t member)
 {
     uint64_t index; /* the newest change may be its own request to join again, with an empty directory */
     (void)consensus_newest(d->consensus, &index);
-#ifdef PLANT_PROMOTE_EARLY
-    index = 0;
-#endif
     return driver_in_sync(d, member) && consensus_match(d->consensus, member) >= index;
 }
 
@@ -117,10 +110,6 @@ const struct configuration *driver_newest(const struct driver *d, uint64_t *ret_
 
 const struct configuration *driver_certain(const struct driver *d, uint64_t *ret_index)
 {
-#ifdef PLANT_UNCOMMITTED_REMOVAL
-    (void)consensus_newest(d->consensus, ret_index);
-    return consensus_configuration(d->consensus, NULL);
-#endif
     return consensus_certain(d->consensus, ret_index);
 }
 
@@ -159,9 +148,6 @@ unsigned driver_formats_logged(const struct driver *d)
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats)
 {
     unsigned reads = formats_of(d, to);
-#ifdef PLANT_SENDS_NEWER
-    reads = formats;
-#endif
     if (reads < formats && d->transport.ops->window(d->transport.impl, to, false) == 0)
         return false; /* it is not there to say so */
     struct contact *c = reads >= formats ? NULL : driver_contact(d, to);

@@ -30,9 +30,6 @@ void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
 
 bool driver_patience_lasts(struct driver *d)
 {
-#ifdef PLANT_NO_PATIENCE
-    return false;
-#endif
     return consensus_leader(d->consensus) == 0 && (d->barrier != NULL || driver_now_ms(d) < d->patience.until_ms);
 }
 

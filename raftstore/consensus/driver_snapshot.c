@@ -248,9 +248,6 @@ static void free_replaced(struct driver *d)
 /* R8. The log's own durable index runs ahead of it while an append spans several batches. */
 static uint64_t durable_index(const struct driver *d)
 {
-#ifdef PLANT_BATCH_INDEX
-    return wal_durable_index(d->wal);
-#endif
     return consensus_stored_index(d->consensus);
 }
 

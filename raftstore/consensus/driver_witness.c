@@ -45,9 +45,6 @@ static uint64_t covered(struct driver *d, uint64_t *ret_lacking)
         if (driver_live(d, m->id) || !driver_settled(d))
             present = MIN(present, match);
     }
-#ifdef PLANT_WITNESS_DROPS_EARLY
-    return own;
-#endif
     return MAX(all, MIN(present, d->snapshot.index));
 }
 

@@ -195,13 +195,6 @@ void read_index_turn(struct driver *d)
         finish(d, container_of(d->reads_new.prev, struct read_index, link), ERR_BUSY);
     if (list_empty(&d->reads_new))
         return;
-#ifdef PLANT_READS_WITHOUT_ROUND
-    while (consensus_role(d->consensus) == ROLE_LEADER && !list_empty(&d->reads_new)) {
-        struct read_index *r = LIST_FIRST(&d->reads_new, struct read_index, link);
-        r->index = consensus_commit_index(d->consensus);
-        proved(d, r);
-    }
-#endif
     uint64_t leader = consensus_leader(d->consensus);
     if (consensus_ready(d->consensus))
         begin_round(d);

@@ -35,9 +35,6 @@ void etcd_fail(struct etcd_call *c, int status, const char *message)
         GRPC_TABLE(X)
 #undef X
     };
-#ifdef PLANT_ETCD_UNKNOWN_REFUSED
-    message = status == ERR_UNAVAILABLE ? store_error_row(STORE_TOO_MANY_REQUESTS)->text : message;
-#endif
     const struct store_error_row *row = store_error_find(slice_str(message));
     enum grpc_status code = row != NULL ? (enum grpc_status)row->grpc_code : GRPC_UNKNOWN;
     for (size_t i = 0; row == NULL && i < ARRAY_LEN(codes); i++)

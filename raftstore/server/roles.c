@@ -150,10 +150,8 @@ static bool allow_op(const struct roles *r, const struct net_peer *peer, const s
 bool roles_allow_txn(const struct roles *r, const struct net_peer *peer, const struct kv_txn *txn)
 {
     bool allowed = true;
-#ifndef PLANT_COMPARES_UNCHECKED
     for (size_t i = 0; allowed && i < txn->compare_count; i++)
         allowed = roles_allow(r, peer, ROLE_READ, &txn->compares[i].span);
-#endif
     for (size_t i = 0; allowed && i < txn->success_count; i++)
         allowed = allow_op(r, peer, &txn->success[i]);
     for (size_t i = 0; allowed && i < txn->failure_count; i++)

@@ -142,9 +142,6 @@ bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
 bool caller_served(struct caller *c, uint64_t id)
 {
     static const char why[] = "this member is a witness, which holds no state and serves no clients: add the other members' addresses to the endpoints";
-#ifdef PLANT_WITNESS_READS
-    return true;
-#endif
     if (!c->server->options.witness)
         return passes_quarantine(c, id);
     send_away(c, id, ERR_UNAVAILABLE, why);

@@ -40,9 +40,6 @@ void server_clock_changed(struct server *s)
 {
     struct driver_status d = server_status(s);
     server_clock_tick(s); /* before server_note_leader, so the elapsed time counts for the previous state */
-#ifdef PLANT_LEASE_LONGER
-    clock_set(s, apply_cluster_time_ms(s->options.apply));
-#endif
     if (d.role != ROLE_LEADER) {
         s->clock.term = 0;
     } else if (s->clock.term != d.term) {
@@ -56,9 +53,6 @@ void server_clock_follow(struct server *s, uint64_t index)
 {
     uint64_t applied = apply_cluster_time_ms(s->options.apply);
     bool own = s->clock.term != 0 && index > s->clock.after;
-#ifdef PLANT_CLOCK_LOSES_COMMIT_TIME
-    own = false;
-#endif
     if (!own || s->clock.stood || applied > clock_now(s))
         clock_set(s, applied);
     s->clock.stood &= !own;

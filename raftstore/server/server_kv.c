@@ -408,9 +408,6 @@ void serve_range(struct caller *c, uint64_t id, const struct kv_range *range)
     r->range = *range;
     r->range.span.key = arena_slice(&r->arena, range->span.key);
     r->range.span.end = arena_slice(&r->arena, range->span.end);
-#ifdef PLANT_SERIALIZABLE
-    r->range.serializable = true;
-#endif
     if (may_answer_now(r))
         read_answer_soon(r);
     else

@@ -426,12 +426,10 @@ static bool catch_up_turn(struct watch *w)
     size_t n;
     int64_t next, newest = mvcc_revision(m);
     struct err err;
-#ifndef PLANT_WATCH_SET_BACK
     if (w->next > newest) { /* it begins in the future, and the state was replaced meanwhile */
         watch_go_live(w);
         return false;
     }
-#endif
     int status = mvcc_events(m, &w->span, w->next, newest, CATCH_UP_TURN_BYTES, &s->arena, &events, &n, &next, &err);
     if (status != 0) {
         send_closed(w->caller, w->id, status, err.message);

@@ -394,11 +394,7 @@ static void run_first_time(struct apply *a, const struct store_command *c, struc
 {
     struct outcome outcome = {0};
     execute(a, c, &outcome);
-#ifndef PLANT_NO_SESSION_RESULT
     session_store(&a->sessions, session, c->sequence, buf_slice(&a->result), mvcc_revision(a->mvcc), outcome.changed);
-#else
-    (void)session;
-#endif
     publish(a, &outcome);
 }
 
@@ -530,11 +526,7 @@ static void *apply_pin(void *machine)
     pack_uint(head, a->index);
     pack_uint(head, a->cluster_time_ms);
     sessions_encode(&a->sessions, head);
-#ifndef PLANT_SNAPSHOT_WITHOUT_LEASES
     leases_encode(&a->leases, head);
-#else
-    leases_encode(&(struct leases){0}, head);
-#endif
     if (a->auth.known)
         auth_encode(&a->auth, head);
     buf_append_be64(&size, head->size);
@@ -622,10 +614,6 @@ static int restore_head(struct apply_restore *r, struct slice piece, struct err 
                        piece.size == 0 ? 0u : (unsigned)(uint8_t)piece.data[0], FORMAT_STATE_AUTH);
     buf_append_slice(&r->head, piece);
     uint64_t size = be64_at(r->head.data + 1);
-#ifdef PLANT_UNLOADABLE_SNAPSHOT
-    if (size > 8 * r->sessions.limits.total_bytes)
-        return err_set(reterr, ERR_CORRUPT, "snapshot of the store: sessions and leases are too large");
-#endif
     if (r->head.size > size)
         return err_set(reterr, ERR_CORRUPT, "snapshot of the store: invalid size of sessions and leases (%llu bytes)", (unsigned long long)size);
     if (r->head.size < size)

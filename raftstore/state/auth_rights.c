@@ -122,11 +122,7 @@ int auth_allow(struct auth *a, struct slice user, unsigned right, const struct k
     struct auth_user *u = find_user(a, user, &status, reterr);
     if (u == NULL || is_root(u))
         return status;
-#ifndef PLANT_STALE_RIGHTS
     if (u->merged.revision != a->revision)
-#else
-    if (u->merged.revision == 0)
-#endif
         merge(a, u);
     return holds(find(u->merged.stretches[k], u->merged.counts[k], span->key), span) ? 0 : deny(user, reterr);
 }

@@ -81,9 +81,7 @@ void leases_renew(struct leases *l, struct lease *lease, uint64_t now_ms)
     heap_remove(&l->by_expiry, &lease->node);
     lease->expires_ms = now_ms + lease->ttl_ms;
     heap_push(&l->by_expiry, &lease->node);
-#ifndef PLANT_RENEWAL_NOT_SUMMED
     changed(l, lease);
-#endif
 }
 
 static void detach(struct leases *l, struct slice key, int64_t id)
