@@ -28,7 +28,7 @@ run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmo
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git e2fsprogs xz-utils zsh \
-debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry valgrind \
+debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry valgrind strace \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
@@ -41,7 +41,7 @@ want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want llvm strace user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client"
+[ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
