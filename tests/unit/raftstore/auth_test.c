@@ -88,6 +88,39 @@ static void changes(void **state UNUSED)
     auth_release(a);
 }
 
+static void each_part_of_a_transaction(void **state UNUSED)
+{
+    struct auth auth, *a = &auth;
+    const struct kv_span own = {.key = SLICE("a")};
+    auth_init(a);
+    assert_string_equal(USER(ADD, "root", .no_password = true), "");
+    assert_string_equal(USER(GRANT, "root", .role = SLICE("root")), "");
+    assert_string_equal(ROLE(ADD, "r"), "");
+    assert_string_equal(ROLE(GRANT, "r", .rights = AUTH_WRITE, .span = own), "");
+    assert_string_equal(USER(ADD, "u", .no_password = true), "");
+    assert_string_equal(USER(GRANT, "u", .role = SLICE("r")), "");
+    assert_string_equal(says(a, (struct auth_change){.verb = AUTH_ENABLE}), "");
+
+    struct kv_compare compare = {.span = own};
+    struct kv_op allowed = {.kind = KV_OP_DELETE, .delete.span = own};
+    struct kv_op refused[] = {
+        {.kind = KV_OP_RANGE, .range.span = own},
+        {.kind = KV_OP_PUT, .put = {.key = own.key, .prev_kv = true}},
+        {.kind = KV_OP_DELETE, .delete = {.span = own, .prev_kv = true}},
+        {.kind = KV_OP_DELETE, .delete.span.key = SLICE("b")},
+        {.kind = KV_OP_TXN, .txn = {.compares = &compare, .compare_count = 1}},
+    };
+    const struct leases none = {0};
+    struct kv_txn txn = {.failure = &allowed, .failure_count = 1};
+    assert_ok(auth_allow_txn(a, &none, SLICE("u"), &txn, NULL));
+
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
+        txn.failure = &refused[i];
+        assert_int_equal(auth_allow_txn(a, &none, SLICE("u"), &txn, NULL), ERR_PERMISSION);
+    }
+    auth_release(a);
+}
+
 /* --- permissions that are merged, against looking at each key --- */
 
 static const char *const keys[] = {"", "\0", "a", "a\0", "aa", "ab", "b", "ba", "bb", "bb\0", "c", "ca", "d"};
@@ -458,10 +491,15 @@ static void snapshots(void **state UNUSED)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(passwords),           cmocka_unit_test(changes),
-        cmocka_unit_test(merged_permissions),  cmocka_unit_test(a_thousand_roles),
-        cmocka_unit_test(judged_when_applied), cmocka_unit_test(leases_of_users),
-        cmocka_unit_test(keys_of_tokens),      cmocka_unit_test(snapshots),
+        cmocka_unit_test(passwords),
+        cmocka_unit_test(changes),
+        cmocka_unit_test(merged_permissions),
+        cmocka_unit_test(a_thousand_roles),
+        cmocka_unit_test(judged_when_applied),
+        cmocka_unit_test(leases_of_users),
+        cmocka_unit_test(keys_of_tokens),
+        cmocka_unit_test(snapshots),
+        cmocka_unit_test(each_part_of_a_transaction),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

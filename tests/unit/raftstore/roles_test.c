@@ -70,6 +70,10 @@ static void transactions(void **state UNUSED)
     assert_false(roles_allow_txn(r, &w, &(struct kv_txn){.success = &taken, .success_count = 1}));
     assert_true(roles_allow_txn(r, &rw, &(struct kv_txn){&compare, &prev, NULL, 1, 1, 0}));
     assert_false(roles_allow_txn(r, &rw, &(struct kv_txn){.success = &nested, .success_count = 1}));
+
+    struct kv_op others[] = {{.kind = KV_OP_RANGE, .range.span.key = SLICE("b")}, {.kind = KV_OP_PUT, .put.key = SLICE("b")}};
+    for (size_t i = 0; i < ARRAY_LEN(others); i++)
+        assert_false(roles_allow_txn(r, &rw, &(struct kv_txn){.success = &others[i], .success_count = 1}));
     roles_free(r);
 }
 

@@ -706,6 +706,101 @@ static void rights_are_the_servers_matter(void **state)
     roles_free(roles);
 }
 
+static void assert_denied(struct member_alone *m, struct asker *a)
+{
+    await(m, &a->told, 1);
+    assert_non_null(strstr(a->text.data, "permission denied"));
+    buf_reset(&a->text);
+    a->told = 0;
+}
+
+static void read_in_txn(struct asker *a, size_t ranges)
+{
+    struct kv_op op = {.kind = KV_OP_RANGE, .range.span.key = SLICE("/b")};
+    struct buf body = {0};
+    txn_encode(&body, &(struct kv_txn){.success = &op, .success_count = ranges});
+    serve_read_txn(&a->caller, 1, buf_slice(&body));
+    buf_release(&body);
+}
+
+static void assert_keys_and_maintenance_denied(struct member_alone *m, struct asker *a)
+{
+    read_in_txn(a, 1);
+    assert_denied(m, a);
+    serve_watch(&a->caller, &(struct watch_request){.id = 1, .span.key = SLICE("/b")});
+    assert_denied(m, a);
+
+    serve_snapshot(&a->caller, 1, 0);
+    assert_denied(m, a);
+    serve_etcd_snapshot(&a->caller, 1);
+    assert_denied(m, a);
+    serve_hash_password(&a->caller, 1, SLICE("secret"));
+    assert_denied(m, a);
+    serve_member(&a->caller, 1, &(struct member_request){.verb = MEMBER_REMOVE, .id = 2});
+    assert_denied(m, a);
+}
+
+static void each_request_needs_its_role(void **state UNUSED)
+{
+    struct member_alone m = {0};
+    struct asker a;
+    struct roles *roles;
+    assert_ok(roles_parse(SLICE("cn:reader=read:/a/"), &roles, NULL));
+    up(&m, 6, roles);
+
+    ask(&a, &m, "reader");
+    assert_keys_and_maintenance_denied(&m, &a);
+    write_command(&a, 1, (struct store_command){.sequence = 1, .kind = COMMAND_COMPACT});
+    assert_denied(&m, &a);
+    write_command(&a, 1, (struct store_command){.sequence = 1, .kind = COMMAND_LEASE_REVOKE});
+    assert_denied(&m, &a);
+    leave(&a);
+
+    ask(&a, &m, "stranger");
+    read_in_txn(&a, 0);
+    assert_denied(&m, &a);
+    serve_members(&a.caller, 1, true);
+    assert_denied(&m, &a);
+    serve_hash(&a.caller, 1);
+    assert_denied(&m, &a);
+    serve_leases(&a.caller, 1, 0, false);
+    assert_denied(&m, &a);
+    serve_lease(&a.caller, 1, 1, false);
+    assert_denied(&m, &a);
+    write_command(&a, 1, (struct store_command){.kind = COMMAND_SESSION_OPEN});
+    assert_denied(&m, &a);
+    leave(&a);
+
+    down(&m);
+    roles_free(roles);
+}
+
+static void each_request_needs_its_users_permission(void **state UNUSED)
+{
+    static const char key[AUTH_KEY_BYTES] = {1};
+    const struct auth_change changes[] = {
+        {.verb = AUTH_USER_ADD, .user = SLICE("ann"), .no_password = true},
+        {.verb = AUTH_USER_ADD, .user = SLICE("root"), .no_password = true},
+        {.verb = AUTH_USER_GRANT, .user = SLICE("root"), .role = SLICE("root")},
+        {.verb = AUTH_ENABLE, .secret = {key, sizeof key}},
+    };
+    struct member_alone m = {0};
+    struct asker a;
+    up(&m, 6, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(changes); i++)
+        assert_ok(auth_apply(apply_auth(m.apply), &changes[i], NULL));
+
+    ask(&a, &m, "ann");
+    assert_keys_and_maintenance_denied(&m, &a);
+    serve_hash(&a.caller, 1);
+    assert_denied(&m, &a);
+    serve_users(&a.caller, 1, USERS_ALL, SLICE(""));
+    assert_denied(&m, &a);
+
+    leave(&a);
+    down(&m);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -715,6 +810,8 @@ int main(void)
         cmocka_unit_test(a_watch_of_the_future_outlives_a_snapshot),
         cmocka_unit_test(a_caller_may_go_with_everything_open), cmocka_unit_test(without_a_leader_callers_are_sent_elsewhere),
         cmocka_unit_test(rights_are_the_servers_matter),
+        cmocka_unit_test(each_request_needs_its_role),
+        cmocka_unit_test(each_request_needs_its_users_permission),
     };
     return RUN_TESTS(tests);
 }

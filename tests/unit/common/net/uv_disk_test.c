@@ -8,6 +8,7 @@
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 
+#include <fcntl.h>
 #include <semaphore.h>
 #include <sys/resource.h>
 #include <stdio.h>
@@ -480,8 +481,17 @@ int fdatasync(int fd)
     return (int)syscall(SYS_fdatasync, fd);
 }
 
+ssize_t pwrite(int fd, const void *bytes, size_t size, off_t offset)
+{
+    const ssize_t written = syscall(SYS_pwrite64, fd, bytes, size, offset);
+    if (written > 0 && (fcntl(fd, F_GETFL) & O_DSYNC) != 0)
+        file_syncs++;
+    return written;
+}
+
 static void each_job_syncs_what_it_changes(void **state)
 {
+    static const char block[4096];
     struct fixture *f = *state;
     const struct {
         struct disk_job job;
@@ -491,6 +501,7 @@ static void each_job_syncs_what_it_changes(void **state)
         {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text")}, 0, 0},
         {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text"), .sync = true}, 1, 0},
         {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text"), .sync = true, .bulk = true}, 1, 0},
+        {{.kind = DISK_WRITE, .name = "one", .bytes = {block, sizeof block}, .sync = true}, 1, 0},
         {{.kind = DISK_TRUNCATE, .name = "one", .size = 1}, 1, 0},
         {{.kind = DISK_RENAME, .name = "one", .to = "two"}, 0, 1},
         {{.kind = DISK_REMOVE, .name = "two"}, 0, 1},
