@@ -24,7 +24,7 @@
 #define CROWD_PLANS 32  /* waiting in one namespace */
 #define CREATES_MAX 16  /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
-#define CONFLICTS_MAX 3 /* of one action whose grounds hold */
+#define CONFLICTS_MAX 3 /* the limit for one action whose grounds hold */
 #define GONE_MAX 4096   /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define SETTLE_MS 10000 /* how long a plan waits for the caches to show its writes */

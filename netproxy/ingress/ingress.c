@@ -75,9 +75,9 @@ struct ingress {
     struct buf frame; /* the loaded main file without backends; empty: the next pass loads */
     struct slots slots;
     struct route_map table;                                    /* as HAProxy has it */
-    struct route_map guards;                                   /* of the last complete pass over the caches */
+    struct route_map guards;                                   /* from the last complete pass over the caches */
     struct route_map sent_guards;                              /* as HAProxy has them; empty: they are unknown */
-    enum { GUARDS_UNSENT, GUARDS_SENDING, GUARDS_SENT } ahead; /* of the next load */
+    enum { GUARDS_UNSENT, GUARDS_SENDING, GUARDS_SENT } ahead; /* guards that precede the next load */
     struct certificate_lists lists;
     struct references *references;
     struct engine *engine;

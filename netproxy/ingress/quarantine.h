@@ -30,7 +30,7 @@ struct quarantine {
 void quarantine_begin(struct quarantine *q, const struct input *live);
 /* The same, with the refused objects as the only suspects, because the cause may have been outside them. */
 void quarantine_retry(struct quarantine *q, const struct input *live);
-bool quarantine_has_namespace(const struct quarantine *q, struct slice namespace); /* of a refused object */
+bool quarantine_has_namespace(const struct quarantine *q, struct slice namespace); /* it has a refused object */
 /* The input of the next configuration: the snapshot during a search, else `live`. */
 struct input quarantine_input(const struct quarantine *q, const struct input *live);
 /* Adds the objects that the next configuration omits: uid → reason, valid until the next call on `q`. While idle, it

@@ -218,6 +218,9 @@ static void members_come_and_go(void **state)
     assert_int_equal(w.received, 0);
     close_peer(&w, 2);
     start_configured(&w, 2, 3, 11);
+    w.refusals = 0;
+    wait_for(&w, refused_twice); /* no configuration can be later than that of a cluster's only member */
+    peer_configure(w.peers[0], two, 2, 10, 10);
     wait_for(&w, first_and_third);
     w.wanted = w.received + 1;
     send_many(&w, 0, 3, 1);
