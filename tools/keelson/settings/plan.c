@@ -512,7 +512,8 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     if (plan_tunnels_to_pods(c))
         p->variables[p->variable_count++] = mem_strdup("KEELSON_TUNNEL_TO_PODS=true");
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
-    if (!c->installed && getenv("KEELSON_APISERVER_PROCESSES") == NULL) /* all members share this machine's cores */
+    /* All members share this machine's cores. The processes of an ephemeral cluster could not share its socket. */
+    if (!c->installed && (c->inherited != NULL || getenv("KEELSON_APISERVER_PROCESSES") == NULL))
         p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_PROCESSES=1");
     p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_DIR=" KEELSON_ARCHIVE_DIR, c->directory);
     p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_KEY_FILE=" KEELSON_ARCHIVE_KEY_FILE, c->directory);
