@@ -259,7 +259,7 @@ static void side_submit(struct wal *w, enum disk_job_kind kind, uint64_t number,
     struct side_job *s = NEW(struct side_job);
     s->wal = w;
     wal_segment_name(number, s->name);
-    s->job = (struct disk_job){.kind = kind, .name = s->name, .size = size, .sync = true, .done = side_done};
+    s->job = (struct disk_job){.kind = kind, .name = s->name, .size = size, .done = side_done};
     submit(w, &s->job);
 }
 
@@ -330,7 +330,7 @@ static void spare_fill(struct wal *w)
     if (s->filled == 0) {
         s->number = w->next_number++;
         wal_segment_name(s->number, s->name);
-        s->job = (struct disk_job){.kind = DISK_CREATE, .name = s->name, .size = n, .sync = true, .done = spare_done};
+        s->job = (struct disk_job){.kind = DISK_CREATE, .name = s->name, .size = n, .done = spare_done};
     } else {
         s->job = (struct disk_job){.kind = DISK_WRITE, .name = s->name, .offset = s->filled, .sync = true,
                                    .bytes = slice_of(w->zeros, (size_t)n), .done = spare_done};

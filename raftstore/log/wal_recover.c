@@ -303,7 +303,7 @@ static void remove_blank(struct wal *w, uint64_t number)
     char *name = (char *)(job + 1) + sizeof(struct wal *);
     *(struct wal **)(job + 1) = w;
     wal_segment_name(number, name);
-    *job = (struct disk_job){.kind = DISK_REMOVE, .name = name, .sync = true, .done = discard};
+    *job = (struct disk_job){.kind = DISK_REMOVE, .name = name, .done = discard};
     w->jobs++;
     disk_submit(&w->env->disk, job);
 }

@@ -10,7 +10,7 @@
 release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
 
 # With any of these variables set, a pass is not recorded.
-shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
+shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
 
 declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
     [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
@@ -167,7 +167,9 @@ part_operators() {
 part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
 
 part_mutants() {
+    local minutes=${MUTANT_MINUTES:-30}
     step alone 120 "each planted fault is found" tests/mutants/run
+    shown step alone $((minutes + 10)) "generated faults" tests/mutants/search.py "$minutes"
 }
 
 part_conformance() {
