@@ -32,8 +32,8 @@ has_retried_since() { [ "$(retried_at)" -ge "$1" ]; }
 outlasts_delay() { until_true 40 "a pass after the delay of pruning" has_retried_since $(($(retried_at) + 10)); }
 
 step "a master whose manifests are mounted"
-mkdir -p "$files" "$work/disk" "$work/checkout"/{mounted,emptied,cleared} && mount --bind "$work/checkout" "$files" ||
-    fail "mount"
+mkdir -p "$files" "$work/disk" "$work/checkout"/{mounted,emptied,cleared,vanished,retired,tree/{a,b}} &&
+    mount --bind "$work/checkout" "$files" || fail "mount"
 map beneath >"$files/mounted/beneath.yaml"
 mount --bind "$work/disk" "$files/mounted" || fail "mount"
 for file in empty comment list renamed mounted/a emptied/b; do namespace "${file%/*}" >"$files/$file.yaml"; done
@@ -43,12 +43,13 @@ printf 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: named\n  namespace: 
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
-namespace cleared >"$files/cleared/c.yaml"
+for directory in vanished retired; do namespace "$directory" >"$files/$directory/c.yaml"; done
+for directory in cleared tree/a tree/b; do map "${directory#*/}" >"$files/$directory/c.yaml"; done
 echo '# nothing yet' >"$files/placeholder.yaml"
 echo 'manifests: {prune: true}' >"$work/config"
 succeeds 1 init --host h1 --config "$work/config"
 use 1
-until_true 30 "the namespaces" active_are 9
+until_true 30 "the namespaces" active_are 10
 
 step "a refused Secret's value is not reported"
 secret number 'stringData: {pin: 73914628}'
@@ -70,10 +71,11 @@ rm "$files/widget.yaml"
 map kept >"$files/edited.yaml"
 map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
 printf %s "$(map unended)" >"$files/unended.yaml"
-rm "$files/cleared/c.yaml"
+rm -r "$files/cleared/c.yaml" "$files/retired"
 until_true 40 "the object is pruned" is_gone configmap removed
 until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
-until_true 20 "the last object of a file, and the last file of a subdirectory, are pruned" active_are 7
+until_true 20 "the last object of a file, and a removed subdirectory, are pruned" active_are 8
+until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "accidents prune nothing"
@@ -88,13 +90,15 @@ echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
 map first | head -c -1 >"$files/cut.yaml"
 sed -i '$d' "$files/named.yaml"
 rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
+rm "$files"/{vanished,tree/a,tree/b}/c.yaml
 umount "$files/mounted"
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
-    {cut,halved,named}".yaml: the file has lost its end" "emptied: the directory has no manifests"; do
+    {cut,halved,named}".yaml: the file has lost its end" \
+    {emptied,vanished,tree/a}": the directory has no manifests"; do
     reports "$text"
 done
 outlasts_delay
-active_are 7 || fail "a namespace is pruned"
+active_are 8 || fail "a namespace is pruned"
 expect "the fields of a truncated object" '^b$' "$(kubectl get configmap halved -o 'jsonpath={.data.a}')"
 
 step "a confirmation prunes what is missing then, and nothing later"

@@ -112,12 +112,25 @@ static bool was_parent(const struct json *entry, const char *directory)
     return false;
 }
 
-/* An input without any manifest may prune only the last file, and only if applying it again would repair that. */
-static bool is_too_much_for_no_input(const struct json *entry, const struct json *missing)
+/* The outermost directory above `path` that has no manifests. */
+static struct slice emptied_tree(const struct reading *r, struct slice path)
 {
-    struct json_iterator first = json_iterate(missing);
-    return may_hold_data(entry) ||
-           (json_next(&first) && !json_same(json_at(first.value, "source.path"), json_at(entry, "source.path")));
+    size_t size = MIN(strlen(r->directory), path.size);
+    while (size < path.size && (path.data[size] != '/' || has_files_in(r, slice_of(path.data, size))))
+        size++;
+    return slice_of(path.data, size);
+}
+
+/* A directory without any manifest may prune only its last file, and only if applying it again would repair that. */
+static bool is_too_much_for_no_input(const struct reading *r, const struct json *entry, const struct json *missing)
+{
+    const struct slice path = json_string_at(entry, "source.path"), tree = emptied_tree(r, path);
+    for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
+        const struct slice other = json_string_at(i.value, "source.path");
+        if (directory_contains(tree, other) && !slice_equal(other, path))
+            return true;
+    }
+    return may_hold_data(entry);
 }
 
 static void check_removed_file(struct reading *r, const struct json *entry, const struct json *missing)
@@ -126,7 +139,7 @@ static void check_removed_file(struct reading *r, const struct json *entry, cons
     struct buf parent = {0};
     directory_nearest(path, &parent);
     if (!has_files_in(r, buf_slice(&parent)) &&
-        (!was_parent(entry, parent.data) || (json_size(r->files) == 0 && is_too_much_for_no_input(entry, missing))))
+        (!was_parent(entry, parent.data) || is_too_much_for_no_input(r, entry, missing)))
         json_set_str(r->d, r->accidents, parent.data, "the directory has no manifests");
     else if (!path_is_absent(path))
         json_set_str(r->d, r->accidents, path, "it exists, but was not read");
