@@ -95,6 +95,24 @@ twice_replaced() {
     fails_with 3 'REFUSED: an earlier undo wrote it' configmap/again --since "$between" --yes --force
     has old .data.value configmap again
 }
+twice_identical() {
+    local refusal
+    must create configmap same
+    must delete configmap same
+    sleep 3 # with the next pause, the span of 6s begins between the deletion and the creation
+    must create configmap same
+    sleep 3
+    fails_with 1 'deleted before this span and created again' configmap/same --since 6s --yes --force
+    refusal=$out
+    undoes configmap/same --since "$(sed -n 's/.*both changes, use --since \([^Z]*Z\).*/\1/p' <<<"$refusal")"
+    stays configmap same
+    undoes configmap/same --since "${refusal##* }"
+    is_gone configmap same || fail "a fixed time has no effect: $out"
+
+    must create configmap same
+    undoes configmap/same --since 10m
+    is_gone configmap same || fail "a deletion by an undo counts as a replacement: $out"
+}
 restored_contents() {
     as gus create namespace contents
     must -n contents create secret generic restored
@@ -233,7 +251,7 @@ has_no_live_volume() { [ -z "$(ls "$work/1/data/node/volumes")" ]; }
 succeeds 1 init --host h1 --pods
 use 1
 all="too_soon scaled_down twice without_unit shared while_asking next_tenant unreadable_owner replaced new_owner"
-for scenario in ${SCENARIOS:-$all twice_replaced restored_contents new_claim host_cleared}; do
+for scenario in ${SCENARIOS:-$all twice_replaced twice_identical restored_contents new_claim host_cleared}; do
     step "$scenario"
     "$scenario"
 done

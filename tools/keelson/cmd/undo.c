@@ -48,6 +48,18 @@ static int parse_moment(const char *flag, const char *text, int64_t *ret_revisio
     return 0;
 }
 
+/* Only an age means another time when it is given a second later. 0: the text is no age. */
+static int64_t age_ms_of(const char *text)
+{
+    const int64_t now_ms = time(NULL) * 1000;
+    struct moment now, later;
+    struct err why;
+    if (text == NULL || moment_parse(text, now_ms, &now, &why) != 0 ||
+        moment_parse(text, now_ms + 1000, &later, &why) != 0)
+        return 0;
+    return now.revision == 0 && later.time_ms == now.time_ms + 1000 ? now_ms - now.time_ms : 0;
+}
+
 /* A namespace without an object stands for itself and its contents. */
 static int parse_object(struct undo_session *s, const struct undo_options *o, const char *default_namespace,
                         struct undo_scope *ret, struct err *reterr)
@@ -68,6 +80,7 @@ static int parse_scope(struct undo_session *s, const struct undo_options *o, con
                        struct undo_scope *ret, struct err *reterr)
 {
     *ret = (struct undo_scope){"", "", "", o->user == NULL ? "" : o->user, .until = INT64_MAX, .until_ms = INT64_MAX};
+    ret->age_ms = age_ms_of(o->since);
     int rv = parse_moment("since", o->since, &ret->after, &ret->since_ms, reterr);
     if (rv == 0)
         rv = parse_moment("until", o->until, &ret->until, &ret->until_ms, reterr);

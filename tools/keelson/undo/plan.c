@@ -154,6 +154,27 @@ int64_t undo_plan_replaced_at(const struct undo_plan *p, int64_t revision)
     return -1;
 }
 
+int64_t undo_plan_deleted_before(const struct undo_plan *past, const struct undo_object *step, int64_t within_ms)
+{
+    const struct undo_object *o = undo_plan_find(past, step->resource, step->namespace, slice_str(step->name));
+    const struct undo_change *first = NULL;
+    for (size_t i = step->count; i-- > 0;)
+        if (step->changes[i].is_chosen)
+            first = &step->changes[i];
+    if (o == NULL || first == NULL || first->event != EVENT_CREATED)
+        return 0;
+
+    for (size_t i = o->count; i-- > 0;) {
+        const struct undo_change *c = &o->changes[i];
+        if (c->revision >= first->revision)
+            continue;
+        const struct undo_change *request = ends_a_request(o, i) ? c - 1 : c;
+        const bool is_recent = c->event >= EVENT_DELETED && first->time_ms - c->time_ms <= within_ms;
+        return is_recent && !request->is_undo ? request->time_ms : 0;
+    }
+    return 0;
+}
+
 /* --- consequences --- */
 
 bool undo_plan_scaled_away(const struct undo_plan *p, const char *namespace, const struct json *claim, int64_t revision)

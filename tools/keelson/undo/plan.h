@@ -20,6 +20,7 @@ struct undo_scope {
     bool has_contents;          /* it is a namespace with all objects in it */
     int64_t after, until;       /* revisions */
     int64_t since_ms, until_ms; /* times */
+    int64_t age_ms;             /* the age that `since_ms` was given as; 0: it was not */
 };
 
 /* An item of /keelson.io/v1/archive/changes. */
@@ -73,6 +74,9 @@ int64_t undo_plan_last_change(const struct undo_plan *p, const struct undo_scope
 /* If the change with this revision has created an object: the revision of its predecessor's deletion, or 0 if none is
  * known. -1 for any other change. */
 int64_t undo_plan_replaced_at(const struct undo_plan *p, int64_t revision);
+/* If the step's first chosen change has created the object at most `within_ms` after a deletion that `past` has: the
+ * time of that deletion, in milliseconds. Otherwise 0. */
+int64_t undo_plan_deleted_before(const struct undo_plan *past, const struct undo_object *step, int64_t within_ms);
 /* NULL: the plan knows no such object. */
 struct undo_object *undo_plan_find(const struct undo_plan *p, const char *resource, const char *namespace,
                                    struct slice name);

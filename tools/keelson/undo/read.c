@@ -286,6 +286,55 @@ static int read_until_settled(struct undo_session *s, struct query *q, const str
     }
 }
 
+static bool would_delete(const struct undo_session *s, const struct undo_object *o)
+{
+    return o->action == UNDO_DELETE && !undo_step_is_held(o, s->overwrites);
+}
+
+/* Both remedies are times, because a revision would also revert the writes of earlier undos. */
+static int refuse_replacement(const struct undo_object *o, int64_t deleted_ms, int64_t since_ms, struct err *reterr)
+{
+    char deleted[TIME_TEXT_MAX], since[TIME_TEXT_MAX];
+    struct buf name = {0};
+    time_format(deleted_ms * 1000, 3, deleted);
+    time_format(since_ms * 1000, 3, since);
+    undo_object_print_name(o, &name);
+    const int rv = err_set(reterr, ERR_CONFLICT,
+                           "%.200s was deleted before this span and created again in it. To undo both changes, use "
+                           "--since %s. To delete it, use --since %s",
+                           name.data, deleted, since);
+    buf_release(&name);
+    return rv;
+}
+
+/* An earlier run with this age may have covered both halves of a replacement. It has left no trace if the two objects
+ * were equal, or if its write failed. Such a run began at most one age before this span. */
+static int check_replacements(struct undo_session *s, const struct undo_scope *scope, struct err *reterr)
+{
+    const struct map_entry *e;
+    bool deletes = false;
+    for (size_t at = 0; (e = map_next(&s->plan.objects, &at)) != NULL;)
+        deletes |= would_delete(s, e->value);
+    if (!deletes || scope->age_ms == 0)
+        return 0;
+
+    struct undo_plan past;
+    struct buf select = {0};
+    select_scope(scope, &select);
+    struct query q = {select.data, scope->user, -1, s->plan.first_revision,
+                      MAX(scope->since_ms - scope->age_ms, (int64_t)0)};
+    undo_plan_init(&past);
+    int rv = read_changes(s->api, &q, &past, NULL, reterr);
+    for (size_t at = 0; rv == 0 && (e = map_next(&s->plan.objects, &at)) != NULL;) {
+        const int64_t deleted_ms = undo_plan_deleted_before(&past, e->value, scope->age_ms);
+        if (deleted_ms > 0 && would_delete(s, e->value))
+            rv = refuse_replacement(e->value, deleted_ms, scope->since_ms, reterr);
+    }
+    undo_plan_release(&past);
+    buf_release(&select);
+    return rv;
+}
+
 int undo_read(struct undo_session *s, const struct undo_scope *given, unsigned wait_ms, struct err *reterr)
 {
     struct undo_scope scope = *given;
@@ -312,6 +361,7 @@ int undo_read(struct undo_session *s, const struct undo_scope *given, unsigned w
     if (rv == 0) {
         undo_plan_decide(&s->plan, time(NULL) * 1000);
         undo_guard(&s->plan, &s->neighbors);
+        rv = check_replacements(s, &scope, reterr);
     }
     undo_plan_release(&first);
     buf_release(&select);
