@@ -35,6 +35,7 @@ rsctl() { "$bin/rsctl" "$@"; }
 helpers=() # processes of the story's own, ended with it
 cleanup() {
     local status=$?
+    local CLUSTER_DIR=${CLUSTER_DIR:-$work/cluster} # the tutorial unsets it
     trap '' INT TERM PIPE # timeout sends its signal twice, and the output's reader may be gone
     [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
