@@ -14,9 +14,32 @@ halt() {         # its first process, name
     until_true 20 "the host is off" is_off "$1" "$2"
     groups | while read -r group; do find "$group/$2" -depth -type d -exec rmdir {} + 2>/dev/null; done
 }
-install_with() { # root, packages
-    chroot "$1" env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install "${@:2}" >"$work/log" 2>&1 ||
-        fail "apt-get install ${*:2}: $(tail -n 20 "$work/log")"
+apt_in() { # root, arguments
+    chroot "$1" env DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends "${@:2}" >"$work/log" 2>&1 ||
+        fail "apt-get ${*:2}: $(tail -n 20 "$work/log")"
+}
+install_with() { apt_in "$1" install "${@:2}"; } # root, packages
+
+# Fills a directory with a minimal Debian. build/roots keeps a copy, which serves for a day: its package lists age.
+debian_root() { # directory, suite, further packages in the syntax of a Depends field
+    local copy
+    copy=build/roots/$2-$(cksum <<<"${*:3}" | cut -d ' ' -f 1).tar
+    if [ -n "$(find "$copy" -mtime 0 2>/dev/null)" ]; then
+        tar -C "$1" --numeric-owner -xf "$copy" || fail "unpack $copy"
+        return
+    fi
+
+    if [ $# = 2 ]; then
+        debootstrap --variant=minbase "$2" "$1" "$mirror" >"$work/log" 2>&1 ||
+            fail "debootstrap: $(tail -n 5 "$work/log")"
+    else
+        debian_root "$1" "$2"
+        apt_in "$1" satisfy "${@:3}"
+    fi
+
+    apt_in "$1" clean
+    mkdir -p build/roots && tar -C "$1" --numeric-owner -cf "$work/root.tar" . &&
+        mv "$work/root.tar" "$copy.$$" && mv "$copy.$$" "$copy" || fail "write $copy"
 }
 
 # Namespaces, mounts and rights as a container manager gives them to a system: it may change its own network, and nothing of this machine.
@@ -46,6 +69,8 @@ mount --bind proc/sys proc/sys
 mount --bind proc/sys/net proc/sys/net
 mount -o remount,bind,ro proc/sys
 mount -t tmpfs tmpfs run
+cat /proc/sys/kernel/random/uuid >run/boot_id
+mount --bind run/boot_id proc/sys/kernel/random/boot_id
 mount -t tmpfs tmpfs tmp
 mount -t tmpfs -o mode=755 tmpfs dev
 for device in null zero full random urandom tty; do touch dev/$device && mount --bind /dev/$device dev/$device; done

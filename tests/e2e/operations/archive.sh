@@ -1,39 +1,12 @@
 #!/usr/bin/env bash
 # The archive of `make dist` on a host that has systemd and none of the package's dependencies: a bare root of Debian 13, booted in
 # namespaces of its own. Needs root and a Debian mirror.
-#   tests/e2e/operations/archive.sh          BARE_ROOT=DIRECTORY keeps the bare root there, and uses it again
 # check-all: package
 # release build: it installs the archive
-online=1
+online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
-. tests/e2e/lib/roots.bash
-name=kd$(printf %05d "$RANDOM")
-network=172.26.$((RANDOM % 250 + 1))
-root=$work/root bare=${BARE_ROOT:-$work/bare}
-first="" # the host's first process
-off() {
-    [ -z "$first" ] || halt "$first" "$name"
-    first=""
-}
-leave() {
-    local status=$?
-    [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
-    off
-    ip netns del "$name" 2>/dev/null
-    ip link del "$name" 2>/dev/null
-    return "$status"
-}
-trap 'leave; cleanup' EXIT
-on() { nsenter -t "$first" --all --root --wd env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"; }
-in_network() { nsenter -t "$first" --net "$@"; }
-kubectl() { KUBECONFIG=/proc/$first/root/var/lib/keelson/admin.kubeconfig in_network "$kubectl_program" "$@"; }
-start() {
-    local options=() # where this machine keeps the controllers in cgroup v1, systemd must be told to use that
-    [ "$v2" = yes ] || options=(SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1 systemd.unified_cgroup_hierarchy=0)
-    boot "$root" "$name" "$v2" /sbin/init "${options[@]}"
-    until_true 60 "the system runs" on systemctl is-system-running
-}
-must() { out=$(on "$@" 2>&1) || fail "$*: $out"; }
+. tests/e2e/lib/booted.bash
+
 outside() { (cd "$root" && find bin/ sbin/ usr/lib usr/share etc/ld.so.* | sort); }
 serves() {
     until_true 60 "the pod runs" running app=web 1
@@ -43,16 +16,9 @@ serves() {
 
 make dist VERSION=0.0.1 >"$work/log" 2>&1 || fail "make dist: $(tail -n 5 "$work/log")"
 archive=keelson-0.0.1-linux-$(dpkg --print-architecture)
-if [ ! -e "$bare/sbin/init" ]; then
-    debootstrap --variant=minbase trixie "$bare" "$mirror" >"$work/log" 2>&1 || fail "debootstrap: $(tail -n 5 "$work/log")"
-    install_with "$bare" systemd systemd-sysv
-fi
-cp -a "$bare" "$root" && tar -C "$root/root" -xzf "build/$archive.tar.gz" || fail "the host's root"
-echo host-1 >"$root/etc/hostname"
-{ ip netns add "$name" && ip link add "$name" type veth peer name eth0 netns "$name" && ip addr add "$network.1/24" dev "$name" && ip link set "$name" up &&
-    ip -n "$name" link set lo up && ip -n "$name" addr add "$network.2/24" dev eth0 && ip -n "$name" link set eth0 up &&
-    ip -n "$name" route add default via "$network.1"; } || fail "the host's network"
-start
+new_disk trixie systemd-sysv
+tar -C "$root/root" -xzf "build/$archive.tar.gz" || fail "unpack the archive"
+boot_systemd "$v2"
 
 step "unfit hosts are refused"
 for row in "getconf:glibc 2.17:has glibc 2.17: keelson needs 2\.[0-9]+" "uname:riscv64:this host is riscv64" "systemctl:systemd 239 (239):has systemd 239"; do
@@ -97,8 +63,8 @@ must keelson upgrade
 serves
 
 step "after a power cut"
-off
-start
+cut_power
+boot_systemd "$v2"
 serves
 
 step "uninstall, and install again"
@@ -107,5 +73,5 @@ refuse "files that are left" . "$(find "$root/usr/local" -name '*keelson*' -o -n
 refuse_output "units that still run" running on systemctl list-units --no-legend 'keelson-*'
 must "/root/$archive/install.sh"
 off
-start
+boot_systemd "$v2"
 serves

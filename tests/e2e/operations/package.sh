@@ -1,39 +1,16 @@
 #!/usr/bin/env bash
 # The package on new hosts: bare roots of Debian 12 and 13, each booted in namespaces of its own, first without an init system and
 # then with systemd, where it also replaces the release 15142c97 and is rolled back. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
-#   tests/e2e/operations/package.sh [bookworm] [trixie]          E2E_KEEP=DIRECTORY keeps the root in which it failed
+#   tests/e2e/operations/package.sh [bookworm] [trixie]          E2E_KEEP=DIRECTORY keeps the disk on which it failed
 # check-all: package
 # release build: it installs the package
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
-online=1
+online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
-. tests/e2e/lib/roots.bash
+. tests/e2e/lib/booted.bash
 . tests/e2e/lib/package_upgrade.bash
 . tests/e2e/lib/package_directory.bash
-name=kp$(printf %05d "$RANDOM")
-network=172.28.$((RANDOM % 250 + 1))
-first="" # the host's first process
-off() {
-    [ -z "$first" ] || halt "$first" "$name"
-    first=""
-}
-leave() {
-    local status=$?
-    [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
-    off
-    [ -z "${E2E_KEEP:-}" ] || [ ! -d "${root:-}" ] || { mkdir -p "$E2E_KEEP" && mv "$root" "$E2E_KEEP/"; }
-    ip netns del "$name" 2>/dev/null
-    ip link del "$name" 2>/dev/null
-    return "$status"
-}
-trap 'leave; cleanup' EXIT
 
-{ ip netns add "$name" && ip link add "$name" type veth peer name eth0 netns "$name" && ip addr add "$network.1/24" dev "$name" && ip link set "$name" up &&
-    ip -n "$name" link set lo up && ip -n "$name" addr add "$network.2/24" dev eth0 && ip -n "$name" link set eth0 up &&
-    ip -n "$name" route add default via "$network.1"; } || fail "the host's network"
-
-on() { nsenter -t "$first" --all --root --wd "$@"; }
-kubectl() { KUBECONFIG=/proc/$first/root/var/lib/keelson/admin.kubeconfig nsenter -t "$first" --net "$kubectl_program" "$@"; }
 is_ready() { kubectl get nodes --no-headers | grep -E '^host-1 +Ready '; }
 has_two_apiservers() { # an ID that does not count
     [ "$(on pgrep -x apiserver | grep -cvx "${1:-none}")" = 2 ]
@@ -53,15 +30,13 @@ package=keelson_0.0.1_$(dpkg --print-architecture).deb
 make_older_package "$old" "build/$package" "$work/older.deb" || fail "the package of the older release"
 [ $# -gt 0 ] || set -- bookworm trixie
 for suite in "$@"; do
-    root=$work/$suite
     step "$suite: install the package"
-    debootstrap --variant=minbase "$suite" "$root" "$mirror" >"$work/log" 2>&1 || fail "debootstrap: $(tail -n 5 "$work/log")"
-    echo host-1 >"$root/etc/hostname"
+    new_disk "$suite"
     cp "build/$package" "$work/older.deb" "$root/root/"
     install_with "$root" "/root/$package"
 
     step "$suite: without an init system"
-    boot "$root" "$name" "$v2" sleep infinity
+    power_on "$v2" sleep infinity
     expect "keelson --help" "keelson init" "$(on keelson --help)"
     cluster "$([ "$v2" = yes ] || echo yes)" # in a cgroup namespace of v2 somebody has to make room for pods' groups: systemd does
     out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
@@ -71,8 +46,7 @@ for suite in "$@"; do
     install_with "$root" systemd systemd-sysv haproxy
     chroot "$root" systemctl -q disable haproxy
     pure=$([ "$v2" = yes ] || [ "$suite" != bookworm ] && echo yes) # newer ones know cgroup v2 alone
-    boot "$root" "$name" "$pure" /sbin/init
-    until_true 60 "the system runs" on systemctl is-system-running
+    boot_systemd "$pure"
     out=$(on sh -c 'systemd-analyze verify --man=no /usr/lib/systemd/system/keelson-*.service' 2>&1) || fail "systemd-analyze verify: $out"
     refuse "systemd-analyze verify" keelson "$out"
     pods=$([ "$pure" != yes ] || [ "$v2" = yes ] && echo yes) # this machine may keep the controllers of v2 to itself
@@ -114,15 +88,15 @@ for suite in "$@"; do
     until_true 30 "they serve" kubectl get configmap kept
 
     step "$suite: after a power cut"
-    off
-    boot "$root" "$name" "$pure" /sbin/init
+    cut_power
+    boot_systemd "$pure"
     until_true 60 "the cluster is back by itself" kubectl get configmap kept
     until_true 60 "the node is Ready" is_ready
+    [ "$pods" != yes ] || until_true 60 "the container has a process" on pgrep -x demo # the status may be old
     [ "$pods" != yes ] || until_true 60 "the pod runs again" running app=web 1
     out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
     [ -z "$(on systemctl list-units --no-legend 'keelson-*')" ] || fail "units are left: $(on systemctl list-units 'keelson-*')"
     upgrade_and_roll_back "$package"
     directory_elsewhere "$pure"
     off
-    rm -rf "$root"
 done
