@@ -139,7 +139,8 @@ upgrade_and_roll_back() { # the current package
     check_ingress
     check_ingress_without_landlock
     until_output 60 "the API server's sandbox has the archive" '\.changes$' kubectl get --raw /keelson.io/v1/archive/files
-    expect "and its key" '"kind":"ArchivedChangeList"' "$(kubectl get --raw '/keelson.io/v1/archive/changes?after=0' 2>&1)"
+    until_output 10 "the supervisor has copied its key there" '"kind":"ArchivedChangeList"' \
+        kubectl get --raw '/keelson.io/v1/archive/changes?after=0'
     refuse_output "an upgraded cluster keeps deleted volumes unasked" keep-deleted kubectl get storageclass local-path -o json
 
     step "$suite: after a rollback the older release has all data"
