@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Runs a command in Debian's own kernel, for what the machine's kernel may lack: ipvs, SCTP, AppArmor. QEMU emulates the machine, slowly;
-# its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
+# Runs a command in Debian's own kernel, for what the machine's kernel may lack: ipvs, SCTP, AppArmor.
+# Its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
 # With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices.
 # TMP_DISK names the one whose ext4 becomes /tmp.
-# With VIRTUAL_TIME=1 the machine has one processor instead of two, and a clock that counts instructions, so that no timeout
+# ROOT_DISK names an ext4 image of a system with systemd. The machine boots that instead, and then runs the command.
+# QEMU uses KVM if the kernel boots with it. Otherwise it emulates the machine, slowly.
+# With VIRTUAL_TIME=1 an emulated one has one processor instead of two, and a clock that counts instructions, so that no timeout
 # depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -43,8 +45,8 @@ release=$(basename "$kernel"/lib/modules/*)
 [ -e "$kernel/lib/modules/$release/modules.dep.bin" ] || depmod -b "$kernel" "$release"
 
 # The first program finds the files of this machine, over which others can be written.
-mkdir -p "$work"/{bin,modules,proc,dev,lower,upper,new} && cp "$(command -v busybox)" "$work/bin/busybox"
-for module in virtio_pci 9p 9pnet_virtio overlay; do
+mkdir -p "$work"/{bin,disk,modules,proc,dev,lower,upper,new} && cp "$(command -v busybox)" "$work/bin/busybox"
+for module in virtio_pci 9p 9pnet_virtio overlay ${ROOT_DISK:+virtio_blk crc32c_generic ext4}; do
     modprobe -d "$kernel" -S "$release" --show-depends "$module"
 done | awk '$1 == "insmod" && !seen[$2]++ {print $2}' | while read -r file; do
     cp "$file" "$work/modules/" && basename "$file" >>"$work/order"
@@ -56,6 +58,7 @@ $b mount -t proc proc /proc
 $b mount -t devtmpfs dev /dev
 while read -r module; do $b insmod "/modules/$module"; done </order
 $b mount -t 9p -o trans=virtio,version=9p2000.L,msize=262144,cache=loose,ro root /lower
+[ ! -e /disk/boot ] || . /disk/boot
 $b mount -t tmpfs -o size=90% files /upper && $b mkdir /upper/files /upper/work
 $b mount -t overlay -o lowerdir=/lower,upperdir=/upper/files,workdir=/upper/work over /new
 $b cp /begin /new/.begin
@@ -90,17 +93,57 @@ sync
 echo o >/proc/sysrq-trigger
 until false; do :; done
 BEGIN
-chmod +x "$work/init"
-(cd "$work" && find init begin order bin modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
+
 read -ra devices <<<"${QEMU_ARGUMENTS:-}"
+if [ -n "${ROOT_DISK:-}" ]; then
+    devices+=(-drive "file=$ROOT_DISK,if=virtio,format=raw,cache=unsafe")
+    sed '1,/^# the command/d' "$work/begin" >"$work/disk/command"
+    cat >"$work/disk/command.service" <<UNIT
+[Unit]
+Wants=multi-user.target network-online.target
+After=multi-user.target network-online.target
+FailureAction=poweroff-immediate
+[Service]
+ExecStart=/bin/bash /.command
+StandardOutput=tty
+OOMScoreAdjust=-1000
+UNIT
+    cat >"$work/disk/boot" <<BOOT
+\$b mount -t ext4 /dev/vda /new && \$b mkdir -p /new/usr/lib/modules "/new$PWD" || exit
+\$b mount --bind "/lower$kernel/lib/modules" /new/usr/lib/modules
+\$b cp /disk/command /new/.command
+\$b cp /disk/command.service /new/etc/systemd/system/
+\$b ln -sf /dev/null /new/etc/systemd/system/serial-getty@.service # it would take the console from the command
+exec \$b switch_root /new /sbin/init --unit=command.service --show-status=no
+BOOT
+fi
+
+chmod +x "$work/init"
+(cd "$work" && find init begin order bin disk modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
 [ -z "${SHARE:-}" ] || devices+=(-fsdev "local,id=share,path=$SHARE,security_model=none" -device "virtio-9p-pci,fsdev=share,mount_tag=share")
-cpus=2
-[ -z "${VIRTUAL_TIME:-}" ] || { cpus=1 && devices+=(-icount shift=0); }
+
+# /dev/kvm may exist and not work, as in some virtual machines. Without a root, a kernel that has booted panics.
+kvm=(-accel kvm -cpu host -smp 2)
+kvm_works() {
+    timeout --foreground 20 qemu-system-x86_64 -machine q35 "${kvm[@]}" -m 512M -nodefaults -display none \
+        -serial stdio -no-reboot -kernel "$kernel"/boot/vmlinuz-* -append "console=ttyS0 quiet panic=-1" \
+        </dev/null >"$work/log" 2>&1 && grep -q 'Unable to mount root' "$work/log"
+}
+
+if grep -qwE 'vmx|svm' /proc/cpuinfo && kvm_works; then
+    processor=("${kvm[@]}")
+elif [ -n "${VIRTUAL_TIME:-}" ]; then
+    processor=(-accel tcg -cpu Westmere -smp 1 -icount shift=0)
+else
+    processor=(-accel tcg -cpu Westmere -smp 2)
+fi
+echo "Linux $release in QEMU with ${processor[*]}"
+
 # Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
 fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
 fast+=" tsc=reliable nowatchdog cryptomgr.notests"
 # In a process group of its own, the machine would miss the signal that interrupts this script.
-timeout --foreground "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "$cpus" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
+timeout --foreground "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 "${processor[@]}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
     -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
     stdbuf -oL tr -d '\r' | tee "$work/said" | grep -av --line-buffered '^ended: '

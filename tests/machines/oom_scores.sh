@@ -2,19 +2,12 @@
 # The OOM scores on an installed host without systemd: those of keelson's processes, which must equal their units', and
 # those of a pod. It needs CAP_SYS_RESOURCE, which many test machines lack, so the long checks run it in kernel.sh.
 . tests/e2e/lib/lib.sh
-hosts=1
+hosts=1 directory=$work/1
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
+. tests/e2e/lib/oom.bash
 choom -n -1 true || fail "this test needs CAP_SYS_RESOURCE"
-has_score() { # score, what, process IDs
-    local pid
-    [ -n "$3" ] || fail "$2 does not run"
-    for pid in $3; do expect "the score of $2" "^$1$" "$(cat "/proc/$pid/oom_score_adj")"; done
-    echo "  $2: $1"
-}
 pid_of() { cut -d ' ' -f 1 "$work/1/pids/"{master,node,balance}".$1" 2>/dev/null; }
-shims() { pgrep -f -- "shim .*$work/1/"; }
-haproxies() { pgrep -f -- "$work/1/data/node/ingress/haproxy.cfg"; }
 holder() { cat "$work/1/data/node/mounts.pid"; }
 check_survivors() {
     has_score -998 "the shims" "$(shims)"
@@ -27,7 +20,7 @@ succeeds 1 init --host h1 --pods --backup-every 1m --backup-command "cat /proc/s
 use 1
 host 1 ingress on # an emulator may be too slow for its wait
 until_true 30 "HAProxy runs" haproxies
-for row in {raftstore,apiserver,controllers,scheduler,balance,keeper,ingress}:-997 {nodeagent,netproxy}:-999; do
+for row in "${scores[@]}"; do
     has_score "${row#*:}" "${row%:*}" "$(pid_of "${row%:*}")"
     grep -qx "OOMScoreAdjust=${row#*:}" "tools/systemd/keelson-${row%:*}.service" || fail "the unit of ${row%:*}"
 done

@@ -1,25 +1,34 @@
 #!/usr/bin/env bash
-# Runs the commands of docs/tutorial.md word for word, and compares the output that it shows. The host is a network namespace without systemd,
-# where apt installs the real package into overlays. Needs root.
+# Runs docs/tutorial.md on Debian 13 with systemd, booted in namespaces. tests/machines/tutorial_host.sh has the checks.
+# With MACHINE=1 the host is a virtual machine with cgroup v2 and AppArmor. Needs root and a Debian mirror.
 # check-all: package
 # release build: the package has it
-own_mounts=1
+online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
-hosts=1
-mount -t tmpfs -o mode=755 run /run && mkdir /run/netns || fail "a private /run"
-. tests/e2e/lib/hosts.bash
-unset KEELSON_IMAGES KUBECONFIG CLUSTER_DIR
-private_mounts 1
-private_system 1
-# Containers need overlays too, which cannot keep their changes in another one.
-mkdir "$work/typed" && on 1 mkdir -p /var/lib/keelson && on 1 mount -t tmpfs -o mode=755 state /var/lib/keelson || fail "the host's directory"
-trap 'status=$?; on 1 "$bin/keelson" down >/dev/null 2>&1; (exit "$status"); leave; cleanup' EXIT
-DPKG_DEB_COMPRESSOR_LEVEL=0 tools/deb.sh "$bin" build/images "$(<VERSION)" "$work/typed" >"$work/log" 2>&1 || fail "$(<"$work/log")"
-cp examples/notes.yaml "$work/typed"
+. tests/e2e/lib/booted.bash
+script=tests/machines/tutorial_host.sh
 
-# Each block of text is the end of the output of the commands before it.
-awk '/^```/ { fence = fence == "" ? $0 : ""; next }
-    fence == "```sh" { printf "echo \"  %s %s\"; %s >../output 2>&1 || { cat ../output; exit 1; }\n", $1, $2, $0 }
-    fence == "```text" { printf "[ \"$(tail -n 1 ../output)\" = \"%s\" ] || { cat ../output; exit 1; }\n", $0 }' docs/tutorial.md >"$work/script"
-[ "$(grep -c 'tail -n 1' "$work/script")" = 2 ] || fail "the tutorial's outputs were not found"
-on 1 env -C "$work/typed" "PATH=/usr/sbin:/usr/bin:/sbin:/bin:${kubectl_program%/*}" timeout 600 bash "$work/script" </dev/null || fail "the tutorial"
+in_namespaces() {
+    boot_systemd "$v2"
+    on env -C /root "E2E_PATIENCE=$patience" timeout --foreground 600 bash "$script" </dev/null
+}
+
+# The network card is connected to an empty hub.
+in_machine() {
+    install_with "$root" udev apparmor
+    printf '%s\n' '[Match]' Driver=virtio_net '[Network]' "Address=$network.2/24" "Gateway=$network.1" \
+        >"$root/etc/systemd/network/lan.network"
+    chroot "$root" systemctl -q enable systemd-networkd || fail "enable networkd"
+    unmount_disk
+
+    ROOT_DISK=$work/disk MEMORY=1536M VIRTUAL_TIME=1 \
+        QEMU_ARGUMENTS="-netdev hubport,id=lan,hubid=0 -device virtio-net-pci,netdev=lan,romfile=" \
+        tests/machines/kernel.sh env -C /root MACHINE=1 bash "$script"
+}
+
+step "a host"
+new_disk_with_package
+cp --parents "$script" tests/e2e/lib/{lib.sh,oom.bash} docs/tutorial.md "$root/root/" &&
+    cp examples/notes.yaml "$root/root/" && cp "$kubectl_program" "$root/usr/local/bin/kubectl" || fail "copy the files"
+
+if [ -n "${MACHINE:-}" ]; then in_machine; else in_namespaces; fi
