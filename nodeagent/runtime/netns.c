@@ -14,6 +14,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/cni_config.h"
+#include "nodeagent/runtime/recovery.h"
 
 #define RECORD_BYTES_MAX (1024 * 1024)
 #define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
@@ -330,6 +331,16 @@ struct finding {
     struct json *pods;
 };
 
+/* A record outlives a reboot. A rule for the pod's former address would then precede the rule for its new one. */
+static bool sandbox_runs(const struct netns_call *c)
+{
+    char *sandbox = mem_printf("%s/run/%s/sandbox", c->o->root, c->id);
+    const int64_t pid = recovery_number(sandbox, "shim.pid");
+    const bool runs = pid > 1 && pid < INT32_MAX && host_process_is((int)pid, sandbox);
+    mem_free(sandbox);
+    return runs;
+}
+
 static void on_record(void *arg, const char *name)
 {
     struct finding *f = arg;
@@ -342,7 +353,7 @@ static void on_record(void *arg, const char *name)
         json_set(f->doc, pod, "network", cni_config_builtin(f->o, f->doc));
         json_set(f->doc, pod, "ports", record);
     }
-    if (json_get(pod, "ports") != NULL) {
+    if (json_get(pod, "ports") != NULL && sandbox_runs(&c)) {
         char *file = record_file(&c, own ? "ports" : "network");
         json_set_str(f->doc, pod, "id", c.id);
         json_set_str(f->doc, pod, "file", file);

@@ -66,6 +66,7 @@ step "after a power cut"
 cut_power
 boot_systemd "$v2"
 serves
+refuse_output "rules from the records of the earlier boot" 'restoring them' on journalctl -b -u keelson-nodeagent
 
 step "uninstall, and install again"
 must /usr/local/lib/keelson/install.sh --uninstall
