@@ -56,11 +56,12 @@ keep_writing &
 writer=$!
 helpers+=("$writer")
 
+commit=$("$bin/keelson" --version | grep -oE '[0-9a-f]{12}') || fail "this build names no commit"
 # The processes of a host that run the programs of this build, and the others.
 releases() { # host
     local pid
     for pid in $(cut -d' ' -f1 "$work/$1"/pids/*.{raftstore,apiserver,controllers,scheduler,nodeagent} 2>/dev/null); do
-        if grep -q keelson_build_info "/proc/$pid/exe"; then echo new; else echo old; fi
+        if grep -qF "$commit" "/proc/$pid/exe"; then echo new; else echo old; fi
     done | sort -u | paste -sd+
 }
 all_releases() { for i in 1 2 3 4 5; do releases "$i"; done | paste -sd' '; }
