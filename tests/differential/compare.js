@@ -57,6 +57,7 @@ function plain(text) {
     .replace(/0xc\w{9}/g, 'POINTER')
     .replace(/\b10\.96\.\d+\.\d+/g, 'ADDRESS')
     .replace(/"(\d+m)?\d+s"/g, '"AGE"')
+    .replace(/("cells":\[[^\]]*)"\d+m"/g, '$1"AGE"') // a whole minute; elsewhere that is a quantity
     .replace(/\\"resourceVersion\\":\\"\d+\\"/g, '');
   const parse = one => JSON.parse(one, comparable);
   try {
