@@ -96,13 +96,19 @@ twice_replaced() {
     has old .data.value configmap again
 }
 twice_identical() {
-    local refusal
-    must create configmap same
+    local refusal asked_ms deleted_ms
+    # Two changes of this size fill a page of the archive, so the deletion ends one.
+    printf '%600000s' '' >"$work/large"
+    must create configmap same --from-file "$work/large"
+    asked_ms=$(date +%s%3N)
     must delete configmap same
-    sleep 3 # with the next pause, the span of 6s begins between the deletion and the creation
-    must create configmap same
-    sleep 3
-    fails_with 1 'deleted before this span and created again' configmap/same --since 6s --yes --force
+    # The span must begin between the deletion and the creation, and be longer than the time between them.
+    deleted_ms=$(date +%s%3N)
+    sleep $((3 * patience))
+    must create configmap same --from-file "$work/large"
+    sleep "$((deleted_ms - asked_ms))e-3"
+    fails_with 1 'deleted before this span and created again' configmap/same --yes --force \
+        --since "$(($(date +%s%3N) - deleted_ms))ms"
     refusal=$out
     undoes configmap/same --since "$(sed -n 's/.*both changes, use --since \([^Z]*Z\).*/\1/p' <<<"$refusal")"
     stays configmap same

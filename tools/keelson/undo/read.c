@@ -321,8 +321,7 @@ static int check_replacements(struct undo_session *s, const struct undo_scope *s
     struct undo_plan past;
     struct buf select = {0};
     select_scope(scope, &select);
-    struct query q = {select.data, scope->user, -1, s->plan.first_revision,
-                      MAX(scope->since_ms - scope->age_ms, (int64_t)0)};
+    struct query q = {select.data, scope->user, -1, scope->until, MAX(scope->since_ms - scope->age_ms, (int64_t)0)};
     undo_plan_init(&past);
     int rv = read_changes(s->api, &q, &past, NULL, reterr);
     for (size_t at = 0; rv == 0 && (e = map_next(&s->plan.objects, &at)) != NULL;) {
