@@ -13,6 +13,7 @@
 /* An annotation of a StorageClass and of its local-path volumes: how long a deleted volume's data is kept. */
 #define KEEP_DELETED_ANNOTATION "keelson.io/keep-deleted"
 #define KEEP_DELETED_S_MAX (365 * 86400)
+#define DELETED_VOLUMES ".deleted" /* in a node's directory of volumes: the data that it keeps for an undo */
 
 /* For a PersistentVolume. An invalid duration counts as a day, so that a typing error deletes nothing. */
 static inline int64_t volume_keep_deleted_s(const struct json *volume)

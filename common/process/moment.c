@@ -12,7 +12,7 @@
 #define TEXT_BYTES_MAX 64
 #define SKEW_MS 5000 /* a time that was copied from another host may be ahead of this clock */
 
-static bool parse_ago(struct slice text, int64_t now_ms, int64_t *ret_ms)
+static bool parse_ago(struct slice text, int64_t now_ms, struct moment *ret)
 {
     char duration[TEXT_BYTES_MAX + 1];
     if (slice_has_suffix(text, SLICE("ago")))
@@ -21,7 +21,8 @@ static bool parse_ago(struct slice text, int64_t now_ms, int64_t *ret_ms)
         return false;
     (void)snprintf(duration, sizeof duration, "%.*s", SLICE_ARGS(text));
     const int64_t ms = duration_parse_ms(duration + (duration[0] == '-'), now_ms);
-    *ret_ms = now_ms - ms;
+    if (ms >= 0)
+        *ret = (struct moment){.time_ms = now_ms - ms, .age_ms = ms};
     return ms >= 0;
 }
 
@@ -56,20 +57,20 @@ static bool parse_local(const char *text, int64_t now_ms, int64_t *ret_ms)
     return false;
 }
 
-static bool parse_time(struct slice text, int64_t now_ms, int64_t *ret_ms)
+static bool parse_time(struct slice text, int64_t now_ms, struct moment *ret)
 {
     char own[TEXT_BYTES_MAX + 1];
     int64_t us;
     if (text.size == 0 || text.size > TEXT_BYTES_MAX)
         return false;
     (void)snprintf(own, sizeof own, "%.*s", SLICE_ARGS(text));
-    if (parse_ago(text, now_ms, ret_ms) || parse_local(own, now_ms, ret_ms))
+    if (parse_ago(text, now_ms, ret) || parse_local(own, now_ms, &ret->time_ms))
         return true;
     if (text.size > strlen("2026-03-01") && own[strlen("2026-03-01")] == ' ') /* as `date --rfc-3339` prints it */
         own[strlen("2026-03-01")] = 'T';
     if (time_parse(slice_str(own), &us) != 0 || us < 0)
         return false;
-    *ret_ms = us / 1000;
+    ret->time_ms = us / 1000;
     return true;
 }
 
@@ -78,7 +79,7 @@ int moment_parse(const char *text, int64_t now_ms, struct moment *ret, struct er
     const struct slice trimmed = slice_trim(slice_str(text));
     struct moment m = {.revision = MAX(decimal_parse(trimmed, INT64_MAX / 2), (int64_t)0)};
     char understood[MOMENT_TEXT_MAX];
-    if (m.revision == 0 && !parse_time(trimmed, now_ms, &m.time_ms))
+    if (m.revision == 0 && !parse_time(trimmed, now_ms, &m))
         return err_set(reterr, ERR_BAD_REQUEST, "\"%.*s\" is not " MOMENT_FORMS, TEXT_BYTES_MAX, text);
     if (m.time_ms > now_ms + SKEW_MS)
         return err_set(reterr, ERR_BAD_REQUEST, "\"%s\" is %s, which is in the future", text,

@@ -11,6 +11,7 @@
 struct moment {
     int64_t revision; /* 0: it is a time */
     int64_t time_ms;
+    int64_t age_ms; /* 0: it was not given as a duration */
 };
 
 /* A number is a revision. A duration, optionally followed by "ago", counts back from `now_ms`. A time of day is its last

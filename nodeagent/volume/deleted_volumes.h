@@ -12,10 +12,10 @@
 #include "common/env/log.h"
 #include "common/env/steady_clock.h"
 #include "common/err.h"
+#include "common/kube/archive_api.h"
 #include "common/map.h"
 #include "common/shortage.h"
 
-#define DELETED_VOLUMES ".deleted"
 #define DELETED_VOLUMES_FREE_PERCENT 12     /* below which they give way: just before pods are evicted */
 #define DELETED_VOLUMES_EVICTION_PERCENT 10 /* the default of nodefs.available; getting above it is a relief too */
 

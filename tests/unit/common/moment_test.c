@@ -34,6 +34,8 @@ static void times_are_understood(void **state)
         if (parse(cases[i].text, &m) != 0 || m.revision != 0 || m.time_ms != cases[i].s * 1000)
             fail_msg("%s: %lld", cases[i].text, (long long)m.time_ms);
     assert_true(parse("1405", &m) == 0 && m.revision == 1405);
+    assert_true(parse("10m", &m) == 0 && m.age_ms == 600000);
+    assert_true(parse("9:05", &m) == 0 && m.age_ms == 0);
     assert_string_equal(moment_time_text((int64_t)NOW_S * 1000, text),
                         "2026-03-01 13:00:00 CET (2026-03-01T12:00:00Z)");
 }

@@ -7,6 +7,7 @@
 
 #include "common/env/clock.h"
 #include "common/env/http_client.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -162,21 +163,15 @@ int api_list_metadata(struct api *a, const char *path, struct json_doc *d, struc
 /* NULL: the judged object lacks a field that a precondition needs. */
 static struct json *delete_options(struct api_deletion evidence, struct json_doc *d)
 {
-    struct json *options = json_new_object(d);
-    json_set_str(d, options, "propagationPolicy", "Background");
-    if (evidence.judged == NULL)
-        return evidence.exception != NULL ? options : NULL;
-
     const struct slice uid = json_string_at(evidence.judged, "metadata.uid");
     const struct slice version = json_string_at(evidence.judged, "metadata.resourceVersion");
-    if (uid.size == 0 || (version.size == 0 && evidence.exception == NULL))
+    if ((uid.size == 0 && evidence.judged != NULL) || (version.size == 0 && evidence.exception == NULL))
         return NULL;
 
-    struct json *preconditions = json_ensure_object(d, options, "preconditions");
-    json_set_string(d, preconditions, "uid", uid);
-    if (evidence.exception == NULL)
-        json_set_string(d, preconditions, "resourceVersion", version);
-    return options;
+    return kube_deletion_options(d, &(struct kube_deletion){.uid = uid.size > 0 ? uid.data : NULL,
+                                                            .version = evidence.exception == NULL ? version.data : NULL,
+                                                            .exception = evidence.exception,
+                                                            .propagation = "Background"});
 }
 
 int api_delete(struct api *a, const char *path, struct api_deletion evidence, struct json_doc *d, struct json **ret,

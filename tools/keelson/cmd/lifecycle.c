@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/process/flags.h"
+#include "common/kube/archive_api.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/pki/keys.h"
@@ -23,7 +24,6 @@
 #include "tools/keelson/cluster/unfinished.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
-#define DELETED ".deleted"          /* in VOLUMES: the data that the node keeps for an undo */
 
 struct kept_volumes {
     size_t live, deleted;
@@ -41,7 +41,7 @@ static size_t entries_count(const struct cluster *c, const char *name, int *ret_
 
     size_t count = 0;
     for (int i = 0; i < total; i++) {
-        count += !list_has(". .. " DELETED, slice_str(entries[i]->d_name));
+        count += !list_has(". .. " DELETED_VOLUMES, slice_str(entries[i]->d_name));
         free(entries[i]);
     }
     free(entries);
@@ -53,7 +53,7 @@ static struct kept_volumes volumes_find(const struct cluster *c)
 {
     struct kept_volumes v = {0};
     v.live = entries_count(c, VOLUMES, &v.error);
-    v.deleted = entries_count(c, VOLUMES "/" DELETED, &v.error);
+    v.deleted = entries_count(c, VOLUMES "/" DELETED_VOLUMES, &v.error);
     return v;
 }
 
@@ -72,7 +72,7 @@ static void print_kept(const struct cluster *c, struct kept_volumes v)
                      "name; otherwise delete that directory\n",
                      c->directory, v.live);
     if (v.deleted > 0)
-        (void)printf("deleted volumes kept in %s/" VOLUMES "/" DELETED
+        (void)printf("deleted volumes kept in %s/" VOLUMES "/" DELETED_VOLUMES
                      ": %zu. A restore or an undo needs them; otherwise delete that directory\n",
                      c->directory, v.deleted);
     if (v.error != 0)

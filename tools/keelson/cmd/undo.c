@@ -30,34 +30,20 @@ struct undo_options {
 
 /* --- the scope --- */
 
-static int parse_moment(const char *flag, const char *text, int64_t *ret_revision, int64_t *ret_ms, struct err *reterr)
+static int parse_moment(const char *flag, const char *text, struct moment *ret, struct err *reterr)
 {
     char understood[MOMENT_TEXT_MAX];
     struct timespec now;
-    struct moment m;
     if (text == NULL)
         return 0;
     (void)clock_gettime(CLOCK_REALTIME, &now);
-    if (moment_parse(text, now.tv_sec * 1000 + now.tv_nsec / 1000000, &m, reterr) != 0)
+    if (moment_parse(text, now.tv_sec * 1000 + now.tv_nsec / 1000000, ret, reterr) != 0)
         return err_wrap(reterr, ERR_BAD_REQUEST, "--%s", flag);
-    *(m.revision != 0 ? ret_revision : ret_ms) = m.revision != 0 ? m.revision : m.time_ms;
-    if (m.revision == 0)
-        (void)printf("--%s %s is %s\n", flag, text, moment_time_text(m.time_ms, understood));
+    if (ret->revision == 0)
+        (void)printf("--%s %s is %s\n", flag, text, moment_time_text(ret->time_ms, understood));
     else
         (void)printf("--%s %s is a revision, not a time\n", flag, text);
     return 0;
-}
-
-/* Only an age means another time when it is given a second later. 0: the text is no age. */
-static int64_t age_ms_of(const char *text)
-{
-    const int64_t now_ms = time(NULL) * 1000;
-    struct moment now, later;
-    struct err why;
-    if (text == NULL || moment_parse(text, now_ms, &now, &why) != 0 ||
-        moment_parse(text, now_ms + 1000, &later, &why) != 0)
-        return 0;
-    return now.revision == 0 && later.time_ms == now.time_ms + 1000 ? now_ms - now.time_ms : 0;
 }
 
 /* A namespace without an object stands for itself and its contents. */
@@ -80,10 +66,19 @@ static int parse_scope(struct undo_session *s, const struct undo_options *o, con
                        struct undo_scope *ret, struct err *reterr)
 {
     *ret = (struct undo_scope){"", "", "", o->user == NULL ? "" : o->user, .until = INT64_MAX, .until_ms = INT64_MAX};
-    ret->age_ms = age_ms_of(o->since);
-    int rv = parse_moment("since", o->since, &ret->after, &ret->since_ms, reterr);
+    struct moment since = {0}, until = {.revision = INT64_MAX};
+    int rv = parse_moment("since", o->since, &since, reterr);
     if (rv == 0)
-        rv = parse_moment("until", o->until, &ret->until, &ret->until_ms, reterr);
+        rv = parse_moment("until", o->until, &until, reterr);
+
+    ret->after = since.revision;
+    ret->since_ms = since.time_ms;
+    ret->age_ms = since.age_ms;
+    if (until.revision != 0)
+        ret->until = until.revision;
+    else
+        ret->until_ms = until.time_ms;
+
     if (rv == 0)
         rv = parse_object(s, o, default_namespace, ret, reterr);
     if (o->revision != FLAG_INT_NONE) {
