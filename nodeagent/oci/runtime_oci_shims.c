@@ -58,16 +58,14 @@ static void on_cleaned_up(struct proc_run *run, int status, const struct proc_ex
 int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid)
 {
     char *folder = mem_printf("%s/run/%s/sandbox", place->root, uid);
-    int pid = runtime_oci_pid(folder, "shim.pid");
-    bool lives = host_process_is(pid, folder);
+    int pid = recovery_shim(folder);
     mem_free(folder);
-    return lives ? pid : 0;
+    return pid;
 }
 
 int runtime_oci_shim_beginning(const char *folder)
 {
-    const int pid = runtime_oci_pid(folder, "shim.pid");
-    return recovery_number(folder, "started") == 0 && host_process_is(pid, folder) ? pid : 0;
+    return recovery_number(folder, "started") == 0 ? recovery_shim(folder) : 0;
 }
 
 struct below {
@@ -225,8 +223,8 @@ static bool adopt(void *arg, const struct runtime_found *f, const char *id, cons
 {
     struct runtime_oci *rt = arg;
     (void)id;
-    int pid = runtime_oci_pid(folder, "shim.pid");
-    bool runs = pid > 0 && host_process_is(pid, folder);
+    int pid = recovery_shim(folder);
+    bool runs = pid > 0;
     if (runs) /* an older release may have started it */
         (void)oom_score_set(pid, OOM_SCORE_SHIM, NULL);
     if (runs && f->container != NULL && f->started_ms == 0) /* whether it will run is known to who starts this attempt */

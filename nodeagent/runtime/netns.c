@@ -335,8 +335,7 @@ struct finding {
 static bool sandbox_runs(const struct netns_call *c)
 {
     char *sandbox = mem_printf("%s/run/%s/sandbox", c->o->root, c->id);
-    const int64_t pid = recovery_number(sandbox, "shim.pid");
-    const bool runs = pid > 1 && pid < INT32_MAX && host_process_is((int)pid, sandbox);
+    const bool runs = recovery_shim(sandbox) > 0;
     mem_free(sandbox);
     return runs;
 }

@@ -26,6 +26,12 @@ int64_t recovery_number(const char *directory, const char *name)
     return value;
 }
 
+int recovery_shim(const char *directory)
+{
+    const int64_t pid = recovery_number(directory, "shim.pid");
+    return pid > 1 && pid < INT32_MAX && host_process_is((int)pid, directory) ? (int)pid : 0;
+}
+
 void recovery_user(const char *directory, char ret[RUNTIME_USER_MAX])
 {
     struct buf text = {0};

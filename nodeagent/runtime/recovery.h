@@ -17,6 +17,9 @@ void recovery_user(const char *directory, char ret[RUNTIME_USER_MAX]);
 /* Reads a number from the file `name` in that directory; 0: it is missing. */
 int64_t recovery_number(const char *directory, const char *name);
 
+/* The process ID of the shim of a sandbox's or an attempt's directory; 0: it does not run. */
+int recovery_shim(const char *directory);
+
 struct recovery_options {
     struct env *env;
     const char *root;
