@@ -426,6 +426,8 @@ static bool search_continues(struct ingress *n, int status, const struct err *wh
 
 static void note_guards_sent(struct ingress *n)
 {
+    if (route_map_is_same(&n->guards, &n->sent_guards))
+        return;
     route_map_release(&n->sent_guards);
     route_map_copy(&n->guards, &n->sent_guards);
 }

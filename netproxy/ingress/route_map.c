@@ -134,6 +134,12 @@ void route_map_release(struct route_map *t)
     *t = (struct route_map){.entries = {.entries = NULL}};
 }
 
+bool route_map_is_same(const struct route_map *a, const struct route_map *b)
+{
+    const char *version = map_get(&a->entries, VERSION);
+    return version != NULL && slice_is(slice_str(map_get(&b->entries, VERSION)), version);
+}
+
 void route_map_copy(const struct route_map *from, struct route_map *to)
 {
     struct map_entry *e;
@@ -176,7 +182,7 @@ void route_map_changes(const char *file, const struct route_map *old, const stru
 {
     const char *version = map_get(&new->entries, VERSION);
     struct map_entry *e;
-    if (strcmp(version, map_get(&old->entries, VERSION)) == 0)
+    if (route_map_is_same(old, new))
         return;
     for (size_t at = 0; (e = map_next(&new->entries, &at)) != NULL;) {
         const char *before = map_get(&old->entries, map_key(e));

@@ -39,8 +39,9 @@ void route_map_changes(const char *file, const struct route_map *old, const stru
 /* The same for a map that may have more entries than `known`. The commands remove nothing. */
 void route_map_overwrite(const char *file, const struct route_map *known, const struct route_map *new,
                          struct buf *commands);
-void route_map_copy(const struct route_map *from, struct route_map *to); /* adds the entries */
-void route_map_move(struct route_map *from, struct route_map *to);       /* releases `to`, and leaves `from` empty */
+bool route_map_is_same(const struct route_map *a, const struct route_map *b); /* false if one is unfinished */
+void route_map_copy(const struct route_map *from, struct route_map *to);      /* adds the entries */
+void route_map_move(struct route_map *from, struct route_map *to); /* releases `to`, and leaves `from` empty */
 void route_map_alias(const char *backend, const char *spare, struct buf *commands);
 void route_map_release(struct route_map *t);
 
