@@ -102,6 +102,12 @@ void controllers_metrics(const struct controllers *c, struct buf *out)
         controller_runtime_metrics(c->runtime, out);
 }
 
+void controllers_audit(struct controllers *c, struct buf *out)
+{
+    if (controllers_leads(c))
+        controller_runtime_audit(c->runtime, out);
+}
+
 static void leader_closed(void *arg)
 {
     struct controllers *c = arg;

@@ -27,6 +27,7 @@ struct controllers *controllers_new(struct env *env, const struct controllers_op
 void controllers_trust(struct controllers *c, struct slice root_ca); /* from now on */
 bool controllers_leads(const struct controllers *c);
 void controllers_metrics(const struct controllers *c, struct buf *out); /* appends Prometheus text */
+void controllers_audit(struct controllers *c, struct buf *out); /* for tests: appends the work that only a resync would find */
 void controllers_close(struct controllers *c, void (*closed)(void *arg), void *arg);
 
 #endif

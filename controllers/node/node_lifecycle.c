@@ -183,7 +183,7 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     struct json *status = json_copy(plan->doc, json_get(node, "status"));
     if (status == NULL)
         status = json_new_object(plan->doc);
-    plan->again_ms = time_left(v, o, plan);
+    plan->again_ms = MIN(time_left(v, o, plan), (uint64_t)NODE_GRACE_MS + 1); /* a first Lease shortens the time, and wakes nothing */
     if (plan->again_ms == 0)
         set_unknown(v, plan, status);
     /* A node that says itself that it is not ready also reports on its pods. */

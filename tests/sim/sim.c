@@ -169,7 +169,7 @@ struct sim_node *sim_node_add(struct sim *s)
 
 struct sim_node *sim_host_add(struct sim *s)
 {
-    ASSERT(s->host_count < SIM_CLIENTS_MAX);
+    ASSERT(s->host_count < ARRAY_LEN(s->hosts));
     struct sim_node *n = &s->hosts[s->host_count];
     node_init(s, n, SIM_MEMBERS_MAX + s->host_count++);
     n->up = true;

@@ -16,6 +16,7 @@
 #define SIM_MEMBERS_MAX 24 /* that ever were; 5 at the beginning at most */
 #define SIM_CLIENTS_MAX 8
 #define SIM_HOSTS_MAX (SIM_MEMBERS_MAX + SIM_CLIENTS_MAX)
+#define SIM_PROCESSES_MAX 40 /* hosts of tests/sim/cluster, which has its own network */
 #define MS 1000ull /* virtual time is in microseconds */
 
 struct sim;
@@ -243,7 +244,7 @@ struct sim {
     uint64_t now_us, sequence, trace;
     size_t members;
     struct sim_node nodes[SIM_MEMBERS_MAX];
-    struct sim_node hosts[SIM_CLIENTS_MAX]; /* of the store's clients: nodes without a driver */
+    struct sim_node hosts[SIM_PROCESSES_MAX]; /* of the store's clients: nodes without a driver */
     size_t host_count;
     struct list streams;
     struct store_sim *store;

@@ -723,11 +723,26 @@ static void print_metrics(void *arg, struct buf *out)
         buf_printf(out, "keelson_balance_target_ready{address=\"%s\"} %d\n", t->address, t->state == TARGET_READY);
 }
 
+static int start(struct balance *b, const struct balancer_options *o, struct err *reterr)
+{
+    b->resting = o->resting;
+    b->one_master = o->one_master;
+
+    const int rv = listen_all(b, o->listen, reterr);
+    return rv == 0 ? targets_add(b, o->targets, reterr) : rv;
+}
+
+int balancer_start(struct env *env, struct tls *tls, const struct balancer_options *o, struct err *reterr)
+{
+    struct balance *b = NEW(struct balance);
+    b->env = env;
+    b->tls = tls;
+    return start(b, o, reterr);
+}
+
 int balancer_run(const struct balancer_options *o, struct err *reterr)
 {
     struct balance *b = NEW(struct balance);
-    b->resting = o->resting;
-    b->one_master = o->one_master;
     struct tls_options files = {.certificate_file = o->cert, .key_file = o->key, .ca_file = o->ca};
     int rv = tls_new(&files, &b->tls, reterr);
     if (rv < 0)
@@ -739,9 +754,7 @@ int balancer_run(const struct balancer_options *o, struct err *reterr)
     timer_init(&b->drain, drained);
     tls_watch_start(&b->credentials, b->env);
     tls_watch_add(&b->credentials, b->tls);
-    rv = listen_all(b, o->listen, reterr);
-    if (rv == 0)
-        rv = targets_add(b, o->targets, reterr);
+    rv = start(b, o, reterr);
     if (rv == 0 && o->learned != NULL) {
         struct buf known = {0};
         if (text_file_read(o->learned, &known, NULL) == 0)

@@ -15,4 +15,9 @@ struct balancer_options {
 /* Returns after a signal, or with an error at startup. The process must then exit. */
 int balancer_run(const struct balancer_options *o, struct err *reterr);
 
+struct env;
+struct tls;
+/* Only the forwarding and probing of fixed targets, on the caller's event loop. It lasts as long as that loop. */
+int balancer_start(struct env *env, struct tls *tls, const struct balancer_options *o, struct err *reterr);
+
 #endif

@@ -1,0 +1,44 @@
+/* Slow is not dead: a process keeps its Lease, unless a fault explains the loss. */
+#include "common/base.h"
+
+#include "tests/sim/cluster/invariants.h"
+
+#include "tests/sim/cluster/faults.h"
+#include "tests/sim/cluster/timeline.h"
+
+#define NODE_GRACE_US (50 * SECOND) /* then Kubernetes marks the Node as unknown */
+#define TAKEOVER_US (40 * SECOND)   /* after an outage */
+
+static bool renews_leadership(const struct object_write *w)
+{
+    const char *name = w->record->name;
+    return w->before != NULL && (strcmp(name, "kube-scheduler") == 0 || strcmp(name, "kube-controller-manager") == 0) &&
+           faults_last(UPSETS_LEADERS) + TAKEOVER_US < world_now();
+}
+
+static const char *check_same_term(const struct object_write *w)
+{
+    if (json_same(json_at(w->before, "spec.acquireTime"), json_at(w->after, "spec.acquireTime")))
+        return NULL;
+    return TEXT("is lost by %s, whose master is healthy", json_string_at(w->before, "spec.holderIdentity").data);
+}
+
+const struct invariant lease_invariants[] = {
+    {"a leader keeps its Lease", "Lease", renews_leadership, check_same_term},
+    {0},
+};
+
+void invariants_check_heartbeats(void)
+{
+    for (size_t i = 0; i < world.shape->nodes; i++) {
+        const struct host *h = world_node(i);
+        const struct process *agent = h->processes[PROGRAM_AGENT];
+        const struct record *lease = record_named("Lease", "kube-node-lease", slice_str(h->name));
+        if (lease == NULL || agent->holds > 0)
+            continue;
+
+        const uint64_t able_us = MAX(agent->run.started_us, faults_last(UPSETS_NODES));
+        if (world_now() > MAX(able_us, lease->newest->at_us) + NODE_GRACE_US)
+            timeline_violation("a node renews its Lease", lease->title, "%s is silent, but can reach a master", h->name);
+    }
+}

@@ -1,0 +1,33 @@
+/* The table of faults, and which of them are in force. */
+#ifndef TESTS_SIM_CLUSTER_FAULTS_H
+#define TESTS_SIM_CLUSTER_FAULTS_H
+
+#include "tests/sim/cluster/world.h"
+
+/* What a fault excuses, as bits. */
+enum upset {
+    UPSETS_CACHES = 1,  /* controllers may act on old state; every fault has it */
+    UPSETS_LEADERS = 2, /* the controllers or the scheduler may lose their Lease */
+    UPSETS_NODES = 4,   /* a node may miss its heartbeats */
+};
+
+struct fault {
+    /* Begins or ends it, and returns its description. */
+    const char *(*set)(const struct step *s, bool is_on);
+    enum {
+        FAULT_INSTANT,
+        FAULT_OUTAGE, /* it ends before progress is checked */
+        FAULT_SLOW,   /* it may stay, and the cluster must make progress nevertheless */
+    } course;
+    unsigned upsets;
+    unsigned weight;
+};
+
+extern const struct fault faults[];
+extern const size_t fault_count;
+
+void faults_inject(const struct step *s);
+uint64_t faults_last(enum upset upset); /* when such a fault was last in force; 0: never */
+uint64_t faults_cache_horizon(void);    /* no decision may rest on state that was replaced before this time */
+
+#endif
