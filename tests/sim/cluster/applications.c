@@ -10,7 +10,8 @@
 #define DAEMON_SET .kind = "DaemonSet", .api_version = "apps/v1", .resource = "daemonsets"
 #define JOB .kind = "Job", .api_version = "batch/v1", .resource = "jobs"
 
-#define CONTAINER(cpu, more) "'containers':[{'name':'c','image':'i:1'," more "'resources':{'requests':{'cpu':'" cpu "'}}}]"
+#define CONTAINER(cpu, more)                                                                                           \
+    "'containers':[{'name':'c','image':'i:1'," more "'resources':{'requests':{'cpu':'" cpu "'}}}]"
 #define MOUNT "'volumeMounts':[{'name':'v','mountPath':'/v'}],"
 #define HOST_PORT "'ports':[{'containerPort':5432,'hostPort':5432}],"
 #define SETTINGS "'volumes':[{'name':'v','configMap':{'name':'settings'}}],"
@@ -19,8 +20,8 @@
 #define APART "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{" BY_NODE("db") "}]}},"
 #define IMPATIENT "'tolerations':[{'operator':'Exists','effect':'NoExecute','tolerationSeconds':5}],"
 #define SHORT_HISTORY "'revisionHistoryLimit':1,"
-#define CLAIMS \
-    "'persistentVolumeClaimRetentionPolicy':{'whenDeleted':'Delete','whenScaled':'Retain'}," \
+#define CLAIMS                                                                                                         \
+    "'persistentVolumeClaimRetentionPolicy':{'whenDeleted':'Delete','whenScaled':'Retain'},"                           \
     "'volumeClaimTemplates':[{'metadata':{'name':'v'},'spec':" CLAIM_SPEC "}],"
 #define TWELVE_TASKS "'completions':12,'parallelism':4,'backoffLimit':1000,"
 
@@ -28,7 +29,8 @@ static const struct application applications[] = {
     {"web", DEPLOYMENT, .replicas_max = 10, .spec = SHORT_HISTORY, .pod_spec = SPREAD IMPATIENT CONTAINER("1", "")},
     {"idle", DEPLOYMENT, .replicas_max = 60, .spec = "", .pod_spec = "'priorityClassName':'idle'," CONTAINER("2", "")},
     {"site", DEPLOYMENT, .replicas_max = 30, .spec = "", .pod_spec = SETTINGS CONTAINER("10m", MOUNT)},
-    {"api", DEPLOYMENT, .replicas_max = 8, .spec = "'minReadySeconds':2,", .pod_spec = SETTINGS CONTAINER("500m", MOUNT)},
+    {"api", DEPLOYMENT, .replicas_max = 8, .spec = "'minReadySeconds':2,",
+     .pod_spec = SETTINGS CONTAINER("500m", MOUNT)},
     {"db", STATEFUL_SET, .replicas_max = 4, .spec = SHORT_HISTORY, .pod_spec = APART CONTAINER("1", HOST_PORT)},
     {"queue", STATEFUL_SET, .replicas_max = 4, .spec = CLAIMS, .pod_spec = IMPATIENT CONTAINER("100m", MOUNT)},
     {"logs", DAEMON_SET, .spec = SHORT_HISTORY, .pod_spec = CONTAINER("500m", "")},

@@ -4,7 +4,8 @@
 
 #include "tests/sim/cluster/world.h"
 
-#define CLAIM_SPEC "{'storageClassName':'manual','accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}}}"
+#define CLAIM_SPEC                                                                                                     \
+    "{'storageClassName':'manual','accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}}}"
 
 struct application {
     const char *name, *kind, *api_version, *resource;

@@ -25,12 +25,11 @@ const char *capacity_refusal(const struct record *pod, const struct record *node
 
     const struct json *nodes[NODES_MAX];
     struct placement cluster = {.nodes = nodes};
-    FOR_EACH(n, "Node") {
-        nodes[cluster.node_count++] = n == node ? open : n->json;
-    }
+    FOR_EACH(n, "Node") { nodes[cluster.node_count++] = n == node ? open : n->json; }
 
     size_t capacity = 0;
-    FOR_EACH(other, "Pod") {
+    FOR_EACH(other, "Pod")
+    {
         const struct record *n = node_of(other);
         if (other == pod || n == NULL || is_finished_pod(other->json) ||
             json_int_at(other->json, "spec.priority", 0) < priority_min)
@@ -78,9 +77,7 @@ static const char *check_quota(const struct object_write *w)
     const struct record *quota = quota_of(w->record);
     const long limit = strtol(json_string_at(quota->json, "status.hard.pods").data, NULL, 10);
     long used = 0;
-    FOR_EACH(pod, "Pod") {
-        used += strcmp(pod->namespace, quota->namespace) == 0 && is_active_pod(pod->json);
-    }
+    FOR_EACH(pod, "Pod") { used += strcmp(pod->namespace, quota->namespace) == 0 && is_active_pod(pod->json); }
     return used <= limit ? NULL : TEXT("is pod %ld under a quota of %ld", used, limit);
 }
 
@@ -109,7 +106,8 @@ static bool may_count_as_healthy(const struct record *pod, const struct record *
     if (is_evicted(pod->json) || (pod->gone_us != 0 && pod->gone_us < since_us))
         return false;
 
-    FOR_EACH_VERSION(v, pod, since_us) {
+    FOR_EACH_VERSION(v, pod, since_us)
+    {
         if (is_serving_pod(v->json) && budget_of(pod, v->json) == budget)
             return true;
     }
@@ -121,9 +119,7 @@ static const char *check_budget(const struct object_write *w)
     const struct record *budget = budget_of(w->record, w->before);
     const long needed = record_least(budget, "spec.minAvailable", faults_cache_horizon());
     long healthy = 0;
-    FOR_EACH_EVER(pod, "Pod") {
-        healthy += may_count_as_healthy(pod, budget);
-    }
+    FOR_EACH_EVER(pod, "Pod") { healthy += may_count_as_healthy(pod, budget); }
     return healthy >= needed ? NULL : TEXT("is evicted, which leaves %ld of %ld pods", healthy, needed);
 }
 

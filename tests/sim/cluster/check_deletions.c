@@ -15,7 +15,8 @@ static bool was_active_in(const struct record *pod, const struct record *owner, 
     if (pod->gone_us != 0 && pod->gone_us < since_us)
         return false;
 
-    FOR_EACH_VERSION(v, pod, since_us) {
+    FOR_EACH_VERSION(v, pod, since_us)
+    {
         const struct json *reference = json_element(json_at(v->json, "metadata.ownerReferences"), 0);
         if (is_active_pod(v->json) && field_is(reference, "uid", owner->uid))
             return true;
@@ -27,7 +28,8 @@ static int64_t count_siblings(const struct record *pod, bool is_by_node)
 {
     const struct record *owner = record_controller(pod);
     int64_t count = 0;
-    FOR_EACH_EVER(other, "Pod") {
+    FOR_EACH_EVER(other, "Pod")
+    {
         if (!is_by_node || json_same(json_at(other->json, "spec.affinity"), json_at(pod->json, "spec.affinity")))
             count += was_active_in(other, owner, faults_cache_horizon());
     }
@@ -54,7 +56,8 @@ static bool is_outdated(const struct record *pod)
     if (!record_is(owner, "StatefulSet") && !record_is(owner, "DaemonSet"))
         return false;
 
-    FOR_EACH_VERSION(v, owner, faults_cache_horizon()) {
+    FOR_EACH_VERSION(v, owner, faults_cache_horizon())
+    {
         if (!has_template_of(pod->json, v->json))
             return true;
     }
@@ -67,7 +70,8 @@ static bool is_on_tainted_node(const struct record *pod)
     if (node == NULL || !is_disrupted_by(pod->json, "DeletionByTaintManager"))
         return false;
 
-    FOR_EACH_VERSION(v, node, faults_cache_horizon()) {
+    FOR_EACH_VERSION(v, node, faults_cache_horizon())
+    {
         for (struct json_iterator i = json_iterate(json_at(v->json, "spec.taints")); json_next(&i);)
             if (field_is(i.value, "effect", "NoExecute"))
                 return true;
@@ -119,14 +123,18 @@ static bool had_no_service(const struct record *endpoints)
 
 static bool is_unused_address(const struct record *address)
 {
-    FOR_EACH(service, "Service") {
+    FOR_EACH(service, "Service")
+    {
         if (field_is(service->json, "spec.clusterIP", address->name))
             return false;
     }
     return true;
 }
 
-static bool is_apiserver_identity(const struct record *lease) { return strstr(lease->name, "apiserver-") == lease->name; }
+static bool is_apiserver_identity(const struct record *lease)
+{
+    return strstr(lease->name, "apiserver-") == lease->name;
+}
 
 static const struct {
     const char *kind; /* NULL: any */

@@ -7,7 +7,8 @@ static const char *check_unique(const struct object_write *w, const char *what,
                                 const struct json *(*held_by)(const struct json *object))
 {
     const struct json *held = held_by(w->after);
-    FOR_EACH(other, w->record->kind) {
+    FOR_EACH(other, w->record->kind)
+    {
         if (held != NULL && other != w->record && json_same(held, held_by(other->json)))
             return TEXT("has the %s of %s", what, other->title);
     }
@@ -27,7 +28,8 @@ static const char *check_claim(const struct object_write *w) { return check_uniq
 static bool leaves_claim(const struct object_write *w)
 {
     const struct json *uid = json_at(w->before, "spec.claimRef.uid");
-    return uid != NULL && (!json_same(uid, json_at(w->after, "spec.claimRef.uid")) || field_is(w->after, "status.phase", "Released"));
+    return uid != NULL &&
+           (!json_same(uid, json_at(w->after, "spec.claimRef.uid")) || field_is(w->after, "status.phase", "Released"));
 }
 
 static const char *check_former_claim(const struct object_write *w)
@@ -58,7 +60,10 @@ static bool has_external_ip(const struct object_write *w) { return external_ip_o
 
 static const char *check_cluster_ip(const struct object_write *w) { return check_unique(w, "address", cluster_ip_of); }
 static const char *check_node_port(const struct object_write *w) { return check_unique(w, "port", node_port_of); }
-static const char *check_external_ip(const struct object_write *w) { return check_unique(w, "address", external_ip_of); }
+static const char *check_external_ip(const struct object_write *w)
+{
+    return check_unique(w, "address", external_ip_of);
+}
 
 const struct invariant holder_invariants[] = {
     {"a volume has one claim", "PersistentVolumeClaim", is_bound, check_claim},

@@ -39,6 +39,7 @@ void invariants_check_heartbeats(void)
 
         const uint64_t able_us = MAX(agent->run.started_us, faults_last(UPSETS_NODES));
         if (world_now() > MAX(able_us, lease->newest->at_us) + NODE_GRACE_US)
-            timeline_violation("a node renews its Lease", lease->title, "%s is silent, but can reach a master", h->name);
+            timeline_violation("a node renews its Lease", lease->title, "%s is silent, but can reach a master",
+                               h->name);
     }
 }

@@ -16,9 +16,7 @@ static const struct record *workload_of(const struct record *pod)
 static long count_pods(const struct record *workload, bool (*counts)(const struct json *pod))
 {
     long count = 0;
-    FOR_EACH(pod, "Pod") {
-        count += counts(pod->json) && record_belongs_to(pod, workload);
-    }
+    FOR_EACH(pod, "Pod") { count += counts(pod->json) && record_belongs_to(pod, workload); }
     return count;
 }
 
@@ -32,9 +30,12 @@ static bool is_undisturbed(const struct record *workload)
     if (workload->gone_us != 0 || is_terminating(workload->json) || is_terminating(namespace->json))
         return false;
 
-    FOR_EACH_EVER(pod, "Pod") {
-        const bool is_own = strcmp(pod->namespace, workload->namespace) == 0 && strstr(pod->name, workload->name) == pod->name;
-        const bool is_inherited = pod->created_us < workload->created_us && (pod->gone_us == 0 || pod->gone_us > since_us);
+    FOR_EACH_EVER(pod, "Pod")
+    {
+        const bool is_own =
+            strcmp(pod->namespace, workload->namespace) == 0 && strstr(pod->name, workload->name) == pod->name;
+        const bool is_inherited =
+            pod->created_us < workload->created_us && (pod->gone_us == 0 || pod->gone_us > since_us);
         if (is_own && (pod->lost_us > since_us || is_inherited))
             return false;
     }
@@ -58,7 +59,8 @@ static const char *check_surge(const struct object_write *w)
 
 static bool takes_replica(const struct object_write *w)
 {
-    return begins_deletion(w) && is_serving_pod(w->before) && (is_of_steady(w, "Deployment") || is_of_steady(w, "StatefulSet"));
+    return begins_deletion(w) && is_serving_pod(w->before) &&
+           (is_of_steady(w, "Deployment") || is_of_steady(w, "StatefulSet"));
 }
 
 static const char *check_available(const struct object_write *w)
@@ -67,7 +69,8 @@ static const char *check_available(const struct object_write *w)
     const long replicas = json_int_at(workload->json, "spec.replicas", 0);
     const long unavailable_max = record_is(workload, "Deployment") ? replicas / 4 : 1;
     const long serving = count_pods(workload, is_serving_pod);
-    return serving >= replicas - unavailable_max ? NULL : TEXT("is deleted, which leaves %ld of %ld", serving, replicas);
+    return serving >= replicas - unavailable_max ? NULL
+                                                 : TEXT("is deleted, which leaves %ld of %ld", serving, replicas);
 }
 
 static bool adds_member(const struct object_write *w) { return w->before == NULL && is_of_steady(w, "StatefulSet"); }
@@ -85,20 +88,26 @@ static const char *check_order(const struct object_write *w)
 
 /* --- finished work --- */
 
-static bool changes_finished_pod(const struct object_write *w) { return w->after != NULL && is_finished_pod(w->before); }
+static bool changes_finished_pod(const struct object_write *w)
+{
+    return w->after != NULL && is_finished_pod(w->before);
+}
 
 static const char *check_phase(const struct object_write *w)
 {
-    return json_same(json_at(w->before, "status.phase"), json_at(w->after, "status.phase")) ? NULL : "leaves its final phase";
+    return json_same(json_at(w->before, "status.phase"), json_at(w->after, "status.phase")) ? NULL
+                                                                                            : "leaves its final phase";
 }
 
 /* Kubernetes may count a pod as failed once it is terminating. */
 static long count_successes(const struct record *job, bool counts_terminating)
 {
     long count = 0;
-    FOR_EACH_EVER(pod, "Pod") {
+    FOR_EACH_EVER(pod, "Pod")
+    {
         bool has_succeeded = false;
-        FOR_EACH_VERSION(v, pod, 0) {
+        FOR_EACH_VERSION(v, pod, 0)
+        {
             const struct json *owner = json_element(json_at(v->json, "metadata.ownerReferences"), 0);
             has_succeeded |= field_is(v->json, "status.phase", "Succeeded") && field_is(owner, "uid", job->uid) &&
                              (counts_terminating || !is_terminating(v->json));
@@ -108,7 +117,10 @@ static long count_successes(const struct record *job, bool counts_terminating)
     return count;
 }
 
-static bool adds_work(const struct object_write *w) { return w->before == NULL && record_is(workload_of(w->record), "Job"); }
+static bool adds_work(const struct object_write *w)
+{
+    return w->before == NULL && record_is(workload_of(w->record), "Job");
+}
 
 static const char *check_work_is_left(const struct object_write *w)
 {
@@ -149,7 +161,8 @@ void invariants_check_start(const char *pod_uid)
     if (is_repeated || is_finished_pod(pod->json))
         timeline_violation("finished work does not run again", pod->title, "%s starts again", pod->title);
 
-    FOR_EACH_EVER(other, "Pod") {
+    FOR_EACH_EVER(other, "Pod")
+    {
         if (strcmp(other->title, pod->title) == 0 && node_runtime_runs(other->uid))
             timeline_violation("an identity runs once", pod->title, "%s starts while it runs", pod->title);
     }

@@ -26,12 +26,16 @@ static void count(unsigned *in_force, bool is_on) { *in_force = is_on ? *in_forc
 /* --- targets --- */
 
 static struct host *any_host(const struct step *s) { return &world.hosts[s->subject % (world.host_count - 1)]; }
-static struct process *any_process(const struct step *s) { return &world.processes[s->subject % (world.process_count - 1)]; }
+static struct process *any_process(const struct step *s)
+{
+    return &world.processes[s->subject % (world.process_count - 1)];
+}
 
 static struct process *a_leader(const struct step *s)
 {
     const enum program program = s->variant % 3 == 0 ? PROGRAM_SCHEDULER : PROGRAM_CONTROLLERS;
-    FOR_EACH_PROCESS(p) {
+    FOR_EACH_PROCESS(p)
+    {
         if (p->program == program && program_leads(p))
             return p;
     }
@@ -239,7 +243,16 @@ static const char *lag(const struct step *s, bool is_on, const char *watches)
 static const char *lag_resource(const struct step *s, bool is_on)
 {
     static const char *const resources[] = {
-        "pods", "nodes", "replicasets", "deployments", "statefulsets", "jobs", "configmaps", "persistentvolumeclaims", "persistentvolumes", "services",
+        "pods",
+        "nodes",
+        "replicasets",
+        "deployments",
+        "statefulsets",
+        "jobs",
+        "configmaps",
+        "persistentvolumeclaims",
+        "persistentvolumes",
+        "services",
     };
     front_faults.lagging = resources[s->subject % ARRAY_LEN(resources)];
     return lag(s, is_on, front_faults.lagging);

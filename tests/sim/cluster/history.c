@@ -16,8 +16,9 @@
 #include "tests/sim/cluster/timeline.h"
 #include "tests/sim/cluster/users.h"
 
-#define STUCK_US (12 * MINUTE) /* above a Job's longest backoff */
-#define SETTLE_US (60 * MINUTE)
+#define STUCK_US (6 * MINUTE)      /* above a container's longest backoff */
+#define JOB_STUCK_US (12 * MINUTE) /* above a Job's */
+#define SETTLE_US (30 * MINUTE)
 #define QUIET_US (60 * SECOND)
 #define LOOK_US (5 * SECOND)
 #define AUDIT_US (15 * SECOND)
@@ -34,7 +35,8 @@ static void check_heartbeats(void *arg)
 static void check_resync(void *arg)
 {
     struct buf work = {0};
-    FOR_EACH_PROCESS(p) {
+    FOR_EACH_PROCESS(p)
+    {
         if (p->program == PROGRAM_CONTROLLERS && program_leads(p) && p->node->paused_until_us < world_now())
             controllers_audit(p->run.component, &work);
     }
@@ -61,12 +63,8 @@ static bool await(bool (*holds)(void), uint64_t limit_us, const char *invariant)
 static bool has_booted(void)
 {
     size_t nodes = 0, leaders = 0;
-    FOR_EACH(node, "Node") {
-        nodes++;
-    }
-    FOR_EACH_PROCESS(p) {
-        leaders += program_leads(p);
-    }
+    FOR_EACH(node, "Node") { nodes++; }
+    FOR_EACH_PROCESS(p) { leaders += program_leads(p); }
     return nodes == world.shape->nodes && leaders == 2 && progress_shortfall().record == NULL;
 }
 
@@ -127,7 +125,9 @@ static bool settle(void)
         if (!is_same(now, last))
             changed_us = world_now();
         last = now;
-        if (world_now() > changed_us + STUCK_US || world_now() > begin_us + SETTLE_US)
+
+        const uint64_t patience_us = record_is(now.record, "Job") ? JOB_STUCK_US : STUCK_US;
+        if (world_now() > changed_us + patience_us || world_now() > begin_us + SETTLE_US)
             report_stuck(now);
     }
     return false;
@@ -146,6 +146,7 @@ static void run_phases(const struct script *script)
     if (!await(has_booted, MINUTE, "the cluster boots") || !perform(&operation_set_up))
         return;
 
+    world.has_booted = true;
     check_heartbeats(NULL);
     check_resync(NULL);
     if (!play(script) || !perform(&operation_lift_guards) || !settle())

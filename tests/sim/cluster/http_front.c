@@ -187,7 +187,8 @@ static void on_header(struct http2_exchange *x, struct slice name, struct slice 
         r->query = shorten_page(s, arena_slice(&s->texts, value));
     } else if (name.data[0] != ':') {
         ASSERT(r->header_count < ARRAY_LEN(s->headers));
-        s->headers[r->header_count++] = (struct http_header){arena_slice(&s->texts, name), arena_slice(&s->texts, value)};
+        s->headers[r->header_count++] =
+            (struct http_header){arena_slice(&s->texts, name), arena_slice(&s->texts, value)};
     }
 }
 
@@ -236,10 +237,7 @@ static void on_gone(struct http2_exchange *x)
         s->x.gone(&s->x);
 
     loop_timer_stop(loop_of(s), &s->release);
-    LIST_FOR_EACH(at, &s->late)
-    {
-        chunk_free(container_of(at, struct chunk, link));
-    }
+    LIST_FOR_EACH(at, &s->late) { chunk_free(container_of(at, struct chunk, link)); }
     arena_clear(&s->texts);
     buf_release(&s->path);
     buf_release(&s->body);

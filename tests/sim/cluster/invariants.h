@@ -6,7 +6,7 @@
 
 struct invariant {
     const char *name;
-    const char *kind;                               /* of the written object; NULL: any */
+    const char *kind; /* of the written object; NULL: any */
     bool (*applies)(const struct object_write *w);
     const char *(*check)(const struct object_write *w); /* returns what is wrong with the object, or NULL */
 };

@@ -168,10 +168,7 @@ static void acknowledge(struct end *sender, size_t size)
 
 static void discard(struct list *segments)
 {
-    LIST_FOR_EACH(at, segments)
-    {
-        mem_free(container_of(at, struct segment, link));
-    }
+    LIST_FOR_EACH(at, segments) { mem_free(container_of(at, struct segment, link)); }
     list_init(segments);
 }
 

@@ -15,7 +15,8 @@
 
 int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
 {
-    *ret = (struct host_facts){.cpu_count = CPUS, .memory_bytes = AMPLE_BYTES, .disk_bytes = AMPLE_BYTES, .architecture = "amd64"};
+    *ret = (struct host_facts){
+        .cpu_count = CPUS, .memory_bytes = AMPLE_BYTES, .disk_bytes = AMPLE_BYTES, .architecture = "amd64"};
     for (const struct host *h = world.hosts; h < world.hosts + world.host_count; h++)
         if (strcmp(folder + 1, h->name) == 0)
             snprintf(ret->boot_id, sizeof ret->boot_id, "boot-%u", h->boots);
@@ -24,7 +25,8 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
 
 int host_usage(const char *folder, struct host_usage *ret, struct err *reterr)
 {
-    *ret = (struct host_usage){.memory_available_bytes = AMPLE_BYTES, .disk_free_bytes = AMPLE_BYTES, .disk_total_bytes = AMPLE_BYTES};
+    *ret = (struct host_usage){
+        .memory_available_bytes = AMPLE_BYTES, .disk_free_bytes = AMPLE_BYTES, .disk_total_bytes = AMPLE_BYTES};
     return 0;
 }
 
@@ -32,17 +34,29 @@ int host_cgroup_version(void) { return 2; }
 
 /* --- reads find nothing --- */
 
-static int absent(const char *path, struct err *reterr) { return err_set(reterr, ERR_NOT_FOUND, "%s: no such file", path); }
+static int absent(const char *path, struct err *reterr)
+{
+    return err_set(reterr, ERR_NOT_FOUND, "%s: no such file", path);
+}
 
 int host_stat(const char *path, struct host_stat *ret) { return ERR_NOT_FOUND; }
 int host_read_link(const char *path, struct buf *out) { return ERR_NOT_FOUND; }
 int host_list(const char *path, void (*each)(void *arg, const char *name), void *arg, struct err *reterr) { return 0; }
 
-int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr) { return absent(path, reterr); }
+int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr)
+{
+    return absent(path, reterr);
+}
 
-int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr) { return absent(path, reterr); }
+int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    return absent(path, reterr);
+}
 
-int host_cgroup_read(const char *controller, const char *path, const char *file, struct buf *out, struct err *reterr) { return absent(path, reterr); }
+int host_cgroup_read(const char *controller, const char *path, const char *file, struct buf *out, struct err *reterr)
+{
+    return absent(path, reterr);
+}
 
 /* --- writes succeed --- */
 
@@ -53,6 +67,13 @@ void host_sockets_remove(const char *directory) {}
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr) { return 0; }
 int host_cgroup_make(const char *path, struct err *reterr) { return 0; }
 
-int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr) { return 0; }
+int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr)
+{
+    return 0;
+}
 
-int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability, struct err *reterr) { return 0; }
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability,
+                      struct err *reterr)
+{
+    return 0;
+}

@@ -1,8 +1,8 @@
 /* The rest of nodeagent/host, which is linked, but which only real runtimes and volumes call. */
 #include "common/base.h"
 
-#define NOT_SIMULATED(name) \
-    void name(void); \
+#define NOT_SIMULATED(name)                                                                                            \
+    void name(void);                                                                                                   \
     void name(void) { PANIC("node_host.c does not simulate %s", #name); }
 
 NOT_SIMULATED(host_blob_store)

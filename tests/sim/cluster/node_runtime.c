@@ -29,10 +29,14 @@ static struct runtime_events listeners[HOSTS_MAX];
 
 static struct task *running_container(const struct task *sandbox)
 {
-    return sandbox != NULL && sandbox->container != NULL && sandbox->container->state.running ? sandbox->container : NULL;
+    return sandbox != NULL && sandbox->container != NULL && sandbox->container->state.running ? sandbox->container
+                                                                                              : NULL;
 }
 
-bool node_runtime_runs(const char *pod_uid) { return running_container(map_get(&sandboxes, slice_str(pod_uid))) != NULL; }
+bool node_runtime_runs(const char *pod_uid)
+{
+    return running_container(map_get(&sandboxes, slice_str(pod_uid))) != NULL;
+}
 
 static void report_exit(void *task)
 {
@@ -203,10 +207,16 @@ static int recover(void *process, void (*found)(void *arg, const struct runtime_
     return 0;
 }
 
-/* --- the agent's helper programs succeed without output --- */
+/* --- the agent's helper programs succeed, and measure empty directories --- */
 
 static void helper_exited(void *run) { ((struct proc_run *)run)->done(run, 0, &(struct proc_exit){0}); }
-static void run_helper(void *process, struct proc_run *run) { process_later(process, 10 * MS, helper_exited, run); }
+
+static void run_helper(void *process, struct proc_run *run)
+{
+    for (size_t i = 2; strcmp(run->argv[1], "measure") == 0 && run->argv[i] != NULL; i++)
+        buf_append_str(&run->output, "0 0\n");
+    process_later(process, 10 * MS, helper_exited, run);
+}
 
 /* --- agent_runtime.h --- */
 
@@ -230,6 +240,9 @@ void agent_runtime_report(struct nodeagent *a)
     a->report = report_new(&a->report_options);
 }
 
-void agent_runtime_free(struct nodeagent *a) { PANIC("the agent of %s closes, but simulated ones are killed", a->name); }
+void agent_runtime_free(struct nodeagent *a)
+{
+    PANIC("the agent of %s closes, but simulated ones are killed", a->name);
+}
 void agent_runtime_close(struct nodeagent *a, UNUSED void (*closed)(void *arg)) { agent_runtime_free(a); }
 void agent_runtime_report_close(struct nodeagent *a, UNUSED void (*closed)(void *arg)) { agent_runtime_free(a); }

@@ -89,7 +89,8 @@ struct record *record_next_existing(struct record *r)
 
 struct record *record_named(const char *kind, const char *namespace, struct slice name)
 {
-    FOR_EACH(r, kind) {
+    FOR_EACH(r, kind)
+    {
         if (slice_is(name, r->name) && strcmp(r->namespace, namespace) == 0)
             return r;
     }
@@ -136,18 +137,14 @@ bool record_is_garbage(const struct record *r)
 int64_t record_least(const struct record *r, const char *path, uint64_t since_us)
 {
     int64_t least = INT64_MAX;
-    FOR_EACH_VERSION(v, r, since_us) {
-        least = MIN(least, json_int_at(v->json, path, 0));
-    }
+    FOR_EACH_VERSION(v, r, since_us) { least = MIN(least, json_int_at(v->json, path, 0)); }
     return least;
 }
 
 int64_t record_most(const struct record *r, const char *path, uint64_t since_us)
 {
     int64_t most = 0;
-    FOR_EACH_VERSION(v, r, since_us) {
-        most = MAX(most, json_int_at(v->json, path, 0));
-    }
+    FOR_EACH_VERSION(v, r, since_us) { most = MAX(most, json_int_at(v->json, path, 0)); }
     return most;
 }
 

@@ -43,11 +43,11 @@ struct record *record_with_uid(struct slice uid);
 #define FOR_EACH_EVER(r, kind) for (struct record *r = records_of(kind); r != NULL; r = r->next)
 
 struct record *record_next_existing(struct record *r);
-#define FOR_EACH(r, kind) \
+#define FOR_EACH(r, kind)                                                                                              \
     for (struct record *r = record_next_existing(records_of(kind)); r != NULL; r = record_next_existing(r->next))
 
 /* From the newest version back to the one that was current at that time. */
-#define FOR_EACH_VERSION(v, r, since_us) \
+#define FOR_EACH_VERSION(v, r, since_us)                                                                               \
     for (const struct version *v = (r)->newest; v != NULL; v = v->at_us > (since_us) ? v->previous : NULL)
 
 struct record *record_named(const char *kind, const char *namespace, struct slice name); /* NULL: none exists */

@@ -12,8 +12,14 @@
 #define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 #define IN_OWN_NAMESPACES "'namespaceSelector':{'matchLabels':{'team':'own'}}"
 
-static const char *core_path(const char *namespace, const char *rest) { return TEXT("/api/v1/namespaces/%s/%s", namespace, rest); }
-static const char *path_of_pod(const struct record *pod) { return core_path(pod->namespace, TEXT("pods/%s", pod->name)); }
+static const char *core_path(const char *namespace, const char *rest)
+{
+    return TEXT("/api/v1/namespaces/%s/%s", namespace, rest);
+}
+static const char *path_of_pod(const struct record *pod)
+{
+    return core_path(pod->namespace, TEXT("pods/%s", pod->name));
+}
 
 static void create(struct user *u, const char *collection, const char *name, const char *members)
 {
@@ -28,7 +34,10 @@ static void create_or_patch(struct user *u, const char *collection, const char *
 
 /* --- an application's data: a ConfigMap, a claim and a custom resource --- */
 
-static const char *widgets_of(const struct application *a) { return TEXT("/apis/example.com/v1/namespaces/%s/widgets", a->namespace); }
+static const char *widgets_of(const struct application *a)
+{
+    return TEXT("/apis/example.com/v1/namespaces/%s/widgets", a->namespace);
+}
 
 static void set_owners(struct user *u, const struct application *a, const char *owners)
 {
@@ -46,7 +55,8 @@ static const char *adopt_data(struct user *u, const struct step *s)
     create(u, core_path(a.namespace, "configmaps"), a.name, "'data':{'a':'b'}");
     create(u, core_path(a.namespace, "persistentvolumeclaims"), a.name, "'spec':" CLAIM_SPEC);
 
-    set_owners(u, &a, TEXT("[{'apiVersion':'%s','kind':'%s','name':'%s','uid':'$UID'}]", a.api_version, a.kind, a.name));
+    set_owners(u, &a,
+               TEXT("[{'apiVersion':'%s','kind':'%s','name':'%s','uid':'$UID'}]", a.api_version, a.kind, a.name));
     return TEXT("makes %s the owner of its data", a.title);
 }
 
@@ -66,11 +76,13 @@ static const char *delete_claim(struct user *u, const struct step *s)
 
 static const char *free_volumes(struct user *u, UNUSED const struct step *s)
 {
-    FOR_EACH(volume, "PersistentVolume") {
+    FOR_EACH(volume, "PersistentVolume")
+    {
         if (!field_is(volume->json, "status.phase", "Released"))
             continue;
-        user_request(u, "PATCH", TEXT("/api/v1/persistentvolumes/%s", volume->name),
-                     TEXT("{'metadata':{'resourceVersion':'%lld'},'spec':{'claimRef':null}}", (long long)volume->revision));
+        user_request(
+            u, "PATCH", TEXT("/api/v1/persistentvolumes/%s", volume->name),
+            TEXT("{'metadata':{'resourceVersion':'%lld'},'spec':{'claimRef':null}}", (long long)volume->revision));
     }
     return "makes the released volumes available";
 }
@@ -88,9 +100,11 @@ static const char *create_application(struct user *u, const struct step *s)
 {
     const struct application a = application_of(s);
     const unsigned replicas = a.replicas_max - s->variant % (a.replicas_max / 2 + 1);
-    const char *description = a.replicas_max > 0 ? TEXT("creates %s with %u replicas", a.title, replicas) : TEXT("creates %s", a.title);
+    const char *description =
+        a.replicas_max > 0 ? TEXT("creates %s with %u replicas", a.title, replicas) : TEXT("creates %s", a.title);
 
-    user_request(u, "POST", "/api/v1/namespaces", TEXT("{'metadata':{'name':'%s','labels':{'team':'own'}}}", a.namespace));
+    user_request(u, "POST", "/api/v1/namespaces",
+                 TEXT("{'metadata':{'name':'%s','labels':{'team':'own'}}}", a.namespace));
     if (strstr(a.pod_spec, "settings") != NULL && record_named("ConfigMap", a.namespace, SLICE("settings")) == NULL) {
         create(u, core_path(a.namespace, "configmaps"), "settings", settings_of(s));
         description = TEXT("%s, which mount %u KiB", description, settings_kib_of(s));
@@ -106,7 +120,8 @@ static const char *delete_application(struct user *u, const struct step *s)
     static const char *const policies[] = {"Background", "Background", "Foreground", "Orphan"};
     const struct application a = application_of(s);
     const char *policy = policies[s->variant % ARRAY_LEN(policies)];
-    user_request(u, "DELETE", a.path, TEXT("{'apiVersion':'v1','kind':'DeleteOptions','propagationPolicy':'%s'}", policy));
+    user_request(u, "DELETE", a.path,
+                 TEXT("{'apiVersion':'v1','kind':'DeleteOptions','propagationPolicy':'%s'}", policy));
     return TEXT("deletes %s (%s)", a.title, policy);
 }
 
@@ -131,7 +146,8 @@ static const char *roll(struct user *u, const struct step *s)
         return TEXT("sets the TTL of %s to %s", a.title, ttl);
     }
 
-    user_request(u, "PATCH", a.path, TEXT("{'spec':{'template':{'metadata':{'annotations':{'round':'%u'}}}}}", s->variant % 4));
+    user_request(u, "PATCH", a.path,
+                 TEXT("{'spec':{'template':{'metadata':{'annotations':{'round':'%u'}}}}}", s->variant % 4));
     return TEXT("rolls %s to template %u", a.title, s->variant % 4);
 }
 
@@ -158,7 +174,9 @@ static const char *expose(struct user *u, const struct step *s)
 
     user_request(u, "DELETE", core_path(a.namespace, TEXT("services/%s", a.name)), "");
     create(u, core_path(a.namespace, "services"), a.name,
-           TEXT("'spec':{'type':'LoadBalancer','clusterIP':'%s','selector':{'app':'%s'},'ports':[{'port':80,'nodePort':%u}]}", address, a.name, port));
+           TEXT("'spec':{'type':'LoadBalancer','clusterIP':'%s','selector':{'app':'%s'},'ports':[{'port':80,'nodePort':"
+                "%u}]}",
+                address, a.name, port));
     return TEXT("replaces the Service of %s", a.title);
 }
 
@@ -169,8 +187,10 @@ static const struct record *a_pod(const struct step *s)
     const struct application a = application_of(s);
     const struct record *chosen = NULL;
     unsigned seen = 0;
-    FOR_EACH(pod, "Pod") {
-        if (strcmp(pod->namespace, a.namespace) == 0 && strstr(pod->name, a.name) == pod->name && s->variant % ++seen == 0)
+    FOR_EACH(pod, "Pod")
+    {
+        if (strcmp(pod->namespace, a.namespace) == 0 && strstr(pod->name, a.name) == pod->name &&
+            s->variant % ++seen == 0)
             chosen = pod;
     }
     return chosen;
@@ -207,7 +227,8 @@ static const char *drain(struct user *u, const struct step *s)
 {
     const struct host *node = world_node(s->variant);
     cordon(u, node, "true");
-    FOR_EACH(pod, "Pod") {
+    FOR_EACH(pod, "Pod")
+    {
         if (field_is(pod->json, "spec.nodeName", node->name) && !record_is(record_controller(pod), "DaemonSet"))
             create(u, TEXT("%s/eviction", path_of_pod(pod)), pod->name, "'apiVersion':'policy/v1','kind':'Eviction'");
     }
@@ -271,7 +292,8 @@ static const char *restrict_pods(struct user *u, const struct step *s)
 
 static const char *lift_guards(struct user *u, UNUSED const struct step *s)
 {
-    FOR_EACH(quota, "ResourceQuota") {
+    FOR_EACH(quota, "ResourceQuota")
+    {
         user_request(u, "DELETE", core_path(quota->namespace, "resourcequotas/pods"), "");
     }
     set_pod_security(u, "a", "privileged");
@@ -284,7 +306,11 @@ static const char *lift_guards(struct user *u, UNUSED const struct step *s)
 static const char *set_webhook(struct user *u, const struct step *s)
 {
     static const char *const rules[] = {
-        "'pods'", "'pods/*','events'", "'nodes','nodes/status'", "'replicasets','persistentvolumeclaims'", "'pods','pods/status','events','nodes'",
+        "'pods'",
+        "'pods/*','events'",
+        "'nodes','nodes/status'",
+        "'replicasets','persistentvolumeclaims'",
+        "'pods','pods/status','events','nodes'",
     };
     const char *resources = rules[s->variant % ARRAY_LEN(rules)];
     const char *policy = s->variant % 2 == 0 ? "Ignore" : "Fail";

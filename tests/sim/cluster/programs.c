@@ -20,7 +20,6 @@
 #define PEER_PORT "2380"
 #define BALANCER_PORT "6444"
 #define SEGMENT_BYTES (1024 * 1024)
-#define SCHEDULER_CALLS_MAX 32
 
 static struct err failure;
 
@@ -118,7 +117,8 @@ static void start_store(struct process *p)
         .arg = p,
     };
     require(p, raftstore_parse_ids(&o, TEXT("%016zx", p->host->index + 1), CLUSTER_ID, &failure));
-    require(p, raftstore_parse_members(&o, list_masters(PEER_PORT, true), list_masters(STORE_PORT, true), NULL, &failure));
+    require(p,
+            raftstore_parse_members(&o, list_masters(PEER_PORT, true), list_masters(STORE_PORT, true), NULL, &failure));
 
     struct raftstore *store = NULL;
     require(p, raftstore_new(&p->node->env, &o, &store, &failure));
@@ -161,7 +161,8 @@ static void start_controllers(struct process *p)
 
 static void start_scheduler(struct process *p)
 {
-    const struct scheduler_options o = {.client = program_api_client(p, SCHEDULER_CALLS_MAX), .identity = identity_of(p)};
+    const struct scheduler_options o = {.client = program_api_client(p, SCHEDULER_CALLS_MAX),
+                                        .identity = identity_of(p)};
     p->run.component = scheduler_new(&p->node->env, &o);
 }
 

@@ -34,7 +34,8 @@ static const char *want_pod(const struct record *pod)
     if (!is_unbound(pod))
         return is_serving_pod(pod->json) ? NULL : "runs, but is not ready";
 
-    FOR_EACH(node, "Node") {
+    FOR_EACH(node, "Node")
+    {
         if (capacity_refusal(pod, node, json_int_at(pod->json, "spec.priority", 0)) == NULL)
             return "is pending, but fits on a node";
     }
@@ -51,12 +52,14 @@ struct census {
 static struct census census_of(const struct record *workload)
 {
     struct census c = {0};
-    FOR_EACH(pod, "Pod") {
+    FOR_EACH(pod, "Pod")
+    {
         if (strcmp(pod->namespace, workload->namespace) != 0 || strstr(pod->name, workload->name) != pod->name)
             continue;
 
         if (!record_belongs_to(pod, workload)) {
-            c.blocked += record_is(workload, "StatefulSet") && !field_is(pod->json, "metadata.labels.app", workload->name);
+            c.blocked +=
+                record_is(workload, "StatefulSet") && !field_is(pod->json, "metadata.labels.app", workload->name);
         } else if (is_active_pod(pod->json)) {
             c.active++;
             c.current += has_template_of(pod->json, workload->json);
@@ -127,9 +130,11 @@ static const char *want_node(const struct record *node)
 
 static const char *want_claim(const struct record *claim)
 {
-    FOR_EACH(volume, "PersistentVolume") {
+    FOR_EACH(volume, "PersistentVolume")
+    {
         const bool is_free = json_at(volume->json, "spec.claimRef") == NULL;
-        if (!field_is(claim->json, "status.phase", "Bound") && (is_free || field_is(volume->json, "spec.claimRef.uid", claim->uid)))
+        if (!field_is(claim->json, "status.phase", "Bound") &&
+            (is_free || field_is(volume->json, "spec.claimRef.uid", claim->uid)))
             return "is not bound, but a volume is available";
     }
     return NULL;
@@ -142,11 +147,13 @@ static const char *want_endpoints(const struct record *service)
         return NULL;
 
     long serving = 0, listed = 0;
-    FOR_EACH(pod, "Pod") {
+    FOR_EACH(pod, "Pod")
+    {
         serving += strcmp(pod->namespace, service->namespace) == 0 && field_is(pod->json, "metadata.labels.app", app) &&
                    is_serving_pod(pod->json);
     }
-    FOR_EACH(slice, "EndpointSlice") {
+    FOR_EACH(slice, "EndpointSlice")
+    {
         for (struct json_iterator i = json_iterate(json_get(slice->json, "endpoints")); json_next(&i);)
             listed += record_belongs_to(slice, service) && json_bool_at(i.value, "conditions.ready", false);
     }

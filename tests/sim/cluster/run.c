@@ -47,7 +47,8 @@ static struct outcome run_child(const struct run *run, const sigset_t *mask)
     munmap(shared, sizeof *shared);
     if (status != 0 && o.invariant[0] == '\0') {
         snprintf(o.invariant, sizeof o.invariant, "no process crashes");
-        snprintf(o.message, sizeof o.message, "%s", WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "a sanitizer's report");
+        snprintf(o.message, sizeof o.message, "%s",
+                 WIFSIGNALED(status) ? strsignal(WTERMSIG(status)) : "a sanitizer's report");
     }
     return o;
 }

@@ -54,12 +54,12 @@ void synced_files_lose_power(const char *directory)
     for (const struct dirent *f; (f = readdir(listing)) != NULL;) {
         if (f->d_name[0] == '.')
             continue;
-        
- char *path = mem_printf("%s/%s", directory, f->d_name);
+
+        char *path = mem_printf("%s/%s", directory, f->d_name);
         const struct durable *d = durable_of(f->d_ino);
         const int rv = d->has_name ? truncate(path, d->size) : unlink(path);
         ASSERT(rv == 0);
-mem_free(path);
+        mem_free(path);
     }
     closedir(listing);
 }

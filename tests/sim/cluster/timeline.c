@@ -38,7 +38,7 @@ void timeline_log(void *process, const char *line, size_t size)
     struct slice text = slice_of(line, size - 1);
     text = slice_from(text, slice_find(text, '"'));
 
-    if (world.run->is_verbose || !is_repeated(p, text))
+    if (world.run->is_verbose || (!is_repeated(p, text) && world.has_booted))
         timeline_add(p->name, "logs %.*s", SLICE_ARGS(text));
 }
 
@@ -112,7 +112,8 @@ static bool is_shown(const struct object_write *w)
 
     if (record_is(w->record, "Lease"))
         return !json_same(json_at(w->before, "spec.acquireTime"), json_at(w->after, "spec.acquireTime"));
-    if (record_is(w->record, "Node") && has_condition(w->before, "Ready") != has_condition(w->after, "Ready"))
+    if (world.has_booted && record_is(w->record, "Node") &&
+        has_condition(w->before, "Ready") != has_condition(w->after, "Ready"))
         return true;
     return world.run->is_verbose;
 }

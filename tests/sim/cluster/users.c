@@ -47,6 +47,8 @@ void user_request(struct user *u, const char *method, const char *path, const ch
 
 static bool is_final(const struct request *r, int status)
 {
+    if (status == ERR_UNEXPLAINED) /* its CRD does not exist */
+        return true;
     if (status == ERR_BUSY)
         return strstr(r->path, "/eviction") != NULL;
     return status != ERR_TIMEOUT && status != ERR_EOF && status != ERR_CONNECT && err_http(status) < 500;

@@ -52,7 +52,8 @@ static void finish_after(struct process *p, struct review *r, uint64_t delay_ms,
 
 void webhook_review_start(struct process *p, struct http_call *call)
 {
-    const struct webhook_faults *f = &webhook_faults[strstr(call->url, "/Fail") != NULL ? WEBHOOK_FAIL : WEBHOOK_IGNORE];
+    const struct webhook_faults *f =
+        &webhook_faults[strstr(call->url, "/Fail") != NULL ? WEBHOOK_FAIL : WEBHOOK_IGNORE];
     struct review *r = call->impl = NEW(struct review);
     r->call = call;
     timer_init(&r->timer, finish);

@@ -69,6 +69,7 @@ struct world {
     struct host hosts[HOSTS_MAX]; /* masters, nodes, and the users' host */
     struct process processes[SIM_PROCESSES_MAX];
     size_t host_count, process_count;
+    bool has_booted;
 };
 
 extern struct world world;
