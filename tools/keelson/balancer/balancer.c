@@ -1,6 +1,6 @@
 /* The API load balancer, a TCP proxy in front of the masters. It checks each API server's /readyz
- * and assigns new connections round-robin to the ready ones. It closes the connections of a server that does not
- * respond, so that clients reconnect to a live one at once. It also closes those of a server that has lost the store,
+ * and assigns new connections round-robin to the ready ones. It closes the connections of a dead server
+ * (liveness.h), so that clients reconnect to a live one at once. It also closes those of a server that has lost the store,
  * if another is ready. It never uses a server whose epoch is older than the newest that it has seen (membership/epoch.h).
  *
  * It checks every 200 ms while clients connect, send often or wait for a response. Otherwise it checks a ready server
@@ -29,6 +29,7 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/health_port.h"
 #include "tools/keelson/balancer/balancer.h"
+#include "tools/keelson/balancer/liveness.h"
 
 #define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
@@ -44,16 +45,15 @@
 #define LEARN_MIN_MS 1000
 #define DRAIN_MS 3000 /* time for requests in flight to finish after a signal */
 #define LEARN_MAX_MS 60000
-#define PROBE_TIMEOUT_MS 1000
-#define FAILURES_UNTIL_DEAD 2 /* consecutive probes without a response */
-#define SETTLE_MS 3000        /* after an outage of the whole store, the servers become ready at different times */
+#define LEARN_STORE_MS 5000 /* unlike a probe, discovery waits for the store */
+#define SETTLE_MS 3000      /* after an outage of the whole store, the servers become ready at different times */
 #define CONNECTIONS_MAX 4096
 #define QUIET_MS 100      /* after a response: no request is in flight */
 #define ROUND_TRIPS_MIN 3 /* marks a persistent connection: the first two are the handshake and one request */
 #define PENDING_BYTES_MAX (256 * 1024)
-#define CONNECT_TIMEOUT_MS 1000
 
-enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
+/* A late target was ready. Its probes time out, but no other target does better. */
+enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_LATE, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
 
 struct balance;
 
@@ -61,7 +61,7 @@ struct target {
     struct balance *balance;
     char address[64], url[112];
     enum target_state state;
-    unsigned failures;
+    struct liveness liveness;
     uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
     uint64_t changed_ms;               /* when it entered its state */
     unsigned sends;                    /* writes by clients since that probe */
@@ -133,7 +133,7 @@ static void probe_soon(struct target *t)
 
 static bool is_idle(const struct target *t)
 {
-    return t->state == TARGET_READY && t->failures == 0 && t->sends <= IDLE_SENDS_MAX &&
+    return t->state == TARGET_READY && t->liveness.failures == 0 && t->sends <= IDLE_SENDS_MAX &&
            now_ms_of(t) >= t->balance->busy_until_ms;
 }
 
@@ -242,6 +242,7 @@ static void on_server_read(struct net_conn *c, struct slice bytes)
     struct pair *p = c->data;
     p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
     p->has_responded = true;
+    p->target->liveness.received_ms = p->responded_ms;
     probe_later(p->target);
     if (p->client_open)
         forward(p, &p->server, &p->client, bytes);
@@ -288,7 +289,7 @@ static int64_t preference(const struct target *t)
  * target that has not responded may be an old master that has just booted. */
 static struct target *target_choose(struct balance *b, unsigned tried)
 {
-    static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
+    static const enum target_state order[] = {TARGET_READY, TARGET_LATE, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
     unsigned next_target = b->next_target++;
     struct target *best = b->chosen;
     if (best == NULL || best->state != TARGET_UNKNOWN || tried != 0) /* clients stay together until its first probe */
@@ -304,6 +305,16 @@ static struct target *target_choose(struct balance *b, unsigned tried)
                 best = t;
         }
     return best;
+}
+
+/* The last target that may work gets all the time that a slow link needs. */
+static unsigned connect_timeout_ms(const struct pair *p)
+{
+    const struct balance *b = p->balance;
+    for (size_t i = 0; i < b->target_count; i++)
+        if ((p->tried >> i & 1) == 0 && b->targets[i].state != TARGET_OBSOLETE && b->targets[i].liveness.failures == 0)
+            return p->target->liveness.timeout_ms;
+    return LIVENESS_TIMEOUT_MAX_MS;
 }
 
 static void pair_connect(struct pair *p)
@@ -324,7 +335,7 @@ static void pair_connect(struct pair *p)
     list_push_back(&t->pairs, &p->link);
     p->server = (struct net_conn){.callbacks = &server_callbacks, .data = p};
     p->server_open = true;
-    struct net_connect_options o = {.address = t->address, .timeout_ms = CONNECT_TIMEOUT_MS, .patient = true};
+    struct net_connect_options o = {.address = t->address, .timeout_ms = connect_timeout_ms(p), .patient = true};
     net_connect(&b->env->net, &p->server, &o);
 }
 
@@ -359,6 +370,19 @@ static void cut(struct target *t, bool flush)
     }
 }
 
+/* Connections that still wait for `t` go to `better`, even if they have tried it before. */
+static void divert(struct target *t, const struct target *better)
+{
+    LIST_FOR_EACH(at, &t->pairs)
+    {
+        struct pair *p = container_of(at, struct pair, link);
+        if (!p->server_open || p->server_connected)
+            continue;
+        p->tried &= ~(1U << (better - t->balance->targets));
+        net_close(&t->balance->env->net, &p->server, false);
+    }
+}
+
 /* An upgrade names a master in this file before it stops it. The master then gets no new connections. */
 static bool draining(const struct target *t)
 {
@@ -386,7 +410,7 @@ static void close_idle(struct target *t)
 
 static void state_set(struct target *t, enum target_state state)
 {
-    static const char *const texts[] = {"unknown", "ready", "not ready", "dead", "obsolete"};
+    static const char *const texts[] = {"unknown", "ready", "late", "not ready", "dead", "obsolete"};
     if (t->state == state)
         return;
     t->state = state;
@@ -456,7 +480,7 @@ static struct http_call call_to(const struct target *t, const char *url,
                               .headers = &closes,
                               .header_count = is_spare(t) ? 1 : 0,
                               .tls = t->balance->tls,
-                              .timeout_ms = PROBE_TIMEOUT_MS,
+                              .timeout_ms = t->liveness.timeout_ms,
                               .shares = true,
                               .done = done,
                               .data = data};
@@ -485,7 +509,7 @@ static bool has_alternative(const struct target *t)
 {
     const struct balance *b = t->balance;
     for (const struct target *other = b->targets; other < b->targets + b->target_count; other++)
-        if (other->state == TARGET_READY && other->failures == 0 && other->probed_ms > t->changed_ms &&
+        if (other->state == TARGET_READY && other->liveness.failures == 0 && other->probed_ms > t->changed_ms &&
             now_ms_of(t) - other->changed_ms >= SETTLE_MS)
             return true;
     return false;
@@ -504,6 +528,54 @@ static void on_checks(struct http_call *call, int status, const struct err *why)
     probe_again(t, status);
 }
 
+static void leave_if_outdone(struct target *t)
+{
+    const struct balance *b = t->balance;
+    for (const struct target *other = b->targets; other < b->targets + b->target_count; other++) {
+        if (other->state != TARGET_READY || !liveness_is_outdone(&t->liveness, &other->liveness))
+            continue;
+        liveness_limit(&t->liveness, &other->liveness);
+        state_set(t, TARGET_DEAD);
+        divert(t, other);
+        return;
+    }
+}
+
+static void note_response(struct target *t, uint64_t epoch, bool is_ready)
+{
+    struct balance *b = t->balance;
+    liveness_respond(&t->liveness, now_ms_of(t));
+    if (epoch < b->epoch)
+        state_set(t, TARGET_OBSOLETE);
+    else
+        state_set(t, is_ready ? TARGET_READY : TARGET_UNREADY);
+
+    for (size_t i = 0; i < b->target_count; i++)
+        leave_if_outdone(&b->targets[i]);
+}
+
+static void note_timeout(struct target *t)
+{
+    struct balance *b = t->balance;
+    liveness_time_out(&t->liveness, now_ms_of(t));
+    leave_if_outdone(t);
+    if (liveness_is_silent(&t->liveness))
+        state_set(t, TARGET_DEAD);
+    else if (t->state == TARGET_READY && liveness_is_failing(&t->liveness))
+        state_set(t, TARGET_LATE);
+
+    const bool needs_comparison = t->state != TARGET_DEAD && t->liveness.failures > 0 && !is_spare(t);
+    for (size_t i = 0; needs_comparison && i < b->target_count; i++)
+        probe_soon(&b->targets[i]);
+}
+
+static void note_error(struct target *t, int status)
+{
+    liveness_fail(&t->liveness, now_ms_of(t));
+    if (status == ERR_CONNECT || liveness_is_failing(&t->liveness))
+        state_set(t, TARGET_DEAD);
+}
+
 static void on_probed(struct http_call *call, int status, const struct err *why)
 {
     (void)why;
@@ -515,16 +587,15 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
     if (!target_end_call(t))
         return;
     epoch_take(t, epoch);
-    t->failures = status < 0 ? t->failures + 1 : 0;
     const bool resting = draining(t);
     if (resting && is_first_release)
         close_idle(t);
-    if (status == 0 && epoch < t->balance->epoch)
-        state_set(t, TARGET_OBSOLETE);
-    else if (status == 0)
-        state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
-    else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
-        state_set(t, TARGET_DEAD);
+    if (status == 0)
+        note_response(t, epoch, call->http_status == 200 && !resting);
+    else if (status == ERR_TIMEOUT)
+        note_timeout(t);
+    else
+        note_error(t, status);
     const bool can_move = !list_empty(&t->pairs) && has_alternative(t);
     if (can_move && t->state == TARGET_DEAD) /* it got these connections while no target was ready */
         cut(t, false);
@@ -536,7 +607,9 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
 
 static void on_probe(struct timer *timer)
 {
-    target_get(container_of(timer, struct target, timer), "/readyz?store-id", on_probed);
+    struct target *t = container_of(timer, struct target, timer);
+    t->liveness.asked_ms = now_ms_of(t);
+    target_get(t, "/readyz?store-id", on_probed);
 }
 
 /* --- discovery of masters --- */
@@ -563,6 +636,7 @@ static int target_add(struct balance *b, struct slice address, struct err *reter
     if (t == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
     t->state = TARGET_UNKNOWN;
+    t->liveness = (struct liveness){.timeout_ms = LIVENESS_TIMEOUT_MIN_MS};
     t->rank = (uint32_t)random_u64(&b->env->random);
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
     loop_timer_start(&b->env->loop, &t->timer, 0);
@@ -637,6 +711,7 @@ static void on_learn(struct timer *timer)
                    t->address);
     b->learning = true;
     b->learn_call = call_to(t, b->learn_url, on_learned, b);
+    b->learn_call.timeout_ms += LEARN_STORE_MS;
     http_call_start(&b->env->http, &b->learn_call);
 }
 

@@ -1,0 +1,76 @@
+/* When the API load balancer takes a server for dead. */
+#include "tests/test.h"
+
+/* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/keelson/balancer/liveness.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+#define NEVER UINT32_MAX
+#define NEW_SERVER ((struct liveness){.timeout_ms = LIVENESS_TIMEOUT_MIN_MS})
+
+/* Returns when the probe ends. */
+static uint64_t probe(struct liveness *l, uint64_t now_ms, unsigned needs_ms)
+{
+    const uint64_t end_ms = now_ms + MIN(needs_ms, l->timeout_ms);
+    l->asked_ms = now_ms;
+    if (needs_ms < l->timeout_ms)
+        liveness_respond(l, end_ms);
+    else
+        liveness_time_out(l, end_ms);
+    return end_ms;
+}
+
+static void a_quick_server_outdoes_a_silent_one_in_two_seconds(void **state UNUSED)
+{
+    struct liveness dead = NEW_SERVER, other = NEW_SERVER, earlier = NEW_SERVER;
+    probe(&earlier, 100, 5);
+    const uint64_t now_ms = probe(&dead, 100, NEVER);
+    probe(&other, now_ms, 5);
+    assert_false(liveness_is_outdone(&dead, &other));
+
+    assert_int_equal(probe(&dead, now_ms, NEVER), 2100);
+    assert_true(liveness_is_outdone(&dead, &other));
+    assert_false(liveness_is_outdone(&dead, &earlier));
+}
+
+static void a_slow_link_ends_no_server(void **state UNUSED)
+{
+    for (unsigned needs_ms = 900; needs_ms < LIVENESS_TIMEOUT_MAX_MS; needs_ms += 100) {
+        struct liveness chosen = NEW_SERVER, spare = {.timeout_ms = LIVENESS_TIMEOUT_MAX_MS};
+        uint64_t now_ms = 1;
+        for (int i = 0; i < 6; i++) {
+            probe(&spare, now_ms, needs_ms);
+            now_ms = probe(&chosen, now_ms, needs_ms);
+            assert_false(liveness_is_outdone(&chosen, &spare) || liveness_is_silent(&chosen));
+        }
+        assert_int_equal(chosen.failures, 0);
+
+        for (int i = 0; i < 4; i++)
+            now_ms = probe(&chosen, now_ms, 5);
+        assert_int_equal(chosen.timeout_ms, LIVENESS_TIMEOUT_MIN_MS);
+    }
+}
+
+static void only_silence_ends_the_last_server(void **state UNUSED)
+{
+    struct liveness l = NEW_SERVER;
+    uint64_t now_ms = 1;
+    for (int i = 0; i < 10; i++) {
+        l.received_ms = now_ms + l.timeout_ms - 1;
+        now_ms = probe(&l, now_ms, NEVER);
+        assert_false(liveness_is_failing(&l));
+    }
+
+    now_ms = probe(&l, now_ms, NEVER);
+    assert_false(liveness_is_silent(&l));
+    probe(&l, now_ms, NEVER);
+    assert_true(liveness_is_silent(&l));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
+                                       cmocka_unit_test(a_slow_link_ends_no_server),
+                                       cmocka_unit_test(only_silence_ends_the_last_server)};
+    return RUN_TESTS(tests);
+}

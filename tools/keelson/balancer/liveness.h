@@ -1,0 +1,35 @@
+/* Tells a slow API server from a dead one by the results of probes, for balancer.c. Pure.
+ *
+ * Timeouts alone prove little, because this host's own link may be slow. A server is dead if another one responds much
+ * sooner meanwhile, or if it has sent nothing for LIVENESS_SILENCE_MS. */
+#ifndef TOOLS_KEELSON_BALANCER_LIVENESS_H
+#define TOOLS_KEELSON_BALANCER_LIVENESS_H
+
+#include "common/base.h"
+
+#define LIVENESS_TIMEOUT_MIN_MS 1000U
+#define LIVENESS_TIMEOUT_MAX_MS 16000U
+#define LIVENESS_SILENCE_MS 30000U
+
+struct liveness {
+    unsigned timeout_ms;            /* of the next probe */
+    unsigned failures;              /* consecutive probes during which nothing arrived */
+    uint64_t failed_ms, waited_ms;  /* when the first of those ended, and their total duration */
+    uint64_t asked_ms;              /* when the last probe began */
+    uint64_t responded_ms, took_ms; /* the end and the duration of the last probe that got a response */
+    uint64_t received_ms;           /* when a client last got data from the server */
+};
+
+/* The results of a probe. The caller sets `asked_ms` and `received_ms`. */
+void liveness_respond(struct liveness *l, uint64_t now_ms);
+void liveness_time_out(struct liveness *l, uint64_t now_ms);
+void liveness_fail(struct liveness *l, uint64_t now_ms); /* with another error */
+
+/* For a server that `better` has outdone. A long probe would notice its return late. */
+void liveness_limit(struct liveness *l, const struct liveness *better);
+
+bool liveness_is_failing(const struct liveness *l);
+bool liveness_is_silent(const struct liveness *l);
+bool liveness_is_outdone(const struct liveness *l, const struct liveness *other);
+
+#endif
