@@ -315,11 +315,16 @@ static void tell(struct controller_runtime *r, const struct interest *i, const s
     add_keys(&r->view, i->watch, resource, o, i->watch->gathers ? (struct controller_adder){gather_in_queue, i->runner} : (struct controller_adder){add_to_queue, i->runner->queue});
 }
 
-/* What an object was leads to other keys than what it is: another owner, other labels. */
+/* What an object was leads to other keys than what it is: another owner, other labels, another claim. */
 static bool has_moved(const struct object *old, const struct object *new)
 {
-    if (old->labels_hash != new->labels_hash || old->owner_count != new->owner_count)
+    if (old->labels_hash != new->labels_hash || old->owner_count != new->owner_count ||
+        old->claim_count > new->claim_count)
         return true;
+    for (size_t i = 0; i < old->claim_count; i++)
+        if (!slice_equal(old->claims[i].name, new->claims[i].name) ||
+            !slice_equal(old->claims[i].namespace, new->claims[i].namespace))
+            return true;
     for (size_t i = 0; i < old->owner_count; i++)
         if (!slice_equal(old->owners[i].uid, new->owners[i].uid))
             return true;
