@@ -395,7 +395,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
         {.name = "workers",
          .type = FLAG_INT,
          .target = &o->workers,
-         .help = "number of worker threads for large requests, CEL, compression and TLS handshakes, at most 32; 0 means one for each core"},
+         .help = "number of worker threads for large requests, CEL, compression and TLS handshakes, at most 32; 0 means one for each core, divided among the processes"},
         {.name = "worker-threshold",
          .type = FLAG_INT,
          .target = &o->worker_threshold,

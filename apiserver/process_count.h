@@ -1,4 +1,4 @@
-/* Chooses the default of --processes, for main.c. Pure. */
+/* Chooses the defaults of --processes and --workers, for main.c. Pure. */
 #ifndef APISERVER_PROCESS_COUNT_H
 #define APISERVER_PROCESS_COUNT_H
 
@@ -12,6 +12,13 @@ static inline size_t process_count_default(struct cgroup_limits available)
 {
     const uint64_t count = MIN(available.cpu_milli / 2000, available.memory_bytes / (UINT64_C(2) << 30));
     return (size_t)MAX(MIN(count, UINT64_C(4)), UINT64_C(1));
+}
+
+/* The processes share the cores. Each has at least two workers, so that one long job does not hold up all others. */
+static inline size_t worker_count_default(struct cgroup_limits available, size_t processes)
+{
+    const uint64_t share_milli = available.cpu_milli / processes;
+    return (size_t)MAX((share_milli + 999) / 1000, UINT64_C(2));
 }
 
 #endif

@@ -3,7 +3,7 @@
  *
  *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
  *
- * The client's `on_leader` would be too late, because it waits for the timeouts of all silent endpoints. */
+ * A store that responds slowly to every probe gets more time. The client's `on_leader` would be too late, because it waits for the timeouts of all silent endpoints. */
 #include "common/base.h"
 
 #include "apiserver/cluster/store_monitor.h"
@@ -21,6 +21,8 @@ struct store_monitor {
     struct deferred notify;
     struct store_call probe;
     bool probing;
+    uint64_t asked_ms, took_ms; /* the start of the last probe, and the duration of the last that succeeded */
+    uint64_t lost_ms;
 };
 
 static void notify(struct deferred *d)
@@ -44,6 +46,11 @@ static void on_probed(struct store_call *call, int status, const struct err *why
     a->store_lost = false;
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     a->store_revision = call->header.revision;
+
+    /* A single slow probe may only have waited for an election. */
+    const uint64_t took_ms = a->store_seen_ms - m->asked_ms;
+    m->lost_ms = MAX(PROBE_MS + 3 * MIN(took_ms, m->took_ms), (m->lost_ms + LOST_MS) / 2);
+    m->took_ms = took_ms;
 }
 
 static void probe(struct store_monitor *m)
@@ -51,6 +58,7 @@ static void probe(struct store_monitor *m)
     const struct kv_range range = {.span = {.key = SLICE("/registry/")}, .count_only = true};
     m->probe = (struct store_call){.done = on_probed};
     m->probing = true;
+    m->asked_ms = clock_monotonic_ms(&m->api->env->clock);
     m->api->ops_open++;
     store_range(m->api->store, &m->probe, &range, STORE_TIMEOUT_MS);
 }
@@ -64,13 +72,13 @@ static void on_tick(struct timer *t)
     const uint64_t until_ms = now_ms > t->deadline_ms + PAUSE_MS ? t->deadline_ms : now_ms;
     const uint64_t silent_ms = until_ms - MIN(a->store_seen_ms, until_ms);
     a->store_seen_ms = now_ms - silent_ms;
-    if (!a->store_lost && silent_ms >= LOST_MS) {
+    if (!a->store_lost && silent_ms >= m->lost_ms) {
         a->store_lost = true;
         log_warn(a->env->log, "the store is lost; ending all watches", "silent_ms=%u", (unsigned)silent_ms);
         loop_defer(&a->env->loop, &m->notify);
     }
     const uint64_t delay_ms = beat_delay_ms(&a->env->clock, PROBE_MS, 0);
-    loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, LOST_MS - silent_ms));
+    loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, m->lost_ms - silent_ms));
     if (!m->probing)
         probe(m);
 }
@@ -80,6 +88,7 @@ void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *
     struct store_monitor *m = a->store_monitor = NEW(struct store_monitor);
     m->api = a;
     m->on_lost = on_lost;
+    m->lost_ms = LOST_MS;
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     deferred_init(&m->notify, notify);
     timer_init(&m->tick, on_tick);

@@ -51,7 +51,7 @@ static const char *const repeated[] = {
     "aggregator_unavailable_apiservice_total",
     "_limit_seats",
     "_automatic_reloads_total",
-    "_automatic_reload_last_timestamp_seconds",
+    "_timestamp_seconds",
     "_longest_turn_milliseconds",
     "_longest_turn_cpu_milliseconds",
 };

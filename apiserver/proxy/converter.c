@@ -4,6 +4,7 @@
  *     └──no response, or an invalid one──▶ done */
 #include "common/base.h"
 
+#include "apiserver/auth/remote/slow_calls.h"
 #include "apiserver/cache/converter.h"
 #include "apiserver/kinds/conversion.h"
 #include "apiserver/proxy/proxy.h"
@@ -24,6 +25,7 @@ struct converting {
     struct deferred turn;
     size_t at, requested; /* objects that are converted, and objects in the current call */
     char uid[UUID_TEXT_SIZE];
+    uint64_t began_ms; /* of the current call */
     int status;
     struct err why;
 };
@@ -64,6 +66,10 @@ static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct converting *t = container_of(http, struct converting, http);
     struct conversion *c = t->c;
+    char *name = mem_printf("conversion.%s.%s", c->from->plural, c->from->group);
+    slow_calls_note(t->api->env, t->api->metrics, slice_str(name), t->began_ms);
+    mem_free(name);
+
     if (status != 0)
         status = failed(t, why);
     else
@@ -104,6 +110,7 @@ static void ask(struct converting *t)
     webhook_server_call(&t->server, buf_slice(&t->body), TIMEOUT_S, &t->http);
     t->http.body_bytes_max = RESPONSE_BYTES_MAX;
     t->http.done = responded;
+    t->began_ms = clock_monotonic_ms(&t->api->env->clock);
     metric_add(t->api->count.webhooks, 1);
     http_call_start(&t->api->env->http, &t->http);
 }

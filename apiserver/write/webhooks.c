@@ -10,6 +10,7 @@
  * resource that a webhook has patched stays in that webhook's version until another one is needed, as in Kubernetes. */
 #include "common/base.h"
 
+#include "apiserver/auth/remote/slow_calls.h"
 #include "apiserver/audit/audit.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/lookup.h"
@@ -171,6 +172,7 @@ static void responded(struct http_call *http, int status, const struct err *why)
             note_failure(r, c->hook, text.data);
         buf_release(&text);
     }
+    slow_calls_note(r->api->env, r->api->metrics, name_of(c->hook), c->began_ms);
     const uint64_t waited_ms = clock_monotonic_ms(&r->api->env->clock) - c->began_ms;
     call_over(c);
     if (r->x != NULL && r->write->hooks->pending == 0) {

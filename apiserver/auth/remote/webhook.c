@@ -6,6 +6,7 @@
  *     └──any other result──▶ failed, and not cached */
 #include "common/base.h"
 
+#include "apiserver/auth/remote/slow_calls.h"
 #include "apiserver/auth/remote/webhook.h"
 #include "common/encoding/json.h"
 #include "common/map.h"
@@ -31,6 +32,7 @@ struct question {
     struct buf body;
     struct http_header headers[ENDPOINT_HEADERS_MAX];
     unsigned tries, pause_ms;
+    uint64_t began_ms;
 };
 
 struct webhook {
@@ -141,6 +143,7 @@ static void make_fetch(struct question *q)
 static void send(struct question *q)
 {
     q->tries++;
+    q->began_ms = clock_monotonic_ms(&q->webhook->env->clock);
     buf_reset(&q->http.response);
     http_call_start(&q->webhook->env->http, &q->http);
 }
@@ -159,6 +162,7 @@ static void responded(struct http_call *c, int status, const struct err *why)
     struct question *q = container_of(c, struct question, http);
     struct webhook *w = q->webhook;
     struct err reason = {.code = 0};
+    slow_calls_note(w->env, w->options.metrics, slice_str(w->options.name), q->began_ms);
     if (is_worth_another(q, status)) {
         loop_timer_start(&w->env->loop, &q->again, q->pause_ms);
         q->pause_ms += q->pause_ms / 2;

@@ -21,6 +21,9 @@ static void cores_and_memory_decide(void **state)
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         assert_int_equal(process_count_default(rows[i].available), rows[i].count);
+
+    assert_int_equal(worker_count_default((struct cgroup_limits){16000, GIB}, 4), 4);
+    assert_int_equal(worker_count_default((struct cgroup_limits){2000, GIB}, 4), 2);
 }
 
 static void put(const char *root, const char *name, const char *text)
