@@ -19,6 +19,7 @@
 #include "common/env/beat.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
+#include "common/kube/slowness.h"
 #include "common/list.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -108,6 +109,7 @@ struct balance {
     struct target *chosen; /* NULL: none yet, or `one_master` is not set */
     uint64_t chosen_until_ms;
     uint64_t busy_until_ms;
+    int64_t slow_s; /* the wall-clock time at which a target in use was last slow; 0: never */
     struct health_port health;
     bool closing;
 };
@@ -544,7 +546,11 @@ static void leave_if_outdone(struct target *t)
 static void note_response(struct target *t, uint64_t epoch, bool is_ready)
 {
     struct balance *b = t->balance;
+    const bool was_slow = t->liveness.took_ms >= SLOW_RESPONSE_MS; /* one such probe may have met a restart */
     liveness_respond(&t->liveness, now_ms_of(t));
+    if (was_slow && t->liveness.took_ms >= SLOW_RESPONSE_MS && !is_spare(t))
+        b->slow_s = (int64_t)clock_wall_ms(&b->env->clock) / 1000;
+
     if (epoch < b->epoch)
         state_set(t, TARGET_OBSOLETE);
     else
@@ -793,6 +799,7 @@ static void print_metrics(void *arg, struct buf *out)
 {
     const struct balance *b = arg;
     buf_printf(out, "# TYPE keelson_balance_connections gauge\nkeelson_balance_connections %zu\n", b->connections);
+    buf_printf(out, "# TYPE " SLOW_LINK_METRIC " gauge\n" SLOW_LINK_METRIC " %lld\n", (long long)b->slow_s);
     buf_append_str(out, "# TYPE keelson_balance_target_ready gauge\n");
     for (const struct target *t = b->targets; t < b->targets + b->target_count; t++)
         buf_printf(out, "keelson_balance_target_ready{address=\"%s\"} %d\n", t->address, t->state == TARGET_READY);

@@ -15,7 +15,8 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/secret_refusal.h"
 
-#define REQUEST_MS 10000
+#define REQUEST_MS 65000 /* a write may wait for several webhooks, and a list for a slow link */
+#define READ_SILENCE_MS 10000
 #define AGAIN_MS 250
 #define ONLY_METADATA "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
@@ -111,6 +112,8 @@ int api_request(struct api *a, const char *method, const char *path, const struc
                                  .timeout_ms = a->options.timeout_ms == 0 ? REQUEST_MS : a->options.timeout_ms,
                                  .done = responded,
                                  .data = a};
+    if (a->options.timeout_ms == 0 && strcmp(method, "GET") == 0)
+        a->call.silence_ms = READ_SILENCE_MS;
     http_call_start(&uv_env_env(a->uv)->http, &a->call);
     uv_env_run(a->uv, interrupted, a);
     *ret = NULL;

@@ -16,7 +16,7 @@ struct api_options {
     const char *token;   /* NULL: none */
     bool is_users_token; /* otherwise it is a join token */
     bool plain;          /* HTTP without TLS, for health checks */
-    unsigned timeout_ms; /* duration of each request; 0: 10 s */
+    unsigned timeout_ms; /* duration of each request; 0: 65 s, or 10 s of silence for a read */
 };
 
 struct api *api_open(const struct api_options *o);

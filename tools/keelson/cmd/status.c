@@ -6,6 +6,7 @@
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/health/removed_early.h"
+#include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/verdict.h"
 #include "tools/keelson/doctor/doctor.h"
@@ -230,6 +231,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     if (c->masters > 0 && api->api == NULL)
         json_set_str(d, all, "apiProblem", api->facts.api.message);
     json_set(d, all, "removedEarly", removed_early_collect(c, &api->facts));
+    json_set(d, all, "slow", slow_responses_collect(c, &api->facts));
     struct listing certificates = list_in(d, all, "certificates");
     certificates_each(c, add_certificate, &certificates);
     json_print_pretty(all, &text);
@@ -331,6 +333,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     (void)printf("this is keelson %s (commit %s)\n", keelson_version, keelson_commit);
     trial_print(c);
     removed_early_print(c, &api->facts);
+    slow_responses_print(c, &api->facts);
     if (api->problems != NULL)
         print_verdict(api->problems);
 }

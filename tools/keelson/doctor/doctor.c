@@ -28,6 +28,7 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/health/removed_early.h"
+#include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/upgrade/trial.h"
 
 #define REQUEST_MS 5000
@@ -342,6 +343,7 @@ static void cluster(struct doctor *d)
         no_master(d, &f.api);
     second_master(&f.masters);
     removed_early_print(d->c, &f);
+    slow_responses_print(d->c, &f);
     if (f.api.code != 0) { /* the remaining checks would only time out */
         api_close(d->api);
         d->api = NULL;
@@ -468,10 +470,11 @@ unsigned doctor_run(const struct cluster *c)
     const char *identity = !c->installed || c->masters > 0 ? "admin" : c->own_identities ? "netproxy" : "node";
     struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
     plan_endpoint(c, address, sizeof address);
+    const unsigned timeout_ms = slow_responses_here(c) ? SLOW_LINK_REQUEST_MS : REQUEST_MS;
     struct doctor d = {
         .c = c,
         .api = tls == NULL ? NULL
-                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = timeout_ms})};
     trial_print(c);
     const enum doctor_scope scope = doctor_host_state(&d);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)

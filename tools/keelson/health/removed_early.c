@@ -7,7 +7,6 @@
 
 #include "common/env/clock.h"
 #include "tools/keelson/cluster/removals.h"
-#include "tools/keelson/health/report.h"
 
 #define ENTRIES_OF_HOST_MAX 100
 
@@ -38,10 +37,8 @@ static void add_host(const struct health_probe *f, struct slice host, const stru
 static void add_node(const struct health_probe *f, const struct json *node, struct json *list)
 {
     const struct slice name = json_string_at(node, "metadata.name");
-    const struct slice text = json_string(json_get(json_at(node, "metadata.annotations"), REPORT_ANNOTATION));
-    struct json *report;
-    if (text.size > 0 && !slice_is(name, f->host) && json_parse(f->d, text, &report, NULL) == 0)
-        add_host(f, name, json_get(report, "removedEarly"), list);
+    if (!slice_is(name, f->host))
+        add_host(f, name, json_get(health_probe_node_report(f, node), "removedEarly"), list);
 }
 
 struct json *removed_early_collect(const struct cluster *c, const struct health_probe *f)

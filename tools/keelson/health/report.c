@@ -14,6 +14,7 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/cluster/removals.h"
+#include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/cluster/task.h"
@@ -157,6 +158,8 @@ static struct json *node_report_make(const struct cluster *c, struct json_doc *d
     struct making m = {c, d, json_new_object(d)};
     certificates_each(c, add_certificate, &m);
     add_removals(&m);
+    if (slow_responses_here(c))
+        json_set_bool(d, m.report, "slowLink", true);
     return m.report;
 }
 

@@ -228,6 +228,13 @@ const struct json *health_probe_report(const struct health_probe *f, const struc
     return text.size > 0 && json_parse(f->d, text, &host_report, NULL) == 0 ? host_report : NULL;
 }
 
+const struct json *health_probe_node_report(const struct health_probe *f, const struct json *node)
+{
+    struct json *node_report;
+    const struct slice text = json_string(json_get(json_at(node, "metadata.annotations"), REPORT_ANNOTATION));
+    return text.size > 0 && json_parse(f->d, text, &node_report, NULL) == 0 ? node_report : NULL;
+}
+
 static void judge_reports(const struct health_probe *f, const struct verdict *v)
 {
     for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
@@ -248,12 +255,11 @@ static void judge_node_reports(const struct health_probe *f, const struct verdic
 {
     unsigned count = 0;
     for (struct json_iterator i = json_iterate(f->nodes); count < NODES_NAMED_MAX && json_next(&i);) {
-        const struct slice name = json_string_at(i.value, "metadata.name"),
-                           text = json_string(json_get(json_at(i.value, "metadata.annotations"), REPORT_ANNOTATION));
-        struct json *node_report;
-        if (text.size == 0 || json_get(json_at(i.value, "metadata.labels"), IDENTITIES_LABEL) == NULL ||
-            !node_is_ready(i.value) || is_master(f, name) || json_parse(f->d, text, &node_report, NULL) != 0)
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        if (json_get(json_at(i.value, "metadata.labels"), IDENTITIES_LABEL) == NULL || !node_is_ready(i.value) ||
+            is_master(f, name))
             continue;
+        const struct json *node_report = health_probe_node_report(f, i.value);
         count += judge_certificate(name.data, json_get(node_report, "certificate"), f->now_s, v) ||
                  judge_newest(name.data, json_get(node_report, "newest"), f->now_s, v);
     }

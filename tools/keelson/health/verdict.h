@@ -36,6 +36,7 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
 void health_probe_release(struct health_probe *f);
 const struct json *health_probe_report(const struct health_probe *f,
                                        const struct member_state *m); /* NULL: it has published none */
+const struct json *health_probe_node_report(const struct health_probe *f, const struct json *node); /* the same */
 
 struct verdict {
     void (*report)(void *arg, const char *remedy, const char *problem);

@@ -1,0 +1,140 @@
+/* Reads the metrics of common/kube/slowness.h, and the nodes' reports; see slow_responses.h. */
+#include "common/base.h"
+#include "tools/keelson/health/slow_responses.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/crypto/tls.h"
+#include "common/decimal.h"
+#include "common/kube/slowness.h"
+#include "common/map.h"
+#include "tools/keelson/cluster/files.h"
+
+#define RECENT_S 300
+#define RECENTLY "in the last five minutes"
+#define REQUEST_MS 5000
+#define NODES_NAMED_MAX 10
+
+/* Advances `rest` past the next recent sample of the metric. *ret_label is the value of its label. */
+static bool next_recent(struct slice *rest, struct slice metric, struct slice *ret_label)
+{
+    while (rest->size > 0) {
+        struct slice value = slice_cut(rest, '\n'), series = slice_cut(&value, ' ');
+        if (!slice_has_prefix(series, metric) || decimal_parse(value, INT64_MAX) < time(NULL) - RECENT_S)
+            continue;
+
+        (void)slice_cut(&series, '"');
+        *ret_label = slice_cut(&series, '"');
+        return true;
+    }
+    return false;
+}
+
+/* Other checks report a process that does not respond. */
+static void append_metrics(const char *address, struct tls *tls, struct buf *out)
+{
+    struct api *a =
+        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = REQUEST_MS});
+    struct err why;
+    (void)api_text(a, "/metrics", out, &why);
+    api_close(a);
+}
+
+/* Takes ownership of the text. */
+static void add(const struct health_probe *f, char *text, struct json *list)
+{
+    json_append(list, json_new_string(f->d, slice_str(text)));
+    mem_free(text);
+}
+
+/* --- links --- */
+
+bool slow_responses_here(const struct cluster *c)
+{
+    char address[80];
+    struct buf metrics = {0};
+    plan_health_address(c, &c->members[c->member_count - 1], "balance", address, sizeof address);
+    if (address[0] != '\0')
+        append_metrics(address, NULL, &metrics);
+
+    struct slice rest = buf_slice(&metrics), label;
+    const bool is_slow = next_recent(&rest, SLICE(SLOW_LINK_METRIC), &label);
+    buf_release(&metrics);
+    return is_slow;
+}
+
+static void add_link(const struct health_probe *f, struct slice host, struct json *list)
+{
+    add(f,
+        mem_printf("the link of %.*s is slow, or its master is overloaded: responses took a second or more " RECENTLY,
+                   SLICE_ARGS(host)),
+        list);
+}
+
+static void add_nodes(const struct health_probe *f, struct json *list)
+{
+    unsigned count = 0;
+    for (struct json_iterator i = json_iterate(f->nodes); json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        const bool is_slow = json_bool_at(health_probe_node_report(f, i.value), "slowLink", false);
+        if (is_slow && node_is_ready(i.value) && !slice_is(name, f->host) && ++count <= NODES_NAMED_MAX)
+            add_link(f, name, list);
+    }
+
+    if (count > NODES_NAMED_MAX)
+        add(f, mem_printf("%u more nodes have a slow link", count - NODES_NAMED_MAX), list);
+}
+
+/* --- webhooks --- */
+
+static void append_metrics_of_masters(const struct cluster *c, const struct health_probe *f, struct buf *out)
+{
+    struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
+    const size_t count = c->installed ? f->masters.count : c->masters;
+    for (size_t i = 0; tls != NULL && i < count; i++) {
+        const struct member_state *m = &f->masters.list[i];
+        const char *port = strrchr(m->address, ':');
+        char address[80];
+        if (!c->installed)
+            plan_api_address(&c->members[i], address, sizeof address);
+        else if (m->responds && !m->witness && port != NULL)
+            (void)snprintf(address, sizeof address, "%.*s:6443", (int)(port - m->address), m->address);
+        else
+            continue;
+        append_metrics(address, tls, out);
+    }
+    tls_unref(tls);
+}
+
+static void add_webhooks(const struct cluster *c, const struct health_probe *f, struct json *list)
+{
+    struct buf metrics = {0};
+    struct map named = {0};
+    append_metrics_of_masters(c, f, &metrics);
+
+    for (struct slice rest = buf_slice(&metrics), name; next_recent(&rest, SLICE(SLOW_WEBHOOK_METRIC), &name);)
+        if (map_put(&named, name, list) == NULL)
+            add(f, mem_printf("the webhook %.*s is slow: a call took a second or more " RECENTLY, SLICE_ARGS(name)),
+                list);
+
+    map_release(&named);
+    buf_release(&metrics);
+}
+
+struct json *slow_responses_collect(const struct cluster *c, const struct health_probe *f)
+{
+    struct json *list = json_new_array(f->d);
+    if (slow_responses_here(c))
+        add_link(f, slice_str(f->host), list);
+    add_nodes(f, list);
+    if (c->masters > 0 && f->api.code == 0)
+        add_webhooks(c, f, list);
+    return list;
+}
+
+void slow_responses_print(const struct cluster *c, const struct health_probe *f)
+{
+    for (struct json_iterator i = json_iterate(slow_responses_collect(c, f)); json_next(&i);)
+        (void)printf("warning: %s\n", json_string(i.value).data);
+}
