@@ -48,6 +48,21 @@ store_end() { # pid file, systemd unit, yes if keelson's supervisor watches the 
     done
 }
 
+# Delays each write and sync of a running process's files, until the tracer gets a signal. Returns 4 if it cannot attach.
+delay_syncs() { # pid, microseconds
+    calls=pwrite64,pwritev,pwritev2,fsync,fdatasync
+    KEELSON_CHAOS=1 setsid strace -f -I2 -p "$1" -o /dev/null -e "trace=$calls" -e "inject=$calls:delay_enter=$2" \
+        </dev/null >/dev/null 2>&1 &
+    tries=250
+    until grep -qx "TracerPid:.$!" "/proc/$1/status"; do
+        [ $((tries -= 1)) -gt 0 ] || {
+            kill $! 2>/dev/null
+            return 4
+        }
+        sleep 0.02
+    done
+}
+
 # Prints the first of the programs that is missing.
 missing() {
     for program in "$@"; do command -v "$program" >/dev/null || { echo "$program" && return; }; done

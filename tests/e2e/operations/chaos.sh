@@ -138,6 +138,21 @@ chaos_ends USR1 0
 expect "the verdict" "^workload append: VALID" "$out"
 until_true 60 "three stores are healthy" stores
 
+step "slow disks and links"
+chaos_start run --faults slow-disk --workload register --time 1h --for 10m --rate 40 --out "$work/runs"
+until_true 120 "slow disks" printed '^ *[0-9]+ s  slow each' 1
+began_ms=$(date +%s%3N)
+store put slow disks >/dev/null || fail "no write succeeds on slow disks"
+(($(date +%s%3N) - began_ms >= 450)) || fail "the disks are not slow"
+chaos_ends USR1 0
+for i in 1 2 3; do until_true 10 "no tracer is left" grep -x 'TracerPid:.0' "/proc/$(store_pid $i)/status"; done
+
+chaos_start run --faults slow-link --workload register --time 1h --for 10m --rate 40 --out "$work/runs"
+until_true 120 "slow links" printed '^ *[0-9]+ s  slow the links' 1
+until_output 10 "packets pass the slow class" 'Sent [1-9]' on 2 tc -s class show dev eth0
+chaos_ends USR1 0
+for i in 1 2 3; do refuse_output "qdiscs" htb on $i tc qdisc show; done
+
 step "the users' data is as it was"
 no_load && no_fault || fail "something is left"
 expect "a user's key" kept "$(store get keelson-chaos-of-a-user)"

@@ -196,7 +196,9 @@ int keelson_chaos(struct keelson_args a)
         {"for", FLAG_MS, &x.for_ms,
          "duration of each fault; by default 30s for partition, 3s to 7s for run, and 60s with statefulset", 0, NULL},
         {"faults", FLAG_TEXT, &x.faults,
-         "run: faults, separated by commas: partition, node, kill, restart, pause, loss, damage; or none", 0, NULL},
+         "run: faults, separated by commas: partition, node, kill, restart, pause, loss, slow-disk, slow-link, damage; "
+         "or none",
+         0, NULL},
         {"time", FLAG_MS, &x.time_ms, "run: duration of the load with faults", 0, NULL},
         {"workload", FLAG_TEXT, &x.workload, "run: api, statefulset, register, append, set, lease, lock or election", 0,
          NULL},
