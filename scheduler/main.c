@@ -50,7 +50,7 @@ static void close_scheduler(void *component, void (*closed)(void *arg), void *ar
     scheduler_close(me->scheduler, closed, arg);
 }
 
-/* Each pod is a binding and an event. Without a bound, events alone would open hundreds of connections, for one request each. */
+/* Each pod is a binding and an event. This limits the calls of one namespace. The Lease is exempt. */
 #define CALLS_MAX 32
 
 int main(int argc, char **argv)

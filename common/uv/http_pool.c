@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
+#include "common/http/connect_timeouts.h"
 #include "common/http/http_response.h"
 #include "common/http/http_route.h"
 #include "common/http/http_target.h"
@@ -24,7 +25,6 @@
  * counting, because its server may be down. */
 #define OPENING_MAX 6
 #define OPENING_MS 250
-#define CONNECT_TIMEOUT_MS 3000
 #define IDLE_MS_MAX 110000                     /* servers close connections that are idle for two minutes */
 #define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
 #define ADDRESSES_MAX 4                        /* addresses per DNS name */
@@ -43,6 +43,7 @@ struct http_pool {
     size_t connection_count, opening;
     uint64_t sequence; /* numbers requests and connections */
     struct deferred open;
+    struct connect_timeouts timeouts;
     struct buf head, key;   /* scratch */
     struct tls *system_tls; /* trusts the system's CAs, whose loading takes 50 ms; NULL: not needed yet */
 };
@@ -107,6 +108,8 @@ struct connection {
     struct tls *tls;      /* a reference; NULL: plain */
     unsigned tls_changes; /* change count of its credentials, when it was opened */
     struct timer opening;
+    unsigned opening_ms; /* its timeout */
+    uint64_t began_ms;
     bool counted; /* counted in `opening` */
     uint64_t number, idle_since_ms;
     unsigned served; /* requests so far */
@@ -497,6 +500,9 @@ static void opening_failed(struct connection *conn, int status, const char *reas
 
 static void opened(struct connection *conn)
 {
+    const uint64_t now_ms = clock_monotonic_ms(&conn->pool->env->clock);
+    connect_timeouts_opened(&conn->pool->timeouts, conn->server->addresses[conn->address], now_ms - conn->began_ms,
+                            now_ms);
     stop_counting(conn);
     TRANSITION(conn->state, FROM(CONNECTION_CONNECTING, CONNECTION_HANDSHAKING), CONNECTION_OPEN);
     loop_timer_stop(&conn->pool->env->loop, &conn->opening);
@@ -548,8 +554,10 @@ static void opening_timer_fired(struct timer *t)
     struct connection *conn = container_of(t, struct connection, opening);
     if (conn->counted) {
         stop_counting(conn);
-        loop_timer_start(&conn->pool->env->loop, t, CONNECT_TIMEOUT_MS - OPENING_MS);
+        loop_timer_start(&conn->pool->env->loop, t, conn->opening_ms - OPENING_MS);
     } else {
+        connect_timeouts_expired(&conn->pool->timeouts, conn->server->addresses[conn->address],
+                                 conn->state != CONNECTION_CONNECTING, clock_monotonic_ms(&conn->pool->env->clock));
         opening_failed(conn, ERR_TIMEOUT, "timed out while connecting");
     }
 }
@@ -557,6 +565,15 @@ static void opening_timer_fired(struct timer *t)
 static void on_read(struct net_conn *net, struct slice bytes);
 static void on_end(struct net_conn *net);
 static void on_close(struct net_conn *net, const struct err *why);
+
+/* Only calls that are limited by their progress get more time. Webhooks and probes must fail as quickly every time. */
+static unsigned opening_timeout_ms(struct server *s, uint64_t now_ms)
+{
+    const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
+    if (first == NULL || first->call->silence_ms == 0)
+        return CONNECT_TIMEOUT_MS;
+    return connect_timeouts_get(&s->pool->timeouts, s->addresses[s->address], now_ms);
+}
 
 static void connection_open(struct server *s)
 {
@@ -568,6 +585,8 @@ static void connection_open(struct server *s)
     conn->server = s;
     conn->address = s->address;
     conn->number = ++pool->sequence;
+    conn->began_ms = clock_monotonic_ms(&pool->env->clock);
+    conn->opening_ms = opening_timeout_ms(s, conn->began_ms);
     conn->counted = true;
     conn->net.callbacks = &callbacks;
     conn->net.data = conn;
@@ -581,7 +600,9 @@ static void connection_open(struct server *s)
     s->opening++;
     loop_timer_start(&pool->env->loop, &conn->opening, OPENING_MS);
     net_connect(&pool->env->net, &conn->net,
-                &(struct net_connect_options){.address = s->addresses[s->address], .patient = true});
+                &(struct net_connect_options){.address = s->addresses[s->address],
+                                              .timeout_ms = 2 * conn->opening_ms, /* the timer above comes first */
+                                              .patient = true});
 }
 
 static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *found)

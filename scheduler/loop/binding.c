@@ -18,6 +18,8 @@
 /* A binding without a response may have succeeded, so its capacity stays reserved and it is retried. */
 #define BIND_AGAIN_MS 50 /* doubled with each try */
 #define BIND_TRIES_MAX 10
+/* A binding may wait minutes for its namespace's webhooks, and must not keep other pods from being scheduled. */
+#define BIND_STALLED_MS 500
 
 /*  pre-bind ──┬────────────────▶ binding ◀──▶ unsure
  *             │                   ▲   │
@@ -35,7 +37,7 @@ struct flight {
     struct json_doc *doc; /* the pod's tree */
     enum state state;
     struct err why;     /* the failure to report when `limit` fires; code 0: a timeout */
-    struct timer limit; /* timeout of PreBind; in UNSURE: until the next try */
+    struct timer limit; /* timeout of PreBind; in BINDING: until it counts as stalled; in UNSURE: until the next try */
     unsigned tries;     /* attempts without a response */
     bool conditional;   /* `limit` is the timeout of binding conditions, which PreBind then reports */
     struct list writes; /* list of struct writing */
@@ -123,7 +125,7 @@ static void bind(struct flight *f)
     struct json *binding = json_new_object(d);
     TRANSITION(f->state, FROM(PRE_BINDING, DELEGATED, UNSURE), BINDING);
     f->binding.prepared = true;
-    loop_timer_stop(&f->all->env->loop, &f->limit);
+    loop_timer_start(&f->all->env->loop, &f->limit, BIND_STALLED_MS);
     json_set_str(d, binding, "apiVersion", "v1");
     json_set_str(d, binding, "kind", "Binding");
     struct json *metadata = json_ensure_object(d, binding, "metadata");
@@ -278,6 +280,12 @@ static void look(struct flight *f)
 static void limit(struct timer *t)
 {
     struct flight *f = container_of(t, struct flight, limit);
+    if (f->state == BINDING) {
+        if (!f->binding.waited)
+            f->all->stalled(f->all->arg, &f->binding);
+        f->binding.waited = true;
+        return;
+    }
     if (f->state == UNSURE) {
         bind(f);
         return;

@@ -13,7 +13,7 @@ struct binding {
     struct object *pod;
     char *node;
     const struct pod_info *info;
-    bool waited;    /* binding_start returned true: it waited for PreBind or an extender */
+    bool waited;    /* it has no slot in the queue: binding_start returned true, or `stalled` was called */
     bool nominated; /* the pod's status.nominatedNodeName was set, because PreBind waited for others */
     bool prepared;  /* PreBind succeeded, so a failure is of the binding itself */
 };
@@ -30,8 +30,9 @@ struct bindings {
      * released. `status` is as for kube_call. ERR_CANCELED: the pod is being deleted, or the scheduler is closing. */
     void (*ended)(void *arg, const struct binding *b, int status, const struct err *why);
     void (*awaits_devices)(void *arg,
-                           const struct binding *b); /* once, when it begins to wait for binding conditions */
-    void (*idle)(void *arg);                         /* after the last binding is freed */
+                           const struct binding *b);     /* once, when it begins to wait for binding conditions */
+    void (*stalled)(void *arg, const struct binding *b); /* its write is slow; the caller should release its slot */
+    void (*idle)(void *arg);                             /* after the last binding is freed */
     void *arg;
 };
 

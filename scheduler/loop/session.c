@@ -193,6 +193,12 @@ static void binding_ended(void *arg, const struct binding *b, int status, const 
     }
 }
 
+static void binding_stalled(void *arg, const struct binding *b)
+{
+    struct scheduler_session *s = arg;
+    workqueue_done(s->queue, slice_str(b->pod->key), true);
+}
+
 /* Is it ours to schedule? */
 static bool pending(const struct scheduler_session *s, const struct object *pod, const struct json *tree)
 {
@@ -649,6 +655,7 @@ struct scheduler_session *scheduler_session_new_standby(struct env *env, struct 
                                     .client = client,
                                     .snapshot = &s->snapshot,
                                     .ended = binding_ended,
+                                    .stalled = binding_stalled,
                                     .awaits_devices = awaits_devices,
                                     .idle = end_if_closed,
                                     .arg = s};

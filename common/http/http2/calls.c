@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/buf.h"
+#include "common/http/connect_timeouts.h"
 #include "common/http/http2/http2.h"
 #include "common/http/http2/stream_limits.h"
 #include "common/env/http_client.h"
@@ -13,11 +14,8 @@
 #include "common/crypto/tls.h"
 
 #define ADDRESS_MAX NET_ADDRESS_MAX
-#define CONNECT_TIMEOUT_MS 3000
-/* For a server that has lately accepted a connection and not finished its handshake. Clients that keep starting over
- * would keep a crowded server busy. */
-#define SLOW_CONNECT_TIMEOUT_MS 10000
-#define SLOW_MS 30000
+#define FIRST_PING_MS 1000 /* of a draining connection */
+#define PING_MS 15000
 #define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
 #define OLD_MS 60000       /* then HTTP/2 is tried again: the server may have been upgraded */
 #define CONNECTIONS_MAX 16 /* that take calls for one server; further calls wait for a stream */
@@ -33,6 +31,7 @@ struct http2_calls {
     void *arg;
     struct map servers; /* by struct server_key */
     struct list calls;
+    struct connect_timeouts timeouts;
     struct buf names; /* scratch: header names in lower case */
     bool freed;       /* but its connections are still closing */
 };
@@ -49,7 +48,6 @@ struct server {
     size_t users;            /* calls and connections */
     uint32_t streams_max;    /* for each connection, as last announced */
     uint64_t old_until_ms;   /* HTTP/1.1 is used until then; 0: HTTP/2 is assumed */
-    uint64_t slow_until_ms;  /* 0: it is not slow */
 };
 
 struct connection {
@@ -58,8 +56,8 @@ struct connection {
     enum connection_state { CONNECTION_TAKING, CONNECTION_DRAINING, CONNECTION_CLOSING } state;
     struct list calls;
     size_t call_count;
-    uint64_t used_ms;
-    struct timer idle;
+    uint64_t began_ms, used_ms;
+    struct timer idle, ping;
     unsigned tls_changes; /* change count of its credentials, when it was opened */
     unsigned received;    /* counts receptions, except those of streams: heartbeats do not prove that requests work */
     bool opened, responded;
@@ -127,10 +125,10 @@ static void server_free(struct server *s)
     mem_free(s);
 }
 
-/* A server without HTTP/2 is remembered, and so is a slow one. */
+/* A server without HTTP/2 is remembered. */
 static void server_leave(struct server *s)
 {
-    if (--s->users == 0 && ((s->old_until_ms == 0 && s->slow_until_ms == 0) || s->all->freed))
+    if (--s->users == 0 && (s->old_until_ms == 0 || s->all->freed))
         server_free(s);
 }
 
@@ -152,6 +150,22 @@ static void connection_drain(struct connection *c)
     c->state = c->call_count == 0 ? CONNECTION_CLOSING : CONNECTION_DRAINING;
     if (c->state == CONNECTION_CLOSING)
         http2_close(&c->http2);
+    else if (!timer_armed(&c->ping))
+        loop_timer_start(&c->server->all->env->loop, &c->ping, FIRST_PING_MS);
+}
+
+static void ping(struct timer *t)
+{
+    struct connection *c = container_of(t, struct connection, ping);
+    if (c->state == CONNECTION_CLOSING)
+        return;
+
+    if (!c->opened || http2_ping(&c->http2)) {
+        loop_timer_start(&c->server->all->env->loop, t, PING_MS);
+    } else {
+        c->state = CONNECTION_CLOSING;
+        http2_close(&c->http2);
+    }
 }
 
 static void check_idle(struct timer *t)
@@ -167,18 +181,20 @@ static void check_idle(struct timer *t)
 static void on_opened(struct http2 *h)
 {
     struct connection *c = h->data;
+    struct http2_calls *all = c->server->all;
     c->opened = true;
-    c->server->slow_until_ms = 0;
+    connect_timeouts_opened(&all->timeouts, c->server->key.address, now_of(all) - c->began_ms, now_of(all));
 }
 
 static void on_closed(struct http2 *h, const struct err *why)
 {
     struct connection *c = h->data;
     struct http2_calls *all = c->server->all;
-    if (!c->opened && why->code == ERR_TIMEOUT && h->conn.peer.address[0] != '\0')
-        c->server->slow_until_ms = now_of(all) + SLOW_MS;
+    if (!c->opened && why->code == ERR_TIMEOUT)
+        connect_timeouts_expired(&all->timeouts, c->server->key.address, h->conn.peer.address[0] != '\0', now_of(all));
     ASSERT(c->call_count == 0);
     loop_timer_stop(&all->env->loop, &c->idle);
+    loop_timer_stop(&all->env->loop, &c->ping);
     list_remove(&c->link);
     server_leave(c->server);
     mem_free(c);
@@ -188,12 +204,14 @@ static void on_closed(struct http2 *h, const struct err *why)
 static struct connection *connection_new(struct server *s)
 {
     struct connection *c = NEW(struct connection);
-    const unsigned timeout_ms = now_of(s->all) < s->slow_until_ms ? SLOW_CONNECT_TIMEOUT_MS : CONNECT_TIMEOUT_MS;
+    const unsigned timeout_ms = connect_timeouts_get(&s->all->timeouts, s->key.address, now_of(s->all));
+    c->began_ms = now_of(s->all);
     c->server = s;
     c->tls_changes = tls_own(s->key.tls).changes;
     c->http2 = (struct http2){.opened = on_opened, .closed = on_closed, .data = c};
     list_init(&c->calls);
     timer_init(&c->idle, check_idle);
+    timer_init(&c->ping, ping);
     loop_timer_start(&s->all->env->loop, &c->idle, IDLE_MS_MAX);
     s->users++;
     list_push_back(&s->connections, &c->link);
@@ -311,7 +329,8 @@ static void check_silence(struct timer *t)
         loop_timer_start(&s->all->env->loop, t, s->call->silence_ms - silent_ms);
         return;
     }
-    connection_drain(s->connection);
+    if (is_stream(s) || s->connection->received == s->received)
+        connection_drain(s->connection);
     withdraw(s);
     call_end(s, ERR_TIMEOUT, "timed out waiting for data");
 }
@@ -518,7 +537,7 @@ bool http2_calls_start(struct http2_calls *all, struct http_call *c)
 void http2_calls_cancel(struct http_call *c)
 {
     struct shared_call *s = c->impl;
-    if (s->connection != NULL && is_stream(s) && now_of(s->all) - s->received_ms >= SILENT_MS)
+    if (s->connection != NULL && s->connection->opened && is_stream(s) && now_of(s->all) - s->received_ms >= SILENT_MS)
         connection_drain(s->connection);
     end_soon(s, ERR_CANCELED);
 }

@@ -6,6 +6,7 @@
  *
  * A connection drains after a GOAWAY, a change of the credentials, a call with "Connection: close", or a call that
  * gave up on its silence. Further connections take calls only while the server's limit on streams is reached.
+ * A draining connection must respond to PINGs, because its calls may wait minutes for a server that works.
  *
  * A call that the server has not started is retried on another connection. A call that may have been executed is
  * retried only if it is idempotent.

@@ -136,6 +136,7 @@ static void on_read(struct net_conn *c, struct slice bytes)
     struct http2 *h = c->data;
     if (!h->open) /* closing */
         return;
+    h->pinged = false;
     ssize_t taken = nghttp2_session_mem_recv(h->session, (const uint8_t *)bytes.data, bytes.size);
     if (taken < 0)
         run_flush(&h->flush); /* sends the error to the peer */
@@ -204,7 +205,7 @@ void http2_connect_limited(struct http2 *h, struct env *env, const struct net_co
 {
     static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_read = on_read, .on_close = on_close};
     h->env = env;
-    h->open = h->refused = false;
+    h->open = h->refused = h->pinged = false;
     h->asked = o->tls != NULL;
     h->wire = (struct buf){0};
     deferred_init(&h->flush, run_flush);
@@ -259,6 +260,17 @@ void http2_say(struct http2 *h, struct http2_stream *s)
 {
     (void)nghttp2_session_resume_data(h->session, s->id); /* fails harmlessly if the stream is not paused */
     flush(h);
+}
+
+bool http2_ping(struct http2 *h)
+{
+    if (h->pinged)
+        return false;
+
+    h->pinged = true;
+    (void)nghttp2_submit_ping(h->session, NGHTTP2_FLAG_NONE, NULL); /* fails only when out of memory */
+    flush(h);
+    return true;
 }
 
 void http2_close(struct http2 *h)

@@ -31,6 +31,7 @@ struct http2 {
     bool open;
     bool refused; /* ALPN shows that the server has only HTTP/1.1; nothing was sent */
     bool asked;
+    bool pinged; /* nothing has arrived since http2_ping */
     struct deferred flush;
     struct buf wire; /* the output of this event-loop iteration */
 };
@@ -59,6 +60,7 @@ bool http2_takes(struct http2 *h); /* false after the peer's GOAWAY */
 /* Returns the stream's memory to the caller at once. `done` is not called. */
 void http2_cancel(struct http2 *h, struct http2_stream *s);
 void http2_say(struct http2 *h, struct http2_stream *s); /* after `body` has grown or `goes_on` was cleared */
+bool http2_ping(struct http2 *h);                        /* false: the peer has sent nothing since the previous one */
 void http2_close(struct http2 *h);                       /* open streams end with ERR_CANCELED */
 
 #endif

@@ -1,7 +1,12 @@
+/* The API client; see client.h.
+ *
+ * A slow server is not a dead one. A call without a timeout waits while its server responds to anything or sends data.
+ * When that stops, the client sends a health check, and gives the server up only if that fails too. */
 #include "common/base.h"
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/call_queue.h"
 #include "common/kube/client/client.h"
 #include "common/kube/heartbeat.h"
 #include "common/list.h"
@@ -9,18 +14,32 @@
 #include "common/crypto/tls.h"
 #include "common/kube/client/client_metrics.h"
 #include "common/kube/client/multiplex.h"
+#include "common/kube/client/patience.h"
 
 #include <stdio.h>
 
-#define KUBE_CALL_TIMEOUT_MS 10000
+/* How long a live server may work on a call without sending a byte. kube-apiserver ends a request after 60 seconds.
+ * Ours has no such limit, and a write may pass several webhooks of 30 seconds each. */
+#define KUBE_READ_SILENCE_MS 70000
+#define KUBE_WRITE_SILENCE_MS 310000
+#define KUBE_QUIET_MS 5000    /* of a server before its health check, and the timeout of that check */
+#define KUBE_PROGRESS_MS 1000 /* between two looks at a call */
 #define KUBE_RETRY_MS 100
 #define KUBE_ATTEMPTS_MAX 20
 #define KUBE_WATCH_SILENCE_MS 90000 /* without heartbeats: a bookmark comes every minute */
 #define KUBE_WATCH_LINE_MAX (16 * 1024 * 1024)
 
+struct endpoint {
+    char *url;
+    uint64_t heard_ms;    /* its last response or event; heartbeats do not prove that requests work */
+    uint64_t transfer_ms; /* the last part of an incomplete response or event, which may delay everything else */
+    struct patience patience;
+    struct kube_call check; /* the health check */
+};
+
 struct kube_client {
     struct env *env;
-    char *endpoints[KUBE_ENDPOINTS_MAX];
+    struct endpoint endpoints[KUBE_ENDPOINTS_MAX];
     size_t endpoint_count, current;
     struct tls *tls;
     char *user_agent;
@@ -32,8 +51,8 @@ struct kube_client {
     struct metrics *metrics; /* may be NULL */
     char heartbeat_phase[8];
     bool multiplexes;
-    struct list requests, waiting; /* waiting: for a turn, the first first */
-    size_t calls, calls_max;
+    struct list requests;
+    struct call_queue queue;
     struct deferred closed_turn;
     struct closing close;
 };
@@ -41,7 +60,8 @@ struct kube_client {
 /* What a call and a watch stream have in common: one HTTP request at a time, to the current endpoint. */
 struct request {
     struct kube_client *client;
-    struct list link, turn; /* turn: in the client's `waiting`, or by itself */
+    struct list link;
+    struct call_place place;
     struct http_call http;
     struct http_header headers[7];
     const char *method, *content_type;
@@ -51,15 +71,27 @@ struct request {
     unsigned refused_by; /* a bit for each endpoint */
     bool refused;        /* its last attempt */
     unsigned attempts;
-    bool idempotent, canceled, counts; /* counts: among the client's `calls` */
+    bool idempotent, canceled;
     struct timer retry;
     struct kube_call *call;     /* of a call */
     struct kube_stream *stream; /* of a watch */
     struct buf line;            /* what has come of the current line, or of an error's body */
     bool accepted, has_heartbeats, abandoned;
-    uint64_t received_ms, sent_ns;
+    uint64_t received_ms, sent_ms, sent_ns;
+    size_t received_bytes; /* of a call's response, at the last look */
+    unsigned factor;       /* of its endpoint's patience, when it was sent */
     struct timer silence;
 };
+
+static void send(struct request *r);
+
+static void send_queued(struct call_place *p) { send(container_of(p, struct request, place)); }
+
+static uint64_t now_of(const struct kube_client *c) { return clock_monotonic_ms(&c->env->clock); }
+
+static struct endpoint *endpoint_of(const struct request *r) { return &r->client->endpoints[r->endpoint]; }
+
+static bool is_check(const struct request *r) { return r->call == &endpoint_of(r)->check; }
 
 struct kube_client *kube_client_new(struct env *env, const struct kube_client_options *o)
 {
@@ -67,15 +99,14 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
     struct kube_client *c = NEW(struct kube_client);
     c->env = env;
     for (size_t i = 0; i < o->endpoint_count; i++)
-        c->endpoints[i] = mem_strdup(o->endpoints[i]);
+        c->endpoints[i] = (struct endpoint){.url = mem_strdup(o->endpoints[i]), .patience.base_ms = KUBE_QUIET_MS};
     c->endpoint_count = o->endpoint_count;
     c->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     c->user_agent = mem_strdup(o->user_agent);
-    c->calls_max = o->calls_max;
+    c->queue = (struct call_queue){.calls_max = o->calls_max, .start = send_queued};
     (void)snprintf(c->heartbeat_phase, sizeof c->heartbeat_phase, "%u",
                    (unsigned)((uint64_t)clock_wall_ms(&env->clock) % HEARTBEAT_PERIOD_MS));
     list_init(&c->requests);
-    list_init(&c->waiting);
     return c;
 }
 
@@ -108,7 +139,7 @@ static void client_free(struct deferred *d)
 {
     struct kube_client *c = container_of(d, struct kube_client, closed_turn);
     for (size_t i = 0; i < c->endpoint_count; i++)
-        mem_free(c->endpoints[i]);
+        mem_free(c->endpoints[i].url);
     tls_unref(c->tls);
     mem_free(c->user_agent);
     mem_free(c->leads);
@@ -116,25 +147,10 @@ static void client_free(struct deferred *d)
     closing_free(c->close, c);
 }
 
-static void send(struct request *r);
-
-static void begin(struct request *r)
-{
-    r->counts = true;
-    r->client->calls++;
-    send(r);
-}
-
 static void request_free(struct request *r)
 {
     struct kube_client *c = r->client;
-    struct request *next = LIST_FIRST(&c->waiting, struct request, turn);
-    c->calls -= r->counts;
-    if (next != NULL && c->calls < c->calls_max) {
-        list_remove(&next->turn);
-        begin(next);
-    }
-    list_remove(&r->turn);
+    call_queue_leave(&c->queue, &r->place);
     loop_timer_stop(&c->env->loop, &r->retry);
     loop_timer_stop(&c->env->loop, &r->silence);
     list_remove(&r->link);
@@ -220,12 +236,23 @@ static void finish_canceled(struct request *r)
     finish(r, ERR_CANCELED, (struct slice){0}, &err);
 }
 
+/* A server that reports after a long wait that it is unavailable has timed out in the client's place. */
+static bool has_waited_enough(const struct request *r, int status)
+{
+    const uint64_t took_ms = now_of(r->client) - r->sent_ms;
+    if (status == 0)
+        return r->call->gives_up && took_ms >= KUBE_QUIET_MS;
+    return status == ERR_TIMEOUT && took_ms >= KUBE_READ_SILENCE_MS;
+}
+
 /* Was it certainly not carried out, or is it harmless to do it again? */
 static bool may_retry(const struct request *r, int status)
 {
     if (r->stream != NULL)
         return (r->refused || status == ERR_CONNECT) && r->attempts < r->client->endpoint_count;
     if (r->attempts >= (r->call->attempts_max != 0 ? r->call->attempts_max : KUBE_ATTEMPTS_MAX))
+        return false;
+    if (has_waited_enough(r, status))
         return false;
     if (status == 0)
         return r->http.http_status == 429 || (r->http.http_status == 503 && r->idempotent);
@@ -267,6 +294,17 @@ static void abandon_unmonitored(struct kube_client *c, size_t endpoint)
     }
 }
 
+/* A late first heartbeat or health check shows a slow link. Other responses may be late because of their work. */
+static void note_response(const struct request *r)
+{
+    struct endpoint *e = endpoint_of(r);
+    e->heard_ms = now_of(r->client);
+
+    const uint64_t took_ms = e->heard_ms - r->sent_ms;
+    if (is_check(r) || r->has_heartbeats || took_ms < KUBE_PROGRESS_MS)
+        patience_responded(&e->patience, took_ms);
+}
+
 static void answered(struct http_call *http, int status, const struct err *why)
 {
     struct request *r = http->data;
@@ -277,18 +315,25 @@ static void answered(struct http_call *http, int status, const struct err *why)
         finish_canceled(r);
         return;
     }
+    if (status == 0 && r->call != NULL)
+        note_response(r);
+    if (is_check(r)) {
+        finish(r, status, (struct slice){0}, why);
+        return;
+    }
     if (r->abandoned) {
-        status = err_set(&err, ERR_TIMEOUT, "%s does not respond", c->endpoints[r->endpoint]);
+        r->abandoned = false;
+        status = err_set(&err, ERR_TIMEOUT, "%s does not respond", endpoint_of(r)->url);
         why = &err;
     }
     if (r->stream != NULL && status == ERR_BUSY) /* a newer connection has replaced the watch's, so the server is not at fault */
         status = 0;
     if (c->metrics != NULL && r->call != NULL)
-        kube_metrics_add(c->metrics, c->endpoints[r->endpoint], r->method, status == 0 ? http->http_status : 0,
+        kube_metrics_add(c->metrics, endpoint_of(r)->url, r->method, status == 0 ? http->http_status : 0,
                          clock_monotonic_ns(&c->env->clock) - r->sent_ns);
     const bool failed = status != 0 && status != ERR_TOO_LARGE;
     r->refused = status == 0 && (http->http_status == 503 || http->http_status == 429 || /* another replica may have room */
-                                 (r->stream != NULL && http->http_status >= 500));
+                                 http->http_status == 504 || (r->stream != NULL && http->http_status >= 500));
     r->refused_by |= (unsigned)r->refused << r->endpoint;
     if (failed || (r->refused && r->attempts == 1 && !may_retry(r, status)))
         next_endpoint(r);
@@ -314,9 +359,13 @@ static void send(struct request *r)
     struct kube_client *c = r->client;
     r->attempts++;
     r->sent_ns = c->metrics == NULL ? 0 : clock_monotonic_ns(&c->env->clock);
-    r->endpoint = r->refused_by != 0 ? (r->endpoint + 1) % c->endpoint_count : c->current;
+    r->sent_ms = r->received_ms = now_of(c);
+    r->received_bytes = 0;
+    if (!is_check(r))
+        r->endpoint = r->refused_by != 0 ? (r->endpoint + 1) % c->endpoint_count : c->current;
+    r->factor = patience_factor(&endpoint_of(r)->patience);
     mem_free(r->url);
-    r->url = mem_printf("%s%s", c->endpoints[r->endpoint], r->path);
+    r->url = mem_printf("%s%s", endpoint_of(r)->url, r->path);
     const char *accept = r->call != NULL ? r->call->accept : r->stream->accept;
     r->headers[0] = (struct http_header){SLICE("Accept"), accept == NULL ? SLICE("application/json") : slice_str(accept)};
     r->headers[1] = (struct http_header){SLICE("User-Agent"), slice_str(c->user_agent)};
@@ -333,9 +382,10 @@ static void send(struct request *r)
     }
     if (r->stream != NULL) {
         r->headers[n++] = (struct http_header){SLICE(HEARTBEAT_HEADER), slice_str(c->heartbeat_phase)};
-        r->received_ms = clock_monotonic_ms(&c->env->clock);
         loop_timer_start(&c->env->loop, &r->silence, HEARTBEAT_SILENCE_MS);
         buf_reset(&r->line);
+    } else if (r->call->timeout_ms == 0) {
+        loop_timer_start(&c->env->loop, &r->silence, KUBE_PROGRESS_MS);
     }
     r->http.http_status = 0;
     buf_reset(&r->http.response);
@@ -364,26 +414,33 @@ static void note_accepted(struct request *r)
     if (r->accepted || r->canceled)
         return;
     r->accepted = true;
+    if (r->has_heartbeats)
+        note_response(r);
     follow(r);
     if (r->stream->accepted != NULL)
         r->stream->accepted(r->stream);
 }
 
-static void check_silence(struct timer *t)
+static void check_watch(struct timer *t)
 {
     struct request *r = container_of(t, struct request, silence);
-    struct env *env = r->client->env;
-    const uint64_t silent_ms = clock_monotonic_ms(&env->clock) - r->received_ms;
+    struct endpoint *e = endpoint_of(r);
+    const unsigned factor = MIN(r->factor, patience_factor(&e->patience)); /* the watches of a dead server end together */
+    const uint64_t limit_ms = HEARTBEAT_PERIOD_MS + (uint64_t)(HEARTBEAT_SILENCE_MS - HEARTBEAT_PERIOD_MS) * factor;
+    const uint64_t silent_ms = now_of(r->client) - MAX(r->received_ms, e->transfer_ms);
     if (r->http.http_status == 200 && !r->has_heartbeats) {
         note_accepted(r);
-    } else if (silent_ms < HEARTBEAT_SILENCE_MS) {
-        loop_timer_start(&env->loop, t, HEARTBEAT_SILENCE_MS - silent_ms);
+    } else if (silent_ms < limit_ms) {
+        loop_timer_start(&r->client->env->loop, t, MIN(limit_ms - silent_ms, (uint64_t)HEARTBEAT_SILENCE_MS));
     } else {
+        patience_expired(&e->patience, factor);
         abandon(r);
         if (r->has_heartbeats)
             abandon_unmonitored(r->client, r->endpoint);
     }
 }
+
+static void check_call(struct timer *t);
 
 static struct request *request_new(struct kube_client *c, const char *method, const char *path)
 {
@@ -394,10 +451,70 @@ static struct request *request_new(struct kube_client *c, const char *method, co
     r->path = mem_strdup(path);
     r->content_type = "application/json";
     timer_init(&r->retry, retry_now);
-    timer_init(&r->silence, check_silence);
+    timer_init(&r->silence, check_call);
     list_push_back(&c->requests, &r->link);
-    list_init(&r->turn);
     return r;
+}
+
+/* Any response passes, and so does other data that has arrived meanwhile. */
+static void health_checked(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct endpoint *e = container_of(call, struct endpoint, check);
+    const struct request *check = call->data;
+    struct kube_client *c = check->client;
+    (void)body;
+    if (status == ERR_CANCELED || e->heard_ms >= check->sent_ms)
+        return;
+
+    log_warn(c->env->log, "the API server does not respond; ending its calls", "server=%s reason=\"%s\"", e->url, why->message);
+    if (status == ERR_TIMEOUT)
+        patience_expired(&e->patience, check->factor);
+
+    LIST_FOR_EACH(node, &c->requests) {
+        struct request *r = container_of(node, struct request, link);
+        if (r->call != NULL && timer_armed(&r->silence) && r->endpoint == check->endpoint)
+            abandon(r);
+    }
+}
+
+static void check_health(struct kube_client *c, size_t endpoint)
+{
+    struct endpoint *e = &c->endpoints[endpoint];
+    if (e->check.impl != NULL)
+        return;
+
+    struct request *r = request_new(c, "GET", "/livez");
+    e->check = (struct kube_call){.done = health_checked, .data = r, .timeout_ms = patience_ms(&e->patience), .impl = r};
+    r->call = &e->check;
+    r->endpoint = endpoint;
+    r->http.timeout_ms = e->check.timeout_ms;
+    r->http.silence_ms = KUBE_READ_SILENCE_MS;
+    r->http.shares = true;
+    send(r);
+}
+
+static void check_call(struct timer *t)
+{
+    struct request *r = container_of(t, struct request, silence);
+    struct endpoint *e = endpoint_of(r);
+    const uint64_t now_ms = now_of(r->client);
+    if (r->canceled || r->abandoned)
+        return;
+
+    if (r->http.response.size > r->received_bytes)
+        e->heard_ms = e->transfer_ms = now_ms;
+    r->received_bytes = r->http.response.size;
+
+    if (now_ms - MAX(r->sent_ms, e->heard_ms) >= KUBE_QUIET_MS)
+        check_health(r->client, r->endpoint);
+    loop_timer_start(&r->client->env->loop, t, KUBE_PROGRESS_MS);
+}
+
+static bool shares_connection(const struct kube_client *c, const struct kube_call *call, const char *path)
+{
+    if (call->probes && call->timeout_ms != 0) /* a leader needs this response in time, also during a large list */
+        return false;
+    return c->multiplexes || strchr(path, '?') == NULL; /* otherwise lists get connections of their own, for speed */
 }
 
 static void start_call(struct kube_client *c, struct kube_call *call, const char *method, const char *path,
@@ -408,19 +525,20 @@ static void start_call(struct kube_client *c, struct kube_call *call, const char
     r->call = call;
     r->content_type = content_type;
     r->idempotent = idempotent;
-    r->http.timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CALL_TIMEOUT_MS;
+    r->http.timeout_ms = call->timeout_ms;
+    r->http.silence_ms = strcmp(method, "GET") == 0 ? KUBE_READ_SILENCE_MS : KUBE_WRITE_SILENCE_MS;
     r->http.body_bytes_max = call->body_bytes_max;
-    r->http.shares = c->multiplexes || strchr(path, '?') == NULL; /* otherwise lists get connections of their own, for speed */
+    r->http.shares = shares_connection(c, call, path);
     buf_append_slice(&r->body, body);
     if (c->leads != NULL && strcmp(method, "GET") != 0) { /* a queued or retried write keeps the term that decided it */
         r->leads = mem_strdup(c->leads);
         r->holder = mem_strdup(c->holder);
     }
     call->impl = r;
-    if (c->calls_max > 0 && c->calls >= c->calls_max)
-        list_push_back(&c->waiting, &r->turn);
+    if (c->queue.calls_max == 0 || call->probes)
+        send(r);
     else
-        begin(r);
+        call_queue_join(&c->queue, &r->place, path);
 }
 
 void kube_get(struct kube_client *c, struct kube_call *call, const char *path)
@@ -458,8 +576,9 @@ static void cancel(struct request *r)
     if (r == NULL || r->canceled)
         return;
     r->canceled = true;
-    const bool waits = !list_empty(&r->turn);
-    list_remove(&r->turn);
+    const bool waits = r->place.waits;
+    if (waits)
+        call_queue_leave(&r->client->queue, &r->place);
     if (waits || timer_armed(&r->retry)) /* before the first attempt, or between two: end in a turn of its own */
         loop_timer_start(&r->client->env->loop, &r->retry, 0);
     else if (!r->abandoned)
@@ -492,13 +611,25 @@ static void deliver_line(struct request *r, struct slice line)
     r->stream->on_event(r->stream, slice_of(v[0].data + 1, v[0].size - 2), v[1]);
 }
 
+static void note_stream_progress(struct request *r, struct slice bytes)
+{
+    struct endpoint *e = endpoint_of(r);
+    r->received_ms = now_of(r->client);
+    r->factor = patience_factor(&e->patience);
+
+    if (!slice_is(bytes, "\n"))
+        e->heard_ms = r->received_ms;
+    if (!slice_has_suffix(bytes, SLICE("\n")))
+        e->transfer_ms = r->received_ms;
+}
+
 static void stream_data(struct http_call *http, struct slice bytes)
 {
     struct request *r = http->data;
     buf_append_slice(&r->line, bytes);
     if (http->http_status != 200 || bytes.size == 0)
         return; /* an error's body, read at the end */
-    r->received_ms = clock_monotonic_ms(&r->client->env->clock);
+    note_stream_progress(r, bytes);
     if (!r->accepted)
         r->has_heartbeats = slice_has_prefix(bytes, SLICE("\n"));
     note_accepted(r);
@@ -518,6 +649,7 @@ void kube_watch(struct kube_client *c, struct kube_stream *s, const char *path)
 {
     struct request *r = request_new(c, "GET", path);
     r->stream = s;
+    timer_init(&r->silence, check_watch);
     r->http.on_data = stream_data;
     r->http.silence_ms = KUBE_WATCH_SILENCE_MS;
     r->http.shares = c->multiplexes;

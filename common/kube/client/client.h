@@ -18,7 +18,7 @@ struct kube_client_options {
     size_t endpoint_count;
     struct tls *tls;              /* a reference is taken */
     const char *user_agent;       /* "keelson-scheduler" */
-    size_t calls_max;             /* under way at a time, watches left out; others wait their turn. 0: any number */
+    size_t calls_max;             /* in flight for one namespace, without watches (call_queue.h); 0: any number */
 };
 
 struct kube_client *kube_client_new(struct env *env, const struct kube_client_options *o);
@@ -47,9 +47,9 @@ struct kube_call {
     void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why);
     void *data;
     const char *accept;    /* borrowed; NULL: application/json */
-    unsigned timeout_ms;   /* of each attempt; 0: 10 s */
+    unsigned timeout_ms;   /* of each attempt; 0: it waits while its server shows signs of life */
     bool gives_up;         /* a time-out is told at once, not tried again */
-    bool probes;           /* only an unhealthy server fails it, so watches without heartbeats then leave that server */
+    bool probes;           /* for a Lease: it waits in no queue, and if it fails, watches without heartbeats leave that server */
     unsigned attempts_max; /* 0: 20 */
     size_t body_bytes_max; /* of the answer, else ERR_TOO_LARGE; 0: HTTP_BODY_MAX */
     struct buf *answer;    /* while `done` runs: what `body` is in, which may be taken away whole */

@@ -5,6 +5,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/patience.h"
 #include "common/kube/path.h"
 #include "common/kube/standby.h"
 #include "common/mem.h"
@@ -14,6 +15,8 @@
 
 #define NEW_CLUSTER_MS 100
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
+#define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
+#define NEXT_SERVER_MS 100
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
@@ -23,7 +26,10 @@
  * `started` and `stopped`.
  *
  * One of those that look is the standby. It and the holder also watch the Lease: to see a roll call at once, and so that
- * an API server notices when their process exits. */
+ * an API server notices when their process exits.
+ *
+ * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
+ * other candidates, so they never count with less time than the holder does. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -32,14 +38,18 @@ struct elector {
     bool leads, stands_by, busy;
     bool hurries;         /* the Lease has changed during the call in flight, so the next look follows at once */
     bool is_named;        /* the record names us as the standby */
-    uint64_t roll_call_end_ms; /* the holder must have renewed by then; 0: no roll call is open */
+    uint64_t roll_call_ms, roll_call_end_ms; /* the holder must renew between them; an end of 0: no roll call is open */
     uint64_t claim_ms;    /* from then on we may take the standby's vacant place; 0: it is not vacant */
     uint64_t term_version;
     struct informer *watch; /* NULL unless it leads or stands by */
     unsigned watches;     /* with those that are closing */
     bool follows; /* another one holds it beyond the next look, which may therefore be served from the cache */
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
-    uint64_t sent_ms;
+    uint64_t sent_ms;     /* of the last renewal or acquisition */
+    unsigned sent_factor; /* of the duration in it */
+    uint64_t called_ms;   /* the start of the call in flight */
+    uint64_t deadline_ms;
+    struct patience reads, writes;
     uint64_t sighted_ms;  /* when most informers last worked */
     char *since;          /* acquireTime of our last term */
     char *seen;           /* resourceVersion of the record at the last look */
@@ -139,9 +149,56 @@ static void again(struct elector *e, unsigned delay_ms)
 }
 
 /* An apiserver that takes a request and is silent leaves time to ask another one. */
-static struct kube_call new_call(struct elector *e, void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
+static struct kube_call new_call(struct elector *e, const struct patience *p,
+                                 void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
-    return (struct kube_call){.done = done, .data = e, .timeout_ms = e->options.renew_ms / 2, .probes = true};
+    e->busy = true;
+    e->called_ms = clock_monotonic_ms(&e->env->clock);
+    return (struct kube_call){.done = done, .data = e, .timeout_ms = patience_ms(p), .gives_up = true, .probes = true};
+}
+
+static void call_ended(struct elector *e, struct patience *p, int status)
+{
+    const uint64_t took_ms = clock_monotonic_ms(&e->env->clock) - e->called_ms;
+    e->busy = false;
+
+    if (status == 0)
+        patience_responded(p, took_ms);
+    else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) /* an earlier one is that of a connect */
+        patience_expired(p, patience_factor(p));
+
+    if (e->roll_call_end_ms != 0 && e->called_ms >= e->roll_call_ms)
+        e->roll_call_end_ms = MAX(e->roll_call_end_ms, e->roll_call_ms + ROLL_CALL_REQUESTS * took_ms);
+}
+
+static void set_deadline(struct elector *e, uint64_t deadline_ms)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    e->deadline_ms = deadline_ms;
+    loop_timer_start(&e->env->loop, &e->deadline, MAX(deadline_ms, now) - now);
+}
+
+static uint64_t deadline_of_sent(const struct elector *e) { return e->sent_ms + (uint64_t)e->options.renew_ms * e->sent_factor; }
+
+static void hold(struct elector *e, struct slice lease)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    const unsigned factor = patience_factor(&e->writes);
+    buf_append_slice(&e->held, lease);
+    set_deadline(e, deadline_of_sent(e));
+    if (now < e->deadline_ms)
+        lead(e);
+
+    if (factor != e->sent_factor) {
+        log_info(e->env->log, "adapting the Lease's duration to the speed of writes", "lease=%s/%s write_ms=%u duration_ms=%u",
+                 e->options.namespace, e->options.name, (unsigned)(now - e->sent_ms), e->options.lease_ms * factor);
+        again(e, 0);
+        return;
+    }
+
+    const bool is_slow = now - e->sent_ms > e->options.retry_ms / 2;
+    const unsigned period_ms = e->options.retry_ms * (is_slow ? factor : 1);
+    again(e, now - e->sent_ms >= period_ms ? 0 : beat_delay_ms(&e->env->clock, period_ms, 0));
 }
 
 /* Another one may take the lease soon: stop acting before it does, whatever a call under way is doing. */
@@ -150,33 +207,29 @@ static void too_late(struct timer *t) { set_leading(container_of(t, struct elect
 static void written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct elector *e = call->data;
-    e->busy = false;
+    call_ended(e, &e->writes, status);
     buf_reset(&e->held);
     if (e->close.begun) {
         end_if_closing(e);
         return;
     }
     if (status == ERR_CONFLICT && e->patch.size > 0) {
-        e->busy = true;
-        e->call = new_call(e, written);
+        e->call = new_call(e, &e->writes, written);
         kube_patch(e->client, &e->call, e->path, KUBE_PATCH_JSON, buf_slice(&e->patch));
         buf_reset(&e->patch);
         return;
     }
     if (status == 0) {
-        buf_append_slice(&e->held, body);
-        uint64_t elapsed = clock_monotonic_ms(&e->env->clock) - e->sent_ms;
-        loop_timer_start(&e->env->loop, &e->deadline, e->options.renew_ms - MIN(elapsed, (uint64_t)e->options.renew_ms));
-        lead(e);
-    } else {
-        const bool spec_changed = status == ERR_INVALID && e->patch.size == 0;
-        if (status != ERR_CONFLICT && status != ERR_EXISTS && !spec_changed)
-            log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
+        hold(e, body);
+        return;
     }
+    const bool spec_changed = status == ERR_INVALID && e->patch.size == 0;
+    if (status != ERR_CONFLICT && status != ERR_EXISTS && !spec_changed)
+        log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
     if (status == ERR_NOT_FOUND) /* a cluster that begins has no namespace for it yet */
         again(e, NEW_CLUSTER_MS);
     else
-        again(e, status == 0 ? beat_delay_ms(&e->env->clock, e->options.retry_ms, 0) : e->options.retry_ms / (e->leads ? 4 : 1));
+        again(e, e->options.retry_ms / (e->leads ? 4 : 1));
 }
 
 static void set_times(struct elector *e, struct json_doc *d, struct json *spec, bool acquired)
@@ -187,7 +240,7 @@ static void set_times(struct elector *e, struct json_doc *d, struct json *spec, 
     if (acquired)
         json_set_str(d, spec, "acquireTime", now);
     json_set_str(d, spec, "holderIdentity", e->identity);
-    json_set_int(d, spec, "leaseDurationSeconds", (int64_t)((e->options.lease_ms + 999) / 1000));
+    json_set_int(d, spec, "leaseDurationSeconds", (int64_t)((e->options.lease_ms * patience_factor(&e->writes) + 999) / 1000));
 }
 
 /* Empty if there is none. An acquisition by a patch leaves the annotation, which then names the holder. */
@@ -218,9 +271,11 @@ static void send(struct elector *e, const struct json *lease, bool create)
 {
     struct buf text = {0};
     json_print(lease, &text);
-    e->busy = true;
     e->sent_ms = clock_monotonic_ms(&e->env->clock);
-    e->call = new_call(e, written);
+    e->sent_factor = patience_factor(&e->writes);
+    if (e->leads && deadline_of_sent(e) < e->deadline_ms) /* a shorter duration applies even if the response is lost */
+        set_deadline(e, deadline_of_sent(e));
+    e->call = new_call(e, &e->writes, written);
     if (create)
         kube_create(e->client, &e->call, e->collection, buf_slice(&text));
     else
@@ -281,8 +336,10 @@ static void observe(struct elector *e, const struct json *lease)
         e->roll_call_end_ms = 0;
     }
     const struct slice standby = standby_of(lease);
-    if (!renewed && e->is_named && standby.size == 0 && e->roll_call_end_ms == 0)
+    if (!renewed && e->is_named && standby.size == 0 && e->roll_call_end_ms == 0) {
+        e->roll_call_ms = now;
         e->roll_call_end_ms = now + ROLL_CALL_MS;
+    }
     e->is_named = slice_is(standby, e->identity);
     if (standby.size > 0 || e->leads)
         e->claim_ms = 0;
@@ -299,7 +356,7 @@ static uint64_t expires_in(const struct elector *e, const struct json *lease, bo
     if (defers) {
         end += HEAD_START_MS;
     } else if (e->stands_by && has_fenced_holder(lease)) {
-        end = MIN(end, e->observed_ms + e->options.renew_ms);
+        end = MIN(end, e->observed_ms + e->seen_lease_ms * e->options.renew_ms / e->options.lease_ms);
         end = e->roll_call_end_ms != 0 ? MIN(end, e->roll_call_end_ms) : end;
     }
     return end > now ? end - now : 0;
@@ -335,7 +392,7 @@ static void patched(struct kube_call *call, int status, struct slice body, const
 {
     struct elector *e = call->data;
     (void)body;
-    e->busy = false;
+    call_ended(e, &e->writes, status);
     if (status != 0 && status != ERR_CONFLICT && status != ERR_CANCELED)
         log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
     again(e, status == 0 ? 0 : status == ERR_CONFLICT ? ROLL_CALL_MS / 3 : e->options.retry_ms);
@@ -351,9 +408,8 @@ static void claim_standby(struct elector *e, const struct json *lease)
     buf_append_str(&patch, ",\"annotations\":{\"" STANDBY_ANNOTATION "\":");
     json_print_string(slice_str(e->identity), &patch);
     buf_append_str(&patch, "}}}");
-    e->busy = true;
     e->claim_ms = 0;
-    e->call = new_call(e, patched);
+    e->call = new_call(e, &e->writes, patched);
     kube_patch(e->client, &e->call, e->path, KUBE_PATCH_MERGE, buf_slice(&patch));
     buf_release(&patch);
 }
@@ -396,7 +452,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     struct elector *e = call->data;
     struct json_doc *d = json_doc_new();
     struct json *lease = NULL;
-    e->busy = false;
+    call_ended(e, &e->reads, status);
     if (e->close.begun) {
         end_if_closing(e);
     } else if (status == ERR_NOT_FOUND) {
@@ -404,7 +460,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
         create(e);
     } else if (status != 0 || json_parse(d, body, &lease, NULL) != 0) {
         log_warn(e->env->log, "cannot read the lease", "reason=\"%s\"", why == NULL ? "no JSON" : why->message);
-        again(e, e->options.retry_ms);
+        again(e, status == ERR_TIMEOUT ? NEXT_SERVER_MS : e->options.retry_ms);
     } else {
         consider(e, d, lease);
     }
@@ -450,13 +506,12 @@ static void look(struct timer *t)
     if (e->leads && is_blind(e)) {
         log_warn(e->env->log, "giving up the Lease: most watches keep failing", "lease=%s/%s", e->options.namespace, e->options.name);
         set_leading(e, false);
-        again(e, 2 * e->options.lease_ms); /* it expires, and a standby has time to take it */
+        again(e, (e->sent_factor + 1) * e->options.lease_ms); /* it expires, and a standby has time to take it */
         return;
     }
     if (renew(e))
         return;
-    e->busy = true;
-    e->call = new_call(e, got);
+    e->call = new_call(e, &e->reads, got);
     mem_free(e->cached_path);
     e->cached_path = e->follows ? mem_printf("%s?resourceVersion=%s", e->path, e->seen) : NULL; /* not older than that */
     kube_get(e->client, &e->call, e->follows ? e->cached_path : e->path);
@@ -499,6 +554,7 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
         e->options.renew_ms = 10000;
         e->options.retry_ms = 2000;
     }
+    e->reads = e->writes = (struct patience){.base_ms = e->options.renew_ms / 2};
     e->identity = mem_strdup(o->identity);
     e->collection = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases", o->namespace);
     e->path = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", o->namespace, o->name);
@@ -521,8 +577,7 @@ static void release(struct elector *e)
     buf_append_str(&patch, "[{\"op\":\"test\",\"path\":\"/spec/holderIdentity\",\"value\":");
     json_print_string(slice_str(e->identity), &patch);
     buf_append_str(&patch, "},{\"op\":\"replace\",\"path\":\"/spec/holderIdentity\",\"value\":\"\"}]");
-    e->busy = true;
-    e->call = new_call(e, patched);
+    e->call = new_call(e, &e->writes, patched);
     kube_patch(e->client, &e->call, e->path, KUBE_PATCH_JSON, buf_slice(&patch));
     buf_release(&patch);
 }

@@ -1,0 +1,24 @@
+/* A timeout that follows the speed of a peer. It doubles when it expires or nearly does, and returns to its base when
+ * responses are quick again. Pure; the API client and the elector use it. */
+#ifndef COMMON_KUBE_CLIENT_PATIENCE_H
+#define COMMON_KUBE_CLIENT_PATIENCE_H
+
+#include "common/base.h"
+
+#define PATIENCE_FACTOR_MAX 8
+
+/* Zero-initialised but for `base_ms`. */
+struct patience {
+    unsigned base_ms;
+    unsigned doublings;
+    unsigned doubts; /* quick responses that must come before it shortens */
+};
+
+static inline unsigned patience_factor(const struct patience *p) { return 1u << p->doublings; }
+static inline unsigned patience_ms(const struct patience *p) { return p->base_ms << p->doublings; }
+
+/* A wait that began with this factor has expired. Waits that expire together double the timeout once. */
+void patience_expired(struct patience *p, unsigned factor);
+void patience_responded(struct patience *p, uint64_t took_ms);
+
+#endif
