@@ -209,6 +209,8 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+    a->objects.client = a->client;
+    a->worker_options.objects = &a->objects;
     a->worker_options.network_problem = network_problem;
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",

@@ -130,7 +130,7 @@ static void begin_some(struct timer *t)
 {
     struct hollow *h = container_of(t, struct hollow, begin);
     const uint64_t span_ms =
-        MAX(h->nodes.count > FEW_NODES ? REPORT_LEASE_MS : (uint64_t)1, (uint64_t)h->nodes.count * BEGIN_MS_EACH);
+        MAX(h->nodes.count > FEW_NODES ? NODE_LEASE_RENEW_MS : (uint64_t)1, (uint64_t)h->nodes.count * BEGIN_MS_EACH);
     const uint64_t past_ms = clock_monotonic_ms(&h->env->clock) - h->began_ms;
     const size_t due = (size_t)MIN((uint64_t)h->nodes.count, past_ms * h->nodes.count / span_ms + 1);
     while (h->begun < due)

@@ -65,6 +65,7 @@ struct nodeagent {
     const char *version_argv[3];
     struct pod_worker_options worker_options;
     struct map workers; /* uid → struct pod_worker */
+    struct shared_objects objects;
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */

@@ -1,8 +1,7 @@
-/*            found, or made                 every 10 s
- *   REGISTER ──────────────▶ STATUS ──▶ REST ─────────▶ LEASE ──▶ REST … (STATUS again on change or after 5 min)
- *      ▲ 404 on the way: the Node was deleted │             │
- *      └──────────────────────────────────────┴─────────────┘  The Lease goes with its Node: where it is gone, the Node is
- *                                                 asked for first. Each failure is tried again after a second, in the same state. */
+/*   FIND ──(not found)──▶ CREATE ──▶ STATUS ◀──▶ REST      STATUS follows a change, and REST lasts at most 5 minutes.
+ *     ├──(it differs)───▶ LABEL ───────▲           │        A failure is retried after a second. Only LABEL waits for
+ *     ├────────────────────────────────┘           │        the next round, so that it does not hold the status back.
+ *     ▲──(the Node may be gone, or LABEL failed)───┘ */
 #include "common/base.h"
 #include "nodeagent/host/addresses.h"
 #include "nodeagent/node/report.h"
@@ -10,28 +9,23 @@
 #include <stdio.h>
 
 #include "common/closing.h"
-#include "common/env/beat.h"
 #include "common/kube/condition.h"
 #include "common/kube/host_names.h"
+#include "common/kube/metadata_patch.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/kube/reverse_tunnel.h"
 #include "common/mem.h"
 #include "nodeagent/runtime/runtime.h"
 
-#define LEASE_SECONDS 40
-#define LEASE_STEP_MS 500 /* nodes that renew in one step share log entries and syncs of the store */
-#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-
-enum report_state { REPORT_REGISTER, REPORT_CREATE, REPORT_LEASE, REPORT_LEASE_CREATE, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
+enum report_state { REPORT_FIND, REPORT_CREATE, REPORT_LABEL, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
 
 static const bool moves[REPORT_STATE_COUNT][REPORT_STATE_COUNT] = {
-    [REPORT_REGISTER] = {[REPORT_CREATE] = true, [REPORT_STATUS] = true},
-    [REPORT_CREATE] = {[REPORT_STATUS] = true, [REPORT_REGISTER] = true},
-    [REPORT_STATUS] = {[REPORT_LEASE] = true, [REPORT_REGISTER] = true},
-    [REPORT_LEASE] = {[REPORT_REST] = true, [REPORT_LEASE_CREATE] = true, [REPORT_REGISTER] = true},
-    [REPORT_LEASE_CREATE] = {[REPORT_REST] = true, [REPORT_LEASE] = true},
-    [REPORT_REST] = {[REPORT_LEASE] = true, [REPORT_STATUS] = true},
+    [REPORT_FIND] = {[REPORT_CREATE] = true, [REPORT_LABEL] = true, [REPORT_STATUS] = true},
+    [REPORT_CREATE] = {[REPORT_STATUS] = true, [REPORT_FIND] = true},
+    [REPORT_LABEL] = {[REPORT_STATUS] = true},
+    [REPORT_STATUS] = {[REPORT_REST] = true, [REPORT_FIND] = true},
+    [REPORT_REST] = {[REPORT_FIND] = true, [REPORT_STATUS] = true},
 };
 
 struct report {
@@ -39,17 +33,18 @@ struct report {
     enum report_state state;
     struct kube_call call;
     bool calling, told;
-    bool lapsed;       /* the Lease may have expired since the status was last written */
+    struct node_lease *lease; /* NULL once it is closed */
+    bool lapsed;       /* the Lease has, since the Node was last looked for */
     bool stale;        /* report_changed came meanwhile */
-    bool seen;         /* the Node was there since the last rest */
-    char node_uid[64]; /* "": not known */
+    bool is_labeled;   /* the Node has had this agent's labels and annotations */
+    char node_uid[64]; /* of that Node */
     bool awaits_cidr;       /* the Node has no pod CIDR yet */
     bool cidr_changed;      /* it got one after the last status was made */
     char cidr_trouble[256]; /* why the node may not use its pod CIDR; "": it may */
     struct timer timer;
     char *written; /* the status last accepted */
     struct buf sending;
-    uint64_t written_at_ms, rested_at_ms;
+    uint64_t written_at_ms;
     struct closing close;
 };
 
@@ -300,31 +295,6 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
     return status;
 }
 
-struct json *report_lease(struct json_doc *d, const char *name, const char *node_uid, int64_t now_ms)
-{
-    char now[TIME_TEXT_MAX];
-    struct json *lease = json_new_object(d), *meta = json_ensure_object(d, lease, "metadata");
-    struct json *spec = json_ensure_object(d, lease, "spec");
-    time_format(now_ms * 1000, 6, now);
-    json_set_str(d, lease, "apiVersion", "coordination.k8s.io/v1");
-    json_set_str(d, lease, "kind", "Lease");
-    json_set_str(d, meta, "name", name);
-    json_set_str(d, meta, "namespace", "kube-node-lease");
-    if (*node_uid != '\0') {
-        struct json *owners = json_new_array(d), *owner = json_new_object(d);
-        json_set_str(d, owner, "apiVersion", "v1");
-        json_set_str(d, owner, "kind", "Node");
-        json_set_str(d, owner, "name", name);
-        json_set_str(d, owner, "uid", node_uid);
-        json_append(owners, owner);
-        json_set(d, meta, "ownerReferences", owners);
-    }
-    json_set_str(d, spec, "holderIdentity", name);
-    json_set_int(d, spec, "leaseDurationSeconds", LEASE_SECONDS);
-    json_set_str(d, spec, "renewTime", now);
-    return lease;
-}
-
 /* --- driver --- */
 
 static void step(struct report *r);
@@ -335,40 +305,45 @@ static void move(struct report *r, enum report_state to)
     r->state = to;
 }
 
-/* A node keeps its place in the period, so thousands do not renew at once. */
-static unsigned rest_ms(const struct report *r)
-{
-    return REPORT_LEASE_MS - LEASE_STEP_MS + beat_delay_ms(&r->o.env->clock, LEASE_STEP_MS, 0);
-}
-
 static void finish_close(struct report *r)
 {
+    if (r->calling || r->lease != NULL)
+        return;
     mem_free(r->written);
     buf_release(&r->sending);
     closing_free(r->close, r);
 }
 
+static void status_written(struct report *r)
+{
+    mem_free(r->written);
+    r->written = mem_slice_dup(buf_slice(&r->sending));
+    r->written_at_ms = clock_monotonic_ms(&r->o.env->clock);
+    if (!r->told)
+        log_line(r->o.env->log, r->o.as_node != NULL ? LOG_DEBUG : LOG_INFO, "node is registered", "name=%s",
+                 r->o.facts.name); /* who is many nodes tells of all at once */
+    r->told = true;
+}
+
 static void advance(struct report *r)
 {
-    static const enum report_state next[] = {
-        [REPORT_REGISTER] = REPORT_STATUS, [REPORT_CREATE] = REPORT_STATUS,    [REPORT_STATUS] = REPORT_LEASE,
-        [REPORT_LEASE] = REPORT_REST,      [REPORT_LEASE_CREATE] = REPORT_REST,
-    };
     if (r->state == REPORT_STATUS) {
-        mem_free(r->written);
-        r->written = mem_slice_dup(buf_slice(&r->sending));
-        r->written_at_ms = clock_monotonic_ms(&r->o.env->clock);
-        r->lapsed = false;
-        if (!r->told)
-            log_line(r->o.env->log, r->o.as_node != NULL ? LOG_DEBUG : LOG_INFO, "node is registered", "name=%s",
-                     r->o.facts.name); /* who is many nodes tells of all at once */
-        r->told = true;
+        status_written(r);
+        move(r, REPORT_REST);
+    } else if (r->state == REPORT_FIND && !r->is_labeled) {
+        move(r, REPORT_LABEL);
+    } else {
+        r->is_labeled = true; /* a webhook may have changed them */
+        move(r, REPORT_STATUS);
     }
-    /* After a partition, the control plane has marked the Node Unknown, and renewing the Lease does not undo that. */
-    if (r->state == REPORT_LEASE &&
-        clock_monotonic_ms(&r->o.env->clock) - MAX(r->rested_at_ms, r->written_at_ms) >= LEASE_SECONDS * 1000 - REPORT_LEASE_MS)
-        r->lapsed = r->stale = true;
-    move(r, next[r->state]);
+}
+
+static struct json *labels_patch(const struct report *r, struct json_doc *d)
+{
+    struct json *patch = json_new_object(d), *meta = json_get(report_node(d, &r->o.facts), "metadata");
+    (void)json_remove(meta, "name"); /* it is there */
+    json_set(d, patch, "metadata", json_copy(d, meta));
+    return patch;
 }
 
 static void cidr_seen(struct report *r, struct slice given)
@@ -393,11 +368,13 @@ static void node_seen(struct report *r, struct slice body)
     struct json_doc *d = json_doc_new();
     struct json *node = NULL;
     struct slice uid = json_parse(d, body, &node, NULL) == 0 ? json_string_at(node, "metadata.uid") : (struct slice){0};
-    r->seen = true;
     if (r->o.facts.requests_pod_cidr && uid.size > 0)
         cidr_seen(r, json_string_at(node, "spec.podCIDR"));
-    if (uid.size > 0 && uid.size < sizeof r->node_uid)
-        (void)snprintf(r->node_uid, sizeof r->node_uid, "%.*s", SLICE_ARGS(uid));
+    if (uid.size > 0)
+        node_lease_set_node(r->lease, uid);
+    if (!slice_is(uid, r->node_uid) || !r->is_labeled) /* later changes by users stay */
+        r->is_labeled = !metadata_patch_changes(json_get(labels_patch(r, d), "metadata"), json_get(node, "metadata"));
+    (void)snprintf(r->node_uid, sizeof r->node_uid, "%.*s", SLICE_ARGS(uid)); /* a UID fits */
     json_doc_free(d);
 }
 
@@ -405,23 +382,21 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
 {
     struct report *r = call->data;
     r->calling = false;
-    if (status == 0 && (r->state == REPORT_REGISTER || r->state == REPORT_CREATE || r->state == REPORT_STATUS))
-        node_seen(r, body);
     if (r->close.begun) {
         finish_close(r);
         return;
     }
-    if (status == 0 || (status == ERR_EXISTS && (r->state == REPORT_CREATE || r->state == REPORT_LEASE_CREATE))) {
+    if (status == 0) {
+        node_seen(r, body);
         advance(r);
-    } else if (status == ERR_NOT_FOUND && r->state == REPORT_REGISTER) {
+    } else if (status == ERR_NOT_FOUND && r->state == REPORT_FIND) {
         move(r, REPORT_CREATE);
-    } else if (status == ERR_NOT_FOUND && r->state == REPORT_LEASE) {
-        move(r, r->seen ? REPORT_LEASE_CREATE : REPORT_REGISTER);
     } else {
-        log_warn(r->o.env->log, "cannot update the Node or its Lease; retrying", "name=%s why=%s", r->o.facts.name,
-                 why->message);
-        if (status == ERR_NOT_FOUND && r->state == REPORT_STATUS)
-            move(r, REPORT_REGISTER);
+        log_warn(r->o.env->log, "cannot update the Node; retrying", "name=%s why=%s", r->o.facts.name, why->message);
+        if (r->state == REPORT_LABEL)
+            move(r, REPORT_STATUS);
+        else if (r->state == REPORT_CREATE || (r->state == REPORT_STATUS && (status == ERR_NOT_FOUND || r->lapsed)))
+            move(r, REPORT_FIND);
         loop_timer_start(&r->o.env->loop, &r->timer, REPORT_RETRY_MS);
         return;
     }
@@ -433,8 +408,11 @@ static void send(struct report *r, const char *method, const char *path, struct 
     r->calling = true;
     r->call = (struct kube_call){.done = on_done, .data = r, .as_node = r->o.as_node};
     buf_reset(&r->sending);
-    json_print(body, &r->sending);
-    if (strcmp(method, "POST") == 0)
+    if (body != NULL)
+        json_print(body, &r->sending);
+    if (strcmp(method, "GET") == 0)
+        kube_get(r->o.client, &r->call, path);
+    else if (strcmp(method, "POST") == 0)
         kube_create(r->o.client, &r->call, path, buf_slice(&r->sending));
     else
         kube_patch(r->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&r->sending));
@@ -503,7 +481,7 @@ static bool status_changed(struct report *r)
 {
     struct json_doc *d = json_doc_new();
     struct json *before = NULL;
-    bool changed = r->lapsed || r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
+    bool changed = r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
     struct json *body = status_body(r, d);
     struct json_iterator at = json_iterate(json_at(body, "status.conditions"));
     while (!changed && json_next(&at)) {
@@ -520,33 +498,32 @@ static bool status_changed(struct report *r)
     return changed;
 }
 
+static unsigned rest_ms(const struct report *r)
+{
+    if (r->stale)
+        return 0;
+    return r->awaits_cidr ? REPORT_RETRY_MS : node_lease_period_ms(&r->o.env->clock);
+}
+
 static void step(struct report *r)
 {
     struct json_doc *d = json_doc_new();
     char *node = kube_path("/api/v1/nodes/%s", r->o.facts.name), *status = mem_printf("%s/status", node);
-    char *lease = kube_path(LEASES "/%s", r->o.facts.name);
     switch (r->state) {
-    case REPORT_REGISTER: {
-        struct json *body = json_new_object(d), *meta = json_get(report_node(d, &r->o.facts), "metadata");
-        (void)json_remove(meta, "name");
-        json_set(d, body, "metadata", json_copy(d, meta));
-        send(r, "PATCH", node, body);
+    case REPORT_FIND:
+        r->lapsed = false;
+        send(r, "GET", node, NULL);
         break;
-    }
     case REPORT_CREATE: send(r, "POST", "/api/v1/nodes", report_node(d, &r->o.facts)); break;
+    case REPORT_LABEL: send(r, "PATCH", status, labels_patch(r, d)); break; /* through the status, like a kubelet */
     case REPORT_STATUS: send(r, "PATCH", status, status_body(r, d)); break;
-    case REPORT_LEASE: send(r, "PATCH", lease, report_lease(d, r->o.facts.name, r->node_uid, clock_wall_ms(&r->o.env->clock))); break;
-    case REPORT_LEASE_CREATE: send(r, "POST", LEASES, report_lease(d, r->o.facts.name, r->node_uid, clock_wall_ms(&r->o.env->clock))); break;
     default:
-        r->seen = false;
-        r->rested_at_ms = clock_monotonic_ms(&r->o.env->clock);
-        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : r->awaits_cidr ? REPORT_RETRY_MS : rest_ms(r));
+        loop_timer_start(&r->o.env->loop, &r->timer, rest_ms(r));
         r->stale = false;
     }
     json_doc_free(d);
     mem_free(node);
     mem_free(status);
-    mem_free(lease);
 }
 
 static void on_timer(struct timer *t)
@@ -554,19 +531,35 @@ static void on_timer(struct timer *t)
     struct report *r = container_of(t, struct report, timer);
     if (r->state == REPORT_REST) {
         uint64_t now = clock_monotonic_ms(&r->o.env->clock);
-        /* Stopped for longer than a Lease lasts: the control plane has called this node Unknown meanwhile. */
-        bool slept = now - r->rested_at_ms >= LEASE_SECONDS * 1000;
-        bool due = slept || r->awaits_cidr || r->cidr_changed || now - r->written_at_ms >= REPORT_STATUS_MS;
-        move(r, due || status_changed(r) ? REPORT_STATUS : REPORT_LEASE);
+        if (r->lapsed || !r->is_labeled)
+            move(r, REPORT_FIND);
+        else if (r->awaits_cidr || r->cidr_changed || now - r->written_at_ms >= REPORT_STATUS_MS || status_changed(r))
+            move(r, REPORT_STATUS);
     }
     step(r);
+}
+
+static void on_lapsed(void *arg)
+{
+    struct report *r = arg;
+    r->lapsed = true;
+    report_changed(r);
+}
+
+static void on_lease_closed(void *arg)
+{
+    struct report *r = arg;
+    r->lease = NULL;
+    finish_close(r);
 }
 
 struct report *report_new(const struct report_options *o)
 {
     struct report *r = NEW(struct report);
     r->o = *o;
-    r->state = REPORT_REGISTER;
+    r->lease = node_lease_new(&(struct node_lease_options){
+        .client = o->client, .name = o->facts.name, .as_node = o->as_node, .lapsed = on_lapsed, .arg = r});
+    r->state = REPORT_FIND;
     timer_init(&r->timer, on_timer);
     step(r);
     return r;
@@ -586,6 +579,5 @@ void report_close(struct report *r, void (*closed)(void *arg), void *arg)
     loop_timer_stop(&r->o.env->loop, &r->timer);
     if (r->calling)
         kube_cancel(r->o.client, &r->call);
-    else
-        finish_close(r);
+    node_lease_close(r->lease, on_lease_closed, r);
 }

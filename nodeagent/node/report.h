@@ -1,15 +1,15 @@
-/* What the node says about itself: its Node object, its status on change and every five minutes, its Lease every ten
- * seconds. Built by pure functions; sent one call at a time. */
+/* What the node says about itself: its Node object, and its status on change and every five minutes. Built by pure
+ * functions; sent one call at a time. It also starts the node's Lease, which then runs on its own. */
 #ifndef NODEAGENT_REPORT_H
 #define NODEAGENT_REPORT_H
 
 #include "common/base.h"
 #include "common/kube/client/client.h"
 #include "nodeagent/node/eviction.h"
+#include "nodeagent/node/node_lease.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/pod/resources.h"
 
-#define REPORT_LEASE_MS 10000
 #define REPORT_STATUS_MS 300000
 #define REPORT_RETRY_MS 1000
 #define REPORT_PODS_MAX 110
@@ -48,9 +48,6 @@ bool report_put_extended(struct json_doc *d, struct json *allocatable, const str
 struct json *report_node(struct json_doc *d, const struct report_facts *f);
 struct json *report_status(struct json_doc *d, const struct report_facts *f, int64_t now_ms, struct json *images,
                            const struct json *previous);
-
-/* `node_uid` "": not known; the Lease goes with its Node. */
-struct json *report_lease(struct json_doc *d, const char *name, const char *node_uid, int64_t now_ms);
 
 struct report;
 struct runtime_features;

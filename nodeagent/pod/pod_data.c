@@ -8,6 +8,8 @@
 #define TOKEN_FRESH_PERCENT 80 /* of its life; then it is asked for anew */
 #define PULL_TOKEN_S 3600
 #define TOKEN_SKEW_S 60
+#define EARLY_DOWNLOADS_MAX 8 /* ConfigMaps and Secrets that fit the budget together; further ones follow one by one */
+#define LATE_LOOK_MS 1000
 #define KEY_BYTES 64 /* of a member in a tree */
 
 /* --- what is referred to --- */
@@ -88,12 +90,19 @@ void pod_data_add_account(struct pod_data *d, const struct pod *p, const char *a
     (void)add(d, POD_REF_TOKEN, audience, PULL_TOKEN_S);
 }
 
+static void ref_release(struct pod_ref *r)
+{
+    shared_object_release(r->source);
+    object_copy_unref(r->copy);
+    json_doc_free(r->doc);
+}
+
 void pod_data_free(struct pod_data *d)
 {
     if (d == NULL)
         return;
     for (size_t i = 0; i < d->count; i++)
-        json_doc_free(d->refs[i].doc);
+        ref_release(&d->refs[i]);
     mem_free(d->refs);
     arena_clear(&d->arena);
     mem_free(d);
@@ -107,7 +116,7 @@ void pod_data_drop_services(struct pod_data *d)
         if (r->kind != POD_REF_SERVICES && r->kind != POD_REF_MASTER)
             d->refs[kept++] = *r;
         else
-            json_doc_free(r->doc);
+            ref_release(r);
     }
     if (d != NULL)
         d->count = kept;
@@ -218,13 +227,9 @@ const char *pod_data_handler(const struct pod_data *d, const struct pod *p)
 
 /* --- fetching --- */
 
-static void fetch_next(struct pod_fetch *f);
+static bool has_keys(const struct pod_ref *r) { return r->kind == POD_REF_CONFIG_MAP || r->kind == POD_REF_SECRET; }
 
-static void on_over(struct deferred *d)
-{
-    struct pod_fetch *f = container_of(d, struct pod_fetch, deferred);
-    f->done(f);
-}
+static bool is_service(const struct pod_ref *r) { return r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER; }
 
 /* The one Service that is everybody's stands under no namespace. */
 static struct slice services_key(const struct pod_fetch *f, const struct pod_ref *r)
@@ -250,23 +255,48 @@ static void services_recall(struct pod_fetch *f, struct pod_ref *r)
     r->status = json_parse(r->doc, slice_str(text), &r->tree, &r->why); /* our own text */
 }
 
-/* Not there is an answer; not reachable is none, and then an old answer is better. */
-static void keep_old(struct pod_fetch *f, struct pod_ref *r)
+/* False: the node has no copy that was current after this ticket. */
+static bool take_copy(struct pod_fetch *f, struct pod_ref *r, uint64_t ticket)
 {
-    struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
-    if (r->status == 0 || r->status == ERR_NOT_FOUND || r->status == ERR_FORBIDDEN)
+    r->copy = shared_object_copy(r->source, ticket);
+    if (r->copy == NULL)
+        return false;
+
+    r->tree = r->copy->tree;
+    r->status = 0;
+    if (has_keys(r))
+        r->bytes = r->copy->bytes + KEY_BYTES * (json_size(json_get(r->tree, "data")) + json_size(json_get(r->tree, "binaryData")));
+    if (is_service(r))
+        services_remember(f, r);
+    if (r->kind == POD_REF_TOKEN)
+        r->renew_at_ms = r->copy->sent_ms + (uint64_t)r->expiration_s * 10 * TOKEN_FRESH_PERCENT;
+    return true;
+}
+
+static void take_previous(struct pod_fetch *f, struct pod_ref *r)
+{
+    const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
+    if (old == NULL || old->copy == NULL)
         return;
-    if (r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER)
-        services_recall(f, r);
-    if (old == NULL || old->tree == NULL || r->tree != NULL)
-        return;
-    r->doc = old->doc;
+
+    r->copy = old->copy;
+    r->copy->references++;
     r->tree = old->tree;
     r->renew_at_ms = old->renew_at_ms;
     r->bytes = old->bytes;
     r->status = 0;
-    old->doc = NULL;
-    old->tree = NULL;
+}
+
+/* Without a response, the newest known state is better than none. It may have arrived too late for an earlier fetch. */
+static void keep_old(struct pod_fetch *f, struct pod_ref *r)
+{
+    if (take_copy(f, r, f->result->first_ticket))
+        return;
+
+    if (is_service(r))
+        services_recall(f, r);
+    if (r->tree == NULL)
+        take_previous(f, r);
 }
 
 /* A claim names its volume. Where there is no room for that, whoever looks for it is told that it was not fetched. */
@@ -278,11 +308,12 @@ static void follow(struct pod_fetch *f, const struct pod_ref *r)
 }
 
 /* What containers are told of Services; each pod that starts has all of them for a while. */
-static void keep_addresses(struct pod_ref *r)
+static int parse_addresses(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *list = json_new_object(d), *items = json_new_array(d);
-    struct json_iterator at = json_iterate(json_get(r->tree, "items"));
+    struct json_doc *whole = json_doc_new();
+    struct json *list = json_new_object(d), *items = json_new_array(d), *services = NULL;
+    const int rv = json_parse(whole, text, &services, reterr);
+    struct json_iterator at = json_iterate(rv == 0 ? json_get(services, "items") : NULL);
     while (json_next(&at)) {
         const struct json *ports = json_at(at.value, "spec.ports");
         struct json *service = json_new_object(d), *spec = json_ensure_object(d, service, "spec");
@@ -293,57 +324,28 @@ static void keep_addresses(struct pod_ref *r)
         json_append(items, service);
     }
     json_set(d, list, "items", items);
-    json_doc_free(r->doc);
-    r->doc = d;
-    r->tree = list;
+    json_doc_free(whole);
+    if (rv == 0)
+        *ret = list;
+    return rv;
 }
 
-static bool has_keys(const struct pod_ref *r) { return r->kind == POD_REF_CONFIG_MAP || r->kind == POD_REF_SECRET; }
+static int parse_keys(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
+{
+    static const char *const used[] = {"data", "binaryData", "metadata.uid", "metadata.resourceVersion"};
+    return json_parse_paths(d, text, used, ARRAY_LEN(used), ret, reterr);
+}
 
 /* False: the object does not fit, and is dropped. */
 static bool charge(struct pod_fetch *f, struct pod_ref *r)
 {
     if (!has_keys(r) || work_budget_spend(&f->budget, 0, r->bytes))
         return true;
-    json_doc_free(r->doc);
+    ref_release(r);
     *r = (struct pod_ref){.kind = r->kind, .name = r->name};
     r->status = err_set(&r->why, ERR_TOO_LARGE, "%s \"%s\" is not loaded: the pod's ConfigMaps and Secrets exceed %zu MiB; use fewer or smaller ones",
                         kinds[r->kind].word, r->name, POD_BUDGET_BYTES / 2 >> 20);
     return false;
-}
-
-static void answer_take(struct pod_fetch *f, struct pod_ref *r, struct slice body)
-{
-    static const char *const used[] = {"data", "binaryData", "metadata.uid"};
-    r->doc = json_doc_new();
-    r->status = has_keys(r) ? json_parse_paths(r->doc, body, used, ARRAY_LEN(used), &r->tree, &r->why)
-                            : json_parse(r->doc, body, &r->tree, &r->why);
-    if (r->status < 0)
-        r->tree = NULL;
-    if (has_keys(r))
-        r->bytes = body.size + KEY_BYTES * (json_size(json_get(r->tree, "data")) + json_size(json_get(r->tree, "binaryData")));
-    if (r->kind == POD_REF_SERVICES && r->tree != NULL)
-        keep_addresses(r);
-    if ((r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER) && r->tree != NULL)
-        services_remember(f, r);
-    if (r->kind == POD_REF_TOKEN)
-        r->renew_at_ms = clock_monotonic_ms(&f->env->clock) + (uint64_t)r->expiration_s * 10 * TOKEN_FRESH_PERCENT;
-}
-
-static void on_answer(struct kube_call *call, int status, struct slice body, const struct err *why)
-{
-    struct pod_fetch *f = call->data;
-    struct pod_ref *r = &f->result->refs[f->next++];
-    f->calling = false;
-    r->status = status;
-    if (status == 0)
-        answer_take(f, r, body);
-    else if (why != NULL)
-        r->why = *why;
-    keep_old(f, r);
-    (void)charge(f, r);
-    follow(f, r);
-    fetch_next(f);
 }
 
 /* API servers check a token by the wall clock. After a jump of this node's or of the issuer's, a young token may be
@@ -361,17 +363,13 @@ static bool token_fits_clock(const struct pod_ref *r, int64_t wall_ms)
 static bool token_is_fresh(struct pod_fetch *f, struct pod_ref *r)
 {
     const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
-    if (r->kind != POD_REF_TOKEN || old == NULL || old->tree == NULL || old->renew_at_ms <= clock_monotonic_ms(&f->env->clock) ||
-        !token_fits_clock(old, clock_wall_ms(&f->env->clock)))
-        return false;
-    keep_old(f, r);
-    return true;
+    return r->kind == POD_REF_TOKEN && old != NULL && old->tree != NULL && old->renew_at_ms > clock_monotonic_ms(&f->env->clock) &&
+           token_fits_clock(old, clock_wall_ms(&f->env->clock));
 }
 
-void pod_token_ask(struct kube_client *client, struct kube_call *call, const struct pod *p, const char *audience, int64_t expiration_s)
+static void print_token_request(const struct pod *p, const char *audience, int64_t expiration_s, struct buf *path, struct buf *body)
 {
     struct json_doc *d = json_doc_new();
-    struct buf body = {0};
     struct json *ask = json_new_object(d), *spec = json_ensure_object(d, ask, "spec");
     json_set_str(d, ask, "kind", "TokenRequest");
     json_set_str(d, ask, "apiVersion", "authentication.k8s.io/v1");
@@ -386,78 +384,154 @@ void pod_token_ask(struct kube_client *client, struct kube_call *call, const str
     json_set_str(d, bound, "apiVersion", "v1");
     json_set_str(d, bound, "name", p->name);
     json_set_str(d, bound, "uid", p->uid);
-    json_print(ask, &body);
-    char *path = kube_path("/api/v1/namespaces/%s/serviceaccounts/%s/token", p->namespace, p->service_account);
-    kube_create(client, call, path, buf_slice(&body));
-    mem_free(path);
-    buf_release(&body);
+    json_print(ask, body);
+    kube_path_append(path, "/api/v1/namespaces/%s/serviceaccounts/%s/token", p->namespace, p->service_account);
     json_doc_free(d);
 }
 
-static void ask(struct pod_fetch *f, const struct pod_ref *r)
+void pod_token_ask(struct kube_client *client, struct kube_call *call, const struct pod *p, const char *audience, int64_t expiration_s)
 {
-    const char *namespace = r->kind == POD_REF_MASTER ? "default" : f->pod->namespace;
-    struct buf path = {0};
-    f->calling = true;
-    f->call = (struct kube_call){.done = on_answer, .data = f};
-    if (r->kind == POD_REF_TOKEN) {
-        pod_token_ask(f->client, &f->call, f->pod, r->name, r->expiration_s);
-        return;
-    }
-    if (r->kind == POD_REF_RUNTIME_CLASS)
-        kube_path_append(&path, "/apis/node.k8s.io/v1/%s", kinds[r->kind].resource);
-    else if (kinds[r->kind].cluster)
-        kube_path_append(&path, "/api/v1/%s", kinds[r->kind].resource);
-    else
-        kube_path_append(&path, "/api/v1/namespaces/%s/%s", namespace, kinds[r->kind].resource);
-    if (r->kind != POD_REF_SERVICES)
-        kube_path_append(&path, "/%s", r->name);
-    kube_get(f->client, &f->call, path.data);
+    struct buf path = {0}, body = {0};
+    print_token_request(p, audience, expiration_s, &path, &body);
+    kube_create(client, call, path.data, buf_slice(&body));
     buf_release(&path);
+    buf_release(&body);
 }
 
-static void fetch_next(struct pod_fetch *f)
+static void print_path(const struct pod *p, const struct pod_ref *r, struct buf *path)
 {
-    while (f->next < f->result->count) {
-        struct pod_ref *r = &f->result->refs[f->next];
-        if (!f->late && charge(f, r) && !token_is_fresh(f, r)) {
-            ask(f, r);
-            return;
+    const char *namespace = r->kind == POD_REF_MASTER ? "default" : p->namespace;
+    if (r->kind == POD_REF_RUNTIME_CLASS)
+        kube_path_append(path, "/apis/node.k8s.io/v1/%s", kinds[r->kind].resource);
+    else if (kinds[r->kind].cluster)
+        kube_path_append(path, "/api/v1/%s", kinds[r->kind].resource);
+    else
+        kube_path_append(path, "/api/v1/namespaces/%s/%s", namespace, kinds[r->kind].resource);
+    if (r->kind != POD_REF_SERVICES)
+        kube_path_append(path, "/%s", r->name);
+}
+
+static void hold(struct pod_fetch *f, struct pod_ref *r)
+{
+    struct buf path = {0}, body = {0};
+    if (r->kind == POD_REF_TOKEN)
+        print_token_request(f->pod, r->name, r->expiration_s, &path, &body);
+    else
+        print_path(f->pod, r, &path);
+
+    struct object_source source = {.path = path.data, .body = body.size > 0 ? body.data : "", .is_versioned = has_keys(r), .parse = json_parse};
+    if (has_keys(r))
+        source.parse = parse_keys;
+    else if (r->kind == POD_REF_SERVICES)
+        source.parse = parse_addresses;
+
+    r->source = shared_object_hold(f->objects, &source);
+    buf_release(&path);
+    buf_release(&body);
+}
+
+/* The requests run in parallel, because a round trip may take seconds. */
+static void request_all(struct pod_fetch *f)
+{
+    size_t downloads = 0;
+    for (size_t i = 0; i < f->result->count; i++) {
+        struct pod_ref *r = &f->result->refs[i];
+        if (token_is_fresh(f, r)) {
+            take_previous(f, r);
+            continue;
         }
-        if (f->late && r->tree == NULL) {
-            r->status = err_set(&r->why, ERR_TIMEOUT, "the API server did not respond within %d s", POD_FETCH_MAX_MS / 1000);
-            keep_old(f, r);
-            (void)charge(f, r);
-            follow(f, r);
-        }
-        f->next++;
+
+        hold(f, r);
+        if (!has_keys(r) || ++downloads <= EARLY_DOWNLOADS_MAX)
+            shared_object_fetch(r->source, f->ticket);
+        else
+            shared_object_check(r->source, f->ticket);
     }
+}
+
+static void take_result(struct pod_fetch *f, struct pod_ref *r)
+{
+    r->status = shared_object_status(r->source, &r->why);
+    if (r->status != ERR_NOT_FOUND && r->status != ERR_FORBIDDEN && !take_copy(f, r, f->ticket))
+        keep_old(f, r);
+}
+
+static bool stops_waiting(struct pod_fetch *f, struct pod_ref *r)
+{
+    r->status = err_set(&r->why, ERR_TIMEOUT, "%s \"%s\" has not arrived from the API server yet", kinds[r->kind].word, r->name);
+    keep_old(f, r);
+    return r->tree != NULL || f->canceled || f->keeps_waiting == NULL || !f->keeps_waiting(f, kinds[r->kind].word, r->name);
+}
+
+/* False: the fetch waits for it. */
+static bool resolve(struct pod_fetch *f, struct pod_ref *r)
+{
+    if (r->tree != NULL || !charge(f, r)) /* a fresh token, or the budget is already spent */
+        return true;
+    if (r->source == NULL)
+        hold(f, r);
+
+    if (shared_object_has_result(r->source, f->ticket)) {
+        take_result(f, r);
+    } else if (!f->late || !stops_waiting(f, r)) {
+        shared_object_fetch(r->source, f->ticket);
+        shared_object_await(r->source, &f->waiter);
+        return false;
+    } else if (!has_keys(r) && !f->canceled) {
+        shared_object_fetch(r->source, f->ticket); /* the volume of a late claim, for the next fetch */
+    }
+
+    (void)charge(f, r); /* the reference has the error */
+    follow(f, r);
+    return true;
+}
+
+/* In their order, so that the budget always refuses the same ones. */
+static void resolve_all(struct deferred *d)
+{
+    struct pod_fetch *f = container_of(d, struct pod_fetch, waiter.wake);
+    list_remove(&f->waiter.link);
+
+    for (; f->next < f->result->count; f->next++)
+        if (!resolve(f, &f->result->refs[f->next]))
+            return;
+
     loop_timer_stop(&f->env->loop, &f->timer);
-    loop_defer(&f->env->loop, &f->deferred);
+    f->done(f);
 }
 
 void pod_fetch_cancel(struct pod_fetch *f)
 {
-    f->late = true;
-    if (f->calling)
-        kube_cancel(f->client, &f->call);
+    f->late = f->canceled = true;
+    loop_defer(&f->env->loop, &f->waiter.wake);
 }
 
-static void on_late(struct timer *t) { pod_fetch_cancel(container_of(t, struct pod_fetch, timer)); }
+static void on_late(struct timer *t)
+{
+    struct pod_fetch *f = container_of(t, struct pod_fetch, timer);
+    f->late = true;
+    loop_timer_start(&f->env->loop, t, LATE_LOOK_MS);
+    loop_defer(&f->env->loop, &f->waiter.wake);
+}
 
-void pod_fetch_start(struct pod_fetch *f, struct env *env, struct kube_client *client, const struct pod *p, struct pod_data *d,
+void pod_fetch_start(struct pod_fetch *f, struct env *env, struct shared_objects *objects, const struct pod *p, struct pod_data *d,
                      struct pod_data *before)
 {
     f->env = env;
-    f->client = client;
+    f->objects = objects;
     f->pod = p;
     f->result = d;
     f->before = before;
     f->next = 0;
     f->budget = (struct work_budget){.bytes = POD_BUDGET_BYTES / 2};
-    f->calling = f->late = false;
+    f->late = f->canceled = false;
+    f->ticket = shared_objects_ticket(objects);
+    d->first_ticket = before != NULL ? before->first_ticket : f->ticket;
+
     timer_init(&f->timer, on_late);
-    deferred_init(&f->deferred, on_over);
+    list_init(&f->waiter.link);
+    deferred_init(&f->waiter.wake, resolve_all);
     loop_timer_start(&env->loop, &f->timer, POD_FETCH_MAX_MS);
-    fetch_next(f);
+    loop_defer(&env->loop, &f->waiter.wake);
+    request_all(f);
 }

@@ -8,6 +8,7 @@
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "nodeagent/pod/shared_objects.h"
 #include "common/work_budget.h"
 
 #define POD_REFS_MAX 256
@@ -36,6 +37,8 @@ struct pod_ref {
     int64_t expiration_s; /* of a token */
     int status;           /* of the fetch */
     struct err why;
+    struct shared_object *source; /* held; NULL: none */
+    struct object_copy *copy;     /* owns the tree, unless `doc` does */
     struct json_doc *doc;
     struct json *tree;    /* NULL when it could not be had */
     size_t bytes;         /* of a ConfigMap or Secret, in the budget */
@@ -45,6 +48,7 @@ struct pod_ref {
 struct pod_data {
     struct pod_ref *refs;
     size_t count, capacity;
+    uint64_t first_ticket; /* of the pod's first fetch: it never uses an older copy */
     struct arena arena;
 };
 
@@ -72,9 +76,12 @@ const char *pod_data_handler(const struct pod_data *d, const struct pod *p);
 /* A token of the pod's account that ends with the pod; `audience` "" is the API's own. */
 void pod_token_ask(struct kube_client *client, struct kube_call *call, const struct pod *p, const char *audience, int64_t expiration_s);
 
-/* One fetch of everything, one request after the other. */
+/* One fetch of everything, through the node's shared copies. */
 struct pod_fetch {
     void (*done)(struct pod_fetch *f); /* once, never inside start; `result` is complete, refs say how each went */
+    /* Called each second after POD_FETCH_MAX_MS, for an object of which nothing is known. False: it fails with
+     * ERR_TIMEOUT. NULL counts as false. */
+    bool (*keeps_waiting)(struct pod_fetch *f, const char *kind, const char *name);
     void *data;                        /* of the caller */
     struct pod_data *result;           /* the caller's from `done` on */
     /* Namespace → JSON text of the heap: what was heard last of its Services, of all pods together. A container may start anew while the
@@ -82,20 +89,20 @@ struct pod_fetch {
     struct map *services;
 
     struct env *env; /* this and what follows is of pod_data.c */
-    struct kube_client *client;
+    struct shared_objects *objects;
     const struct pod *pod;
     struct pod_data *before;
-    struct kube_call call;
+    uint64_t ticket;
+    struct object_waiter waiter;
     struct timer timer;
-    struct deferred deferred;
     size_t next;
     struct work_budget budget; /* of ConfigMaps and Secrets */
-    bool calling, late;
+    bool late, canceled;
 };
 
 /* `d` becomes the result; `before` (NULL: none) gives tokens that are still fresh, and what cannot be reached now; it and
  * `p` stay until done. */
-void pod_fetch_start(struct pod_fetch *f, struct env *env, struct kube_client *client, const struct pod *p, struct pod_data *d,
+void pod_fetch_start(struct pod_fetch *f, struct env *env, struct shared_objects *objects, const struct pod *p, struct pod_data *d,
                      struct pod_data *before);
 void pod_fetch_cancel(struct pod_fetch *f); /* done follows soon */
 

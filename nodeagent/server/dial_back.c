@@ -19,7 +19,7 @@
 #include <inttypes.h>
 
 #define CONNECTIONS_MAX 1024
-#define UPGRADE_MS 10000
+#define UPGRADE_MS 30000 /* three round trips, also on a congested link */
 #define RETRY_MIN_MS 100
 #define RETRY_MAX_MS 5000
 #define UNSERVED_MS 60000 /* an older API server, or one of Kubernetes, has no such stream */

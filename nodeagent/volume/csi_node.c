@@ -5,6 +5,7 @@
  *                              (invalid) ▼   │
  *                                        CLEAR
  *
+ * LABEL is left out if it would change nothing.
  * CLEAR empties the list of drivers, because an existing entry is immutable. Any other failure leads to RESTING,
  * and the next attempt starts over. */
 #include "common/base.h"
@@ -13,6 +14,7 @@
 #include <stdlib.h>
 
 #include "common/closing.h"
+#include "common/kube/metadata_patch.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 
@@ -34,7 +36,7 @@ struct csi_node {
     struct kube_client *client;
     const struct csi_drivers *drivers;
     char *name, *uid;
-    struct buf labels; /* the Node's labels at FIND, as JSON */
+    struct buf metadata; /* the Node's at FIND, as JSON */
     enum node_state state;
     bool changed, cleared; /* changed: since the current write was built */
     struct kube_call call;
@@ -132,7 +134,7 @@ static void move(struct csi_node *n, enum node_state to)
 static void finish_close(struct csi_node *n)
 {
     mem_free(n->name);
-    buf_release(&n->labels);
+    buf_release(&n->metadata);
     mem_free(n->uid);
     closing_free(n->close, n);
 }
@@ -151,9 +153,9 @@ static void node_take(struct csi_node *n, struct slice body)
     struct slice uid = json_string_at(node, "metadata.uid");
     mem_free(n->uid);
     n->uid = mem_slice_dup(uid.data == NULL ? SLICE("") : uid);
-    buf_reset(&n->labels);
-    if (json_at(node, "metadata.labels") != NULL)
-        json_print(json_at(node, "metadata.labels"), &n->labels);
+    buf_reset(&n->metadata);
+    if (json_at(node, "metadata") != NULL)
+        json_print(json_at(node, "metadata"), &n->metadata);
     json_doc_free(d);
 }
 
@@ -188,11 +190,10 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
 }
 
 /* A label may have changed since its driver registered, or the Node was not known then. */
-static struct json *metadata_patch(const struct csi_node *n, struct json_doc *d)
+static struct json *metadata_patch(const struct csi_node *n, struct json_doc *d, const struct json *stored)
 {
-    struct json *meta = csi_node_metadata(d, n->drivers), *labels = json_get(meta, "labels"), *present = NULL;
-    (void)json_parse(d, buf_slice(&n->labels), &present, NULL); /* the Node may have none */
-    for (struct json_iterator at = json_iterate(present); json_next(&at);) {
+    struct json *meta = csi_node_metadata(d, n->drivers), *labels = json_get(meta, "labels");
+    for (struct json_iterator at = json_iterate(json_get(stored, "labels")); json_next(&at);) {
         const struct json *wanted = json_get_slice(labels, at.key);
         if (wanted == NULL || json_equal(wanted, at.value))
             continue;
@@ -203,21 +204,35 @@ static struct json *metadata_patch(const struct csi_node *n, struct json_doc *d)
     return meta;
 }
 
+static void label(struct csi_node *n, struct json_doc *d, const char *path)
+{
+    struct json *patch = json_new_object(d), *stored = NULL;
+    (void)json_parse(d, buf_slice(&n->metadata), &stored, NULL); /* our own text, or empty */
+    json_set(d, patch, "metadata", metadata_patch(n, d, stored));
+    if (!metadata_patch_changes(json_get(patch, "metadata"), stored)) {
+        rest(n, CSI_NODE_RENEW_MS);
+        return;
+    }
+
+    struct buf body = {0};
+    json_print(patch, &body);
+    kube_patch(n->client, &n->call, path, KUBE_PATCH_MERGE, buf_slice(&body));
+    buf_release(&body);
+}
+
 static void step(struct csi_node *n)
 {
     struct json_doc *d = json_doc_new();
     struct buf body = {0};
-    struct json *node_patch = json_new_object(d);
     char *node = kube_path("/api/v1/nodes/%s", n->name), *own = kube_path(CSI_NODES "/%s", n->name);
     n->call = (struct kube_call){.done = on_done, .data = n};
-    if (n->state == LABEL)
-        json_set(d, node_patch, "metadata", metadata_patch(n, d));
-    if (n->state != FIND)
-        json_print(n->state == LABEL ? node_patch : object_of(n, d), &body);
+    if (n->state != FIND && n->state != LABEL)
+        json_print(object_of(n, d), &body);
     switch (n->state) {
     case FIND: kube_get(n->client, &n->call, node); break;
     case CREATE: kube_create(n->client, &n->call, CSI_NODES, buf_slice(&body)); break;
-    default: kube_patch(n->client, &n->call, n->state == LABEL ? node : own, KUBE_PATCH_MERGE, buf_slice(&body));
+    case LABEL: label(n, d, node); break;
+    default: kube_patch(n->client, &n->call, own, KUBE_PATCH_MERGE, buf_slice(&body));
     }
     buf_release(&body);
     json_doc_free(d);

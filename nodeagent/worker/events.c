@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "common/fair_share.h"
 #include "common/kube/event.h"
 #include "common/kube/path.h"
 #include "common/list.h"
@@ -17,6 +18,9 @@ struct remembered {
 struct posting {
     struct events *events;
     struct list link;
+    char *namespace, *uid; /* of its subject */
+    struct fair_claim place;
+    struct kube_call call;
     char *path;
     struct buf body;
     bool repeat;
@@ -27,17 +31,18 @@ struct events {
     struct kube_client *client;
     char *component, *host;
     struct map remembered; /* subject, reason and message → struct remembered */
-    struct list queue;
-    size_t queued;
-    struct kube_call call;
-    bool calling;
+    struct list queue;     /* of those that are not sent yet */
+    struct fair_pool places;
+    struct map namespace_calls, subject_calls; /* counts */
     uint64_t posted; /* events so far */
 };
 
 static void posting_free(struct posting *p)
 {
     list_remove(&p->link);
-    p->events->queued--;
+    fair_leave(&p->place);
+    mem_free(p->namespace);
+    mem_free(p->uid);
     mem_free(p->path);
     buf_release(&p->body);
     mem_free(p);
@@ -45,12 +50,18 @@ static void posting_free(struct posting *p)
 
 static void send_next(struct events *e);
 
+static void count_call(struct posting *p, bool up)
+{
+    map_count(&p->events->namespace_calls, slice_str(p->namespace), up);
+    map_count(&p->events->subject_calls, slice_str(p->uid), up);
+}
+
 static void on_posted(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     (void)body;
-    struct events *e = call->data;
-    struct posting *p = LIST_FIRST(&e->queue, struct posting, link);
-    e->calling = false;
+    struct posting *p = container_of(call, struct posting, call);
+    struct events *e = p->events;
+    count_call(p, false);
     if (status < 0 && status != ERR_CANCELED)
         log_debug(e->env->log, "cannot create an Event", "path=%s why=%s", p->path, why->message);
     posting_free(p);
@@ -58,17 +69,25 @@ static void on_posted(struct kube_call *call, int status, struct slice body, con
         send_next(e);
 }
 
+static void send(struct posting *p)
+{
+    list_remove(&p->link);
+    count_call(p, true);
+    p->call.done = on_posted;
+    if (p->repeat)
+        kube_patch(p->events->client, &p->call, p->path, KUBE_PATCH_MERGE, buf_slice(&p->body));
+    else
+        kube_create(p->events->client, &p->call, p->path, buf_slice(&p->body));
+}
+
 static void send_next(struct events *e)
 {
-    struct posting *p = LIST_FIRST(&e->queue, struct posting, link);
-    if (p == NULL || e->calling)
-        return;
-    e->calling = true;
-    e->call = (struct kube_call){.done = on_posted, .data = e};
-    if (p->repeat)
-        kube_patch(e->client, &e->call, p->path, KUBE_PATCH_MERGE, buf_slice(&p->body));
-    else
-        kube_create(e->client, &e->call, p->path, buf_slice(&p->body));
+    LIST_FOR_EACH(node, &e->queue) {
+        struct posting *p = container_of(node, struct posting, link);
+        if (map_counted(&e->namespace_calls, slice_str(p->namespace)) < EVENTS_CALLS_MAX &&
+            map_counted(&e->subject_calls, slice_str(p->uid)) == 0)
+            send(p);
+    }
 }
 
 static void remembered_free(struct remembered *r)
@@ -87,24 +106,26 @@ static void forget_all(struct events *e)
     e->remembered = (struct map){0};
 }
 
-static struct posting *posting_new(struct events *e, bool repeat)
+static struct posting *posting_new(struct events *e, const struct events_subject *s, bool repeat)
 {
-    if (e->queued >= EVENTS_QUEUED_MAX) {
-        log_warn(e->env->log, "the Event queue is full; dropping an Event", "queued=%zu", e->queued);
+    struct posting *p = NEW(struct posting);
+    if (!fair_take(&e->places, slice_str(s->namespace), FAIR_HALF, &p->place)) {
+        log_warn(e->env->log, "the Event queue is full; dropping an Event", "namespace=%s queued=%zu", s->namespace, e->places.used);
+        mem_free(p);
         return NULL;
     }
-    struct posting *p = NEW(struct posting);
+    p->namespace = mem_strdup(s->namespace);
+    p->uid = mem_strdup(s->uid);
     p->events = e;
     p->repeat = repeat;
     list_push_back(&e->queue, &p->link);
-    e->queued++;
     return p;
 }
 
-static void post_repeat(struct events *e, struct remembered *r)
+static void post_repeat(struct events *e, const struct events_subject *s, struct remembered *r)
 {
     char now[TIME_TEXT_MAX];
-    struct posting *p = posting_new(e, true);
+    struct posting *p = posting_new(e, s, true);
     if (p == NULL)
         return;
     r->count++;
@@ -140,7 +161,7 @@ static struct remembered *post_new(struct events *e, const struct events_subject
     r->count = 1;
     r->namespace = mem_slice_dup(json_string_at(event, "metadata.namespace"));
     r->name = mem_slice_dup(json_string_at(event, "metadata.name"));
-    struct posting *p = posting_new(e, false);
+    struct posting *p = posting_new(e, s, false);
     if (p != NULL) {
         p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
         json_print(event, &p->body);
@@ -159,7 +180,7 @@ void events_post(struct events *e, const struct events_subject *s, bool warning,
     char *key = mem_printf("%s/%s/%s/%s", s->uid, s->field_path == NULL ? "" : s->field_path, reason, message);
     struct remembered *r = map_get(&e->remembered, slice_str(key));
     if (r != NULL) {
-        post_repeat(e, r);
+        post_repeat(e, s, r);
     } else {
         if (e->remembered.size >= EVENTS_REMEMBERED_MAX)
             forget_all(e);
@@ -176,6 +197,7 @@ struct events *events_new(struct env *env, struct kube_client *client, const cha
     e->client = client;
     e->component = mem_strdup(component);
     e->host = mem_strdup(host);
+    e->places.capacity = EVENTS_QUEUED_MAX;
     list_init(&e->queue);
     return e;
 }
@@ -184,7 +206,9 @@ void events_free(struct events *e)
 {
     if (e == NULL)
         return;
-    ASSERT(!e->calling);
+    ASSERT(e->subject_calls.size == 0);
+    map_release(&e->subject_calls);
+    map_release(&e->namespace_calls);
     while (!list_empty(&e->queue))
         posting_free(LIST_FIRST(&e->queue, struct posting, link));
     forget_all(e);

@@ -1,12 +1,14 @@
 /* Posts Events about pods and the node. An event that repeats raises the count of the one posted before. Losing one is
- * allowed: the queue is bounded, and what the API refuses is dropped with a log line. */
+ * allowed: the queue is bounded, and what the API refuses is dropped with a log line. The Events of one
+ * subject are sent in order. Each namespace has its share of the calls and of the queue, because its webhook may hang. */
 #ifndef NODEAGENT_EVENTS_H
 #define NODEAGENT_EVENTS_H
 
 #include "common/base.h"
 #include "common/kube/client/client.h"
 
-#define EVENTS_QUEUED_MAX 256
+#define EVENTS_QUEUED_MAX 512 /* a namespace gets half */
+#define EVENTS_CALLS_MAX 8    /* of one namespace */
 #define EVENTS_REMEMBERED_MAX 1024
 
 struct events;

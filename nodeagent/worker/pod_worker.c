@@ -993,6 +993,26 @@ static void on_fetched(struct pod_fetch *f)
     check_closed(w);
 }
 
+static uint64_t deadline_check(struct pod_worker *w);
+
+/* A worker does one thing at a time, so it waits on only if it has no container to look after and no reason to stop. */
+static bool keeps_waiting(struct pod_fetch *f, const char *kind, const char *name)
+{
+    struct pod_worker *w = f->data;
+    const struct pod *newest = w->next != NULL ? w->next : w->pod;
+    (void)deadline_check(w); /* it sets `expired` */
+    if (w->gone || w->observed.expired || newest->deleting || newest->is_static)
+        return false;
+    for (size_t i = 0; i < w->pod->container_count; i++)
+        if (w->observed.containers[i].attempts > 0)
+            return false;
+
+    struct err why;
+    (void)err_set(&why, ERR_TIMEOUT, "Waiting for %s \"%s\": the API server or the link to it is slow", kind, name);
+    failure_tell(w, "WaitingForData", &why);
+    return true;
+}
+
 static void fetch(struct pod_worker *w)
 {
     struct pod_data *wanted;
@@ -1014,9 +1034,10 @@ static void fetch(struct pod_worker *w)
         (void)credential_providers_want(w->o->providers, w->pod, wanted);
     w->fetching = true;
     w->fetch.done = on_fetched;
+    w->fetch.keeps_waiting = keeps_waiting;
     w->fetch.data = w;
     w->fetch.services = w->o->services;
-    pod_fetch_start(&w->fetch, w->o->env, w->o->client, w->pod, wanted, w->fetched);
+    pod_fetch_start(&w->fetch, w->o->env, w->o->objects, w->pod, wanted, w->fetched);
 }
 
 /* What the waiting containers say while their back-off runs. */

@@ -23,6 +23,7 @@ struct pod_worker_options {
     struct csi *csi; /* NULL: no storage drivers */
     struct devices *devices;
     const struct credential_providers *providers; /* NULL: none */
+    struct shared_objects *objects;
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
     struct metric *start_seconds;  /* from the arrival of a new pod until it runs; may be NULL */

@@ -249,7 +249,7 @@ static void stop(void *component, void (*closed)(void *arg), void *arg)
 
 int main(int argc, char **argv)
 {
-    struct cluster c = {.count = 1, .spread_ms = REPORT_LEASE_MS, .like = "keelson", .prefix = "simulated"};
+    struct cluster c = {.count = 1, .spread_ms = NODE_LEASE_RENEW_MS, .like = "keelson", .prefix = "simulated"};
     const struct flag flags[] = {
         {"nodes", FLAG_INT, &c.count, "number of nodes", 0, NULL},
         {"first", FLAG_INT, &c.first, "number of the first one, for several processes", 0, NULL},

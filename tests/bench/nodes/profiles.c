@@ -86,7 +86,6 @@ static const struct request_row keelson_registration[] = {
     {GET, NODE, NULL},
     {MERGE, CSI_NODES "/{node}", CSI_NODE},
     {POST, CSI_NODES, CSI_NODE},
-    {MERGE, NODE, "{'metadata':{'annotations':{'csi.volume.kubernetes.io/nodeid':null}}}"},
     {0},
 };
 
@@ -206,7 +205,7 @@ static const struct profile profiles[] = {
      .feeds = kubernetes_feeds,
      .pod_feeds = kubelet_pod_feeds,
      .registration = kubelet_registration,
-     .periodic = {{AGENT, REPORT_LEASE_MS, kubelet_lease}, {AGENT, REPORT_STATUS_MS, kubelet_status}},
+     .periodic = {{AGENT, NODE_LEASE_RENEW_MS, kubelet_lease}, {AGENT, REPORT_STATUS_MS, kubelet_status}},
      .pod_start = kubelet_pod_start,
      .pod_stop = kubelet_pod_stop},
 };

@@ -26,7 +26,7 @@ static bool append_object(struct slice name, const struct node *n, struct buf *o
     } else if (slice_is(name, "node_status")) {
         object = report_status(d, &n->facts, now_ms, json_new_array(d), NULL);
     } else if (slice_is(name, "lease")) {
-        object = report_lease(d, n->facts.name, "", now_ms);
+        object = node_lease_object(d, n->facts.name, "", now_ms);
         if (n->lease_version[0] != '\0')
             json_set_str(d, json_get(object, "metadata"), "resourceVersion", n->lease_version);
     }

@@ -21,6 +21,7 @@ struct fixture {
     struct direct d;
     struct fake_http http;
     struct kube_client *client;
+    struct shared_objects objects;
     struct map services;
     struct arena arena;
     struct pod *pod;
@@ -89,6 +90,7 @@ static int setup(void **state)
     f->d.env.http = (struct http_client){&fake_http_ops, &f->http};
     f->client = kube_client_new(
         &f->d.env, &(struct kube_client_options){.endpoints = endpoints, .endpoint_count = 1, .user_agent = "test"});
+    f->objects.client = f->client;
     (void)snprintf(f->root, sizeof f->root, "/tmp/keelson-budget-XXXXXX");
     assert_non_null(mkdtemp(f->root));
     *state = f;
@@ -118,7 +120,7 @@ static void fetch(struct fixture *f)
     struct pod_fetch call = {.done = on_fetched, .services = &f->services};
     struct pod_data *wanted;
     assert_ok(pod_data_new(f->pod, &wanted, NULL));
-    pod_fetch_start(&call, &f->d.env, f->client, f->pod, wanted, f->data);
+    pod_fetch_start(&call, &f->d.env, &f->objects, f->pod, wanted, f->data);
     for (int i = 0; i < 2000 && call.data == NULL; i++)
         direct_run_ms(&f->d, 10);
     assert_non_null(call.data);

@@ -58,12 +58,12 @@ static void a_lease_belongs_to_its_node(void **state)
 {
     (void)state;
     struct json_doc *d = json_doc_new();
-    struct json *lease = report_lease(d, "n", "u-1", 1000),
+    struct json *lease = node_lease_object(d, "n", "u-1", 1000),
                 *owner = json_element(json_at(lease, "metadata.ownerReferences"), 0);
     assert_slice_equal(json_string(json_get(owner, "kind")), "Node");
     assert_slice_equal(json_string(json_get(owner, "name")), "n");
     assert_slice_equal(json_string(json_get(owner, "uid")), "u-1");
-    assert_null(json_at(report_lease(d, "n", "", 1000), "metadata.ownerReferences"));
+    assert_null(json_at(node_lease_object(d, "n", "", 1000), "metadata.ownerReferences"));
     json_doc_free(d);
 }
 
