@@ -515,7 +515,7 @@ static void step(struct report *r)
         send(r, "GET", node, NULL);
         break;
     case REPORT_CREATE: send(r, "POST", "/api/v1/nodes", report_node(d, &r->o.facts)); break;
-    case REPORT_LABEL: send(r, "PATCH", status, labels_patch(r, d)); break; /* through the status, like a kubelet */
+    case REPORT_LABEL: send(r, "PATCH", node, labels_patch(r, d)); break;
     case REPORT_STATUS: send(r, "PATCH", status, status_body(r, d)); break;
     default:
         loop_timer_start(&r->o.env->loop, &r->timer, rest_ms(r));

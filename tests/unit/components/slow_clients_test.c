@@ -1,0 +1,573 @@
+/* Slow is not dead: calls, watches, leaders, the node's Lease and the data of pods, with a slow API server in virtual
+ * time. */
+#include "tests/support/api/slow_http.h"
+
+#include "common/http/connect_timeouts.h"
+#include "common/kube/client/elect.h"
+#include "common/kube/client/informer.h"
+#include "nodeagent/node/report.h"
+#include "nodeagent/pod/pod_data.h"
+#include "nodeagent/worker/events.h"
+#include "scheduler/scheduler.h"
+
+#define A "https://a+system:masters"
+#define B "https://b+system:masters"
+#define MAPS "/api/v1/namespaces/default/configmaps"
+#define LEASE "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"
+#define NODE "/api/v1/nodes/n"
+#define NODE_LEASE "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases/n"
+#define PODS 30
+#define CONTENT_BYTES 100000
+#define PENDING 1 /* as a call's status */
+
+struct user {
+    struct pod_fetch fetch;
+    struct pod_data *data;
+    bool is_done;
+};
+
+static struct world {
+    struct fixture *f;
+    struct slow_http http;
+    struct json_doc *doc;
+    struct kube_client *client, *clients[2]; /* of both endpoints; of one each */
+    struct kube_call call;
+    int status;
+    struct elector *electors[2];
+    unsigned leaders, terms;
+    struct shared_objects objects;
+    struct map services;
+    struct pod *pod;
+    struct user users[PODS];
+} w;
+
+static void run(uint64_t ms) { direct_run_ms(&w.f->d, ms); }
+
+static struct kube_client *client_new(size_t first, size_t count)
+{
+    static const char *const endpoints[] = {A, B};
+    const struct kube_client_options o = {
+        .endpoints = endpoints + first, .endpoint_count = count, .user_agent = "test", .calls_max = 32};
+    return kube_client_new(&w.f->d.env, &o);
+}
+
+static int world_setup(void **state)
+{
+    assert_ok(setup(state));
+    w = (struct world){.f = *state, .doc = json_doc_new()};
+    w.f->d.log.level = LOG_ERROR;
+    slow_http_init(&w.http, w.f);
+
+    w.client = w.objects.client = client_new(0, 2);
+    for (size_t i = 0; i < 2; i++)
+        w.clients[i] = client_new(i, 1);
+    return 0;
+}
+
+static int world_teardown(void **state)
+{
+    for (size_t i = 0; i < 2 && w.electors[i] != NULL; i++)
+        elector_close(w.electors[i], NULL, NULL);
+    for (size_t i = 0; i < PODS; i++)
+        pod_data_free(w.users[i].data);
+    assert_int_equal(w.objects.objects.size, 0);
+    run(2000);
+
+    kube_client_close(w.client, NULL, NULL);
+    for (size_t i = 0; i < 2; i++)
+        kube_client_close(w.clients[i], NULL, NULL);
+    run(100);
+
+    MAP_RELEASE_WITH(&w.services, mem_free);
+    pod_free(w.pod);
+    json_doc_free(w.doc);
+    return teardown(state);
+}
+
+static char *unquote(char *text)
+{
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    return text;
+}
+
+/* Takes `body`, which has ' for ". */
+static void must_take(const char *line, char *body)
+{
+    assert_in_range(ask(w.f, line, unquote(body), NULL, NULL), 200, 202);
+    mem_free(body);
+}
+
+#define must(line, ...) must_take(line, mem_printf(__VA_ARGS__))
+
+static const struct json *stored(const char *line, const char *path)
+{
+    struct json *object = NULL;
+    assert_int_equal(ask(w.f, line, "", w.doc, &object), 200);
+    return json_at(object, path);
+}
+
+/* --- calls and watches --- */
+
+static void on_called(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    (void)call, (void)body, (void)why;
+    w.status = status;
+}
+
+static int create_within(struct kube_client *client, uint64_t ms)
+{
+    w.status = PENDING;
+    w.call = (struct kube_call){.done = on_called};
+    kube_create(client, &w.call, MAPS, SLICE("{\"metadata\":{\"generateName\":\"m\"}}"));
+    run(ms);
+    return w.status;
+}
+
+static void a_write_waits_for_three_hanging_webhooks(void **state)
+{
+    (void)state;
+    w.http.held = MAPS;
+    w.http.held_ms = 90000;
+    assert_ok(create_within(w.client, 91000));
+}
+
+static void a_call_leaves_a_frozen_server_after_ten_seconds(void **state)
+{
+    (void)state;
+    w.http.frozen = A;
+    assert_int_equal(create_within(w.client, 10010), ERR_TIMEOUT);
+    assert_ok(create_within(w.client, 10));
+}
+
+static void timeouts_lengthen_and_shorten_again(void **state)
+{
+    (void)state;
+    w.http.delayed = A;
+    w.http.delayed_ms = 14000;
+    assert_int_equal(create_within(w.clients[0], 20000), ERR_TIMEOUT);
+    assert_ok(create_within(w.clients[0], 20000));
+
+    w.http.delayed = NULL;
+    assert_ok(create_within(w.clients[0], 10));
+    w.http.frozen = A;
+    assert_int_equal(create_within(w.clients[0], 10010), ERR_TIMEOUT);
+}
+
+static void an_informer_works_with_a_delay_of_fourteen_seconds(void **state)
+{
+    (void)state;
+    w.http.held = A;
+    w.http.held_ms = 14000;
+    struct informer *informer = informer_new(w.clients[0], &(struct informer_options){.path = MAPS});
+    run(60000);
+
+    must("POST " MAPS, "{'metadata':{'name':'new'}}");
+    assert_non_null(informer_get(informer, SLICE("default/new")));
+    informer_close(informer, NULL, NULL);
+}
+
+static void connects_get_more_time_until_one_is_quick(void **state)
+{
+    static const unsigned expected_ms[] = {3000, 3000, 3000, 7000, 10000, 30000};
+    struct connect_timeouts t = {0};
+    (void)state;
+
+    for (size_t i = 0; i < ARRAY_LEN(expected_ms); i++) {
+        assert_int_equal(connect_timeouts_get(&t, "a", i), expected_ms[i]);
+        connect_timeouts_expired(&t, "a", i >= 3, i);
+    }
+    assert_int_equal(connect_timeouts_get(&t, "b", 10), 3000);
+
+    connect_timeouts_opened(&t, "a", 12000, 10);
+    assert_int_equal(connect_timeouts_get(&t, "a", 10), 30000);
+    connect_timeouts_opened(&t, "a", 5, 10);
+    assert_int_equal(connect_timeouts_get(&t, "a", 10), 3000);
+}
+
+/* --- leaders --- */
+
+static void on_started(void *arg)
+{
+    (void)arg;
+    w.terms++;
+    assert_int_equal(++w.leaders, 1);
+}
+
+static void on_stopped(void *arg)
+{
+    (void)arg;
+    w.leaders--;
+}
+
+static void on_standing_by(void *arg, bool stands_by) { (void)arg, (void)stands_by; }
+
+static void start_electors(void)
+{
+    for (size_t i = 0; i < 2; i++) {
+        const struct elector_options o = {.namespace = "kube-system",
+                                          .name = "kube-scheduler",
+                                          .identity = i == 0 ? "a" : "b",
+                                          .lease_ms = 5000,
+                                          .renew_ms = 4500,
+                                          .retry_ms = 1500,
+                                          .started = on_started,
+                                          .stopped = on_stopped,
+                                          .standing_by = on_standing_by};
+        w.electors[i] = elector_new(w.clients[i], &o);
+        run(5000);
+    }
+}
+
+static int64_t lease_seconds(void) { return json_int_at(stored("GET " LEASE, "spec"), "leaseDurationSeconds", 0); }
+
+static void a_lease_follows_the_speed_of_writes(void **state)
+{
+    (void)state;
+    start_electors();
+    for (w.http.write_ms = 2000; w.http.write_ms <= 8000; w.http.write_ms += 3000) {
+        run(60000);
+        w.terms = 0;
+        run(120000);
+        assert_int_equal(w.leaders, 1);
+        assert_int_equal(w.terms, 0);
+    }
+
+    w.http.write_ms = 0;
+    run(30000);
+    assert_int_equal(w.terms, 0);
+    assert_int_equal(lease_seconds(), 5);
+}
+
+static void a_slow_leader_stops_before_its_successor_starts(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.delayed = A;
+    w.http.delayed_ms = 2000;
+    run(30000);
+    assert_int_equal(lease_seconds(), 10);
+
+    w.http.frozen = A;
+    run(10000);
+    assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.delayed = A;
+    w.http.delayed_ms = 2000;
+    run(30000);
+
+    w.http.delayed_ms = 100;
+    for (int i = 0; i < 2000 && lease_seconds() != 5; i++) /* 10 ms each */
+        continue;
+    w.http.frozen = A;
+    run(5000);
+    assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_distant_leader_survives_roll_calls(void **state)
+{
+    (void)state;
+    w.http.direct.latency_ms = 300;
+    w.http.held = A;
+    w.http.held_ms = 600;
+    start_electors();
+
+    for (int i = 0; i < 20; i++) {
+        must("PATCH " LEASE, "{'metadata':{'annotations':{'keelson.io/standby':null}}}");
+        run(10100);
+    }
+    assert_int_equal(w.terms, 1);
+    assert_int_equal(w.leaders, 1);
+}
+
+static void create_pod(const char *namespace, int number, const char *spec)
+{
+    char *line = mem_printf("POST /api/v1/namespaces/%s/pods", namespace);
+    must(line,
+         "{'metadata':{'name':'p%d'},'spec':{%s'tolerations':[{'operator':'Exists'}],'containers':[{'name':'c','image':"
+         "'i'}]}}",
+         number, spec);
+    mem_free(line);
+}
+
+/* The webhook is in the namespace of the Lease. */
+static void a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease(void **state)
+{
+    (void)state;
+    must("POST /api/v1/nodes",
+         "{'metadata':{'name':'n'},'status':{'allocatable':{'pods':'200','cpu':'1','memory':'1Gi'}}}");
+    (void)ask(w.f, "POST /api/v1/namespaces/default/serviceaccounts", "{\"metadata\":{\"name\":\"default\"}}", NULL,
+              NULL); /* it may exist */
+    must("POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
+    struct scheduler *s = scheduler_new(&w.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
+    run(1000);
+
+    w.http.held = "/api/v1/namespaces/kube-system/";
+    w.http.held_ms = 30000;
+    for (int i = 0; i < 150; i++)
+        create_pod("kube-system", i, i % 2 == 0 ? "" : "'nodeSelector':{'no':'node'},");
+    create_pod("default", 0, "");
+    run(1000);
+    assert_non_null(stored("GET /api/v1/namespaces/default/pods/p0", "spec.nodeName"));
+
+    for (int i = 0; i < 400; i++) {
+        run(100);
+        assert_true(scheduler_leads(s));
+    }
+    assert_non_null(stored("GET /api/v1/namespaces/kube-system/pods/p0", "spec.nodeName"));
+    scheduler_close(s, NULL, NULL);
+}
+
+/* --- the Node and its Lease --- */
+
+static struct json *no_images(void *arg, struct json_doc *d, size_t max)
+{
+    (void)arg, (void)max;
+    return json_new_array(d);
+}
+
+static struct report *start_report(const char *labels)
+{
+    const struct report_facts facts = {.name = "n",
+                                       .node_ip = "192.0.2.1",
+                                       .pod_cidr = "10.244.0.0/24",
+                                       .runtime_version = "r",
+                                       .agent_version = "v",
+                                       .labels = labels,
+                                       .volumes_id = labels,
+                                       .host.architecture = "amd64"};
+    struct report *r = report_new(
+        &(struct report_options){.env = &w.f->d.env, .client = w.client, .facts = facts, .images = no_images});
+    run(100);
+    return r;
+}
+
+static void assert_node_renews(void)
+{
+    for (int i = 0; i < 8; i++) {
+        const struct json *before = stored("GET " NODE_LEASE, "spec.renewTime");
+        run(10100);
+        assert_false(json_equal(before, stored("GET " NODE_LEASE, "spec.renewTime")));
+    }
+}
+
+static void a_node_renews_while_its_writes_are_refused(void **state)
+{
+    (void)state;
+    report_close(start_report(NULL), NULL, NULL);
+    must("DELETE " NODE_LEASE, "{}");
+    w.http.refused = "PATCH " A NODE;
+    struct report *r = start_report("disk=ssd");
+    assert_node_renews();
+
+    w.http.refused = NULL;
+    run(12000);
+    assert_non_null(stored("GET " NODE, "metadata.labels.disk"));
+    assert_int_equal(json_size(stored("GET " NODE, "metadata.annotations")), 1);
+    report_close(r, NULL, NULL);
+}
+
+static void a_node_renews_while_responses_are_late(void **state)
+{
+    (void)state;
+    struct report *r = start_report(NULL);
+    w.http.write_ms = 60000;
+    assert_node_renews();
+    report_close(r, NULL, NULL);
+}
+
+static void a_restarted_agent_writes_only_its_status(void **state)
+{
+    (void)state;
+    report_close(start_report("disk=ssd"), NULL, NULL);
+    w.http.counted = "PATCH " A NODE;
+    struct report *r = start_report("disk=ssd");
+    run(60000);
+    assert_int_equal(w.http.count, 1);
+
+    must("DELETE " NODE, "{}");
+    must("DELETE " NODE_LEASE, "{}");
+    run(10100);
+    const struct json *owner = json_element(stored("GET " NODE_LEASE, "metadata.ownerReferences"), 0);
+    assert_true(json_equal(json_get(owner, "uid"), stored("GET " NODE, "metadata.uid")));
+    report_close(r, NULL, NULL);
+}
+
+static void a_node_reports_its_status_after_a_partition(void **state)
+{
+    (void)state;
+    struct report *r = start_report(NULL);
+    w.http.frozen = "/";
+    run(REPORT_STATUS_MS - 60000);
+    must("PATCH " NODE "/status", "{'status':{'conditions':null}}");
+
+    w.http.frozen = NULL;
+    run(10100);
+    assert_non_null(stored("GET " NODE, "status.conditions"));
+    report_close(r, NULL, NULL);
+}
+
+static void events_pass_those_of_a_hanging_namespace(void **state)
+{
+    (void)state;
+    struct events *e = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    w.http.held = "/kube-system/";
+    w.http.held_ms = 30000;
+    for (int i = 0; i < EVENTS_QUEUED_MAX; i++)
+        events_post(e, &(struct events_subject){"Pod", "kube-system", "p", "1", NULL}, false, "Started", "again");
+    events_post(e, &(struct events_subject){"Pod", "default", "p", "2", NULL}, false, "Started", "once");
+    run(100);
+    assert_int_equal(json_size(stored("GET /api/v1/namespaces/default/events", "items")), 1);
+
+    w.http.held = NULL;
+    run(31000);
+    events_free(e);
+}
+
+/* --- the data of pods --- */
+
+/* The annotation is as large as that of kubectl apply. */
+static void write_content(const char *line, char first)
+{
+    must(line, "{'metadata':{'name':'m','annotations':{'a':'%*s'}},'data':{'k':'%c%*s'}}", CONTENT_BYTES / 2, "", first,
+         CONTENT_BYTES / 2, "");
+}
+
+static void create_content(void)
+{
+    char text[] = "{'metadata':{'namespace':'default','name':'p','uid':'u'},"
+                  "'spec':{'containers':[{'name':'c','envFrom':[{'configMapRef':{'name':'m'}}]}]}}";
+    assert_ok(pod_parse(slice_str(unquote(text)), &w.pod, NULL));
+    write_content("POST " MAPS, '1');
+    w.http.counted = w.http.delayed = MAPS;
+}
+
+static void on_fetched(struct pod_fetch *f)
+{
+    struct user *u = container_of(f, struct user, fetch);
+    pod_data_free(u->data);
+    u->data = f->result;
+    u->is_done = true;
+}
+
+static bool always(struct pod_fetch *f, const char *kind, const char *name)
+{
+    (void)f, (void)kind, (void)name;
+    return true;
+}
+
+static void fetch(size_t user, bool is_patient, uint64_t run_ms)
+{
+    struct user *u = &w.users[user];
+    struct pod_data *wanted;
+    assert_ok(pod_data_new(w.pod, &wanted, NULL));
+
+    u->is_done = false;
+    u->fetch =
+        (struct pod_fetch){.done = on_fetched, .keeps_waiting = is_patient ? always : NULL, .services = &w.services};
+    pod_fetch_start(&u->fetch, &w.f->d.env, &w.objects, w.pod, wanted, u->data);
+    run(run_ms);
+}
+
+/* The content's first character, or an error. */
+static int content_of(size_t user)
+{
+    assert_true(w.users[user].is_done);
+    const struct pod_ref *r = pod_data_find(w.users[user].data, POD_REF_CONFIG_MAP, "m");
+    return r->tree == NULL ? r->status : json_string_at(r->tree, "data.k").data[0];
+}
+
+static void pods_share_one_download(void **state)
+{
+    (void)state;
+    create_content();
+    w.http.delayed_ms = 20000;
+    for (int round = 0; round < 3; round++) {
+        for (size_t i = 0; i < PODS; i++)
+            fetch(i, true, 10);
+        run(45000);
+        for (size_t i = 0; i < PODS; i++)
+            assert_int_equal(content_of(i), '1');
+    }
+    assert_in_range(w.http.bytes, CONTENT_BYTES, CONTENT_BYTES * 11 / 10);
+}
+
+static void a_new_pod_sees_a_change_during_a_download(void **state)
+{
+    (void)state;
+    create_content();
+    w.http.delayed_ms = 8000;
+    fetch(0, true, 1000);
+    write_content("PUT " MAPS "/m", '2');
+    fetch(1, true, 30000);
+
+    assert_int_equal(content_of(0), '1');
+    assert_int_equal(content_of(1), '2');
+}
+
+static void a_download_outlasts_the_fetch_of_a_running_pod(void **state)
+{
+    (void)state;
+    create_content();
+    w.http.delayed_ms = 20000;
+    fetch(0, false, 45000);
+    assert_int_equal(content_of(0), ERR_TIMEOUT);
+
+    fetch(0, false, POD_FETCH_MAX_MS + 10);
+    assert_int_equal(content_of(0), '1');
+}
+
+static void an_error_is_neither_absence_nor_a_current_copy(void **state)
+{
+    (void)state;
+    create_content();
+    fetch(0, true, 100);
+
+    w.http.refused = MAPS;
+    fetch(0, true, 100);
+    fetch(1, true, 100);
+    assert_int_equal(content_of(0), '1');
+    assert_true(content_of(1) < 0 && content_of(1) != ERR_NOT_FOUND);
+
+    w.http.refused = NULL;
+    must("DELETE " MAPS "/m", "{}");
+    fetch(0, true, 100);
+    assert_int_equal(content_of(0), ERR_NOT_FOUND);
+
+    write_content("POST " MAPS, '2');
+    fetch(1, true, 100);
+    assert_int_equal(content_of(1), '2');
+}
+
+#define CASE(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(a_write_waits_for_three_hanging_webhooks),
+        CASE(a_call_leaves_a_frozen_server_after_ten_seconds),
+        CASE(timeouts_lengthen_and_shorten_again),
+        CASE(an_informer_works_with_a_delay_of_fourteen_seconds),
+        CASE(connects_get_more_time_until_one_is_quick),
+        CASE(a_lease_follows_the_speed_of_writes),
+        CASE(a_slow_leader_stops_before_its_successor_starts),
+        CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
+        CASE(a_distant_leader_survives_roll_calls),
+        CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
+        CASE(a_node_renews_while_its_writes_are_refused),
+        CASE(a_node_renews_while_responses_are_late),
+        CASE(a_restarted_agent_writes_only_its_status),
+        CASE(a_node_reports_its_status_after_a_partition),
+        CASE(events_pass_those_of_a_hanging_namespace),
+        CASE(pods_share_one_download),
+        CASE(a_new_pod_sees_a_change_during_a_download),
+        CASE(a_download_outlasts_the_fetch_of_a_running_pod),
+        CASE(an_error_is_neither_absence_nor_a_current_copy),
+    };
+    return RUN_TESTS(tests);
+}
