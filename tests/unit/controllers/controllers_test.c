@@ -737,6 +737,18 @@ static void a_node_that_speaks_is_left_alone(void **state)
     plan_free(p);
 }
 
+static void a_first_lease_needs_no_wakeup(void **state)
+{
+    struct fake_view *v = *state;
+    add_node(v, "True", "");
+    struct object *node = view_get(&v->view, "nodes", SLICE("n1"));
+    node->created_us = node->seen_us = v->view.wall_us;
+
+    struct plan *p = fake_view_reconcile(v, &controller_node_lifecycle, "n1");
+    assert_in_range(p->again_ms, 49000, 50100);
+    plan_free(p);
+}
+
 static void conditions_become_taints(void **state)
 {
     struct fake_view *v = *state;
@@ -1054,6 +1066,7 @@ int main(void)
         CASE(services_without_a_selector_are_left_alone),
         CASE(a_silent_node_is_unknown),
         CASE(a_node_that_speaks_is_left_alone),
+        CASE(a_first_lease_needs_no_wakeup),
         CASE(conditions_become_taints),
         CASE(nobody_is_evicted_while_no_node_is_ready),
         CASE(pods_are_evicted_after_their_toleration),
