@@ -50,9 +50,6 @@ static void close_scheduler(void *component, void (*closed)(void *arg), void *ar
     scheduler_close(me->scheduler, closed, arg);
 }
 
-/* Each pod is a binding and an event. This limits the calls of one namespace. The Lease is exempt. */
-#define CALLS_MAX 32
-
 int main(int argc, char **argv)
 {
     uv_seed_tables();
@@ -65,7 +62,7 @@ int main(int argc, char **argv)
         .component = "scheduler",
         .usage = "scheduler: assigns pending pods to nodes\nusage: scheduler --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10259",
-        .calls_max = CALLS_MAX,
+        .calls_max = SCHEDULER_CALLS_MAX,
         .flags = flags,
         .start = start,
         .metrics = metrics,

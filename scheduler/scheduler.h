@@ -7,6 +7,9 @@
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
 
+/* Each pod is a binding and an event. This limits the calls of one namespace. The Lease is exempt. */
+#define SCHEDULER_CALLS_MAX 32
+
 struct scheduler;
 struct scheduler_config;
 

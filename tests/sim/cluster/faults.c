@@ -300,7 +300,7 @@ const struct fault faults[] = {
     {split_masters, FAULT_OUTAGE, UPSETS_ALL, 1},
     {reset_connections, FAULT_INSTANT, UPSETS_LEADERS, 1},
     {lose_messages, FAULT_OUTAGE, UPSETS_ALL, 2},
-    {stop_webhooks, FAULT_OUTAGE, 0, 3},
+    {stop_webhooks, FAULT_LONG, 0, 3},
 
     {slow_process, FAULT_SLOW, UPSETS_LEADERS, 1},
     {slow_disks, FAULT_SLOW, UPSETS_LEADERS, 2},

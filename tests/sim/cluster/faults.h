@@ -17,6 +17,7 @@ struct fault {
     enum {
         FAULT_INSTANT,
         FAULT_OUTAGE, /* it ends before progress is checked */
+        FAULT_LONG,   /* the same, but it takes a person to end it */
         FAULT_SLOW,   /* it may stay, and the cluster must make progress nevertheless */
     } course;
     unsigned upsets;

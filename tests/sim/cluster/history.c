@@ -31,9 +31,11 @@ static void check_heartbeats(void *arg)
     world_later(SECOND, check_heartbeats, arg);
 }
 
-/* Every change must wake the controllers that it concerns. */
+/* Every change must wake the controllers that it concerns. Work counts if two audits in a row find it, because a cache
+ * may not show a controller's own write yet. */
 static void check_resync(void *arg)
 {
+    static struct buf earlier;
     struct buf work = {0};
     FOR_EACH_PROCESS(p)
     {
@@ -41,9 +43,15 @@ static void check_resync(void *arg)
             controllers_audit(p->run.component, &work);
     }
 
-    if (work.size > 0)
-        timeline_violation("a resync finds no work", "", "%.*s", (int)strcspn(work.data, "\n"), work.data);
-    buf_release(&work);
+    const bool are_watches_alive = faults_last(UPSETS_NODES) + AUDIT_US < world_now();
+    for (struct slice rest = buf_slice(&work); are_watches_alive && earlier.size > 0 && rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        if (memmem(earlier.data, earlier.size, line.data, line.size) != NULL)
+            timeline_violation("a resync finds no work", "", "%.*s", SLICE_ARGS(line));
+    }
+
+    buf_release(&earlier);
+    earlier = work;
     world_later(AUDIT_US, check_resync, arg);
 }
 

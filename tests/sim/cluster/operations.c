@@ -120,9 +120,13 @@ static const char *delete_application(struct user *u, const struct step *s)
     static const char *const policies[] = {"Background", "Background", "Foreground", "Orphan"};
     const struct application a = application_of(s);
     const char *policy = policies[s->variant % ARRAY_LEN(policies)];
+    const bool keeps_data = s->variant % 3 == 0;
+
+    if (keeps_data)
+        release_data(u, s);
     user_request(u, "DELETE", a.path,
                  TEXT("{'apiVersion':'v1','kind':'DeleteOptions','propagationPolicy':'%s'}", policy));
-    return TEXT("deletes %s (%s)", a.title, policy);
+    return TEXT("%sdeletes %s (%s)", keeps_data ? "releases its data, and " : "", a.title, policy);
 }
 
 static const char *scale(struct user *u, const struct step *s)
@@ -303,25 +307,29 @@ static const char *lift_guards(struct user *u, UNUSED const struct step *s)
     return "lifts all quotas, Pod Security levels and cordons";
 }
 
-static const char *set_webhook(struct user *u, const struct step *s)
+static const char *set_webhook(struct user *u, const char *type, const char *policy, unsigned choice)
 {
-    static const char *const rules[] = {
-        "'pods'",
-        "'pods/*','events'",
-        "'nodes','nodes/status'",
-        "'replicasets','persistentvolumeclaims'",
-        "'pods','pods/status','events','nodes'",
-    };
-    const char *resources = rules[s->variant % ARRAY_LEN(rules)];
-    const char *policy = s->variant % 2 == 0 ? "Ignore" : "Fail";
-    const char *type = s->variant % 3 == 0 ? "mutating" : "validating";
+    static const char *const groups[] = {"'pods'", "'pods/status','pods/binding','events'", "'nodes','nodes/status'",
+                                         "'replicasets','persistentvolumeclaims'"};
+    const char *resources = "'services'";
+    for (size_t i = 0; i < ARRAY_LEN(groups); i++)
+        if ((choice >> i & 1) != 0)
+            resources = TEXT("%s,%s", resources, groups[i]);
 
     create_or_patch(u, TEXT(ADMISSION "/%swebhookconfigurations", type), "own",
                     TEXT("'webhooks':[{'name':'own.example.com','clientConfig':{'url':'https://hook.invalid/%s'},"
                          "'failurePolicy':'%s','sideEffects':'None','admissionReviewVersions':['v1']," IN_OWN_NAMESPACES
                          ",'rules':[{'operations':['*'],'apiGroups':['*'],'apiVersions':['*'],'resources':[%s]}]}]",
                          policy, policy, resources));
-    return TEXT("sets the %s webhook to %s, with %s", type, resources, policy);
+    return TEXT("%s for %s", policy, resources);
+}
+
+static const char *set_webhooks(struct user *u, const struct step *s)
+{
+    const bool is_swapped = s->variant % 3 == 0;
+    const char *optional = set_webhook(u, is_swapped ? "validating" : "mutating", "Ignore", s->variant);
+    const char *required = set_webhook(u, is_swapped ? "mutating" : "validating", "Fail", s->variant >> 8);
+    return TEXT("sets the webhooks: %s; %s", optional, required);
 }
 
 static const char *delete_webhook(struct user *u, const struct step *s)
@@ -362,7 +370,7 @@ const struct operation operations[] = {
     {set_budget, 2, true},
     {restrict_pods, 1, false},
     {lift_guards, 2, false},
-    {set_webhook, 2, true},
+    {set_webhooks, 2, true},
     {delete_webhook, 1, false},
 };
 const size_t operation_count = ARRAY_LEN(operations);

@@ -19,7 +19,8 @@ static bool lacks_volume(const struct record *pod)
 
     const struct slice name = json_string_at(volume, "persistentVolumeClaim.claimName");
     const struct record *claim = record_named("PersistentVolumeClaim", pod->namespace, name);
-    return name.size > 0 && (claim == NULL || !field_is(claim->json, "status.phase", "Bound"));
+    return name.size > 0 &&
+           (claim == NULL || is_terminating(claim->json) || !field_is(claim->json, "status.phase", "Bound"));
 }
 
 static const char *want_pod(const struct record *pod)
@@ -73,7 +74,7 @@ static struct census census_of(const struct record *workload)
 static const char *want_pods(const struct record *r, long wanted, const char *const counts[3])
 {
     const struct census c = census_of(r);
-    if (c.blocked > 0)
+    if (c.blocked > 0 || is_terminating(r->json))
         return NULL;
     if (c.active != wanted || c.current != wanted)
         return TEXT("has %ld pods, %ld of them current, but wants %ld", c.active, c.current, wanted);
@@ -114,10 +115,23 @@ static const char *want_job(const struct record *job)
 
 /* --- other kinds --- */
 
+/* A claim stays while a released pod uses it, and so does an owner that waits for the claim. */
+static bool is_held_by_pod(const struct record *r)
+{
+    FOR_EACH(pod, "Pod")
+    {
+        const struct json *volume = json_element(json_at(pod->json, "spec.volumes"), 0);
+        const struct slice name = json_string_at(volume, "persistentVolumeClaim.claimName");
+        if (name.size > 0 && record_belongs_to(record_named("PersistentVolumeClaim", pod->namespace, name), r))
+            return true;
+    }
+    return false;
+}
+
 static const char *want_any(const struct record *r)
 {
     if (is_terminating(r->json))
-        return "is still terminating";
+        return is_held_by_pod(r) ? NULL : "is still terminating";
     return record_is_garbage(r) ? "has outlived its owners" : NULL;
 }
 

@@ -80,7 +80,7 @@ static void add_fault(struct draw *d)
     struct step *s = add_step(d, any(d));
     s->fault = &faults[weighted(d, d->faults)];
 
-    const unsigned duration_ms = ONE_OF(any(d), 500, 5000, 20000, 70000);
+    const unsigned duration_ms = s->fault->course == FAULT_LONG ? 100000 : ONE_OF(any(d), 500, 5000, 20000, 70000);
     const bool stays = s->fault->course == FAULT_SLOW && below(d, 4) > 0;
     if (s->fault->course != FAULT_INSTANT && !stays)
         s->duration_us = (duration_ms + below(d, duration_ms / 2)) * MS;
