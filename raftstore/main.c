@@ -202,7 +202,7 @@ int main(int argc, char **argv)
         {"peer-key", FLAG_TEXT, &p.peer_key, "private key of --peer-cert", 0, NULL},
         {"peer-name", FLAG_TEXT, &p.options.peer_name, "common name or organization that a member's certificate must have; default: any certificate signed by the CA", 0, NULL},
         {"segment-bytes", FLAG_SIZE, &p.options.segment_bytes, "size of each log file; 0 means 64m", 0, NULL},
-        {"snapshot-log-bytes", FLAG_SIZE, &p.options.snapshot_log_bytes, "size of the log since the last snapshot that triggers the next one; 0 derives it from the size of the state", 0, NULL},
+        {"snapshot-log-bytes", FLAG_SIZE, &p.options.snapshot_log_bytes, "disk space of the log since the last snapshot that triggers the next one; 0 derives it from the size of the state", 0, NULL},
         {"auto-compaction", FLAG_MS, &p.options.compact_age_ms, "compact revisions older than this in cluster time, such as 1h; 0 disables compaction by age", 0, NULL},
         {"auto-compaction-revisions", FLAG_INT, &p.options.compact_revisions, "number of revisions to keep, plus up to an eighth more; 0 compacts only by age", 0, NULL},
         {"auto-compaction-bytes", FLAG_SIZE, &p.options.compact_bytes, "size of the state above which half of the history is compacted at a time; 0 disables this", 0, NULL},

@@ -217,6 +217,19 @@ static void on_lost(void *arg, uint64_t member)
         server_peer_lost(r->server, member);
 }
 
+static void on_sending(void *arg, uint64_t member)
+{
+    struct raftstore *r = arg;
+    if (r->driver != NULL && !is_stopping(r))
+        driver_peer_sending(r->driver, member);
+}
+
+static uint64_t round_trip_ms(void *arg, uint64_t member)
+{
+    const struct raftstore *r = arg;
+    return r->driver == NULL ? 0 : driver_round_trip_ms(r->driver, member);
+}
+
 static void on_events(void *arg, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct raftstore *r = arg;
@@ -389,6 +402,7 @@ static unsigned formats(void *impl, uint64_t member)
 }
 static unsigned formats_logged(void *impl) { return driver_formats_logged(((struct raftstore *)impl)->driver); }
 static void distrust(void *impl) { driver_distrust(((struct raftstore *)impl)->driver); }
+static void reclaim(void *impl, bool is_short) { driver_reclaim(((struct raftstore *)impl)->driver, is_short); }
 static void propose(void *impl, struct proposal *p) { driver_propose(((struct raftstore *)impl)->driver, p); }
 static void read_round(void *impl, struct read_index *r) { driver_read_index(((struct raftstore *)impl)->driver, r); }
 static void get_status(void *impl, struct driver_status *ret) { driver_status(((struct raftstore *)impl)->driver, ret); }
@@ -437,7 +451,7 @@ static int start_peer(struct raftstore *r, struct err *reterr)
                              .advertised_address = advertised_peer(r), .certificate_name = r->options.peer_name,
                              .tls = r->options.peer_tls, .formats = FORMATS_READ, .on_started = on_started, .on_lost = on_lost, .on_refused = on_refused,
                              .mark = r->founding.roster.mark, .waits = !founding_is_durable(&r->founding),
-                             .mark_of = mark_of, .on_expected = on_expected, .on_mark = on_mark};
+                             .mark_of = mark_of, .on_expected = on_expected, .on_mark = on_mark, .on_sending = on_sending, .round_trip_ms = round_trip_ms};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     o.member_count = peers_of(r, members, &o.configuration_index, &o.committed_index);
     return peer_new(r->env, &o, on_message, r, &r->peer, reterr);
@@ -484,7 +498,7 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                              .configuration = get_configuration, .propose_configuration = propose_configuration,
                                              .in_sync = in_sync, .outpaced = outpaced, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
                                              .transferring = transferring, .was_removed = was_removed, .pass = pass, .formats = formats, .formats_logged = formats_logged,
-                                             .distrust = distrust, .impl = r}};
+                                             .distrust = distrust, .reclaim = reclaim, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     if (r->etcd == NULL)
         r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
@@ -736,6 +750,11 @@ static void put_peers(struct raftstore *r, struct buf *out)
         if (c->members[i].id != r->identity.member_id)
             buf_printf(out, "etcd_network_peer_sent_failures_total{To=\"%016llx\"} %llu\n", (unsigned long long)c->members[i].id,
                        (unsigned long long)peer_failures(r->peer, c->members[i].id));
+    buf_append_str(out, "# TYPE raftstore_peer_round_trip_milliseconds gauge\n");
+    for (size_t i = 0; i < c->count; i++)
+        if (c->members[i].id != r->identity.member_id)
+            buf_printf(out, "raftstore_peer_round_trip_milliseconds{To=\"%016llx\"} %llu\n", (unsigned long long)c->members[i].id,
+                       (unsigned long long)driver_round_trip_ms(r->driver, c->members[i].id));
 }
 
 static void put_metrics(struct raftstore *r, const struct driver_status *d, struct buf *out)
@@ -765,6 +784,7 @@ static void put_metrics(struct raftstore *r, const struct driver_status *d, stru
         {"raftstore_watch_events_total", "counter", m.events_sent},
         {"raftstore_slow_clients_closed_total", "counter", m.slow_closed},
         {"raftstore_disk_low", "gauge", m.space_low},
+        {"raftstore_disk_sync_milliseconds", "gauge", driver_sync_ms(r->driver)},
         {"raftstore_no_space_refusals_total", "counter", m.no_space_total},
         {"raftstore_hash_mismatches_total", "counter", m.hash_mismatches_total},
         {"raftstore_scrubs_total", "counter", m.scrubs},

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define ASK_MS 5000       /* one question to whoever answers */
+#define ASK_MAX_MS 20000  /* it grows by ASK_MS with each question: the change may wait for slow disks */
 #define ASK_AGAIN_MS 500
 #define NAME_BYTES_MAX 96
 
@@ -151,7 +152,7 @@ static void ask(struct timer *t)
                                      .client_address = o->client_address};
     r->asked++;
     r->call = (struct store_call){.done = asked};
-    store_member_change(r->client, &r->call, &m, ASK_MS);
+    store_member_change(r->client, &r->call, &m, ASK_MS * MIN(r->asked, (unsigned)(ASK_MAX_MS / ASK_MS)));
 }
 
 static void begin_asking(struct rejoin *r)

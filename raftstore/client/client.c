@@ -65,6 +65,7 @@ static void send_hello(struct net_conn *net)
     bool known = memcmp(c->cluster_id, unknown, STORE_ID_BYTES) != 0;
     TRANSITION(c->state, FROM(CLIENT_CONNECTING), CLIENT_GREETING);
     c->heard_ms = now_ms(c);
+    c->round_trip_ms = c->heard_ms - c->dialled_ms;
     pack_bytes(&hello, slice_of(c->cluster_id, known ? STORE_ID_BYTES : 0));
     pack_uint(&hello, c->formats);
     if (c->user != NULL) {
@@ -111,6 +112,14 @@ static void receive_refusal(struct store_client *c, struct unpack *u)
     }
 }
 
+/* A ping's number is the time at which it was sent. A member sends 0 by itself. */
+static void receive_pong(struct store_client *c, struct unpack *u)
+{
+    const uint64_t sent_ms = unpack_uint(u);
+    if (sent_ms != 0 && sent_ms <= c->heard_ms)
+        c->round_trip_ms = MIN(c->heard_ms - sent_ms, (uint64_t)CLIENT_CONNECT_MAX_MS);
+}
+
 static void receive_frame(struct store_client *c, struct slice payload)
 {
     if (payload.size < 2 || payload.data[0] != STORE_WIRE_FORMAT) {
@@ -126,7 +135,7 @@ static void receive_frame(struct store_client *c, struct slice payload)
     switch ((int)type) {
     case STORE_WELCOME: receive_welcome(c, &u); break;
     case STORE_REFUSED: receive_refusal(c, &u); break;
-    case STORE_PONG: break; /* was heard */
+    case STORE_PONG: receive_pong(c, &u); break;
     case STORE_RANGE_PART: call_part(c, &u, payload); break;
     case STORE_RESULT: call_result(c, &u, payload); break;
     case STORE_EVENTS:
@@ -213,6 +222,7 @@ static void start_connecting(struct timer *t)
     static const struct net_conn_callbacks callbacks = {.on_open = send_hello, .on_read = on_read, .on_close = on_close};
     struct store_client *c = container_of(t, struct store_client, retry);
     TRANSITION(c->state, FROM(CLIENT_WAITING), CLIENT_CONNECTING);
+    c->dialled_ms = now_ms(c);
     c->net = (struct net_conn){.callbacks = &callbacks};
     net_connect(&c->env->net, &c->net, &(struct net_connect_options){.address = c->endpoints[c->endpoint], .tls = c->tls,
                                                                      .timeout_ms = connect_timeout_ms(c)});
@@ -224,8 +234,8 @@ static void run_tick(struct timer *t)
     loop_timer_start(&c->env->loop, &c->tick, beat_delay_ms(&c->env->clock, CLIENT_PING_MS, 0));
     if (!connected(c))
         return;
-    if (now_ms(c) - c->heard_ms >= CLIENT_SILENCE_MS) {
-        client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds");
+    if (now_ms(c) - c->heard_ms >= CLIENT_SILENCE_MS + 2 * c->round_trip_ms) {
+        client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds or more");
         return;
     }
     /* Every second tick pings, so that the member hears this client. The others ping only a silent member. */
@@ -233,7 +243,7 @@ static void run_tick(struct timer *t)
     if (c->state != CLIENT_READY || (!due && now_ms(c) - c->heard_ms <= CLIENT_PING_MS))
         return;
     struct buf number = {0};
-    pack_uint(&number, ++c->ping);
+    pack_uint(&number, now_ms(c));
     client_send(c, STORE_PING, buf_slice(&number), SLICE(""));
     buf_release(&number);
 }

@@ -15,7 +15,7 @@
 #define CLIENT_CONNECT_MS 800u /* twice as long each time all endpoints have been tried in vain: some are far away */
 #define CLIENT_CONNECT_MAX_MS 6400u
 #define CLIENT_PING_MS 500
-#define CLIENT_SILENCE_MS 1500
+#define CLIENT_SILENCE_MS 1500 /* and two round trips */
 #define CLIENT_ROUNDS_QUICK 50 /* through all endpoints; who finds nobody for so long asks less often */
 #define CLIENT_RETRY_MAX_MS 1000
 #define CLIENT_RETRY_MS 100 /* before an endpoint is tried again, and before a busy store is */
@@ -85,7 +85,8 @@ struct store_client {
     struct net_conn net;
     struct buf in, out;
     bool held; /* the first frame of `in` waits for the codec */
-    uint64_t heard_ms, ping;
+    uint64_t heard_ms, dialled_ms;
+    uint64_t round_trip_ms; /* of the last ping, or of connecting */
     struct timer retry, tick;
     struct deferred flush, end;
     struct list calls, writes, ended, watches, ended_watches;

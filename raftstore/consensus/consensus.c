@@ -29,6 +29,7 @@
  *   R28 a member that joined has no part in earlier terms, in which its ID may have been another member's
  *   R29 a candidate whose election times out asks for pre-votes again
  *   R30 a learner gets no uncommitted entry until its leader has committed one of its own term
+ *   R31 a leader tries the beginning of its log before it resorts to a snapshot
  *   R16 what the core only asserts in its own debug build is asserted here
  *
  * The rules repair known cases. Against the unknown ones, no update leaves before tally.h has verified it. */
@@ -84,6 +85,7 @@ struct consensus {
     uint64_t *removed;          /* R28: the IDs whose removal was committed since the start */
     size_t removed_count, removed_capacity;
     uint64_t now_ms;            /* R12 */
+    unsigned election_ms, grace_ms; /* consensus_set_timeout */
     uint64_t term, vote;        /* as last reported */
     uint64_t commit;            /* as last reported; R7 */
     enum role role;             /* as last reported */
@@ -245,6 +247,7 @@ struct consensus *consensus_new(const struct consensus_options *o)
     raft_set_pre_vote(&c->raft, true);
     c->nothing = bytes_new(slice_of("", 0));
     c->witness = o->witness;
+    c->election_ms = o->election_timeout_ms;
     c->tally.self = o->id;
     c->joined_term = o->joined_term;
     return c;
@@ -627,6 +630,14 @@ static int verify(struct consensus *c, const struct consensus_update *u, bool re
     return rv;
 }
 
+/* The core has one timeout for all roles. */
+static void follow_timeout(struct consensus *c)
+{
+    const unsigned timeout_ms = c->election_ms + (c->role == ROLE_LEADER ? c->grace_ms : 0);
+    if (timeout_ms != c->raft.election_timeout)
+        raft_set_election_timeout(&c->raft, timeout_ms);
+}
+
 static int update_end(struct consensus *c, int rv, struct consensus_update *u)
 {
     enum role role = role_of(c);
@@ -650,6 +661,7 @@ static int update_end(struct consensus *c, int rv, struct consensus_update *u)
     c->term = u->term;
     c->vote = u->vote;
     c->role = role;
+    follow_timeout(c);
     u->next_timeout_ms = consensus_next_timeout_ms(c);
     return rv;
 }
@@ -796,8 +808,31 @@ static struct raft_progress *progress_of(struct consensus *c, uint64_t member)
     return NULL;
 }
 
+/* Turns an append to `member` into a heartbeat behind the entries in flight, which it rejects if they are lost. */
+static void repeat_no_entries(const struct consensus *c, uint64_t member, uint64_t sent_index, struct consensus_update *u)
+{
+    for (size_t i = 0; i < u->message_count; i++) {
+        struct message *m = &u->messages[i];
+        if (m->kind != MESSAGE_APPEND || m->to != member || m->append.prev_index >= sent_index)
+            continue;
+        m->append.prev_index = sent_index;
+        m->append.prev_term = term_at(c, sent_index);
+        m->entry_count = 0;
+    }
+}
+
+static void ask_for_entry(struct consensus *c, uint64_t member, uint64_t index, struct consensus_update *u);
+
+/* The core takes a repeated snapshot for a heartbeat, but the driver sends nothing for it. */
+static void add_heartbeats_to_snapshots(struct consensus *c, struct consensus_update *u)
+{
+    for (size_t i = 0; i < u->message_count; i++)
+        if (u->messages[i].kind == MESSAGE_INSTALL_SNAPSHOT)
+            ask_for_entry(c, u->messages[i].to, u->messages[i].install_snapshot.last_index, u);
+}
+
 /* R25: the core has a timeout event for each follower's heartbeat. At each one it stops sending new entries to the followers that
- * have not responded since the previous one, although they were not asked. */
+ * have not responded since the previous one, although they were not asked. It also repeats their entries in flight. */
 static int timeout_step(struct consensus *c, struct consensus_update *u)
 {
     struct raft_event event = {.type = RAFT_TIMEOUT};
@@ -812,8 +847,10 @@ static int timeout_step(struct consensus *c, struct consensus_update *u)
         if (before[i].state == PROGRESS_PIPELINE && p->state == PROGRESS_PROBE && c->now_ms - p->last_recv < c->raft.election_timeout) {
             p->state = PROGRESS_PIPELINE;
             p->next_index = before[i].next_index;
+            repeat_no_entries(c, c->raft.configuration.servers[i].id, p->next_index - 1, u);
         }
     }
+    add_heartbeats_to_snapshots(c, u);
     return rv;
 }
 
@@ -871,6 +908,10 @@ int consensus_tick(struct consensus *c, uint64_t now_ms, struct consensus_update
 {
     update_begin(c, now_ms, ret);
     forget_silent_leader(c);
+    if (consensus_transferee(c) != 0 && c->now_ms - c->raft.leader_state.transfer_start >= c->election_ms) {
+        c->raft.leader_state.transferee = 0; /* writes wait for a transfer, so it gets no grace */
+        c->raft.leader_state.transferring = false;
+    }
     /* R29: one that cannot win would go on voting for itself in each new term, in step with the one that could. */
     if (role_of(c) == ROLE_CANDIDATE && c->now_ms >= raft_timeout(&c->raft)) {
         c->raft.candidate_state.in_pre_vote = true;
@@ -954,6 +995,14 @@ static int append_receive(struct consensus *c, const struct message *m, const ch
     }
 }
 
+/* R31: by R2, a follower may skip entries that it shares with us. A witness has no snapshot to send in their place. */
+static uint64_t hint_within_log(const struct consensus *c, uint64_t hint)
+{
+    const struct raft_trail *t = &c->raft.trail;
+    const uint64_t first_with_term = MIN(t->offset + 1, t->snapshot.index);
+    return t->offset == 0 ? hint : MAX(hint, first_with_term);
+}
+
 /* A rejection must not lead the core below what the follower has already acknowledged: it counts entries in flight from
  * there, in unsigned arithmetic, and would never send one again. One of something acknowledged is late: the follower has
  * it by now. It is passed on as an answer that says nothing, for the contact counts. */
@@ -973,7 +1022,7 @@ static struct raft_append_entries_result append_result(const struct consensus *c
     if (r.rejected <= match)
         r.rejected = r.last_log_index = 0;
     else
-        r.last_log_index = MIN(MAX(r.last_log_index, match), r.rejected - 1);
+        r.last_log_index = MIN(MAX(hint_within_log(c, r.last_log_index), match), r.rejected - 1);
     return r;
 }
 
@@ -1324,6 +1373,25 @@ void consensus_heard(struct consensus *c, uint64_t now_ms, uint64_t member)
     c->now_ms = MAX(c->now_ms, now_ms);
     if (p != NULL)
         p->last_recv = c->now_ms;
+    else if (c->role == ROLE_FOLLOWER && member == consensus_leader(c))
+        c->raft.election_timer_start = c->now_ms;
+}
+
+void consensus_set_timeout(struct consensus *c, unsigned election_ms, unsigned grace_ms)
+{
+    c->election_ms = election_ms;
+    c->grace_ms = grace_ms;
+}
+
+bool consensus_in_grace(const struct consensus *c)
+{
+    return c->role == ROLE_LEADER && c->now_ms - c->raft.election_timer_start >= c->election_ms && !alone(c);
+}
+
+bool consensus_is_probing(struct consensus *c, uint64_t member)
+{
+    const struct raft_progress *p = progress_of(c, member);
+    return p != NULL && p->state == PROGRESS_PROBE;
 }
 
 void consensus_set_inflight(struct consensus *c, unsigned entries)

@@ -111,8 +111,13 @@ uint64_t consensus_named_index(const struct consensus *c);
 /* The leader's connection broke: stand for (pre-)election after `delay_ms` unless it is heard of before. Only ever shortens
  * the wait; harmless for a leader or candidate. */
 void consensus_hurry(struct consensus *c, uint64_t now_ms, unsigned delay_ms);
-/* Leader: `member` is reachable and in our term, so it counts for the majority without which a leader steps down. */
+/* `member` is reachable. A leader counts it for the majority without which it steps down. A follower of that member restarts its
+ * election timer. */
 void consensus_heard(struct consensus *c, uint64_t now_ms, uint64_t member);
+/* From the next event on. A leader that hears no majority steps down `grace_ms` later than after an election timeout. */
+void consensus_set_timeout(struct consensus *c, unsigned election_ms, unsigned grace_ms);
+bool consensus_in_grace(const struct consensus *c);
+bool consensus_is_probing(struct consensus *c, uint64_t member); /* leader: it repeats its append with each heartbeat */
 /* Entries that may be under way to one follower (R11); the driver derives it from a byte budget. */
 void consensus_set_inflight(struct consensus *c, unsigned entries);
 

@@ -56,6 +56,7 @@ void driver_entries_reserve(struct driver *d, size_t n)
 static void send_message(struct driver *d, const struct message *m)
 {
     struct peer_message pm = {.kind = PEER_CONSENSUS, .consensus = *m};
+    driver_patience_sent(d, m);
     switch (m->kind) {
     case MESSAGE_APPEND:
         if (m->append.term == consensus_term(d->consensus) && consensus_role(d->consensus) == ROLE_LEADER)
@@ -87,9 +88,9 @@ static void write_done(struct wal_append *a)
     struct driver *d = w->driver;
     if (d->barrier == w)
         d->barrier = NULL;
-    d->write_ms = driver_now_ms(d) - w->began_ms;
+    d->delays.write_ms = driver_now_ms(d) - w->began_ms;
     if (w->barrier)
-        driver_patience_voted(d, a->term, d->write_ms);
+        driver_patience_voted(d, a->term, d->delays.write_ms);
     for (size_t i = 0; i < w->held_count && !d->failed; i++)
         send_message(d, &w->held[i]);
     bool report = w->has_entries && a->last >= a->index && !d->failed;
@@ -225,7 +226,10 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
     if (u->commit_changed && consensus_role(d->consensus) == ROLE_LEADER)
         loop_defer(&d->env->loop, &d->announce_turn);
     uint64_t now = driver_now_ms(d), next = consensus_next_timeout_ms(d->consensus);
+    if (driver_patience_is_voting(d)) /* for its pings */
+        next = MIN(next, now + DRIVER_PULSE_MS);
     loop_timer_start(&d->env->loop, &d->tick, next > now ? next - now : 1);
+    driver_delays_update(d, now);
 }
 
 static void carry_out_checked(struct driver *d, int rv, struct consensus_update *u, const char *doing)
@@ -245,6 +249,7 @@ static void tick_due(struct timer *t)
     if (d->failed || d->close.begun)
         return;
     if (driver_patience_lasts(d)) {
+        driver_delays_update(d, driver_now_ms(d));
         loop_timer_start(&d->env->loop, &d->tick, DRIVER_PULSE_MS);
         return;
     }
@@ -385,7 +390,6 @@ static void apply_entry(struct driver *d, const struct entry *e)
         d->machine.ops->apply(d->machine.impl, d->applied + 1, e->term, bytes_slice(e->data));
     d->applied++;
     d->applied_term = e->term;
-    d->bytes_since_snapshot += e->data->size + WAL_OVERHEAD_BYTES;
 }
 
 static void complete_waiting(struct driver *d)
@@ -469,6 +473,8 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
     switch (m.kind) {
     case PEER_CONSENSUS: {
         struct consensus_update u;
+        if (driver_patience_ignores(d, &m.consensus))
+            break;
         if (m.consensus.kind == MESSAGE_INSTALL_SNAPSHOT)
             rv = ERR_CORRUPT; /* goes by pieces; never as it is */
         else
@@ -594,6 +600,7 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
     };
     struct consensus_update u;
     d->consensus = consensus_new(&o);
+    driver_delays_init(d);
     int rv = consensus_start(d->consensus, &start, &u, reterr);
     if (rv != 0)
         return rv;
@@ -682,8 +689,7 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
     }
     if (state.tail_cut)
         log_warn(env->log, "truncated an incomplete batch from the log", "member=%016llx", (unsigned long long)o->member_id);
-    d->bytes_since_snapshot = 0; /* counted as entries are applied again */
-    if (wal_bytes_after(d->wal, d->snapshot.index) >= PREFAULT_FROM_BYTES)
+    if (wal_bytes_between(d->wal, d->snapshot.index, wal_last_index(d->wal)) >= PREFAULT_FROM_BYTES)
         d->replay_last = wal_last_index(d->wal);
     rv = start_consensus(d, &state, reterr);
     wal_state_release(&state);
@@ -724,8 +730,9 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .first_index = d->wal == NULL ? 0 : wal_first_index(d->wal),
         .snapshot_index = d->snapshot.index,
         .role = consensus_role(d->consensus),
-        .log_bytes = d->bytes_since_snapshot,
-        .write_ms = d->write_ms,
+        .log_bytes = d->wal == NULL ? 0 : driver_log_bytes(d),
+        .allowance_ms = d->delays.allowance_ms,
+        .unheard = consensus_in_grace(d->consensus),
         .catching_up = d->catch_up != CATCH_UP_DONE,
         .witness = d->options.witness,
         .lacking = d->witness.lacking,

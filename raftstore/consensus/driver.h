@@ -33,7 +33,7 @@ struct driver_options {
     struct configuration bootstrap;  /* of a fresh cluster: all members. Empty: this member joins and waits to be sent one */
     struct configuration last_known; /* unless empty, replaces `bootstrap` for a log with entries but no membership change */
     unsigned heartbeat_ms, election_timeout_ms; /* 0: 200, 400 */
-    uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: by the size of the state */
+    uint64_t snapshot_log_bytes;     /* take one when the log since the last takes more disk space; 0: by the size of the state */
     uint64_t trailing_bytes;         /* kept behind a snapshot for slow followers; 0: 16 MiB */
     uint64_t segment_bytes;          /* of the log; 0: 64 MiB */
     size_t batch_bytes;              /* as of wal_options */
@@ -62,6 +62,16 @@ void driver_close(struct driver *d, void (*closed)(void *arg), void *arg);
 
 /* The state in memory is damaged. From now on no snapshot is taken or sent, so the files stay as a restart needs them. */
 void driver_distrust(struct driver *d);
+
+/* While the disk is short of space, a snapshot is taken whenever that frees some. */
+void driver_reclaim(struct driver *d, bool is_short);
+
+/* A part of a long message has arrived from `member`. Its heartbeats wait behind that message. */
+void driver_peer_sending(struct driver *d, uint64_t member);
+
+/* What each of the last few took at least. 0: fast, or unknown. */
+uint64_t driver_round_trip_ms(const struct driver *d, uint64_t member);
+uint64_t driver_sync_ms(const struct driver *d);
 
 /* A message that arrived from a peer whose identity the transport has verified. Garbage is refused: ERR_CORRUPT, ERR_FORMAT. */
 int driver_receive(struct driver *d, uint64_t from, struct slice message, struct err *reterr);
@@ -113,7 +123,8 @@ struct driver_status {
     uint64_t member_id, leader, term, commit_index, applied_index, last_index, first_index, snapshot_index;
     enum role role;
     uint64_t log_bytes;
-    uint64_t write_ms; /* how long its last write to the log took */
+    uint64_t allowance_ms; /* to add to the timeout of a request, for slow disks and links */
+    bool unheard;     /* it leads, but has heard no majority for an election timeout */
     bool catching_up; /* just started, and without what was committed then, or not told yet what that was */
     bool witness;     /* keeps the log alone: it may lead, and even then takes no proposals */
     uint64_t lacking; /* of a witness: the member that lacks most of what its log holds; 0: none */

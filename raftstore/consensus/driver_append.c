@@ -84,11 +84,20 @@ static void send_up_to(struct driver *d, struct contact *c, struct peer_message 
         loop_defer(&d->env->loop, &d->append_turn);
 }
 
+/* The core repeats a probe with each heartbeat, and on a slow link the copies of its entries would fill the queue. So a probe
+ * carries at most the no-op that begins a term. Its response starts the pipeline. */
+static uint64_t entries_to_send(struct driver *d, const struct message *m)
+{
+    if (m->entry_count == 0 || !consensus_is_probing(d->consensus, m->to))
+        return m->entry_count;
+    return wal_term_of(d->wal, m->append.prev_index + 1) != m->append.prev_term ? 1 : 0;
+}
+
 void driver_append(struct driver *d, const struct message *m)
 {
     struct peer_message pm = {.kind = PEER_CONSENSUS, .consensus = *m};
     struct contact *c = driver_contact(d, m->to);
-    uint64_t last = m->append.prev_index + m->entry_count;
+    uint64_t last = m->append.prev_index + entries_to_send(d, m);
     if (c != NULL)
         driver_patience_ping(d, c);
     if (c != NULL && c->rest_index < c->rest_last && m->append.prev_index > c->rest_index) {

@@ -47,7 +47,7 @@ static void follow_round(struct driver *d, struct contact *c, uint64_t now_ms)
 {
     if (c->round_began_ms != 0 && consensus_match(d->consensus, c->member) < c->round_index)
         return;
-    c->in_sync = c->round_began_ms != 0 && now_ms - c->round_began_ms < d->options.election_timeout_ms;
+    c->in_sync = c->round_began_ms != 0 && now_ms - c->round_began_ms < d->delays.replication_ms;
     c->round_index = consensus_last_index(d->consensus);
     c->round_began_ms = now_ms;
 }
@@ -76,19 +76,19 @@ bool driver_live(struct driver *d, uint64_t member)
 {
     const struct contact *c = contact_known(d, member);
     return member == d->options.member_id ||
-           (c != NULL && c->heard_ms != 0 && driver_now_ms(d) - c->heard_ms < 2ull * d->options.election_timeout_ms);
+           (c != NULL && c->heard_ms != 0 && driver_now_ms(d) - MAX(c->heard_ms, c->ponged_ms) < 2 * d->delays.election_ms);
 }
 
 bool driver_settled(const struct driver *d)
 {
-    return d->lead_term != 0 && clock_monotonic_ms(&d->env->clock) - d->lead_began_ms >= 2ull * d->options.election_timeout_ms;
+    return d->lead_term != 0 && clock_monotonic_ms(&d->env->clock) - d->lead_began_ms >= 2 * d->delays.election_ms;
 }
 
 bool driver_in_sync(struct driver *d, uint64_t member)
 {
     const struct contact *c = contact_known(d, member);
     return consensus_role(d->consensus) == ROLE_LEADER && c != NULL && c->in_sync &&
-           driver_now_ms(d) - c->round_began_ms < d->options.election_timeout_ms;
+           driver_now_ms(d) - c->round_began_ms < d->delays.replication_ms;
 }
 
 bool driver_promotable(struct driver *d, uint64_t member)
@@ -189,7 +189,7 @@ int driver_transfer(struct driver *d, uint64_t to, struct err *reterr)
     if (m->witness)
         return member_refuse(MEMBER_WITNESS_LEADS, reterr);
     d->transfer = (struct driver_transfer){.to = target, .term = consensus_term(d->consensus),
-                                           .deadline_ms = driver_now_ms(d) + d->options.election_timeout_ms};
+                                           .deadline_ms = driver_now_ms(d) + d->delays.replication_ms};
     loop_defer(&d->env->loop, &d->turn);
     driver_pulse_start(d);
     return 0;

@@ -6,6 +6,7 @@
 #include "raftstore/consensus/driver.h"
 #include "raftstore/consensus/peer_wire.h"
 #include "raftstore/log/prefault.h"
+#include "raftstore/log/recent.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/log/wal.h"
 
@@ -42,7 +43,7 @@ struct snapshot_send {
     uint64_t to;
     struct snapfile_info info;
     char name[SNAPFILE_NAME_MAX];
-    uint64_t acked, sent, progress_ms;
+    uint64_t acked, sent, progress_ms, rewound_ms;
     struct driver *driver;
     struct disk_job job; /* reads the next piece */
     char *piece;
@@ -76,7 +77,7 @@ struct contact {
     uint64_t member;         /* 0: not used */
     uint64_t told_commit;    /* the commit index that it was sent */
     uint64_t answered_round; /* of reads */
-    uint64_t heard_ms;
+    uint64_t heard_ms, ponged_ms; /* its last response to an append, and to a ping */
     uint64_t appended_ms, pinged_ms; /* driver_patience.c: when it was last sent an append, and a ping */
     uint64_t round_index, round_began_ms; /* of replication */
     uint64_t rest_index, rest_last; /* driver_append.c: sent up to rest_index, to be sent up to rest_last; equal: nothing left */
@@ -89,7 +90,7 @@ struct contact {
     } pace;
 };
 
-/* The write of a leader that driver_pace.c is timing. */
+/* An entry that is being timed. */
 struct timed_write {
     uint64_t index, term, began_ms; /* index 0: none */
 };
@@ -98,6 +99,26 @@ struct timed_write {
 struct patience {
     uint64_t terms, term; /* their number, and the last one's term */
     uint64_t until_ms;    /* it starts no other before */
+    bool yields;          /* it has abandoned its pre-vote for a rival's */
+};
+
+struct round_trips {
+    uint64_t member;
+    uint64_t pinged_ms, ponged_ms; /* when */
+    struct recent recent;
+};
+
+/* What driver_delays.c has measured, and the timeouts that follow from it. */
+struct delays {
+    struct round_trips peers[CONSENSUS_MEMBERS_MAX]; /* by their place in the newest configuration */
+    struct timed_write timed;
+    struct recent commits;  /* from an entry's append to its commit */
+    uint64_t write_ms;      /* of the last write to the log, with its wait */
+    uint64_t updated_ms;    /* when the following were derived */
+    uint64_t round_trip_ms; /* to the leader, or else to the slowest peer */
+    uint64_t election_ms;
+    uint64_t replication_ms; /* within which a member that keeps up has acknowledged an entry */
+    uint64_t allowance_ms;   /* as of driver_status */
 };
 
 struct driver_transfer {
@@ -133,7 +154,8 @@ struct driver {
     struct driver_transfer transfer;
     struct timed_write timed;
     struct patience patience;
-    uint64_t write_ms;          /* as of driver_status */
+    struct delays delays;
+    uint64_t reassured_ms;      /* when driver_peer_sending last responded to the leader */
     struct {
         uint64_t told_ms;            /* a leader, its witness */
         uint64_t lacking;            /* as of driver_status */
@@ -161,8 +183,10 @@ struct driver {
     struct snapfile_writer *writer;
     enum { SNAPSHOT_GOOD, SNAPSHOT_CHECKING, SNAPSHOT_DAMAGED } snapshot_file; /* a damaged one is written again */
     bool distrusted;               /* driver_distrust */
-    uint64_t writer_began_ms;
-    uint64_t bytes_since_snapshot, snapshot_retry_bytes;
+    bool short_of_space;           /* driver_reclaim */
+    uint64_t writer_index, writer_began_ms;
+    uint64_t pinned_bytes;         /* the machine's size when a snapshot was last begun or loaded */
+    uint64_t snapshot_retry_bytes;
     struct list sends;
     struct incoming incoming;
 
@@ -170,6 +194,7 @@ struct driver {
     size_t read_count;
     uint64_t round;                /* newest one begun */
     uint64_t forward_id;
+    uint64_t reads_repeated_ms;
 };
 
 uint64_t driver_now_ms(struct driver *d);
@@ -203,7 +228,16 @@ bool driver_reads(struct driver *d, uint64_t to, unsigned formats);
 bool driver_promotable(struct driver *d, uint64_t member);
 bool driver_keep(struct driver *d); /* leader: what it does by itself; true while the pulse must go on for it */
 
+/* driver_delays.c */
+void driver_delays_init(struct driver *d);
+void driver_delays_update(struct driver *d, uint64_t now_ms); /* after each event of consensus */
+void driver_delays_pong(struct driver *d, uint64_t from, uint64_t round);
+
 /* driver_patience.c */
+bool driver_patience_is_voting(struct driver *d);                              /* its pings ask the others to wait */
+void driver_patience_await(struct driver *d);                                  /* such a ping has arrived */
+void driver_patience_sent(struct driver *d, const struct message *m);
+bool driver_patience_ignores(const struct driver *d, const struct message *m);
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms); /* a term or vote has become durable */
 bool driver_patience_lasts(struct driver *d);                                  /* the election timer must not fire yet */
 void driver_patience_ping(struct driver *d, struct contact *c);                /* the leader sends it an append */
@@ -223,6 +257,7 @@ void driver_snapshot_send_end(struct driver *d, struct snapshot_send *s);
 int driver_snapshot_load(struct driver *d, const struct wal_options *o, struct wal_opening **ret_opening, struct err *reterr);
 void driver_snapshot_consider(struct driver *d);                     /* takes one when it is time */
 void driver_snapshot_mark(struct driver *d, uint64_t index);         /* a witness: takes one of `index`, when that is worth it */
+uint64_t driver_log_bytes(const struct driver *d);                   /* on disk, of the applied entries since the last one */
 uint64_t driver_snapshot_threshold(const struct driver *d);          /* bytes of log at which it is time */
 void driver_snapshot_send(struct driver *d, const struct message *m); /* the core wants `m->to` to get one */
 void driver_snapshot_piece(struct driver *d, uint64_t from, const struct peer_message *m);

@@ -1,9 +1,12 @@
-/* Keeps slow disks from looking like dead members. driver.c and driver_append.c call it.
+/* Keeps slow disks and links from looking like dead members.
  *
  * An election takes two syncs in sequence: the candidate's vote, and then the voter's. So a member that knows no leader
  * starts no election while its own vote is being written, and then waits for a multiple of that time. Other disks may
  * be slower than its own, so each failed election lengthens the wait. None of this delays the first election after a
- * leader is lost. */
+ * leader is lost.
+ *
+ * A split vote costs several syncs. So a candidate's pings ask the others to wait while its vote is being written, and
+ * of two members whose pre-votes cross, the one with the higher ID yields. */
 #include "common/base.h"
 
 #include "raftstore/consensus/driver_parts.h"
@@ -11,7 +14,8 @@
 #define SYNC_FACTOR 2 /* a vote can wait behind another write */
 #define QUICK_TERMS 2 /* a single split vote is no sign of slow disks */
 #define DOUBLINGS_MAX 5
-#define WAIT_MAX_MS 10000 /* before it is randomized, to twice as much at most */
+#define VOTING_MAX_MS 5000 /* a candidate with a stalled disk must not keep the others waiting */
+#define WAIT_MAX_MS 10000  /* before it is randomized, to twice as much at most */
 
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
 {
@@ -30,7 +34,56 @@ void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
 
 bool driver_patience_lasts(struct driver *d)
 {
-    return consensus_leader(d->consensus) == 0 && (d->barrier != NULL || driver_now_ms(d) < d->patience.until_ms);
+    const bool disk_is_busy = d->barrier != NULL || wal_is_starting(d->wal);
+    return consensus_leader(d->consensus) == 0 && (disk_is_busy || driver_now_ms(d) < d->patience.until_ms);
+}
+
+bool driver_patience_is_voting(struct driver *d)
+{
+    return consensus_role(d->consensus) == ROLE_CANDIDATE && d->barrier != NULL &&
+           driver_now_ms(d) - d->barrier->began_ms < VOTING_MAX_MS;
+}
+
+void driver_patience_await(struct driver *d)
+{
+    const uint64_t wait_ms = d->delays.election_ms + random_below(&d->env->random, d->delays.election_ms);
+    d->patience.until_ms = MAX(d->patience.until_ms, driver_now_ms(d) + wait_ms);
+}
+
+static bool grants_pre_vote(const struct message *m)
+{
+    return m->kind == MESSAGE_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote && m->request_vote_result.granted;
+}
+
+void driver_patience_sent(struct driver *d, const struct message *m)
+{
+    if (m->kind == MESSAGE_REQUEST_VOTE)
+        d->patience.yields = false;
+    else if (grants_pre_vote(m) && m->to < d->options.member_id)
+        d->patience.yields = true;
+}
+
+bool driver_patience_ignores(const struct driver *d, const struct message *m)
+{
+    return d->patience.yields && grants_pre_vote(m);
+}
+
+/* The leader's pings wait behind its long message too, so it gets their response without them. */
+void driver_peer_sending(struct driver *d, uint64_t member)
+{
+    const uint64_t now_ms = driver_now_ms(d);
+    if (d->close.begun || d->failed)
+        return;
+
+    consensus_heard(d->consensus, now_ms, member);
+    if (consensus_leader(d->consensus) == 0) /* the sender probably leads */
+        driver_patience_await(d);
+    if (consensus_role(d->consensus) == ROLE_LEADER || now_ms - d->reassured_ms < d->options.heartbeat_ms / 2)
+        return;
+
+    const struct peer_message pong = {.kind = PEER_PONG, .ping = {.term = consensus_term(d->consensus)}};
+    d->reassured_ms = now_ms;
+    driver_send(d, member, &pong, false);
 }
 
 /* A follower responds to entries only after its sync, and a leader that hears no majority steps down. The response to a

@@ -17,7 +17,13 @@
 
 #define SNAPSHOT_LOG_BYTES (64ull * 1024 * 1024)
 #define TRAILING_BYTES (16ull * 1024 * 1024)
+#define RECLAIM_RETRY_MS 10000
 #define WORK_BYTES (4u * 1024 * 1024) /* read of an incoming snapshot per job */
+
+static uint64_t machine_bytes(const struct driver *d)
+{
+    return d->machine.ops->bytes == NULL ? 0 : d->machine.ops->bytes(d->machine.impl);
+}
 
 /* Jobs on files whose result matters little */
 
@@ -108,6 +114,7 @@ int driver_snapshot_load(struct driver *d, const struct wal_options *o, struct w
         if (rv != 0)
             return rv;
     }
+    d->pinned_bytes = machine_bytes(d);
     d->applied = d->snapshot.index;
     d->applied_term = d->snapshot.term;
     return disk_list(&d->env->disk, remove_others, &l, reterr);
@@ -140,12 +147,14 @@ static uint64_t share_of_state(const struct driver *d, uint64_t state_bytes)
  * replaces. */
 uint64_t driver_snapshot_threshold(const struct driver *d)
 {
-    const uint64_t state_bytes = d->machine.ops->bytes == NULL ? 0 : d->machine.ops->bytes(d->machine.impl);
+    const uint64_t state_bytes = machine_bytes(d);
     uint64_t bytes = d->options.snapshot_log_bytes;
     if (bytes == 0)
         bytes = MAX((uint64_t)SNAPSHOT_LOG_BYTES, share_of_state(d, MAX(state_bytes, d->snapshot.state_bytes)));
     return bytes + d->snapshot_retry_bytes;
 }
+
+uint64_t driver_log_bytes(const struct driver *d) { return wal_bytes_between(d->wal, d->snapshot.index, d->applied); }
 
 void driver_distrust(struct driver *d)
 {
@@ -159,6 +168,7 @@ static void not_taken(struct driver *d, int status, uint64_t index, const struct
 {
     d->snapshot_retry_bytes += driver_snapshot_threshold(d) / 4; /* again when the log has grown by a quarter */
     d->snapshot_file = SNAPSHOT_GOOD;                            /* or when another transfer has failed */
+    remove_file(d, SNAPFILE_PART);                               /* it may have filled the disk */
     if (status != ERR_CANCELED)
         log_warn(d->env->log, "snapshot failed", "index=%llu why=\"%s\"", (unsigned long long)index, why->message);
     if (status != ERR_CORRUPT)
@@ -167,6 +177,13 @@ static void not_taken(struct driver *d, int status, uint64_t index, const struct
     driver_distrust(d);
     if (d->options.state_damaged != NULL)
         d->options.state_damaged(d->options.arg, why);
+}
+
+/* The number of entries up to a snapshot at `index` that stay for slow followers. */
+static uint64_t trailing_entries(const struct driver *d, uint64_t index)
+{
+    const uint64_t wanted = wal_trailing(d->wal, index, d->options.trailing_bytes == 0 ? TRAILING_BYTES : d->options.trailing_bytes);
+    return d->short_of_space ? MIN(wanted, index - wal_last_removable(d->wal, index)) : wanted;
 }
 
 static void taken(void *arg, int status, const struct snapfile_info *info, const struct err *why)
@@ -194,9 +211,7 @@ static void taken(void *arg, int status, const struct snapfile_info *info, const
     log_info(d->env->log, "snapshot taken", "index=%llu state_bytes=%llu file_bytes=%llu took_ms=%llu", (unsigned long long)info->index,
              (unsigned long long)info->state_bytes, (unsigned long long)info->file_bytes,
              (unsigned long long)(driver_now_ms(d) - d->writer_began_ms));
-    d->bytes_since_snapshot = wal_bytes_after(d->wal, info->index);
-    uint64_t bytes = d->options.trailing_bytes == 0 ? TRAILING_BYTES : d->options.trailing_bytes;
-    uint64_t trailing = wal_trailing(d->wal, info->index, bytes);
+    const uint64_t trailing = trailing_entries(d, info->index);
     struct consensus_update u;
     int rv = consensus_snapshot_taken(d->consensus, driver_now_ms(d), info->index, trailing, &info->configuration,
                                       info->configuration_index, &u);
@@ -251,14 +266,35 @@ static uint64_t durable_index(const struct driver *d)
     return consensus_stored_index(d->consensus);
 }
 
+/* Under steady writes, a member with a slower disk has always applied more than it has stored. So the state is pinned at once,
+ * and written when the log has caught up with it. */
+static void start_writer(struct driver *d)
+{
+    if (d->writer != NULL && d->writer_index <= durable_index(d))
+        snapfile_start(d->writer);
+}
+
+/* By removing a segment, or by replacing the file of a much larger state. */
+static bool frees_space(struct driver *d, uint64_t index)
+{
+    if (d->snapshot_retry_bytes > 0) /* the last one failed, and the log hardly grows while puts are refused */
+        return driver_now_ms(d) - d->writer_began_ms >= RECLAIM_RETRY_MS;
+    return wal_last_removable(d->wal, index) >= wal_first_index(d->wal) || machine_bytes(d) < d->pinned_bytes / 2;
+}
+
+static bool is_due(struct driver *d, uint64_t index)
+{
+    if (index <= d->snapshot.index)
+        return false;
+    return driver_log_bytes(d) >= driver_snapshot_threshold(d) || (d->short_of_space && frees_space(d, index));
+}
+
 /* One of `index`, which is applied. */
 static void consider(struct driver *d, uint64_t index, uint64_t term)
 {
-    const bool is_due = index > d->snapshot.index && d->bytes_since_snapshot >= driver_snapshot_threshold(d);
-    if (!is_due && d->snapshot_file != SNAPSHOT_DAMAGED)
+    if (d->writer != NULL || d->close.begun || d->failed || d->distrusted || d->incoming.state == INCOMING_INSTALL)
         return;
-    if (d->writer != NULL || d->close.begun || d->failed || d->distrusted || d->incoming.state == INCOMING_INSTALL ||
-        index > durable_index(d))
+    if (!is_due(d, index) && d->snapshot_file != SNAPSHOT_DAMAGED)
         return;
     struct snapfile_info info = {.index = index, .term = term};
     memcpy(info.cluster_id, d->options.cluster_id, sizeof info.cluster_id);
@@ -267,13 +303,24 @@ static void consider(struct driver *d, uint64_t index, uint64_t term)
         return;
     d->jobs++;
     d->writer_began_ms = driver_now_ms(d);
-    d->writer = snapfile_write(d->env, d->machine, &info, taken, d);
+    d->writer_index = index;
+    d->pinned_bytes = machine_bytes(d);
+    d->writer = snapfile_pin(d->env, d->machine, &info, taken, d);
+    start_writer(d);
+}
+
+void driver_reclaim(struct driver *d, bool is_short)
+{
+    d->short_of_space = is_short;
+    if (is_short)
+        driver_snapshot_consider(d);
 }
 
 void driver_snapshot_consider(struct driver *d)
 {
     if (!d->close.begun && !d->failed)
         free_replaced(d); /* what was still being read when it was replaced */
+    start_writer(d);
     if (d->applied < d->replay_last) /* clients wait for that, and the snapshot would be outdated at once */
         return;
     if (!d->options.witness) /* which may drop nothing before it is told so */
@@ -484,6 +531,16 @@ void driver_snapshot_send(struct driver *d, const struct message *m)
     driver_pulse_start(d);
 }
 
+/* A repeated offer travels behind the pieces. So only a response without progress shows their loss, and silence does not. */
+static void rewind_if_lost(struct driver *d, struct snapshot_send *s)
+{
+    const uint64_t now_ms = driver_now_ms(d);
+    if (now_ms - MAX(s->progress_ms, s->rewound_ms) < DRIVER_SEND_REPEAT_MS + 2 * d->delays.round_trip_ms)
+        return;
+    s->sent = s->acked;
+    s->rewound_ms = now_ms;
+}
+
 void driver_snapshot_ack(struct driver *d, uint64_t from, const struct peer_message *m)
 {
     struct snapshot_send *s = send_to(d, from);
@@ -504,6 +561,8 @@ void driver_snapshot_ack(struct driver *d, uint64_t from, const struct peer_mess
             suspect_file(d, s); /* the pulse continues the transfer */
             return;
         }
+    } else {
+        rewind_if_lost(d, s);
     }
     send_more(d, s);
 }
@@ -516,7 +575,6 @@ void driver_snapshot_pulse(struct driver *d, uint64_t now_ms)
         if (quiet_ms >= DRIVER_SEND_GIVE_UP_MS) {
             driver_snapshot_send_end(d, s);
         } else if (quiet_ms / DRIVER_SEND_REPEAT_MS != (quiet_ms - MIN(quiet_ms, (uint64_t)DRIVER_PULSE_MS)) / DRIVER_SEND_REPEAT_MS) {
-            s->sent = s->acked;
             (void)send_piece(d, s, (struct slice){0});
         } else {
             send_more(d, s);
@@ -735,7 +793,7 @@ static void installed(struct driver *d)
     ASSERT(in->state == INCOMING_INSTALL && in->index > d->applied); /* the state never goes back */
     d->applied = in->index;
     d->applied_term = in->index_term;
-    d->bytes_since_snapshot = 0;
+    d->pinned_bytes = machine_bytes(d);
     incoming_drop(d);
     int rv = consensus_installed(d->consensus, driver_now_ms(d), d->applied, d->applied_term, &d->snapshot.configuration,
                                  d->snapshot.configuration_index, &u);

@@ -62,11 +62,10 @@ static void send_covered(struct driver *d)
 
 static void log_grown(struct driver *d, uint64_t lacking)
 {
-    bool grown = d->bytes_since_snapshot >= GROWN * driver_snapshot_threshold(d);
+    bool grown = driver_log_bytes(d) >= GROWN * driver_snapshot_threshold(d);
     if (grown && !d->witness.said_grown)
         log_warn(d->env->log, "this witness's log is growing: a member lacks its entries",
-                 "log_bytes=%llu member=%016llx", (unsigned long long)d->bytes_since_snapshot,
-                 (unsigned long long)lacking);
+                 "log_bytes=%llu member=%016llx", (unsigned long long)driver_log_bytes(d), (unsigned long long)lacking);
     d->witness.said_grown = grown;
 }
 

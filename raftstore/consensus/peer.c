@@ -23,9 +23,14 @@
 #define BACKOFF_MIN_MS 50
 #define BACKOFF_MAX_MS 500
 #define DIAL_TIMEOUT_MS 2000
+/* Every third attempt waits twice as long, for a slow link that is not measured yet. The others stay short, because TCP's own
+ * attempts become rarer, and would notice the end of a partition late. */
+#define LONG_DIAL_EVERY 3
+#define TIMEOUT_ROUND_TRIPS 4
 /* A network that was cut comes back seconds before TCP tries again: as long as it had been cut. A new connection is there at once. A
  * shut window counts as silence too, so not for snapshots, which a slow disk may keep waiting. */
 #define SILENCE_MS 2000
+#define LONG_FRAME_BYTES 1024 /* only entries, snapshots and forwarded writes are longer */
 #define GUESTS_MAX (CONSENSUS_MEMBERS_MAX * 4)
 #define HELLO_BYTES 59 /* without the address */
 #define HELLO_KIND 'M'
@@ -67,6 +72,7 @@ struct guest {
     struct peer *peer;
     uint64_t member, run, epoch; /* member 0: no hello yet */
     bool bulk, closing;
+    char address[MEMBER_TEXT_MAX]; /* of its hello */
     struct net_conn conn;
     struct buf in;
 };
@@ -87,6 +93,8 @@ struct peer {
     unsigned formats;
     void (*on_started)(void *arg, uint64_t member);
     void (*on_lost)(void *arg, uint64_t member);
+    void (*on_sending)(void *arg, uint64_t member);
+    uint64_t (*round_trip_ms)(void *arg, uint64_t member);
     void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why);
     void *arg;
     struct list links;
@@ -247,8 +255,11 @@ static void link_dial(struct timer *t)
     if (l->peer->waits)
         return;
     l->tries_moved = l->moved_to[0] != '\0' && !l->tries_moved;
-    struct net_connect_options o = {.address = l->tries_moved ? l->moved_to : l->address, .tls = l->peer->tls, .timeout_ms = DIAL_TIMEOUT_MS,
-                                    .silence_ms = l->bulk ? 0 : SILENCE_MS};
+    const uint64_t round_trip_ms = l->peer->round_trip_ms == NULL ? 0 : l->peer->round_trip_ms(l->peer->arg, l->member);
+    const unsigned more_ms = TIMEOUT_ROUND_TRIPS * (unsigned)round_trip_ms;
+    const unsigned dial_ms = (l->failures + 1) % LONG_DIAL_EVERY == 0 ? 2 * DIAL_TIMEOUT_MS : DIAL_TIMEOUT_MS;
+    struct net_connect_options o = {.address = l->tries_moved ? l->moved_to : l->address, .tls = l->peer->tls, .timeout_ms = dial_ms + more_ms,
+                                    .silence_ms = l->bulk ? 0 : SILENCE_MS + more_ms};
     l->conn = (struct net_conn){.callbacks = &link_callbacks, .data = l};
     TRANSITION(l->state, FROM(LINK_WAITING), LINK_DIALLING);
     l->open = true;
@@ -400,15 +411,16 @@ void peer_dial(struct peer *p)
         dial_back(p, container_of(node, struct link, list)->member);
 }
 
+static bool is_wildcard(const char *address) { return strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0; }
+
 /* A member whose host has a new address may be needed for the quorum that updates the configuration. So a link that is down tries
  * both addresses in turn. */
 static void note_address(struct peer *p, uint64_t member, const char *address)
 {
-    const bool is_wildcard = strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
     for (int bulk = 0; bulk < 2; bulk++) {
         struct link *l = link_to(p, member, bulk == 1);
         if (l != NULL)
-            (void)member_text(l->moved_to, slice_str(is_wildcard || strcmp(address, l->address) == 0 ? "" : address)); /* it was one */
+            (void)member_text(l->moved_to, slice_str(is_wildcard(address) || strcmp(address, l->address) == 0 ? "" : address)); /* it was one */
     }
 }
 
@@ -460,6 +472,7 @@ static void guest_hello(struct guest *g, struct slice hello)
     if (old != NULL)
         guest_close(old);
     const bool has_its_log = p->on_mark == NULL || p->on_mark(p->arg, member, mark_in(g, g->run >> MARK_SHIFT));
+    memcpy(g->address, address, sizeof g->address);
     note_address(p, member, address);
     dial_back(p, member);
     if (!has_its_log) { /* it may lead other such members until our hello reaches it */
@@ -512,6 +525,8 @@ static void guest_on_read(struct net_conn *c, struct slice bytes)
     if (rv < 0 && !g->closing)
         guest_refuse(g, e.message);
     buf_consume(&g->in, g->in.size - rest.size);
+    if (g->in.size >= LONG_FRAME_BYTES && g->member != 0 && !g->closing && g->peer->on_sending != NULL)
+        g->peer->on_sending(g->peer->arg, g->member);
 }
 
 static void guest_on_close(struct net_conn *c, const struct err *why)
@@ -609,12 +624,33 @@ static const struct peer_member *member_in(const struct peer_member *members, si
     return NULL;
 }
 
+/* A member that catches up passes through old configurations, so `address` may be a former one. A connected peer sends no
+ * further hello that would correct it. */
+static void link_readdress(struct link *l, const char *address)
+{
+    struct peer *p = l->peer;
+    const uint64_t member = l->member;
+    const bool bulk = l->bulk;
+    const struct guest *g = guest_of(p, &(struct guest){.member = member});
+    const char *dialled = l->tries_moved ? l->moved_to : l->address;
+    char known[MEMBER_TEXT_MAX] = "";
+
+    if (g != NULL)
+        memcpy(known, is_wildcard(g->address) ? dialled : g->address, sizeof known);
+
+    link_leave(l);
+    link_new(p, member, address, bulk, 0);
+    memcpy(link_to(p, member, bulk)->moved_to, known, sizeof known);
+}
+
 static void keep_or_leave(struct link *l, const struct peer_member *m)
 {
-    if (m == NULL && l->heard_index > l->peer->committed_index)
+    if (l->state == LINK_LEAVING || (m == NULL && l->heard_index > l->peer->committed_index))
         return;
-    if (m == NULL || strcmp(m->address, l->address) != 0)
+    if (m == NULL)
         link_leave(l);
+    else if (strcmp(m->address, l->address) != 0)
+        link_readdress(l, m->address);
     else
         l->heard_index = 0;
 }
@@ -656,6 +692,8 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
     p->formats = o->formats;
     p->on_started = o->on_started;
     p->on_lost = o->on_lost;
+    p->on_sending = o->on_sending;
+    p->round_trip_ms = o->round_trip_ms;
     p->on_refused = o->on_refused;
     (void)member_text(p->advertised_address, slice_str(o->advertised_address != NULL ? o->advertised_address : o->listen_address));
     (void)snprintf(p->certificate_name, sizeof p->certificate_name, "%s", o->certificate_name == NULL ? "" : o->certificate_name);

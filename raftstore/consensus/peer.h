@@ -52,6 +52,8 @@ struct peer_options {
     void (*on_started)(void *arg, uint64_t member);
     /* The connection from `member` broke and no newer one has replaced it: see driver_peer_lost. May be NULL. */
     void (*on_lost)(void *arg, uint64_t member);
+    void (*on_sending)(void *arg, uint64_t member);        /* see driver_peer_sending. May be NULL */
+    uint64_t (*round_trip_ms)(void *arg, uint64_t member); /* lengthens the timeouts of a new connection. May be NULL */
     /* `member` says that we are in none of its configurations: see driver_peer_refused. May be NULL. */
     void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why);
 };

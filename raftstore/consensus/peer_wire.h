@@ -13,6 +13,8 @@
 #define PEER_PIECE_BYTES (256u * 1024)               /* of a snapshot */
 #define PEER_MESSAGE_BYTES_MAX (6u * 1024 * 1024)    /* one largest entry and some */
 #define PEER_ENTRIES_MAX 65536
+#define PEER_ROUND_TIMED (1ull << 63)  /* in a ping's round: the lower bits are the sender's clock, and not a round of reads */
+#define PEER_ROUND_VOTING (1ull << 62) /* with it: the sender is a candidate whose vote is being written */
 
 enum peer_kind {
     PEER_CONSENSUS = 1,

@@ -69,7 +69,7 @@ void read_index_close(struct driver *d)
 
 static void enter(struct driver *d, struct read_index *r)
 {
-    r->deadline_ms = driver_now_ms(d) + DRIVER_READ_TIMEOUT_MS;
+    r->deadline_ms = driver_now_ms(d) + DRIVER_READ_TIMEOUT_MS + d->delays.allowance_ms;
     list_init(&r->link);
     list_push_back(&d->reads_new, &r->link);
     d->read_count++;
@@ -238,6 +238,8 @@ static void pong(struct driver *d, uint64_t from, const struct peer_message *m)
 {
     uint64_t term = consensus_term(d->consensus);
     struct contact *c = consensus_role(d->consensus) == ROLE_LEADER ? driver_contact(d, from) : NULL;
+    if ((m->ping.round & PEER_ROUND_TIMED) != 0)
+        driver_delays_pong(d, from, m->ping.round);
     if (c == NULL || m->ping.round > d->round)
         return;
     if (m->ping.term > term) { /* a later term exists: this leadership can prove nothing more */
@@ -247,6 +249,7 @@ static void pong(struct driver *d, uint64_t from, const struct peer_message *m)
     if (m->ping.term != term)
         return;
     consensus_heard(d->consensus, driver_now_ms(d), from);
+    c->ponged_ms = driver_now_ms(d);
     c->answered_round = MAX(c->answered_round, m->ping.round);
     complete_rounds(d);
 }
@@ -259,6 +262,8 @@ void read_index_message(struct driver *d, uint64_t from, const struct peer_messa
         struct peer_message reply = {.kind = PEER_PONG,
                                      .ping = {.term = consensus_term(d->consensus), .round = m->ping.round}};
         driver_send(d, from, &reply, false);
+        if ((m->ping.round & PEER_ROUND_VOTING) != 0)
+            driver_patience_await(d);
         return;
     }
     case PEER_PONG: pong(d, from, m); return;
@@ -287,6 +292,9 @@ void read_index_pulse(struct driver *d, uint64_t now_ms)
     expire(d, &d->reads_round, now_ms);
     expire(d, &d->reads_forwarded, now_ms);
     expire(d, &d->reads_proved, now_ms);
+    if (now_ms - d->reads_repeated_ms < d->delays.round_trip_ms)
+        return;
+    d->reads_repeated_ms = now_ms;
     if (!list_empty(&d->reads_round) && consensus_role(d->consensus) == ROLE_LEADER)
         ping(d);
     uint64_t leader = consensus_leader(d->consensus), last = 0;

@@ -106,7 +106,7 @@ struct snapfile_writer {
     struct buf out;      /* from `offset` of the file on; `written` bytes of it are written */
     size_t written;
     uint64_t offset;
-    bool canceled;
+    bool started, canceled;
     char name[SNAPFILE_NAME_MAX];
     uint64_t unsynced;
     struct disk_job job;
@@ -262,11 +262,8 @@ static void write_next(struct snapfile_writer *w)
 static void created(struct disk_job *job, int status, const struct err *why)
 {
     struct snapfile_writer *w = container_of(job, struct snapfile_writer, job);
-    if (status != 0) {
-        writer_finish(w, status, why);
-        return;
-    }
-    write_next(w);
+    if (!writer_stops(w, status, why))
+        write_next(w);
 }
 
 struct snapfile_writer *snapfile_write(struct env *env, struct machine machine, const struct snapfile_info *info,
@@ -274,16 +271,36 @@ struct snapfile_writer *snapfile_write(struct env *env, struct machine machine, 
                                                     const struct err *why),
                                        void *arg)
 {
+    struct snapfile_writer *w = snapfile_pin(env, machine, info, done, arg);
+    snapfile_start(w);
+    return w;
+}
+
+struct snapfile_writer *snapfile_pin(struct env *env, struct machine machine, const struct snapfile_info *info,
+                                     void (*done)(void *arg, int status, const struct snapfile_info *info, const struct err *why),
+                                     void *arg)
+{
     struct snapfile_writer *w = NEW(struct snapfile_writer);
     w->env = env;
     snapfile_maker_begin(&w->maker, env, machine, info);
     w->done = done;
     w->arg = arg;
-    writer_submit(w, (struct disk_job){.kind = DISK_CREATE, .name = SNAPFILE_PART, .size = 0, .done = created});
     return w;
 }
 
-void snapfile_cancel(struct snapfile_writer *w) { w->canceled = true; }
+void snapfile_start(struct snapfile_writer *w)
+{
+    if (w->started)
+        return;
+    w->started = true;
+    writer_submit(w, (struct disk_job){.kind = DISK_CREATE, .name = SNAPFILE_PART, .size = 0, .done = created});
+}
+
+void snapfile_cancel(struct snapfile_writer *w)
+{
+    w->canceled = true;
+    snapfile_start(w); /* only the end of a job calls `done` */
+}
 
 /* Reading */
 

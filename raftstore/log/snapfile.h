@@ -55,6 +55,11 @@ struct snapfile_writer *snapfile_write(struct env *env, struct machine machine, 
                                        void (*done)(void *arg, int status, const struct snapfile_info *info,
                                                     const struct err *why),
                                        void *arg);
+/* The same in two steps: the state is that at snapfile_pin, and nothing is written before the first snapfile_start. */
+struct snapfile_writer *snapfile_pin(struct env *env, struct machine machine, const struct snapfile_info *info,
+                                     void (*done)(void *arg, int status, const struct snapfile_info *info, const struct err *why),
+                                     void *arg);
+void snapfile_start(struct snapfile_writer *w);
 void snapfile_cancel(struct snapfile_writer *w); /* done follows with ERR_CANCELED */
 
 /* Reads and verifies; `cluster_id` NULL: any. ERR_CORRUPT, ERR_FORMAT, ERR_IDENTITY (another cluster's), ERR_IO; the message names the file. */

@@ -12,6 +12,9 @@
 #define CACHE_BYTES_DEFAULT (8ull * 1024 * 1024)
 #define ZERO_BYTES (1024 * 1024) /* a spare segment is filled in such pieces, so that the log waits for one at most */
 #define SEAL_AFTER_MS 10
+#define SEAL_AFTER_SYNCS 3 /* a batch waits for a seal in progress, and often follows a sync on another member */
+#define SLOW_SYNC_MS 100
+#define STALLED_SYNC_MS 5000
 #define REMOVE_PAUSE_MS 1000
 #define AHEAD_BYTES (256 * 1024)
 
@@ -111,23 +114,41 @@ uint64_t wal_term_of(const struct wal *w, uint64_t index)
     return index > w->base_index && index <= wal_last_index(w) ? wal_slot_at(w, index)->term : 0;
 }
 
-uint64_t wal_bytes_after(const struct wal *w, uint64_t index)
+bool wal_is_starting(const struct wal *w) { return !w->current_open && w->spare.filled == 0; }
+
+static uint64_t write_age_ms(const struct wal *w) { return (clock_monotonic_ns(&w->env->clock) - w->write_began_ns) / 1000000; }
+
+uint64_t wal_sync_ms(const struct wal *w)
 {
-    uint64_t bytes = 0;
-    for (uint64_t i = MAX(index, w->base_index) + 1; i <= wal_last_index(w); i++)
-        bytes += wal_slot_at(w, i)->size + WAL_ENTRY_HEADER_BYTES;
-    return bytes;
+    const bool is_writing = w->writer == WAL_WRITING || w->writer == WAL_HEADER;
+    return is_writing && write_age_ms(w) >= STALLED_SYNC_MS ? write_age_ms(w) : recent_least_ms(&w->syncs, RECENT_ALL);
+}
+
+/* Where the entry behind `index` begins, or will begin. */
+static uint64_t position_after(const struct wal *w, uint64_t index)
+{
+    const uint64_t next = MAX(index, w->base_index) + 1;
+    if (next > wal_last_index(w) || wal_slot_at(w, next)->offset == WAL_NOT_WRITTEN)
+        return w->end_position;
+
+    const struct wal_slot *s = wal_slot_at(w, next);
+    const uint64_t place = s->segment - w->segments[0].number;
+    ASSERT(place < w->segment_count);
+    return w->segments[place].position + s->offset - WAL_ENTRY_HEADER_BYTES;
+}
+
+uint64_t wal_bytes_between(const struct wal *w, uint64_t after, uint64_t last)
+{
+    return position_after(w, MAX(after, last)) - position_after(w, after);
 }
 
 uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes_max)
 {
-    uint64_t bytes = 0, n = 0;
-    for (uint64_t i = MIN(index, wal_last_index(w)); i > w->base_index; i--, n++) {
-        bytes += wal_slot_at(w, i)->size + WAL_ENTRY_HEADER_BYTES;
-        if (bytes > bytes_max)
-            break;
-    }
-    return n;
+    const uint64_t last = MIN(index, wal_last_index(w)), end = position_after(w, last);
+    uint64_t after = last;
+    while (after > w->base_index && end - position_after(w, after - 1) <= bytes_max)
+        after--;
+    return last - after;
 }
 
 /* `size` bytes of a segment, from the last read if they are among them. `anew`: not so. */
@@ -209,7 +230,7 @@ int wal_entries(struct wal *w, uint64_t index, size_t n, size_t bytes_max, struc
 void wal_segment_push(struct wal *w, uint64_t number, uint64_t first_index)
 {
     ARRAY_GROW(w->segments, w->segment_count, w->segment_capacity, 16);
-    w->segments[w->segment_count++] = (struct wal_segment){number, first_index};
+    w->segments[w->segment_count++] = (struct wal_segment){number, first_index, w->end_position};
 }
 
 static void settle(struct wal *w)
@@ -271,12 +292,25 @@ static void segments_drop(struct wal *w, size_t n)
     memmove(w->segments, w->segments + n, w->segment_count * sizeof *w->segments);
 }
 
+/* The number of segments that have no entry behind `index`. */
+static size_t segments_up_to(const struct wal *w, uint64_t index)
+{
+    size_t n = 0;
+    while (w->current_open && n + 1 < w->segment_count && w->segments[n + 1].first_index <= index + 1)
+        n++;
+    return n;
+}
+
+uint64_t wal_last_removable(const struct wal *w, uint64_t index)
+{
+    const size_t n = segments_up_to(w, index);
+    return n == 0 ? 0 : w->segments[n].first_index - 1;
+}
+
 /* Removes up to `most` segments that have only released entries. True: there are more. */
 static bool remove_released(struct wal *w, size_t most)
 {
-    size_t n = 0;
-    while (w->current_open && n + 1 < w->segment_count && w->segments[n + 1].first_index <= w->released_index + 1)
-        n++;
+    const size_t n = segments_up_to(w, w->released_index);
     segments_drop(w, MIN(n, most));
     return n > most;
 }
@@ -321,10 +355,16 @@ static void spare_done(struct disk_job *job, int status, const struct err *why)
     settle(w);
 }
 
+/* Each piece delays a batch by one sync. So on a slow disk the spare grows only as the current segment fills. */
+static bool spare_can_wait(const struct wal *w)
+{
+    return w->syncs.ms[0] >= SLOW_SYNC_MS && w->writer != WAL_WAITING && w->spare.filled + w->current_size / 2 > 3 * w->current_used;
+}
+
 static void spare_fill(struct wal *w)
 {
     struct wal_spare *s = &w->spare;
-    if (s->busy || s->filled >= s->target || w->writer == WAL_FAILED)
+    if (s->busy || s->filled >= s->target || w->writer == WAL_FAILED || spare_can_wait(w))
         return;
     uint64_t n = MIN(s->target - s->filled, (uint64_t)ZERO_BYTES);
     if (s->filled == 0) {
@@ -369,6 +409,7 @@ static void header_done(struct disk_job *job, int status, const struct err *why)
         settle(w);
         return;
     }
+    recent_add(&w->syncs, write_age_ms(w));
     if (w->trim_previous && w->segment_count > 1)
         side_submit(w, DISK_TRUNCATE, w->segments[w->segment_count - 2].number, w->current_used);
     w->trim_previous = false;
@@ -413,6 +454,8 @@ static void rotate(struct wal *w)
     wal_segment_name(h.number, w->name);
     wal_segment_push(w, h.number, h.first_index);
     w->current_nonce = h.nonce;
+    w->end_position += WAL_BLOCK_BYTES;
+    w->write_began_ns = clock_monotonic_ns(&w->env->clock);
     TRANSITION(w->writer, FROM(WAL_WAITING), WAL_HEADER);
     w->job = (struct disk_job){.kind = DISK_WRITE, .name = w->name, .bytes = slice_of(w->header, WAL_BLOCK_BYTES),
                                .sync = true, .done = header_done};
@@ -485,11 +528,14 @@ static void batch_done(struct disk_job *job, int status, const struct err *why)
     if (status != 0)
         fail(w, why, w->name);
     else
-        metric_observe_ns(w->options.sync_seconds, clock_monotonic_ns(&w->env->clock) - w->batch_began_ns);
+        metric_observe_ns(w->options.sync_seconds, clock_monotonic_ns(&w->env->clock) - w->write_began_ns);
     if (w->writer != WAL_WRITING) {
         settle(w);
         return;
     }
+    recent_add(&w->syncs, write_age_ms(w));
+    if (!list_empty(&w->writing)) /* else this was a seal, or the rest of an append follows */
+        loop_timer_start(&w->env->loop, &w->seal, MAX((uint64_t)SEAL_AFTER_MS, SEAL_AFTER_SYNCS * w->syncs.ms[0]));
     w->current_used += job->bytes.size;
     w->durable_index = MAX(w->durable_index, w->pending_index);
     ASSERT(w->base_index <= w->durable_index && w->durable_index <= wal_last_index(w));
@@ -504,6 +550,8 @@ static void batch_done(struct disk_job *job, int status, const struct err *why)
     if (w->writer == WAL_WRITING) {
         w->writer = WAL_IDLE;
         kick(w);
+        if (w->writer != WAL_HEADER)
+            spare_fill(w);
     }
 }
 
@@ -520,10 +568,9 @@ static void batch_write(struct wal *w, bool seal)
     w->job = (struct disk_job){.kind = DISK_WRITE, .name = w->name, .offset = w->current_used,
                                .bytes = buf_slice(&w->batch.bytes), .sync = true, .done = batch_done};
     loop_timer_stop(&w->env->loop, &w->seal);
-    w->batch_began_ns = clock_monotonic_ns(&w->env->clock);
+    w->end_position += w->batch.bytes.size;
+    w->write_began_ns = clock_monotonic_ns(&w->env->clock);
     submit(w, &w->job);
-    if (!seal)
-        loop_timer_start(&w->env->loop, &w->seal, SEAL_AFTER_MS);
 }
 
 static void kick(struct wal *w)

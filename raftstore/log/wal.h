@@ -79,10 +79,14 @@ uint64_t wal_term_of(const struct wal *w, uint64_t index); /* 0 when it is not t
 uint64_t wal_first_index(const struct wal *w);
 uint64_t wal_last_index(const struct wal *w);
 uint64_t wal_durable_index(const struct wal *w); /* up to here a crash keeps it */
-uint64_t wal_bytes_after(const struct wal *w, uint64_t index); /* of the entries behind `index` */
-/* The number of entries up to `index` that together have at most `bytes`. */
+/* The disk space of the written entries behind `after` and up to `last`, with the padding and seals between them. */
+uint64_t wal_bytes_between(const struct wal *w, uint64_t after, uint64_t last);
+/* The number of entries up to `index` that together take at most `bytes` of disk space. */
 uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes);
+uint64_t wal_last_removable(const struct wal *w, uint64_t index); /* in the segments that wal_release would remove; 0: none */
 uint64_t wal_segment_count(const struct wal *w);
+bool wal_is_starting(const struct wal *w); /* a write would wait for the creation of this run's first segment */
+uint64_t wal_sync_ms(const struct wal *w); /* what each of the last syncs took at least, or the age of a stalled one */
 void wal_release(struct wal *w, uint64_t index);  /* entries up to `index` are no longer needed; whole segments go, at the rate of remove_bytes */
 /* After an installed snapshot: the log is empty and begins behind `index`. done->done once that is durable. */
 void wal_reset(struct wal *w, uint64_t index, uint64_t term, struct wal_append *done);

@@ -3,6 +3,7 @@
 #define RAFTSTORE_WAL_PARTS_H
 
 #include "common/closing.h"
+#include "raftstore/log/recent.h"
 #include "raftstore/log/wal.h"
 #include "raftstore/log/wal_segment.h"
 
@@ -30,6 +31,7 @@ struct wal_ahead {
 
 struct wal_segment {
     uint64_t number, first_index;
+    uint64_t position; /* of its header */
 };
 
 /*        append              no room              header synced
@@ -49,7 +51,9 @@ struct wal_spare {
 struct wal {
     struct env *env;
     struct wal_options options;
-    uint64_t batch_began_ns;
+    uint64_t write_began_ns;        /* of `job` */
+    struct recent syncs;            /* of headers and batches */
+    uint64_t end_position;          /* a position counts the bytes of all headers and batches before it */
 
     uint64_t base_index, base_term; /* the entry before the first slot */
     struct wal_slot **slots;        /* in blocks of WAL_SLOT_BLOCK, so that a long log grows without being copied */

@@ -282,6 +282,7 @@ static int replay(struct wal_recovery *r, struct err *reterr)
             return rv;
         w->current_used = end;
         wal_segment_push(w, f->number, f->header.first_index);
+        w->end_position += end;
     }
     return 0;
 }

@@ -20,6 +20,8 @@ struct frames {
     bool closing, listener_closed;
 };
 
+#define REASSURE_MS 250
+
 struct connection {
     struct caller caller;
     struct net_conn net;
@@ -28,6 +30,7 @@ struct connection {
     struct list link;       /* in frames->connections */
     struct list dirty;      /* in frames->dirty while `out` holds something; awaited ones first */
     uint64_t heard_ms;
+    uint64_t unanswered_ms; /* since when a frame has been arriving without a pong */
     int64_t watched;        /* last reported for all its watches; INT64_MAX: never, because one has had the ID 0 */
     unsigned formats;       /* that its client reads */
     size_t unsent_max;      /* above it the client counts as too slow; see too_slow */
@@ -369,12 +372,24 @@ static void on_hello(struct connection *c, struct unpack *u)
         welcome(c);
 }
 
-static void on_ping(struct connection *c, struct unpack *u)
+static void put_pong(struct connection *c, uint64_t number)
 {
-    uint64_t number = unpack_uint(u);
     size_t mark = conn_frame(c, STORE_PONG);
     pack_uint(&c->out, number);
     conn_frame_end(c, mark);
+}
+
+static void on_ping(struct connection *c, struct unpack *u) { put_pong(c, unpack_uint(u)); }
+
+/* On a slow link, a client's pings wait behind its long request. It would take the silence for a dead member. */
+static void reassure(struct connection *c)
+{
+    if (c->in.size == 0) {
+        c->unanswered_ms = c->heard_ms;
+    } else if (c->welcomed && !c->caller.closing && c->heard_ms - c->unanswered_ms >= REASSURE_MS) {
+        c->unanswered_ms = c->heard_ms;
+        put_pong(c, 0);
+    }
 }
 
 /* --- frames in: requests with an id --- */
@@ -541,6 +556,7 @@ static void on_read(struct net_conn *net, struct slice bytes)
     c->heard_ms = now_ms(c->frames);
     if (guest_read(c, bytes))
         return;
+    reassure(c);
     buf_append_slice(&c->in, bytes);
     struct slice rest = buf_slice(&c->in);
     while (!c->caller.closing && (rv = frame_next(&rest, STORE_FRAME_BYTES_MAX, &payload, &err)) == 1)

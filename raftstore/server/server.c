@@ -20,7 +20,8 @@ bool server_leads(struct server *s) { return !s->options.witness && server_statu
 
 void server_note_leader(struct server *s)
 {
-    if (server_status(s).leader != 0)
+    const struct driver_status status = server_status(s);
+    if (status.leader != 0 && !status.unheard)
         s->leaderless_ms = 0;
     else if (s->leaderless_ms == 0)
         s->leaderless_ms = MAX(server_now_ms(s), (uint64_t)1);
@@ -209,6 +210,7 @@ static void run_tick(struct timer *t)
     s->ticks_early = false;
     s->ticked_ms = server_now_ms(s);
     server_clock_tick(s);
+    server_note_leader(s);
     frames_tick(s->frames);
     space_tick(s);
     reports_tick(s);

@@ -56,6 +56,8 @@ void server_clock_follow(struct server *s, uint64_t index)
     if (!own || s->clock.stood || applied > clock_now(s))
         clock_set(s, applied);
     s->clock.stood &= !own;
+    if (applied >= s->leader_clock.cluster_ms) /* the stamp is newer than the report */
+        s->leader_clock.term = 0;
 }
 
 static bool clock_stands(struct server *s)
@@ -74,6 +76,15 @@ uint64_t server_cluster_time_ms(struct server *s)
         clock_set(s, applied);
     }
     return clock_now(s);
+}
+
+/* A follower that has applied the last entry late, as after a restart, is behind until the next one. */
+uint64_t server_leader_time_ms(struct server *s)
+{
+    const uint64_t cluster_ms = server_cluster_time_ms(s);
+    if (s->leaderless_ms != 0 || s->leader_clock.term == 0 || s->leader_clock.term != server_status(s).term)
+        return cluster_ms;
+    return MAX(cluster_ms, s->leader_clock.cluster_ms + server_now_ms(s) - s->leader_clock.own_ms);
 }
 
 uint64_t server_clock_stamp(struct server *s)

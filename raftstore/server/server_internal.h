@@ -24,6 +24,7 @@ struct read {
     struct list queue;          /* in server->retries or server->pumped */
     uint64_t id, deadline_ms;
     struct watch *watch;        /* of a STORE_WATCH_ASK; NULL once the watch is gone */
+    bool needs_time;            /* the leader's, for a lease */
     bool is_ask;                /* of a watch's */
     void (*proved)(struct read *r); /* answers something else than a range; `data` is its own */
     void *data;
@@ -124,6 +125,9 @@ struct server {
         uint64_t serving_ms;         /* counted since we last started, were frozen, or had lacked a leader for LEADERLESS_MS */
         bool stood;                  /* we have stamped while it stood */
     } clock;
+    struct {
+        uint64_t term, cluster_ms, own_ms; /* what the leader of that term last reported, and when */
+    } leader_clock;
     uint64_t leaderless_ms;     /* since when no leader is known; 0: one is */
     int64_t revision_seen;      /* after the last entry: live watches have been given everything up to it */
     struct deferred pump, propose;
@@ -212,11 +216,13 @@ void write_bounced(struct server *s, const uint8_t *client, uint64_t sequence, i
 
 /* server_link.c */
 bool link_request(struct server *s, enum store_frame type, struct slice values); /* to the leader; false: not now */
+void link_request_time(struct server *s); /* the response precedes that of a later read */
 void links_forget(struct server *s); /* it closes */
 
 /* server_clock.c */
 uint64_t server_cluster_time_ms(struct server *s);          /* what the next entry would be stamped with here */
 uint64_t server_clock_stamp(struct server *s);              /* the same, of an entry that is proposed now */
+uint64_t server_leader_time_ms(struct server *s);           /* the best estimate of the leader's; only for responses */
 void server_clock_tick(struct server *s);
 void server_clock_changed(struct server *s);                /* role or term, or it begins */
 void server_clock_follow(struct server *s, uint64_t index); /* the entry was applied; 0: a snapshot, or the beginning */

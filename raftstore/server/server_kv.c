@@ -302,6 +302,8 @@ static void round_done(struct read_index *round, int status);
 
 void read_start(struct read *r)
 {
+    if (r->needs_time)
+        link_request_time(r->server);
     r->round = (struct read_index){.done = round_done};
     list_init(&r->round.link);
     r->waiting = true;
@@ -375,7 +377,7 @@ void reads_tick(struct server *s)
             read_answer_soon(r);
         else if (leaderless && !r->is_ask)
             read_refuse(r, STORE_NO_LEADER, "this member knows of no leader, try another member");
-        else if (r->deadline_ms < now && !r->is_ask)
+        else if (r->deadline_ms + server_status(s).allowance_ms < now && !r->is_ask)
             read_refuse(r, STORE_TIMED_OUT, "no leader responded in time");
         else
             read_start(r);

@@ -56,7 +56,7 @@ static void answer(struct caller *c, uint64_t id, int64_t wanted, bool with_keys
     while (filled < n)
         list[filled++] = map_next(&leases->by_id, &at)->value; /* it holds as many at least */
     struct kv_header h = server_header(s);
-    c->front->leases(c, id, &h, &(struct lease_list){list, n, server_cluster_time_ms(s), wanted != 0 && with_keys});
+    c->front->leases(c, id, &h, &(struct lease_list){list, n, server_leader_time_ms(s), wanted != 0 && with_keys});
     arena_clear(&s->arena);
 }
 
@@ -84,5 +84,6 @@ void serve_lease(struct caller *c, uint64_t id, int64_t lease, bool with_keys)
         return;
     struct read *r = read_new(c, id, proved);
     r->data = arena_dup(&r->arena, &q, sizeof q);
+    r->needs_time = true;
     read_start(r);
 }

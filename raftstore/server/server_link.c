@@ -26,6 +26,40 @@ bool link_request(struct server *s, enum store_frame type, struct slice values)
     return leader != 0 && leader != s->options.member_id && say(s, leader, type, values, true);
 }
 
+/* It travels behind an empty verdict, which earlier releases ignore without a warning. A leader responds with its own. */
+static void send_time(struct server *s, uint64_t to)
+{
+    struct buf values = {0};
+    pack_bool(&values, false);
+    pack_uint(&values, server_status(s).term);
+    pack_uint(&values, server_cluster_time_ms(s));
+    (void)say(s, to, STORE_VERDICT, buf_slice(&values), false); /* lost: the follower uses its own clock */
+    buf_release(&values);
+}
+
+void link_request_time(struct server *s)
+{
+    const uint64_t leader = server_status(s).leader;
+    if (leader != 0 && leader != s->options.member_id)
+        send_time(s, leader);
+}
+
+static void on_time(struct server *s, uint64_t from, struct unpack *u)
+{
+    const uint64_t term = unpack_uint(u), cluster_ms = unpack_uint(u);
+    const struct driver_status status = server_status(s);
+    if (!unpack_done(u) || term != status.term)
+        return;
+
+    if (server_leads(s)) {
+        send_time(s, from);
+    } else if (from == status.leader) {
+        s->leader_clock.term = term;
+        s->leader_clock.cluster_ms = cluster_ms;
+        s->leader_clock.own_ms = server_now_ms(s);
+    }
+}
+
 /* --- on the leader: a member's requests about the membership are a caller's --- */
 
 struct link_caller {
@@ -155,8 +189,9 @@ static void on_result(struct server *s, uint64_t from, struct unpack *u)
 static void on_verdict(struct server *s, uint64_t from, struct unpack *u)
 {
     bool guilty = unpack_bool(u);
-    (void)from;
-    if (unpack_done(u) && guilty)
+    if (!guilty)
+        on_time(s, from, u);
+    else if (unpack_done(u))
         server_quarantine(s, "the state differs from that of the leader and a majority");
 }
 

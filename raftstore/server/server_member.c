@@ -342,7 +342,7 @@ static struct member_call *call_new(struct caller *c, uint64_t id, const struct 
     k->id = id;
     k->request = *m;
     k->link_id = ++s->next_link_id;
-    k->deadline_ms = server_now_ms(s) + MEMBER_REQUEST_MS;
+    k->deadline_ms = server_now_ms(s) + MEMBER_REQUEST_MS + server_status(s).allowance_ms;
     list_push_back(&c->member_calls, &k->caller_link);
     list_push_back(&s->member_calls, &k->link);
     c->call_count++;

@@ -10,7 +10,7 @@
 #include "common/mem.h"
 #include "raftstore/server/server_internal.h"
 
-#define WRITE_SLOW_DISK_MS_MAX 12000 /* added to both limits while the disk is slow */
+#define SLOW_LINK_BYTES_PER_MS 100 /* a large write gets the time to travel at this rate */
 
 /* --- proposing --- */
 
@@ -324,10 +324,6 @@ static void give_up(struct server *s, struct write *w, bool leaderless)
     write_drop(s, w);
 }
 
-/* A write can wait for the entry before it, and each entry for another write to the disk. On slow disks, fixed limits would fail
- * every write, and repeating it would only add entries. */
-static uint64_t disk_allowance_ms(struct server *s) { return MIN(4 * server_status(s).write_ms, (uint64_t)WRITE_SLOW_DISK_MS_MAX); }
-
 /* As in etcd, a slow election fails no write. A member that stays without a leader is probably cut off. */
 static bool awaits_election(const struct caller *c, uint64_t allowance_ms)
 {
@@ -337,14 +333,16 @@ static bool awaits_election(const struct caller *c, uint64_t allowance_ms)
 
 void writes_tick(struct server *s)
 {
-    uint64_t now = server_now_ms(s), allowance_ms = disk_allowance_ms(s);
+    uint64_t now = server_now_ms(s), allowance_ms = server_status(s).allowance_ms;
     bool leaderless = server_leaderless(s);
+    const bool forwards = !server_leads(s); /* a leader is notified if its own proposal fails */
     LIST_FOR_EACH(node, &s->writes)
     {
         struct write *w = container_of(node, struct write, link);
-        if (w->deadline_ms + allowance_ms < now || (leaderless && !awaits_election(w->caller, allowance_ms))) {
+        const uint64_t more_ms = allowance_ms + w->command.size / SLOW_LINK_BYTES_PER_MS;
+        if (w->deadline_ms + more_ms < now || (leaderless && !awaits_election(w->caller, allowance_ms))) {
             give_up(s, w, leaderless);
-        } else if (w->sent_ms == 0 || w->sent_ms + WRITE_RETRY_MS + allowance_ms < now) {
+        } else if (w->sent_ms == 0 || (forwards && w->sent_ms + WRITE_RETRY_MS + more_ms < now)) {
             write_send(s, w);
         }
     }

@@ -86,7 +86,7 @@ static bool same_member(const struct member *a, const struct member *b)
            strcmp(a->client_address, b->client_address) == 0;
 }
 
-/* A change concerns one machine. One that was derived from an older configuration undoes another. */
+/* A change concerns one machine, which its port names. One that was derived from an older configuration undoes another. */
 static void check_change(struct sim_node *leader, const struct configuration *from, const struct configuration *to)
 {
     const struct configuration *both[] = {from, to};
@@ -96,7 +96,7 @@ static void check_change(struct sim_node *leader, const struct configuration *fr
             const struct member *other = configuration_member(both[1 - k], m->id);
             if (other != NULL && same_member(m, other))
                 continue;
-            if (machine != NULL && strcmp(machine, m->peer_address) != 0)
+            if (machine != NULL && strcmp(strchr(machine, ':'), strchr(m->peer_address, ':')) != 0)
                 sim_violation(leader->sim, "a committed change undoes another: it changes %s and %s", machine,
                               m->peer_address);
             machine = m->peer_address;

@@ -6,6 +6,7 @@
 #include "tests/sim/sim.h"
 
 #include "common/mem.h"
+#include "raftstore/consensus/peer.h"
 
 #include <stdio.h>
 
@@ -136,7 +137,6 @@ static void send(void *impl, uint64_t to_id, struct slice message, bool bulk)
     struct sim *s = from->sim;
     struct peer_message m;
     uint64_t vote_term = 0;
-    (void)bulk;
     ASSERT(to != from);
     if (to == NULL) /* announced, and never started */
         return;
@@ -157,6 +157,10 @@ static void send(void *impl, uint64_t to_id, struct slice message, bool bulk)
     if (m.kind == PEER_CONSENSUS)
         causes_sent(from, &m.consensus);
     peer_message_release(&m);
+    if (from->peer != NULL) {
+        peer_transport(from->peer).ops->send(from->peer, to_id, message, bulk);
+        return;
+    }
     if (s->net.blocked[from->index][to->index] || sim_chance(s, s->net.loss_permille))
         return;
     struct bytes *bytes = bytes_new(message);
@@ -168,13 +172,17 @@ static void send(void *impl, uint64_t to_id, struct slice message, bool bulk)
 
 static size_t window(void *impl, uint64_t to, bool bulk)
 {
-    (void)impl, (void)to, (void)bulk;
-    return WINDOW_BYTES;
+    const struct sim_node *n = impl;
+    if (n->sim->kind != &sim_kind_peers)
+        return WINDOW_BYTES;
+    return n->peer == NULL ? 0 : peer_transport(n->peer).ops->window(n->peer, to, bulk);
 }
 
 static unsigned formats(void *impl, uint64_t member)
 {
     const struct sim_node *n = impl, *of = sim_node_of(n->sim, member);
+    if (n->peer != NULL)
+        return peer_formats(n->peer, member);
     return of != NULL && of->up && n->runs_met[of->index] == of->generation ? of->options.formats : 0;
 }
 

@@ -17,6 +17,7 @@
 
 #define CUT_POLL_US (10 * MS)
 #define UNACKED_US (15000 * MS) /* then the sender's own side gives up, as uv_net does */
+#define PACKET_BYTES 1500
 #define RETRANSMIT_US (200 * MS)
 
 enum segment_kind { SEGMENT_SYN, SEGMENT_ANSWER, SEGMENT_DATA, SEGMENT_ACK, SEGMENT_END, SEGMENT_RESET };
@@ -101,6 +102,8 @@ static void post(struct stream_end *e, enum segment_kind kind, struct bytes *byt
     g->size = size;
     g->sent_us = s->now_us;
     g->at_us = e->last_us = MAX(e->last_us, s->now_us + delay);
+    if (bytes != NULL && s->net.bytes_per_s != 0)
+        g->at_us = e->last_us += bytes->size * 1000 * MS / s->net.bytes_per_s;
     if (list_empty(&e->inbox))
         arm(e, g->at_us);
     list_push_back(&e->inbox, &g->link);
@@ -304,19 +307,26 @@ static void connect_op(void *impl, struct net_conn *c, const struct net_connect_
     struct sim_node *from = impl, *to = host_of(from->sim, o->address);
     struct sim *s = from->sim;
     struct fake_stream *f = NEW(struct fake_stream);
-    ASSERT(to != NULL);
+    const bool is_there = to != NULL && (to->moved_to[0] == '\0' || strcmp(to->moved_to, o->address) == 0);
     f->sim = s;
     f->window = 1024 + sim_below(s, 64 * 1024);
     if (s->pending_bytes != 0)
         f->window /= 64; /* else pauses are too short for a client to fall behind */
     list_push_back(&s->streams, &f->link);
     end_init(f, 0, from);
-    end_init(f, 1, to);
+    end_init(f, 1, is_there ? to : from);
     f->ends[0].net = c;
     c->impl = &f->ends[0];
     loop_timer_start(&from->env.loop, &f->ends[0].timeout, o->timeout_ms != 0 ? o->timeout_ms : 5000);
-    if (from->up)
+    if (from->up && is_there)
         post(&f->ends[1], SEGMENT_SYN, NULL, 0);
+}
+
+static void post_data(struct stream_end *e, struct slice bytes)
+{
+    const size_t most = e->stream->sim->net.bytes_per_s == 0 ? bytes.size : PACKET_BYTES;
+    for (size_t at = 0; at < bytes.size; at += most)
+        post(e, SEGMENT_DATA, bytes_new(slice_of(bytes.data + at, MIN(most, bytes.size - at))), 0);
 }
 
 /* As one piece or two: what was written together need not arrive together. */
@@ -329,10 +339,9 @@ static void write_op(struct net_conn *c, const struct slice *parts, size_t n)
     for (size_t i = 0; i < n; i++)
         buf_append_slice(&all, parts[i]);
     size_t first = all.size > 1 && !e->stream->sim->net.whole && sim_chance(e->stream->sim, 150) ? 1 + sim_below(e->stream->sim, all.size - 1) : all.size;
-    if (first > 0)
-        post(other(e), SEGMENT_DATA, bytes_new(slice_of(all.data, first)), 0);
+    post_data(other(e), slice_of(all.data, first));
     if (first < all.size)
-        post(other(e), SEGMENT_DATA, bytes_new(slice_of(all.data + first, all.size - first)), 0);
+        post_data(other(e), slice_of(all.data + first, all.size - first));
     e->unacked += all.size;
     update_pending(e);
     buf_release(&all);

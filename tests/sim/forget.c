@@ -59,6 +59,8 @@ static bool follows(const struct sim *s, const struct sim_node *n, const struct 
 void forget_fault(struct sim *s)
 {
     struct sim_node *leader = sim_leader(s);
+    if (s->kind == &sim_kind_peers) /* a new connection can take longer than the member waits for its leader */
+        return;
     if (leader == NULL || !driver_leads(leader->driver) || !follows(s, leader, leader))
         return;
     const struct configuration *c = driver_newest(leader->driver, NULL);

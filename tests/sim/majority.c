@@ -14,11 +14,29 @@ static bool is_majority(struct sim *s, const struct configuration *c)
     return running > configuration_voters(c) / 2;
 }
 
+/* A witness can send all that follows the first entry of its log. */
+static bool can_follow(const struct sim_node *n, const struct sim_node *witness)
+{
+    const struct wal *log = witness->driver->wal;
+    const uint64_t first = wal_first_index(log);
+    return n->driver->applied >= witness->durable.snapshot || first == 1 ||
+           (first <= wal_last_index(log) && stored_holds(n, first, wal_term_of(log, first)));
+}
+
+static bool can_follow_witnesses(const struct sim_node *n, const struct configuration *c)
+{
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        const struct sim_node *witness = sim_node_of(n->sim, m->id);
+        if (m->witness && sim_node_runs(witness) && !can_follow(n, witness))
+            return false;
+    }
+    return true;
+}
+
 /* The running members are a majority of every configuration that may govern, and hold the committed entries. */
 static bool must_serve(struct sim *s)
 {
     const struct configuration *c = causes_committed(s);
-    uint64_t dropped = 0, state = 0;
     bool held = false, has_state = false;
     for (const struct sim_node *n = s->nodes; n < s->nodes + s->members; n++) {
         const struct member *m = configuration_member(c, n->id);
@@ -28,14 +46,9 @@ static bool must_serve(struct sim *s)
         if (current && !is_majority(s, &n->logged.configuration))
             return false;
         held |= current && m->voter;
-        if (m->witness) {
-            dropped = MAX(dropped, n->durable.snapshot);
-        } else if (m->voter) {
-            state = MAX(state, n->driver->applied);
-            has_state = true;
-        }
+        has_state |= m->voter && !m->witness && can_follow_witnesses(n, c);
     }
-    return held && has_state && state >= dropped && is_majority(s, c);
+    return held && has_state && is_majority(s, c);
 }
 
 /* Keeps a random quorum of the voters, and some of the others. */

@@ -35,7 +35,7 @@
 void scenario_start(struct sim *s, uint64_t snapshot_log_bytes, uint64_t trailing_bytes)
 {
     for (size_t i = 0; i < s->members; i++) {
-        s->nodes[i].options.snapshot_log_bytes = snapshot_log_bytes;
+        s->nodes[i].options.snapshot_log_bytes = SIM_PADDING * snapshot_log_bytes;
         s->nodes[i].options.trailing_bytes = trailing_bytes;
         s->nodes[i].options.segment_bytes = 1024 * 1024;
         sim_node_start(&s->nodes[i]);

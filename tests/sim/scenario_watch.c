@@ -72,6 +72,15 @@ static void cut_off(struct sim *s, const struct sim_node *n, uint64_t wait_ms)
     sim_run_until(s, s->now_us + wait_ms * MS);
 }
 
+/* The leader hears nothing for a while, so that a short outage then deposes it. */
+static void use_up_grace(struct sim *s)
+{
+    const struct sim_node *leader = sim_leader(s);
+    for (size_t i = 0; i < s->members && leader != NULL; i++)
+        s->net.blocked[i][leader->index] = true;
+    sim_run_until(s, s->now_us + 600 * MS);
+}
+
 static void heal(struct sim *s)
 {
     memset(s->net.blocked, 0, sizeof s->net.blocked);
@@ -107,6 +116,7 @@ void scenario_watch_leader(struct sim *s)
     store_load_quiet(s);
     observer_start(&o, s);
 
+    use_up_grace(s);
     cut_off(s, NULL, 650);
     heal(s);
     if (s->elections < 2 || o.connections != 1)

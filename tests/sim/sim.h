@@ -16,6 +16,7 @@
 #define SIM_MEMBERS_MAX 24 /* that ever were; 5 at the beginning at most */
 #define SIM_CLIENTS_MAX 8
 #define SIM_HOSTS_MAX (SIM_MEMBERS_MAX + SIM_CLIENTS_MAX)
+#define SIM_PADDING 32ull /* a small entry takes about so many times its size on disk */
 #define MS 1000ull /* virtual time is in microseconds */
 
 struct sim;
@@ -105,9 +106,18 @@ struct fake_net {
     bool blocked[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* from, to */
     unsigned loss_permille, copy_permille;
     uint64_t delay_min_us, delay_max_us;
+    uint64_t bytes_per_s; /* of each direction of a stream; 0: unlimited */
     bool whole; /* what is written to a stream together arrives together */
 };
 struct transport fake_net_transport(struct sim_node *n);
+
+/* peers.c: the registers, with the real connections between members in place of fake_net's messages */
+extern const struct sim_kind sim_kind_peers;
+void peers_move(struct sim *s); /* a member restarts at another address */
+void peers_follow(struct sim *s);
+
+/* lasting.c */
+void lasting_run(struct sim *s); /* after the cluster has converged */
 
 /* fake_stream.c: connections of clients, and of members that forward. Addresses are "sim:ID". */
 struct net fake_stream_net(struct sim_node *n);
@@ -157,6 +167,8 @@ struct sim_node {
     uint64_t stored, snapshot; /* the newest entry it ever had on its disk, and the newest that a snapshot of it covers */
     struct apply *apply;   /* of the store's kind, as what follows */
     struct server *server;
+    struct peer *peer;     /* of peers.c */
+    char moved_to[MEMBER_TEXT_MAX]; /* the only address at which it is reached; empty: any with its port */
     struct net_listener *listener;
     struct deferred listener_closed;
     bool disk_full;

@@ -10,7 +10,7 @@
 #define HEAL_MS 20000
 
 struct swarm {
-    unsigned crash_permille, cut_permille, pause_permille, slow_permille, member_permille;
+    unsigned crash_permille, cut_permille, pause_permille, slow_permille, member_permille, move_permille;
     uint64_t every_us;
 };
 
@@ -52,6 +52,9 @@ static void fault(struct sim *s, const struct swarm *w)
         struct fake_disk *d = &s->nodes[sim_below(s, s->members)].disk;
         d->latency_max_us = sim_chance(s, 500) ? 1500 : 1500 + sim_below(s, 200 * MS);
     }
+    if (sim_chance(s, w->move_permille))
+        peers_move(s);
+    peers_follow(s);
     if (w->member_permille > 0) {
         membership_follow(s);
         if (sim_chance(s, w->member_permille))
@@ -100,8 +103,8 @@ static void configure(struct sim *s, struct swarm *w)
         struct driver_options *o = &s->nodes[i].options;
         o->segment_bytes = (4 + sim_below(s, 28)) * 4096;
         o->cache_bytes = sim_chance(s, 300) ? 2000 : 0;
-        o->snapshot_log_bytes = sim_chance(s, 300) ? 1 << 30 : 2000 + sim_below(s, 40000);
-        o->trailing_bytes = 1 + sim_below(s, 20000);
+        o->snapshot_log_bytes = sim_chance(s, 300) ? 1 << 30 : SIM_PADDING * (2000 + sim_below(s, 40000));
+        o->trailing_bytes = 1 + sim_below(s, SIM_PADDING * 20000);
         o->append_bytes = o->inflight_bytes = inflight[sim_below(s, ARRAY_LEN(inflight))];
         o->batch_bytes = s->options.seed / 3 % 3 == 0 ? 200 : 0; /* appends then span batches */
         o->piece_bytes = 100 + sim_below(s, 2000);
@@ -112,6 +115,11 @@ static void configure(struct sim *s, struct swarm *w)
         w->crash_permille /= 8;
         w->cut_permille /= 8;
         w->pause_permille /= 8;
+    }
+    if (!s->options.store && !s->options.fixed && sim_chance(s, 200)) {
+        s->kind = &sim_kind_peers;
+        s->net.loss_permille /= 8; /* each loss stalls a whole stream */
+        w->move_permille = (unsigned)sim_below(s, 100);
     }
     aim_configure(s);
     s->refusing = true;
@@ -173,6 +181,7 @@ void swarm_run(struct sim *s)
         sim_run_until(s, s->now_us + 50 * MS);
         if (s->violation[0] == '\0')
             membership_follow(s);
+        peers_follow(s);
     }
     /* The tally promises only safety. A planted fault may stop every leader, or hide a learner from it. */
     if (!sim_converged(s) && (s->stopped > 0 || (sim_leader(s) != NULL && sim_leader(s)->misconfigured)))
@@ -183,4 +192,6 @@ void swarm_run(struct sim *s)
         check_converged(s);
     if (s->violation[0] == '\0' && s->options.archive)
         store_archive_finish(s);
+    if (s->violation[0] == '\0' && !s->options.store && !s->options.stops && sim_chance(s, 150))
+        lasting_run(s);
 }

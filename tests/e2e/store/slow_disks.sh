@@ -1,22 +1,72 @@
 #!/usr/bin/env bash
-# Three members whose syncs are all slow replace a leader that restarts. The arguments are delays in milliseconds.
+# Three members whose syncs are all slow replace a leader that restarts, no later than three members of etcd do.
+# Both have their default settings. The arguments are delays in milliseconds.
 # check-all: store
+# release build: it compares times
 cd "$(dirname "$0")/../../.." || exit
 port=24760
 . tests/e2e/lib/joined.bash
+store_flags=()
+limit_s=40
 
-etcd_client_writes() { etcdctl --endpoints "$(client_address 2)" --command-timeout 20s put key value &>/dev/null; }
+first_write_ms() { python3 tests/support/first_write.py "$1" $limit_s; } # address
+
+time_raftstore() { # delay; sets $own_ms
+    local i
+    launch 1 2 3
+    serves 1 2 3
+    lead 1
+    first_write_ms "$(client_address 2)" >/dev/null
+
+    for i in 1 2 3; do disk $i slow "$1"; done
+    stop 1
+    launch 1
+    own_ms=$(first_write_ms "$(client_address 2)")
+}
+
+launch_etcd() { # member, a command that runs it…
+    local peer client
+    peer=http://$(peer_address "$1") client=http://$(client_address "$1")
+    "${@:2}" etcd --name "$(first_id "$1")" --data-dir "$dir/m$1" --initial-cluster "${members//=/=http://}" \
+        --listen-peer-urls "$peer" --initial-advertise-peer-urls "$peer" \
+        --listen-client-urls "$client" --advertise-client-urls "$client" >>"$dir/m$1.log" 2>&1 &
+    pids[m$1]=$!
+}
+find_etcd_leader() { # sets $leader
+    for leader in 1 2 3; do
+        [[ $(curl -s --noproxy '*' "http://$(client_address $leader)/metrics") != *$'\netcd_server_is_leader 1'* ]] ||
+            return 0
+    done
+    return 1
+}
+
+# Go bypasses libc, so strace delays etcd's syncs. It ends with its process.
+time_etcd() { # delay; sets $etcd_ms
+    local i leader slowly=(strace -f -o /dev/null -e 'trace=fsync,fdatasync')
+    slowly+=(-e "inject=fsync,fdatasync:delay_enter=${1}ms")
+    for i in 1 2 3; do launch_etcd $i; done
+    for i in 1 2 3; do (($(first_write_ms "$(client_address $i)") < limit_s * 1000)) || fail "etcd does not start"; done
+    until_true 30 "etcd has a leader" find_etcd_leader
+
+    for i in 1 2 3; do
+        [ $i != "$leader" ] || continue
+        "${slowly[@]}" -p "${pids[m$i]}" 2>"$dir/strace$i.log" &
+        until_true 30 "strace attaches" grep -qs attached "$dir/strace$i.log"
+    done
+    stop "$leader"
+    launch_etcd "$leader" "${slowly[@]}" -D --seccomp-bpf
+    etcd_ms=$(first_write_ms "$(client_address $((leader % 3 + 1)))")
+}
 
 [ $# -gt 0 ] || set -- 450 800 2000
 for delay_ms in "$@"; do
     founders 3
-    launch 1 2 3
-    serves 1 2 3
-    lead 1
-    for i in 1 2 3; do disk $i slow "$delay_ms"; done
-    stop 1
-    launch 1
-    began=$SECONDS
-    until_true 60 "a write with syncs of $delay_ms ms" etcd_client_writes
-    ok "syncs of $delay_ms ms: a write succeeded after $((SECONDS - began)) s, in term $(field 2 term)"
+    time_raftstore "$delay_ms"
+    ((own_ms < limit_s * 1000)) || fail "syncs of $delay_ms ms: no write within $limit_s s"
+
+    founders 3
+    time_etcd "$delay_ms"
+    result="syncs of $delay_ms ms: writes resume after $own_ms ms, and etcd's after $etcd_ms ms (limit: $limit_s s)"
+    ((own_ms <= etcd_ms)) || fail "$result"
+    ok "$result"
 done
