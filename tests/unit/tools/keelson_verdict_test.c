@@ -82,6 +82,22 @@ static void disks(void **state UNUSED)
     json_doc_free(f.d);
 }
 
+static void delays(void **state UNUSED)
+{
+    struct health_probe f = healthy(3);
+    f.delays[1].sync_ms = f.delays[2].round_trip_ms[0] = 199;
+    check(&f, NULL, NULL);
+
+    f.delays[1].sync_ms = 450;
+    check(&f, "the disk of the master h2 is slow: a sync takes 450 ms\n", "link");
+
+    f.delays[2].round_trip_ms[0] = 600;
+    check(&f, "the link between the masters h1 and h3 is slow: a round trip takes 600 ms\n", "and h2");
+    f.delays[0].round_trip_ms[2] = 610;
+    check(&f, "h1 and h3 is slow: a round trip takes 610 ms\n", "h3 and h1");
+    json_doc_free(f.d);
+}
+
 static void backups(void **state UNUSED)
 {
     struct health_probe f = healthy(3);
@@ -140,7 +156,8 @@ static void rotation_and_nodes(void **state UNUSED)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum), cmocka_unit_test(disks), cmocka_unit_test(backups),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum),        cmocka_unit_test(disks),
+                                       cmocka_unit_test(delays),        cmocka_unit_test(backups),
                                        cmocka_unit_test(other_masters), cmocka_unit_test(rotation_and_nodes)};
     return RUN_TESTS(tests);
 }

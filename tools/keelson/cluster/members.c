@@ -8,6 +8,7 @@
 #include "common/uv/uv_env.h"
 #include "raftstore/client.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/store_delays.h"
 
 #define REQUEST_MS 2000
 #define CHANGE_MS 10000
@@ -121,7 +122,7 @@ static void on_status(struct store_call *call, int status, const struct err *why
     over(q->request.batch);
 }
 
-static void look_at_each(struct batch *a, struct members_state *ret)
+static void look_at_each(struct batch *a, unsigned timeout_ms, struct members_state *ret)
 {
     struct state_request each[STORE_MEMBERS_MAX];
     uint64_t most = 0;
@@ -130,7 +131,7 @@ static void look_at_each(struct batch *a, struct members_state *ret)
         each[i].member = &ret->list[i];
         each[i].cluster = ret->cluster;
         each[i].term = each[i].needed = 0;
-        store_status(each[i].request.client, &each[i].request.call, REQUEST_MS);
+        store_status(each[i].request.client, &each[i].request.call, timeout_ms);
     }
     run(a);
     for (size_t i = 0; i < ret->count; i++) {
@@ -146,6 +147,27 @@ static void look_at_each(struct batch *a, struct members_state *ret)
         ret->list[i].leads = ret->list[i].leads && each[i].term == ret->term;
         ret->list[i].lag = ret->list[i].responds ? most - ret->list[i].applied : 0;
     }
+}
+
+/* A silent member gets more time if the store at `address` knows its link to be slow. */
+static void look_patiently(struct batch *a, const char *address, struct members_state *ret)
+{
+    look_at_each(a, REQUEST_MS, ret);
+
+    bool all_respond = true;
+    for (size_t i = 0; i < ret->count; i++)
+        all_respond &= ret->list[i].responds;
+    if (all_respond)
+        return;
+
+    const struct store_delays delays = store_delays_fetch(ret, address, a->tls, REQUEST_MS);
+    unsigned more_ms = 0;
+    for (size_t i = 0; i < ret->count; i++)
+        if (!ret->list[i].responds)
+            more_ms = MAX(more_ms, store_delays_allowance_ms(delays.round_trip_ms[i]));
+
+    if (more_ms > 0)
+        look_at_each(a, REQUEST_MS + more_ms, ret);
 }
 
 static int batch_open(const struct cluster *c, struct batch *ret, struct err *reterr)
@@ -178,7 +200,7 @@ int members_fetch_at(const struct cluster *c, const char *address, struct member
     end(&a, &q.request, 1);
     rv = q.request.status;
     if (rv == 0)
-        look_at_each(&a, ret);
+        look_patiently(&a, address, ret);
     else
         (void)err_set(reterr, rv, "%s", q.request.err.message);
     batch_close(&a);

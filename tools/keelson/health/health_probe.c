@@ -11,7 +11,7 @@
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/pki/rotation.h"
 
-#define REQUEST_MS 2000
+#define REQUEST_MS 8000 /* only members that have just responded are asked, so a late one is slow */
 
 /* Each member reports only its own alarms, through etcd's API. A member that refuses the request has none here. */
 static struct member_alarms alarms_of(const struct member_state *m, struct tls *tls, struct json_doc *d)
@@ -54,8 +54,10 @@ static void collect_store(const struct cluster *c, struct health_probe *f)
     for (size_t i = 0; i < f->masters.count; i++) {
         const struct member_state *m = &f->masters.list[i];
         led |= m->leads;
-        if (tls != NULL && m->responds)
-            f->alarms[i] = alarms_of(m, tls, f->d);
+        if (tls == NULL || !m->responds)
+            continue;
+        f->alarms[i] = alarms_of(m, tls, f->d);
+        f->delays[i] = store_delays_fetch(&f->masters, m->address, tls, REQUEST_MS);
     }
     tls_unref(tls);
     if (!led)

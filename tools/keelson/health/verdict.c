@@ -13,6 +13,8 @@
 #include "tools/keelson/pki/certificates.h"
 
 #define BEHIND_MAX 10000 /* log entries */
+#define SLOW_SYNC_MS 200
+#define SLOW_ROUND_TRIP_MS 200
 #define BACKUP_GRACE_S 300
 #define NODES_NAMED_MAX 10
 #define REMEDY_FREE_SPACE "free disk space on %s, for example by deleting logs or old backups"
@@ -118,6 +120,26 @@ static void judge_master(const struct health_probe *f, size_t at, bool quorum, c
                           m->name));
 }
 
+static void judge_delays(const struct health_probe *f, size_t at, const struct verdict *v)
+{
+    const struct member_state *list = f->masters.list;
+
+    if (f->delays[at].sync_ms >= SLOW_SYNC_MS)
+        report(v,
+               mem_printf("the disk of the master %s is slow: a sync takes %" PRIu64 " ms", list[at].name,
+                          f->delays[at].sync_ms),
+               mem_strdup("stop other work on that disk, or move the store to a faster one"));
+
+    for (size_t other = at + 1; other < f->masters.count; other++) {
+        const uint64_t ms = MAX(f->delays[at].round_trip_ms[other], f->delays[other].round_trip_ms[at]);
+        if (ms >= SLOW_ROUND_TRIP_MS)
+            report(v,
+                   mem_printf("the link between the masters %s and %s is slow: a round trip takes %" PRIu64 " ms",
+                              list[at].name, list[other].name, ms),
+                   mem_strdup("check that network for congestion, and both hosts for a lack of CPU time"));
+    }
+}
+
 /* Returns false if the store cannot accept writes for lack of members. */
 static bool judge_store(const struct health_probe *f, const struct verdict *v)
 {
@@ -131,8 +153,10 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
     }
     if (!quorum)
         lost_quorum(f, n, v);
-    for (size_t i = 0; i < f->masters.count; i++)
+    for (size_t i = 0; i < f->masters.count; i++) {
         judge_master(f, i, quorum, v);
+        judge_delays(f, i, v);
+    }
     const char *needed = member_needed(&f->masters);
     if (needed != NULL)
         report(v, mem_printf("writes are blocked until %s is back: only that master has the latest entries", needed),

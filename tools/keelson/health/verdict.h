@@ -9,6 +9,7 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/api.h"
 #include "tools/keelson/cluster/members.h"
+#include "tools/keelson/cluster/store_delays.h"
 
 #define REMEDY_RESTART_SUPERVISOR "keelson stop balance && keelson start balance"
 
@@ -24,6 +25,7 @@ struct health_probe {
     bool disk_is_full; /* that of this host's store */
     struct members_state masters;
     struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
+    struct store_delays delays[STORE_MEMBERS_MAX];  /* likewise */
     struct err write;         /* why the store refuses writes; code 0: it accepts them, or was not asked */
     struct err api;           /* why the API does not respond; code 0: it does, or was not asked */
     struct json_doc *d;       /* holds the following, each NULL if it is absent or unknown */
