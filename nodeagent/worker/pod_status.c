@@ -297,12 +297,13 @@ static void put_ready_conditions(struct builder *b, struct json *conditions, con
     buf_release(&gates);
 }
 
+static const char *const own_types[] = {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled",
+                                        "PodResizePending", "PodResizeInProgress", "AllContainersRestarting"};
+
 static bool is_own(struct slice type)
 {
-    static const char *const own[] = {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled",
-                                       "PodResizePending", "PodResizeInProgress", "AllContainersRestarting"};
-    for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        if (slice_is(type, own[i]))
+    for (size_t i = 0; i < ARRAY_LEN(own_types); i++)
+        if (slice_is(type, own_types[i]))
             return true;
     return false;
 }
@@ -457,4 +458,41 @@ struct json *pod_status_build(const struct pod_status_options *o, struct json_do
     put_pod_resources(&b, status);
     json_set_str(d, status, "qosClass", pod_qos_text(o->pod->qos));
     return status;
+}
+
+/* --- the patch --- */
+
+static struct json *add_directive(struct json_doc *d, struct json *list, const char *directive)
+{
+    struct json *element = json_new_object(d);
+    json_set_str(d, element, "$patch", directive);
+    json_append(list, element);
+    return element;
+}
+
+static void clear_absent_fields(struct json_doc *d, struct json *condition)
+{
+    static const char *const fields[] = {"reason", "message", "observedGeneration"};
+    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
+        if (json_get(condition, fields[i]) == NULL)
+            json_set(d, condition, fields[i], json_new_null(d));
+}
+
+void pod_status_to_patch(struct json_doc *d, struct json *status)
+{
+    struct json *conditions = json_get(status, "conditions");
+    for (struct json_iterator i = json_iterate(conditions); json_next(&i);) {
+        if (is_own(json_string_at(i.value, "type")) || slice_is(json_string_at(i.value, "reason"), "TerminationByKubelet"))
+            clear_absent_fields(d, i.value);
+        else
+            json_iterator_remove(&i);
+    }
+
+    for (size_t i = 0; i < ARRAY_LEN(own_types); i++)
+        if (condition_find(status, own_types[i]) == NULL)
+            json_set_str(d, add_directive(d, conditions, "delete"), "type", own_types[i]);
+
+    add_directive(d, json_get(status, "hostIPs"), "replace");
+    if (json_get(status, "podIPs") != NULL)
+        add_directive(d, json_get(status, "podIPs"), "replace");
 }

@@ -27,4 +27,8 @@ struct json *pod_status_build(const struct pod_status_options *o, struct json_do
 unsigned pod_status_last_attempts(const struct pod *p, const struct pod_observed *o, size_t index);
 const char *pod_exit_reason(const struct runtime_exit *exit); /* of the state `terminated`, such as "OOMKilled" */
 
+/* Turns a built status into a strategic merge patch. It leaves out the conditions of others, which may have changed since
+ * the agent has seen the pod. */
+void pod_status_to_patch(struct json_doc *d, struct json *status);
+
 #endif

@@ -241,6 +241,24 @@ static void status_build(struct pod_worker *w, struct buf *out)
     json_doc_free(d);
 }
 
+static void status_send(struct pod_worker *w, const char *path)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *body = NULL;
+    struct buf patch = {0};
+
+    if (json_parse(d, buf_slice(&w->sending), &body, NULL) == 0) {
+        pod_status_to_patch(d, json_get(body, "status"));
+        json_print(body, &patch);
+        kube_patch(w->o->client, &w->write, path, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
+    } else { /* a runtime's message is not UTF-8, which the API server decides on */
+        kube_patch(w->o->client, &w->write, path, KUBE_PATCH_MERGE, buf_slice(&w->sending));
+    }
+
+    buf_release(&patch);
+    json_doc_free(d);
+}
+
 /* A kubelet stops a container and starts its successor between two writes, so that the pod stays Ready. */
 static void hold_status_while_replacing(struct pod_worker *w)
 {
@@ -268,7 +286,7 @@ static void status_write(struct pod_worker *w)
     char *path = kube_path("/api/v1/namespaces/%s/pods/%s/status", w->pod->namespace, w->pod->name);
     w->writing = true;
     w->write = (struct kube_call){.done = on_written, .data = w};
-    kube_patch(w->o->client, &w->write, path, KUBE_PATCH_MERGE, buf_slice(&w->sending));
+    status_send(w, path);
     mem_free(path);
 }
 
