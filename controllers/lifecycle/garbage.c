@@ -289,6 +289,8 @@ static bool read_owners(const struct view *v, struct plan *plan, const char *res
             return false;
         ret->staying += s == OWNER_STAYS;
         ret->waiting += s == OWNER_WAITS;
+        if (s == OWNER_WAITS && ret->waiting == 1) /* a second deletion can change its policy to Orphan */
+            plan_premise(plan, r->name, found, "metadata.finalizers");
         if (s == OWNER_STAYS) {
             json_append(ret->left, json_copy(plan->doc, reference));
         } else if (s == OWNER_MISSING) {

@@ -128,6 +128,23 @@ static void a_new_dependent_is_orphaned(void **state UNUSED)
     }
 }
 
+static void an_owner_that_changes_to_orphaning_keeps_its_dependents(void **state UNUSED)
+{
+    const char *blocker = create_owned(&dependents[2], "blocker");
+    const char *owners = TEXT("'ownerReferences':[{'apiVersion':'rbac.authorization.k8s.io/v1','kind':'Role',"
+                              "'name':'owner','uid':'%s','blockOwnerDeletion':true}]",
+                              field_of(OWNER, "metadata.uid"));
+    SEND(TEXT("PATCH %s", blocker), "{'metadata':{'finalizers':['example.com/hold'],%s}}", owners);
+    SEND("DELETE " OWNER, "{'propagationPolicy':'Foreground'}");
+
+    begin_lag("/roles /keelson.io/v1/metadata");
+    SEND("DELETE " OWNER, "{'propagationPolicy':'Orphan'}");
+    SEND("POST " CORE "/configmaps", "{'metadata':{'name':'data',%s}}", owners);
+    end_lag();
+    assert_kept(blocker, false);
+    assert_kept(CORE "/configmaps/data", true);
+}
+
 static void orphaning_outlasts_a_cache_that_does_not_load(void **state UNUSED)
 {
     const struct kind_row *custom = &dependents[ARRAY_LEN(dependents) - 1];
@@ -333,6 +350,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(a_released_dependent_stays),
         CASE(a_new_dependent_is_orphaned),
+        CASE(an_owner_that_changes_to_orphaning_keeps_its_dependents),
         CASE(orphaning_outlasts_a_cache_that_does_not_load),
         CASE(orphaning_is_quick_without_a_lag),
         CASE(an_object_that_changes_constantly_is_collected),
