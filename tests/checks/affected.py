@@ -14,6 +14,7 @@ import sys
 
 LIBRARIES = "common raftstore apiserver controllers scheduler nodeagent netproxy jepsen".split()
 LIBRARIES += ["tests/support", "tests/samples", "tests/sim"]
+CLUSTER_SIM = "tests/sim/cluster"
 
 # The first prefix that matches a file names its scripts in tests/e2e.
 END_TO_END = {
@@ -44,6 +45,7 @@ def sources(directory: str, pattern: str = "*.c") -> list[pathlib.Path]:
 
 def library_sources() -> list[pathlib.Path]:
     found = [path for directory in LIBRARIES for pattern in ("*.c", "*.cc") for path in sources(directory, pattern)]
+    found = [path for path in found if not path.is_relative_to(CLUSTER_SIM)]
     return [path for path in found if not path.name.endswith("main.c") and not path.is_relative_to("jepsen/faults")]
 
 
@@ -52,7 +54,9 @@ def programs() -> dict[str, list[pathlib.Path]]:
     fuzz_main = pathlib.Path("tests/fuzz/main.c")
     found = {f"unit/{path.stem}": [path] for path in sources("tests/unit", "*_test.c")}
     found |= {f"fuzz/{path.stem}": [path, fuzz_main] for path in sources("tests/fuzz") if path != fuzz_main}
-    return found | {name: sources(f"tests/{name}") for name in ("sim", "explore", "model", "budgets")}
+    found |= {name: sources(f"tests/{name}") for name in ("sim", "explore", "model", "budgets")}
+    found["sim"] = [path for path in found["sim"] if not path.is_relative_to(CLUSTER_SIM)]
+    return found | {"cluster-sim": sources(CLUSTER_SIM) + sources("tools/keelson/balancer")}
 
 
 def objects_of(build: str, paths: list[pathlib.Path]) -> set[str]:

@@ -4,6 +4,7 @@
 
 #include "tests/sim/cluster/invariants.h"
 
+#include "common/kube/fields.h"
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/node_runtime.h"
 #include "tests/sim/cluster/users.h"
@@ -103,6 +104,22 @@ static bool loses_definition(UNUSED const struct record *r)
     return is_going(record_named("CustomResourceDefinition", "", SLICE("widgets.example.com")));
 }
 
+/* A user can change the owner's policy while the collector's request is in flight. */
+static bool was_awaited(const struct record *r)
+{
+    const struct json *reference = json_element(json_at(r->json, "metadata.ownerReferences"), 0);
+    const struct record *owner = record_with_uid(json_string_at(reference, "uid"));
+    if (owner == NULL)
+        return false;
+
+    FOR_EACH_VERSION(v, owner, MAX(faults_cache_horizon(), r->created_us))
+    {
+        if (json_has(json_at(v->json, "metadata.finalizers"), "foregroundDeletion"))
+            return true;
+    }
+    return false;
+}
+
 static bool has_controller(const struct record *r) { return record_controller(r) != NULL; }
 
 static bool is_scaled_to_zero(const struct record *r)
@@ -142,6 +159,7 @@ static const struct {
 } reasons[] = {
     {NULL, loses_namespace},
     {NULL, record_is_garbage},
+    {NULL, was_awaited},
     {"Pod", is_outdated},
     {"Pod", is_on_tainted_node},
     {"Pod", is_preempted},

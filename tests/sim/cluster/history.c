@@ -121,8 +121,7 @@ static void report_stuck(struct shortfall s)
 
 static bool settle(void)
 {
-    const uint64_t begin_us = world_now();
-    uint64_t changed_us = begin_us;
+    uint64_t begin_us = world_now(), changed_us = begin_us;
     struct shortfall last = {0};
 
     while (world_pass(LOOK_US)) {
@@ -132,6 +131,8 @@ static bool settle(void)
 
         if (!is_same(now, last))
             changed_us = world_now();
+        if (record_is(now.record, "Namespace")) /* its content only shrinks */
+            begin_us = changed_us;
         last = now;
 
         const uint64_t patience_us = record_is(now.record, "Job") ? JOB_STUCK_US : STUCK_US;

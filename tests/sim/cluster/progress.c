@@ -196,8 +196,23 @@ static const struct {
     {"CustomResourceDefinition", want_definition},
 };
 
+/* Its objects go one by one, which can take long on a slow store. Each of them is progress. */
+static const char *want_removal(const struct record *namespace)
+{
+    size_t left = 0;
+    for (const struct record *r = records_all(); r != NULL; r = r->next_of_all)
+        left += r->gone_us == 0 && strcmp(r->namespace, namespace->name) == 0;
+    return TEXT("is still terminating, with %zu objects", left);
+}
+
 struct shortfall progress_shortfall(void)
 {
+    FOR_EACH(namespace, "Namespace")
+    {
+        if (is_terminating(namespace->json))
+            return (struct shortfall){namespace, want_removal(namespace)};
+    }
+
     for (const struct record *r = records_all(); r != NULL; r = r->next_of_all) {
         for (size_t i = 0; r->gone_us == 0 && i < ARRAY_LEN(wants); i++) {
             const char *what = wants[i].kind == NULL || record_is(r, wants[i].kind) ? wants[i].shortfall(r) : NULL;

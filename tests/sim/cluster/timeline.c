@@ -73,14 +73,18 @@ static void print_value(const char *name, const struct json *value, struct buf *
     buf_release(&text);
 }
 
-static void print_conditions(const struct json *old_status, const struct json *conditions, struct buf *out)
+static void print_conditions(const struct json *old_status, const struct json *new_status, struct buf *out)
 {
-    struct json_iterator i = json_iterate(conditions);
+    struct json_iterator i = json_iterate(json_get(new_status, "conditions"));
     while (json_next(&i)) {
         const char *type = json_string_at(i.value, "type").data, *status = json_string_at(i.value, "status").data;
         if (!field_is(condition_find(old_status, type), "status", status))
             buf_printf(out, " %s=%s", type, status);
     }
+
+    for (i = json_iterate(json_get(old_status, "conditions")); json_next(&i);)
+        if (condition_find(new_status, json_string_at(i.value, "type").data) == NULL)
+            print_value(json_string_at(i.value, "type").data, NULL, out);
 }
 
 static void print_changes(const struct json *before, const struct json *after, struct buf *out)
@@ -92,7 +96,7 @@ static void print_changes(const struct json *before, const struct json *after, s
             continue;
 
         if (slice_is(i.key, "conditions"))
-            print_conditions(before, i.value, out);
+            print_conditions(before, after, out);
         else if (json_type(i.value) == JSON_OBJECT)
             print_changes(old, i.value, out);
         else

@@ -1,5 +1,5 @@
 /* All controllers beside an apiserver in virtual time, while answers are lost, watches are cut, others write to the
- * same objects, and leaders crash. workloads_sim_test.c judges what becomes of pods; here each subject judges other
+ * same objects, and leaders crash. tests/sim/cluster judges what becomes of pods; here each subject judges other
  * controllers: always, by the history that watches tell, and in the end, when all has settled. The test plays the user,
  * the nodes and whoever else has a part. */
 #include "tests/unit/controllers/sim/controllers_sim.h"
