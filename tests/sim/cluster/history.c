@@ -16,9 +16,8 @@
 #include "tests/sim/cluster/timeline.h"
 #include "tests/sim/cluster/users.h"
 
-#define STUCK_US (6 * MINUTE)      /* above a container's longest backoff */
-#define JOB_STUCK_US (12 * MINUTE) /* above a Job's */
-#define SETTLE_US (30 * MINUTE)
+#define STUCK_US (18 * MINUTE) /* a controller's backoff reaches 1000 seconds, as in Kubernetes */
+#define SETTLE_US (60 * MINUTE)
 #define QUIET_US (60 * SECOND)
 #define LOOK_US (5 * SECOND)
 #define AUDIT_US (15 * SECOND)
@@ -135,8 +134,7 @@ static bool settle(void)
             begin_us = changed_us;
         last = now;
 
-        const uint64_t patience_us = record_is(now.record, "Job") ? JOB_STUCK_US : STUCK_US;
-        if (world_now() > changed_us + patience_us || world_now() > begin_us + SETTLE_US)
+        if (world_now() > changed_us + STUCK_US || world_now() > begin_us + SETTLE_US)
             report_stuck(now);
     }
     return false;
