@@ -158,6 +158,16 @@ static bool remains_remove(const char *directory)
     return true;
 }
 
+static void members_end(const struct cluster *c, bool nodes)
+{
+    struct err err;
+    for (size_t i = c->member_count; i > 0; i--) {
+        const struct member *m = &c->members[i - 1];
+        if ((m->kind == MEMBER_NODE) == nodes && member_end(c, m, nodes ? SIGKILL : SIGTERM, true, &err) < 0)
+            (void)complain(&err);
+    }
+}
+
 int keelson_down(struct keelson_args a)
 {
     struct cluster c = {0};
@@ -194,12 +204,9 @@ int keelson_down(struct keelson_args a)
         return complain(&err);
     if (c.installed && leave_cluster(&c, break_quorum, delete_volumes ? "down --delete-volumes" : "down", &err) != 0)
         return complain(&err);
-    for (size_t i = c.member_count; i > 0; i--) /* nodes first, so that their agents do not see the masters fail */
-        if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
-            (void)complain(&err);
-    for (size_t i = c.member_count; i > 0; i--)
-        if (c.members[i - 1].kind != MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGTERM, true, &err) < 0)
-            (void)complain(&err);
+    members_end(&c, true); /* first, so that their agents do not see the masters fail */
+    members_end(&c, false);
+    members_end(&c, true); /* a container that an agent was starting enters its cgroup only later */
     network_remove(&c);
     cgroups_remove(&c);
     leftovers(&c, &left);
