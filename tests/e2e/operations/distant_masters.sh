@@ -1,0 +1,81 @@
+#!/usr/bin/env bash
+# check-all: faults
+# Three installed masters with a virtual address keep all their leaders while they are 300 ms apart in each direction.
+# A node keeps its connections behind a delay of 1.3 s. status and doctor name what is slow. Needs root.
+#   MINUTES=10   how long the masters stay apart
+. tests/e2e/lib/lib.sh
+hosts=4
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+
+delay() { # host, milliseconds, destinations
+    nsenter --net="/run/netns/$name-$1" build/release/faults/packets 1 "$2" 0 0 0 1 &
+    helpers+=("$!")
+    until_true 10 "the queue of h$1" on "$1" grep . /proc/net/netfilter/nfnetlink_queue
+    on "$1" iptables -w -t mangle -A POSTROUTING -o eth0 -d "$3" -j NFQUEUE --queue-num 1 --queue-bypass ||
+        fail "delay the packets of h$1"
+}
+heal() { on "$1" iptables -w -t mangle -D POSTROUTING 1 || fail "heal h$1"; }
+leaders() {
+    on 1 curl -sf http://127.0.0.1:2381/metrics | grep '^raftstore_term '
+    kubectl -n kube-system get lease kube-scheduler kube-controller-manager keelson-virtual-address \
+        -o 'jsonpath={range .items[*]}{.spec.holderIdentity} {.spec.acquireTime}{"\n"}{end}'
+    cat "$work"/[123]/logs/*.log | grep -cE '"leading"|released the virtual|the store is lost'
+}
+
+succeeds 1 init --host h1 --virtual-address "$network.100"
+take_lines "$out"
+for i in 2 3; do succeeds $i "${master[@]}" --host h$i; done
+succeeds 4 "${node[@]}" --host h4
+use 1
+until_true 30 "three stores are healthy" stores
+kubectl create configmap moving >/dev/null || fail "the ConfigMap"
+
+step "a hanging webhook"
+python3 -c 'import signal, socket, sys; s = socket.create_server((sys.argv[1], 8443)); signal.pause()' "$network.254" &
+helpers+=("$!")
+until_output 10 "it listens" 8443 ss -Hltn
+kubectl create -f - >/dev/null <<END || fail "the webhook"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: hangs}
+webhooks:
+- name: hangs.example.com
+  clientConfig: {url: "https://$network.254:8443/"}
+  rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [limitranges]}]
+  failurePolicy: Ignore
+  timeoutSeconds: 2
+  sideEffects: None
+  admissionReviewVersions: [v1]
+END
+refuse "status" "the webhook" "$(host 1 status)"
+kubectl create -f - <<<'{"apiVersion": "v1", "kind": "LimitRange", "metadata": {"name": "l"}}' || fail "the write"
+expect "status" "^warning: the webhook hangs.example.com is slow" "$(host 2 status)"
+expect "doctor" "^warning: the webhook hangs.example.com is slow" "$(host 3 doctor)"
+
+step "a node behind a delay of 1.3 s"
+balancer=$(grep -ohE -m 1 'https://127.0.0.1:[0-9]+' "/proc/$(cut -d' ' -f1 "$work/4/pids/node.nodeagent")/cmdline" -a)
+through_balancer() { on 4 "$kubectl_program" --server "$balancer" get --raw "$1"; }
+through_balancer '/api/v1/namespaces?watch=1' >"$work/watch" &
+watch=$!
+helpers+=("$watch")
+until_true 10 "a watch runs" grep -q ADDED "$work/watch"
+delay 4 1300 "$network.0/24"
+for i in 1 2 3 4; do through_balancer /api/v1/namespaces/default >/dev/null || fail "request $i has failed"; done
+until_output 90 "status names the node" "^warning: the link of h4 is slow" host 1 status
+kill -0 "$watch" || fail "the watch has ended"
+out=$(host 4 doctor)
+expect "doctor" "^warning: the link of h4 is slow" "$out"
+refuse "doctor" "does not respond" "$out"
+heal 4
+
+step "masters that are 300 ms apart"
+before=$(leaders)
+expect "the term" "^raftstore_term " "$before"
+for i in 1 2 3; do delay $i 300 "$network.0/30"; done
+for ((n = 0, end = SECONDS + 60 * ${MINUTES:-10}; SECONDS < end; n++)); do write $n || fail "write $n has failed"; done
+echo "  $n writes"
+out=$(host 1 status) || fail "status: $out"
+after=$(leaders)
+[ "$after" = "$before" ] || fail "the leaders have changed from $before to $after"
+for i in 1 2 3; do heal $i; done
