@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # check-all: faults
 # Three installed masters with a virtual address keep all their leaders while they are 300 ms apart in each direction.
-# A node keeps its connections behind a delay of 1.3 s. status and doctor name what is slow. Needs root.
+# A node keeps its connections behind a delay of 1.3 s. A Deployment starts while every sync takes 2 s.
+# status and doctor name what is slow. Needs root.
 #   MINUTES=10   how long the masters stay apart
 . tests/e2e/lib/lib.sh
 hosts=4
@@ -79,3 +80,15 @@ out=$(host 1 status) || fail "status: $out"
 after=$(leaders)
 [ "$after" = "$before" ] || fail "the leaders have changed from $before to $after"
 for i in 1 2 3; do heal $i; done
+
+step "every sync takes 2 s"
+for i in 1 2 3; do # a tracer ends with its store
+    sh jepsen/nemesis/host.bash delay_syncs "$(cut -d' ' -f1 "$work/$i/pids/master.raftstore")" 2000000 || fail strace
+done
+until_output 60 "status names a disk" "^warning: the disk of the master h. is slow" host 1 status
+create() { kubectl create deployment web --image keelson/demo:1 --replicas 2 || kubectl get deployment web; }
+until_true 120 "a Deployment is created" create
+until_output 240 "it is available" 2/2 kubectl get deployment web
+for i in 1 2 3; do
+    kill "$(sed -n 's/^TracerPid:.//p' "/proc/$(cut -d' ' -f1 "$work/$i/pids/master.raftstore")/status")"
+done

@@ -32,5 +32,7 @@ step "a slow disk"
 echo "slow 300" >"$work/disk"
 until_output 60 "status names it" "the disk of the master bravo is slow" reports status
 expect "doctor" "the disk of the master bravo is slow" "$(reports doctor)"
+out=$(host 1 status) || fail "a warning changes the exit code: $out"
 rm "$work/disk"
-until_true 60 "status ends with 0" host 1 status
+is_quick() { out=$(host 1 status) && [[ $out != *"bravo is slow"* ]]; }
+until_true 60 "the warnings end" is_quick

@@ -44,6 +44,7 @@ static void check(const struct health_probe *f, const char *part, const char *ab
     struct buf text = {0};
     buf_append_str(&text, "\n");
     verdict_give(f, &(struct verdict){append, &text});
+    verdict_on_delays(f, &(struct verdict){append, &text});
     if (part == NULL ? text.size > 1 : strstr(text.data, part) == NULL)
         fail_msg("wanted %s, got:%s", part == NULL ? "nothing" : part, text.data);
     if (absent != NULL && strstr(text.data, absent) != NULL)

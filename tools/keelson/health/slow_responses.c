@@ -122,9 +122,23 @@ static void add_webhooks(const struct cluster *c, const struct health_probe *f, 
     buf_release(&metrics);
 }
 
+/* --- all --- */
+
+struct collecting {
+    const struct health_probe *facts;
+    struct json *list;
+};
+
+static void add_delay(void *arg, const char *remedy, const char *problem)
+{
+    const struct collecting *to = arg;
+    add(to->facts, mem_printf("%s; %s", problem, remedy), to->list);
+}
+
 struct json *slow_responses_collect(const struct cluster *c, const struct health_probe *f)
 {
     struct json *list = json_new_array(f->d);
+    verdict_on_delays(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
     if (slow_responses_here(c))
         add_link(f, slice_str(f->host), list);
     add_nodes(f, list);

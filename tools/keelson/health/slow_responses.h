@@ -1,4 +1,4 @@
-/* Names the webhooks and the hosts' links that have been slow recently, for `keelson status` and `keelson doctor`. They
+/* Names the disks, links and webhooks that have been slow recently, for `keelson status` and `keelson doctor`. They
  * are warnings instead of problems, because the cluster works. */
 #ifndef TOOLS_KEELSON_HEALTH_SLOW_RESPONSES_H
 #define TOOLS_KEELSON_HEALTH_SLOW_RESPONSES_H

@@ -140,6 +140,12 @@ static void judge_delays(const struct health_probe *f, size_t at, const struct v
     }
 }
 
+void verdict_on_delays(const struct health_probe *f, const struct verdict *v)
+{
+    for (size_t i = 0; i < f->masters.count; i++)
+        judge_delays(f, i, v);
+}
+
 /* Returns false if the store cannot accept writes for lack of members. */
 static bool judge_store(const struct health_probe *f, const struct verdict *v)
 {
@@ -153,10 +159,8 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
     }
     if (!quorum)
         lost_quorum(f, n, v);
-    for (size_t i = 0; i < f->masters.count; i++) {
+    for (size_t i = 0; i < f->masters.count; i++)
         judge_master(f, i, quorum, v);
-        judge_delays(f, i, v);
-    }
     const char *needed = member_needed(&f->masters);
     if (needed != NULL)
         report(v, mem_printf("writes are blocked until %s is back: only that master has the latest entries", needed),

@@ -50,5 +50,7 @@ void verdict_give(const struct health_probe *f, const struct verdict *v);
 /* Judges only the nodes, or only the report of this host (report.h), which may not be published yet. */
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v);
 void verdict_on_report(const char *host, const struct json *report, int64_t now_s, const struct verdict *v);
+/* Reports the masters' slow disks and links, which verdict_give does not count as problems. */
+void verdict_on_delays(const struct health_probe *f, const struct verdict *v);
 
 #endif
