@@ -525,7 +525,8 @@ void pod_fetch_start(struct pod_fetch *f, struct env *env, struct shared_objects
     f->next = 0;
     f->budget = (struct work_budget){.bytes = POD_BUDGET_BYTES / 2};
     f->late = f->canceled = false;
-    f->ticket = shared_objects_ticket(objects);
+    if (f->ticket == 0)
+        f->ticket = shared_objects_ticket(objects);
     d->first_ticket = before != NULL ? before->first_ticket : f->ticket;
 
     timer_init(&f->timer, on_late);

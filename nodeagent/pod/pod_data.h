@@ -92,7 +92,7 @@ struct pod_fetch {
     struct shared_objects *objects;
     const struct pod *pod;
     struct pod_data *before;
-    uint64_t ticket;
+    uint64_t ticket; /* the caller sets 0 for a new one, or leaves the last fetch's to accept its results again */
     struct object_waiter waiter;
     struct timer timer;
     size_t next;

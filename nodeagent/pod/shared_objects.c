@@ -1,7 +1,9 @@
 /* Shared copies of API objects; see shared_objects.h.
  *
  *   idle ──▶ checking the version ──(outdated)──▶ downloading ──▶ idle
- *     └──────────────(no copy, or no version)─────────▲ */
+ *     └──────────────(no copy, or no version)─────────▲
+ *
+ * For readers that come during a download, a side check runs beside it. It saves them a round trip afterwards. */
 #include "common/base.h"
 #include "nodeagent/pod/shared_objects.h"
 
@@ -22,6 +24,10 @@ struct shared_object {
     uint64_t wanted, content_wanted; /* the newest tickets of all readers, and of those that allow a download */
     struct kube_call call;
     uint64_t sent, sent_ms; /* sent: the newest ticket when the call started */
+
+    struct kube_call side_call;
+    uint64_t side_sent, side_ticket; /* of the last side check, and of the one that returned `side_version` */
+    char *side_version;
 
     uint64_t settled, confirmed; /* `sent` of the last result, and of the last successful one */
     struct err *failure;         /* of the last result; NULL: none */
@@ -51,12 +57,15 @@ static void set_copy(struct shared_object *o, struct object_copy *copy)
     o->is_outdated = false;
 }
 
-static void object_free(struct shared_object *o)
+static void free_if_idle(struct shared_object *o)
 {
     ASSERT(list_empty(&o->waiters));
+    if (is_calling(o) || o->side_call.impl != NULL)
+        return;
 
     object_copy_unref(o->copy);
     mem_free(o->failure);
+    mem_free(o->side_version);
     mem_free(o->key);
     mem_free(o->path);
     mem_free(o);
@@ -73,10 +82,26 @@ static void wake_waiters(struct shared_object *o)
     }
 }
 
+static struct slice version_of(const struct object_copy *c)
+{
+    return json_string_at(c->tree, "metadata.resourceVersion");
+}
+
+static void apply_side_check(struct shared_object *o)
+{
+    if (o->side_ticket <= o->settled || o->failure != NULL || o->copy == NULL || o->is_outdated)
+        return;
+
+    if (slice_is(version_of(o->copy), o->side_version)) {
+        o->settled = o->confirmed = o->side_ticket;
+        wake_waiters(o);
+    }
+}
+
 static void settle(struct shared_object *o, int status, const struct err *why)
 {
     if (o->holders == 0) {
-        object_free(o);
+        free_if_idle(o);
         return;
     }
 
@@ -93,6 +118,7 @@ static void settle(struct shared_object *o, int status, const struct err *why)
     if (status == ERR_NOT_FOUND || status == ERR_FORBIDDEN) /* no other error says anything about the object */
         set_copy(o, NULL);
 
+    apply_side_check(o);
     wake_waiters(o);
     if (status != ERR_CANCELED) /* the client is closing */
         advance(o);
@@ -122,34 +148,46 @@ static void on_downloaded(struct kube_call *call, int status, struct slice body,
         settle(o, status, why);
 }
 
-static struct slice version_of(const struct object_copy *c)
-{
-    return json_string_at(c->tree, "metadata.resourceVersion");
-}
-
-static bool is_current(const struct object_copy *c, struct slice table)
+static struct slice version_in(struct slice table)
 {
     static const char *const paths[] = {"metadata.resourceVersion"};
     struct slice version;
-    return json_pick(table, paths, 1, &version, NULL) == 0 && slice_equal(json_unquoted(version), version_of(c));
+    return json_pick(table, paths, 1, &version, NULL) == 0 ? json_unquoted(version) : SLICE("");
 }
 
 static void on_checked(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct shared_object *o = container_of(call, struct shared_object, call);
 
-    o->is_outdated = status == 0 && !is_current(o->copy, body);
+    o->is_outdated = status == 0 && !slice_equal(version_in(body), version_of(o->copy));
     if (o->is_outdated)
         advance(o);
     else
         settle(o, status, why);
 }
 
-static void check(struct shared_object *o)
+/* After a failure, the ordinary check follows the download. */
+static void on_side_checked(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct shared_object *o = container_of(call, struct shared_object, side_call);
+    (void)why;
+
+    if (o->holders == 0) {
+        free_if_idle(o);
+    } else if (status == 0 && version_in(body).size > 0) {
+        mem_free(o->side_version);
+        o->side_version = mem_slice_dup(version_in(body));
+        o->side_ticket = o->side_sent;
+        apply_side_check(o);
+        advance(o);
+    }
+}
+
+static void check(struct shared_object *o, struct kube_call *call)
 {
     char *path = mem_printf("%s" CHECK_QUERY, o->path);
-    o->call = (struct kube_call){.done = on_checked, .accept = CHECK_ACCEPT};
-    kube_get(o->all->client, &o->call, path);
+    *call = (struct kube_call){.done = call == &o->call ? on_checked : on_side_checked, .accept = CHECK_ACCEPT};
+    kube_get(o->all->client, call, path);
     mem_free(path);
 }
 
@@ -162,17 +200,28 @@ static void download(struct shared_object *o)
         kube_get(o->all->client, &o->call, o->path);
 }
 
+static void check_beside_download(struct shared_object *o)
+{
+    if (o->side_call.impl != NULL || o->wanted <= MAX(o->sent, o->side_sent))
+        return;
+
+    o->side_sent = o->all->ticket;
+    check(o, &o->side_call);
+}
+
 static void advance(struct shared_object *o)
 {
     const bool may_be_current =
         o->source.is_versioned && o->copy != NULL && !o->is_outdated && version_of(o->copy).size > 0;
+    if (is_calling(o) && o->source.is_versioned && !may_be_current)
+        check_beside_download(o);
     if (is_calling(o) || o->settled >= (may_be_current ? o->wanted : o->content_wanted))
         return;
 
     o->sent = o->all->ticket;
     o->sent_ms = clock_monotonic_ms(&env_of(o)->clock);
     if (may_be_current)
-        check(o);
+        check(o, &o->call);
     else
         download(o);
 }
@@ -212,8 +261,9 @@ void shared_object_release(struct shared_object *o)
 
     if (is_calling(o))
         kube_cancel(o->all->client, &o->call);
-    else
-        object_free(o);
+    if (o->side_call.impl != NULL)
+        kube_cancel(o->all->client, &o->side_call);
+    free_if_idle(o);
 }
 
 void shared_object_check(struct shared_object *o, uint64_t ticket)

@@ -93,6 +93,7 @@ struct pod_worker {
     struct pod_data *fetched; /* NULL before the first fetch */
     struct pod_fetch fetch;
     bool fetching;
+    uint64_t fresh_until_ms; /* data for which a new pod had to wait also serves its first container until then */
     bool has_credentials; /* they were fetched for the pull that comes now */
     struct csi_call csi;
     bool asking_drivers;
@@ -995,18 +996,24 @@ static void on_fetched(struct pod_fetch *f)
 
 static uint64_t deadline_check(struct pod_worker *w);
 
+static bool has_run(const struct pod_worker *w)
+{
+    for (size_t i = 0; i < w->pod->container_count; i++)
+        if (w->observed.containers[i].attempts > 0)
+            return true;
+    return false;
+}
+
 /* A worker does one thing at a time, so it waits on only if it has no container to look after and no reason to stop. */
 static bool keeps_waiting(struct pod_fetch *f, const char *kind, const char *name)
 {
     struct pod_worker *w = f->data;
     const struct pod *newest = w->next != NULL ? w->next : w->pod;
     (void)deadline_check(w); /* it sets `expired` */
-    if (w->gone || w->observed.expired || newest->deleting || newest->is_static)
+    if (w->gone || w->observed.expired || newest->deleting || newest->is_static || has_run(w))
         return false;
-    for (size_t i = 0; i < w->pod->container_count; i++)
-        if (w->observed.containers[i].attempts > 0)
-            return false;
 
+    w->fresh_until_ms = now_ms(w) + POD_FETCH_MAX_MS;
     struct err why;
     (void)err_set(&why, ERR_TIMEOUT, "Waiting for %s \"%s\": the API server or the link to it is slow", kind, name);
     failure_tell(w, "WaitingForData", &why);
@@ -1032,6 +1039,8 @@ static void fetch(struct pod_worker *w)
         drop_services(w, wanted);
     if (w->action.kind == POD_GET_IMAGE || (w->action.kind == POD_WRITE_VOLUMES && w->observed.sandbox == POD_SANDBOX_NONE))
         (void)credential_providers_want(w->o->providers, w->pod, wanted);
+    if (now_ms(w) >= w->fresh_until_ms || has_run(w))
+        w->fetch.ticket = 0;
     w->fetching = true;
     w->fetch.done = on_fetched;
     w->fetch.keeps_waiting = keeps_waiting;

@@ -24,6 +24,8 @@
 #define SILENT_MS 10000
 /* A long response puts at most so much in front of a short one. */
 #define RESPONSE_WINDOW_BYTES (256 * 1024)
+/* A response that begins so late has no such limit, because each window may cost another slow round trip. */
+#define DISTANT_MS 500
 
 struct http2_calls {
     struct env *env;
@@ -376,6 +378,8 @@ static void on_header(struct http2_stream *stream, struct slice name, struct sli
 {
     struct shared_call *s = stream->data;
     if (slice_is(name, ":status")) {
+        if (!is_stream(s) && now_of(s->all) - s->received_ms >= DISTANT_MS)
+            http2_lift_limit(&s->connection->http2, stream);
         note_received(s);
         take_status(s, value);
     } else if (slice_is(name, "content-type")) {

@@ -247,6 +247,13 @@ uint32_t http2_streams_max(struct http2 *h)
     return nghttp2_session_get_remote_settings(h->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
 }
 
+void http2_lift_limit(struct http2 *h, struct http2_stream *s)
+{
+    /* It fails only when out of memory. */
+    (void)nghttp2_session_set_local_window_size(h->session, NGHTTP2_FLAG_NONE, s->id, WINDOW_BYTES);
+    flush(h);
+}
+
 void http2_cancel(struct http2 *h, struct http2_stream *s)
 {
     list_remove(&s->link);

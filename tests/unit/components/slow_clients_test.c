@@ -510,6 +510,18 @@ static void a_new_pod_sees_a_change_during_a_download(void **state)
     assert_int_equal(content_of(1), '2');
 }
 
+static void a_pod_that_joins_a_download_needs_no_further_round_trip(void **state)
+{
+    (void)state;
+    create_content();
+    w.http.delayed_ms = 8000;
+    fetch(0, true, 1000);
+    w.http.delayed_ms = 2000;
+    fetch(1, true, 7100);
+
+    assert_int_equal(content_of(1), '1');
+}
+
 static void a_download_outlasts_the_fetch_of_a_running_pod(void **state)
 {
     (void)state;
@@ -566,6 +578,7 @@ int main(void)
         CASE(events_pass_those_of_a_hanging_namespace),
         CASE(pods_share_one_download),
         CASE(a_new_pod_sees_a_change_during_a_download),
+        CASE(a_pod_that_joins_a_download_needs_no_further_round_trip),
         CASE(a_download_outlasts_the_fetch_of_a_running_pod),
         CASE(an_error_is_neither_absence_nor_a_current_copy),
     };
