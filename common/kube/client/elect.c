@@ -17,6 +17,8 @@
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
 #define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
 #define NEXT_SERVER_MS 100
+/* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
+#define LOST_READS_PER_DOUBLING 6
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
@@ -50,6 +52,7 @@ struct elector {
     uint64_t called_ms;   /* the start of the call in flight */
     uint64_t deadline_ms;
     struct patience reads, writes;
+    unsigned lost_reads; /* in a row */
     uint64_t sighted_ms;  /* when most informers last worked */
     char *since;          /* acquireTime of our last term */
     char *seen;           /* resourceVersion of the record at the last look */
@@ -162,10 +165,13 @@ static void call_ended(struct elector *e, struct patience *p, int status)
     const uint64_t took_ms = clock_monotonic_ms(&e->env->clock) - e->called_ms;
     e->busy = false;
 
-    if (status == 0)
+    if (status == 0) {
+        e->lost_reads = 0;
         patience_responded(p, took_ms);
-    else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) /* an earlier one is that of a connect */
-        patience_expired(p, patience_factor(p));
+    } else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) { /* an earlier one is that of a connect */
+        if (p == &e->writes || e->lost_reads++ % LOST_READS_PER_DOUBLING == 0)
+            patience_expired(p, patience_factor(p));
+    }
 
     if (e->roll_call_end_ms != 0 && e->called_ms >= e->roll_call_ms)
         e->roll_call_end_ms = MAX(e->roll_call_end_ms, e->roll_call_ms + ROLL_CALL_REQUESTS * took_ms);

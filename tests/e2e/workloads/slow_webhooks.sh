@@ -63,6 +63,7 @@ check_pods() {
 
 term() { kubectl -n kube-system get lease kube-scheduler -o 'jsonpath={.spec.acquireTime}'; }
 all_reported() { [ "$(kubectl get --raw /api/v1/namespaces/slow/pods | grep -o '"Unschedulable"' | wc -l)" = 150 ]; }
+reported_or_lost() { [ "$(term)" != "$1" ] || all_reported; }
 
 check_scheduler() {
     local before
@@ -73,7 +74,7 @@ check_scheduler() {
         metadata: {name: "p\(.)"}, spec: {nodeSelector: {no: "node"}, containers: [{name: "c", image: "i"}]}}]}' |
         kubectl -n slow create -f - >/dev/null || fail "the pods"
 
-    until_true 60 "all pods have their condition" all_reported
+    until_true 60 "all pods have their condition" reported_or_lost "$before"
     expect "the scheduler's term" "^$before$" "$(term)"
 }
 
