@@ -26,11 +26,11 @@ struct shared_object {
     uint64_t sent, sent_ms; /* sent: the newest ticket when the call started */
 
     struct kube_call side_call;
-    uint64_t side_sent, side_ticket; /* of the last side check, and of the one that returned `side_version` */
+    uint64_t side_sent, side_ticket; /* tickets of the last side check, and of the one with `side_version` */
     char *side_version;
 
     uint64_t settled, confirmed; /* `sent` of the last result, and of the last successful one */
-    struct err *failure;         /* of the last result; NULL: none */
+    struct err *failure;         /* the last result's error; NULL: none */
     struct object_copy *copy;    /* NULL: none */
     bool is_outdated;
 };

@@ -16,8 +16,8 @@ struct object_copy {
     size_t references;
     struct json_doc *doc;
     struct json *tree;
-    size_t bytes;     /* of the response */
-    uint64_t sent_ms; /* of its request; monotonic */
+    size_t bytes;     /* size of the response */
+    uint64_t sent_ms; /* start of its request; monotonic */
 };
 
 /* Zero-initialised but for `client`. It owns memory only while objects are held. */
@@ -29,7 +29,7 @@ struct shared_objects {
 
 struct object_source {
     const char *path;
-    const char *body;  /* of a POST, as for a token; "": a GET */
+    const char *body;  /* makes it a POST, as for a token; "": a GET */
     bool is_versioned; /* its content is fetched again only if `metadata.resourceVersion` in the tree is outdated */
     int (*parse)(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr);
 };
@@ -52,7 +52,7 @@ void shared_object_check(struct shared_object *o, uint64_t ticket); /* the same,
 void shared_object_await(struct shared_object *o, struct object_waiter *w); /* wakes it after the next result */
 
 bool shared_object_has_result(const struct shared_object *o, uint64_t ticket);
-int shared_object_status(const struct shared_object *o, struct err *reterr); /* of the last result, as for kube_call */
+int shared_object_status(const struct shared_object *o, struct err *reterr); /* the last result, as for kube_call */
 /* A new reference to the copy, if it was current at some time after the ticket. Otherwise NULL. */
 struct object_copy *shared_object_copy(const struct shared_object *o, uint64_t ticket);
 void object_copy_unref(struct object_copy *c); /* NULL is fine */

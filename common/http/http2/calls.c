@@ -14,7 +14,7 @@
 #include "common/crypto/tls.h"
 
 #define ADDRESS_MAX NET_ADDRESS_MAX
-#define FIRST_PING_MS 1000 /* of a draining connection */
+#define FIRST_PING_MS 1000 /* after a connection has begun to drain */
 #define PING_MS 15000
 #define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
 #define OLD_MS 60000       /* then HTTP/2 is tried again: the server may have been upgraded */
