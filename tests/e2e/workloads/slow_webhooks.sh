@@ -61,21 +61,20 @@ check_pods() {
     until_output 45 "the pod is created" '^pod/web-' kubectl -n hanging get pods -o name
 }
 
-term() { kubectl -n kube-system get lease kube-scheduler -o 'jsonpath={.spec.acquireTime}'; }
+# A late renewal can resume the same term, so the Lease itself may not show a loss.
+has_lost_lease() { grep 'no longer leading' "$CLUSTER_DIR/logs/master-1.scheduler.log"; }
 all_reported() { [ "$(kubectl get --raw /api/v1/namespaces/slow/pods | grep -o '"Unschedulable"' | wc -l)" = 150 ]; }
-reported_or_lost() { [ "$(term)" != "$1" ] || all_reported; }
+reported_or_lost() { has_lost_lease || all_reported; }
 
 check_scheduler() {
-    local before
     step "a webhook takes two seconds for each status and Event of 150 unschedulable pods"
     webhook slow "$port/2" Ignore 'CREATE, UPDATE' 'pods/status, events'
-    before=$(term) || fail "the scheduler's Lease"
     jq -n '{kind: "List", apiVersion: "v1", items: [range(150) | {kind: "Pod", apiVersion: "v1",
         metadata: {name: "p\(.)"}, spec: {nodeSelector: {no: "node"}, containers: [{name: "c", image: "i"}]}}]}' |
         kubectl -n slow create -f - >/dev/null || fail "the pods"
 
-    until_true 60 "all pods have their condition" reported_or_lost "$before"
-    expect "the scheduler's term" "^$before$" "$(term)"
+    until_true 60 "all pods have their condition" reported_or_lost
+    ! has_lost_lease || fail "the scheduler has lost its Lease"
 }
 
 renewal() { kubectl -n kube-node-lease get lease node-1 -o 'jsonpath={.spec.renewTime}'; }
