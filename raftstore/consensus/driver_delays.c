@@ -128,7 +128,7 @@ void driver_delays_init(struct driver *d) { derive_timeouts(d, driver_now_ms(d))
 void driver_delays_update(struct driver *d, uint64_t now_ms)
 {
     time_commits(d, now_ms);
-    if (now_ms - d->delays.updated_ms < STEP_MS)
+    if (now_ms - d->delays.updated_ms < STEP_MS && d->delays.write_ms < STEP_MS)
         return;
 
     d->delays.updated_ms = now_ms;

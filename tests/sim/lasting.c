@@ -17,7 +17,7 @@
 #define WRITES_MAX 600     /* between two restarts */
 #define SNAPSHOT_JOBS 24   /* the log grows by a batch during each job of a snapshot */
 #define ENTRY_BLOCKS 3     /* a batch, its seal, and their share of the headers */
-#define BURST_MAX 40
+#define BURST_MAX 150
 
 struct lasting {
     struct sim *sim;
@@ -99,7 +99,7 @@ static void draw(struct lasting *l)
     }
     l->step_us = sync_us + 2 * s->net.delay_max_us;
     l->pause_us = sync_us / 4 + sim_below(s, MIN(4 * sync_us, 100 * MS));
-    l->burst_max = sim_chance(s, 300) ? BURST_MAX : 1;
+    l->burst_max = sim_chance(s, s->nodes[0].options.batch_bytes != 0 ? 800 : 100) ? BURST_MAX : 1;
 
     if (s->kind == &sim_kind_peers && sim_chance(s, 400)) { /* a value takes up to two seconds */
         s->net.bytes_per_s = 20000;

@@ -2,6 +2,7 @@
 """Prints the milliseconds until a put through etcd's JSON gateway succeeds, or the limit if none does.
 
 Usage: first_write.py HOST:PORT LIMIT_SECONDS
+It prints "ready" first, and begins when it reads a line or the end of its input.
 The attempts overlap, so a put that is lost with the old leader delays no other.
 """
 
@@ -24,6 +25,8 @@ def put(address: str, succeeded: threading.Event) -> None:
 
 def main(address: str, limit_s: float) -> None:
     succeeded = threading.Event()
+    print("ready", flush=True)
+    sys.stdin.readline()
     began = time.monotonic()
 
     while not succeeded.is_set() and time.monotonic() - began < limit_s:

@@ -9,19 +9,37 @@ port=24760
 store_flags=()
 limit_s=40
 
-first_write_ms() { python3 tests/support/first_write.py "$1" $limit_s; } # address
+# The client starts first, because Python's start can take as long as an election.
+time_write() { # member, a command that restarts $leader…; sets $took_ms
+    local output
+    coproc writer { exec python3 tests/support/first_write.py "$(client_address "$1")" $limit_s; }
+    pids[mwriter]=$!
+    exec {output}<&"${writer[0]}"
+    read -ru "$output" _ || fail "the client does not start"
+
+    [ $# = 1 ] || kill -STOP "${pids[m$leader]}"
+    echo >&"${writer[1]}"
+    "${@:2}"
+    read -ru "$output" took_ms || fail "the client has no result"
+
+    exec {output}<&-
+    stop writer
+}
+restart_leader() { # function that launches it, its further arguments…
+    stop "$leader"
+    "$1" "$leader" "${@:2}"
+}
 
 time_raftstore() { # delay; sets $own_ms
-    local i
+    local i leader=1
     launch 1 2 3
     serves 1 2 3
     lead 1
-    first_write_ms "$(client_address 2)" >/dev/null
+    time_write 2
 
     for i in 1 2 3; do disk $i slow "$1"; done
-    stop 1
-    launch 1
-    own_ms=$(first_write_ms "$(client_address 2)")
+    time_write 2 restart_leader launch
+    own_ms=$took_ms
 }
 
 launch_etcd() { # member, a command that runs it…
@@ -45,7 +63,10 @@ time_etcd() { # delay; sets $etcd_ms
     local i leader slowly=(strace -f -o /dev/null -e 'trace=fsync,fdatasync')
     slowly+=(-e "inject=fsync,fdatasync:delay_enter=${1}ms")
     for i in 1 2 3; do launch_etcd $i; done
-    for i in 1 2 3; do (($(first_write_ms "$(client_address $i)") < limit_s * 1000)) || fail "etcd does not start"; done
+    for i in 1 2 3; do
+        time_write $i
+        ((took_ms < limit_s * 1000)) || fail "etcd does not start"
+    done
     until_true 30 "etcd has a leader" find_etcd_leader
 
     for i in 1 2 3; do
@@ -53,9 +74,8 @@ time_etcd() { # delay; sets $etcd_ms
         "${slowly[@]}" -p "${pids[m$i]}" 2>"$dir/strace$i.log" &
         until_true 30 "strace attaches" grep -qs attached "$dir/strace$i.log"
     done
-    stop "$leader"
-    launch_etcd "$leader" "${slowly[@]}" -D --seccomp-bpf
-    etcd_ms=$(first_write_ms "$(client_address $((leader % 3 + 1)))")
+    time_write $((leader % 3 + 1)) restart_leader launch_etcd "${slowly[@]}" -D --seccomp-bpf
+    etcd_ms=$took_ms
 }
 
 [ $# -gt 0 ] || set -- 450 800 2000

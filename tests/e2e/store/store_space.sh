@@ -44,6 +44,13 @@ fill() { # puts a mebibyte at a time until refused
     done
     fail "a hundred mebibytes fit"
 }
+# A member first refuses writes while a snapshot can still free space. It accepts them again at 18 MiB above its state.
+stays_full() {
+    local files=("$dir"/small/data/{log-,snap}*) free state
+    free=$(df --output=avail -B1 "$dir/small" | tail -1)
+    state=$(curl -fs http://127.0.0.1:24213/metrics | sed -n 's/^raftstore_state_bytes //p')
+    ! put_big $((++n)) && grep -q "$refusal" "$dir/err" && [ ${#files[@]} -le 3 ] && ((free < state + (18 << 20)))
+}
 empty() { # deletes, compacts
     [ "$(rs del big/ --prefix)" -gt 0 ] || fail "deleting while full"
     rs compact "$(rs get big/ --prefix -w fields | grep '"Revision"' | cut -d' ' -f3)" >/dev/null || fail "compaction while full"
@@ -53,6 +60,7 @@ mkdir "$dir/small"
 mount -t tmpfs -o size=96m tmpfs "$dir/small" || fail "cannot mount a small tmpfs"
 start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
 fill
+await "the disk stays full" stays_full
 stored=$(rs get big/ --prefix --count-only -w fields | grep '"Count"' | cut -d' ' -f3)
 [ "$stored" -ge 10 ] || fail "only $stored mebibytes fit on 96"
 free=$(df --output=avail -B1 "$dir/small" | tail -1)

@@ -9,13 +9,14 @@ port=27000
 plan 2
 masters=$RSCTL_ENDPOINTS witness_client=127.0.0.1:$((port + 13))
 sizes=(--segment-bytes 256k --snapshot-log-bytes 256k)
+witness_sizes=(--segment-bytes 256k --snapshot-log-bytes 8m) # a write takes 16 KiB with its session
 start 1 "${sizes[@]}"
 start 2 "${sizes[@]}"
 until_true 20 "two members" up
 
 witness() { # further flags; without any it is one
     "$bin/raftstore" --cluster-id $cluster --join "$masters" --name third --listen-peer 127.0.0.1:$((port + 3)) \
-        --listen-client "$witness_client" --listen-http 127.0.0.1:$((port + 18)) --data "$dir/m3" "${sizes[@]}" "${@:---witness}" \
+        --listen-client "$witness_client" --listen-http 127.0.0.1:$((port + 18)) --data "$dir/m3" "${witness_sizes[@]}" "${@:---witness}" \
         >>"$dir/m3.log" 2>&1 &
     pids[m3]=$!
 }
@@ -103,6 +104,7 @@ ok "$(count) writes, none failed; the witness led $((after - before)) times to h
 old=$(grep ', true$' "$dir/list" | cut -d, -f1)
 stop 3
 rm -rf "$dir/m3"
+witness_sizes=("${sizes[@]}")
 witness
 is_replaced() { settled && ! grep -q "$old" "$dir/list"; }
 until_true 30 "another witness in the place of the one that was lost" is_replaced
