@@ -14,7 +14,7 @@
 
 #define PROGRESS_MS 20000
 #define PROGRESS_STEPS 150 /* the segments are tiny, so that a batch often needs several syncs */
-#define WRITES_MAX 600     /* between two restarts */
+#define STEADY_WRITES 1200
 #define SNAPSHOT_JOBS 24   /* the log grows by a batch during each job of a snapshot */
 #define ENTRY_BLOCKS 3     /* a batch, its seal, and their share of the headers */
 #define BURST_MAX 150
@@ -98,7 +98,7 @@ static void draw(struct lasting *l)
         s->net.delay_max_us = s->net.delay_min_us + sim_below(s, 100 * MS);
     }
     l->step_us = sync_us + 2 * s->net.delay_max_us;
-    l->pause_us = sync_us / 4 + sim_below(s, MIN(4 * sync_us, 100 * MS));
+    l->pause_us = sync_us / 4 + sim_below(s, sim_chance(s, 600) ? sync_us / 8 : MIN(4 * sync_us, 100 * MS));
     l->burst_max = sim_chance(s, s->nodes[0].options.batch_bytes != 0 ? 800 : 100) ? BURST_MAX : 1;
 
     if (s->kind == &sim_kind_peers && sim_chance(s, 400)) { /* a value takes up to two seconds */
@@ -173,7 +173,7 @@ static void expect_stability(const struct lasting *l)
 {
     struct sim *s = l->sim;
     const uint64_t elections = s->elections;
-    const uint64_t end = s->now_us + MIN(sim_below(s, WRITES_MAX) * l->pause_us, 20000 * MS);
+    const uint64_t end = s->now_us + MIN(STEADY_WRITES * l->pause_us, 20000 * MS);
 
     while (s->now_us < end && s->violation[0] == '\0') {
         write_and_wait(l, 1 + sim_below(s, l->burst_max));

@@ -85,6 +85,21 @@ static void calm(struct sim *s)
         s->hosts[i].paused_until_us = 0;
 }
 
+/* What a witness can pass on depends on how long the other majority has worked, and on how the one before it ended. */
+static void alternate_majorities(struct sim *s)
+{
+    while (s->violation[0] == '\0' && sim_chance(s, 600)) {
+        sim_run_until(s, s->now_us + sim_below(s, 2000 * MS));
+        for (size_t from = 0; from < s->members; from++)
+            memset(s->net.blocked[from], sim_chance(s, 700), sizeof s->net.blocked[from]);
+        sim_run_until(s, s->now_us + sim_below(s, 200 * MS));
+
+        calm(s);
+        if (s->violation[0] == '\0')
+            majority_check(s);
+    }
+}
+
 static void configure(struct sim *s, struct swarm *w)
 {
     *w = (struct swarm){
@@ -167,6 +182,8 @@ void swarm_run(struct sim *s)
     calm(s);
     if (sim_chance(s, 500) && !s->options.stops)
         majority_check(s);
+    if (s->options.witness && !s->options.store && !s->options.stops)
+        alternate_majorities(s);
     for (size_t i = 0; i < s->members; i++)
         sim_node_revive(&s->nodes[i]);
     if (s->violation[0] != '\0')
