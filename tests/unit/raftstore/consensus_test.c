@@ -355,6 +355,26 @@ static void restarted_member_is_asked_anew(void **state)
     fixture_end(&f);
 }
 
+/* R31: a rejection skips a whole term, although the follower may share a part of it. */
+static void log_is_tried_before_a_snapshot(void **state UNUSED)
+{
+    struct fixture f;
+    const struct entry old = {4, ENTRY_COMMAND, NULL}, entries[] = {old, old, old, old};
+    struct consensus_start start = {.configuration = {.members = {{.id = 1, .voter = true}, {.id = 2}}, .count = 2}, .term = 4,
+                                    .snapshot_index = 7, .snapshot_term = 4, .first_index = 4, .entries = entries, .entry_count = 4};
+    fixture_start(&f, &start);
+    persist(&f, 8);
+
+    answer(&f, 7, 0);
+    assert_non_null(append_of(&f));
+    assert_int_equal(append_of(&f)->append.prev_index, 4);
+
+    answer(&f, 4, 0);
+    assert_int_equal(f.u.message_count, 1);
+    assert_int_equal(f.u.messages[0].kind, MESSAGE_INSTALL_SNAPSHOT);
+    fixture_end(&f);
+}
+
 static bool gets_vote(struct fixture *f, uint64_t now_ms, uint64_t term, uint64_t last_term, uint64_t last_index)
 {
     struct message m = {.kind = MESSAGE_REQUEST_VOTE, .from = 2, .to = 1};
@@ -693,7 +713,7 @@ int main(void)
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
         cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
-        cmocka_unit_test(learner_waits_for_the_first_commit),
+        cmocka_unit_test(learner_waits_for_the_first_commit), cmocka_unit_test(log_is_tried_before_a_snapshot),
     };
     return RUN_TESTS(tests);
 }
