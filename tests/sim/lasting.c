@@ -15,8 +15,8 @@
 #define PROGRESS_MS 20000
 #define PROGRESS_STEPS 150 /* the segments are tiny, so that a batch often needs several syncs */
 #define STEADY_WRITES 1200
-#define SNAPSHOT_JOBS 24   /* the log grows by a batch during each job of a snapshot */
-#define ENTRY_BLOCKS 3     /* a batch, its seal, and their share of the headers */
+#define SNAPSHOT_JOBS 24 /* the log grows by a batch during each job of a snapshot */
+#define ENTRY_BLOCKS 3   /* a batch, its seal, and their share of the headers */
 #define BURST_MAX 150
 
 struct lasting {
