@@ -130,6 +130,7 @@ static struct json *condition_patch(struct reporter *r, struct json_doc *d, cons
                                     const char *status, const char *reason, const char *message)
 {
     struct json *patch = json_new_object(d);
+    json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", pod->uid); /* a new pod may have its name */
     condition_observe(d,
                       condition_set(d, json_ensure_object(d, patch, "status"), type, status, reason, message,
                                     clock_wall_ms(&r->env->clock) * 1000),
@@ -188,7 +189,6 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
                                          "default-scheduler: preempting to accommodate a higher priority pod");
-    json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", victim->uid); /* a new pod may have its name */
     send_patch(r, &report->call, victim, patch);
     mem_free(text);
     object_unref(victim);
