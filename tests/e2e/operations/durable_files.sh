@@ -36,6 +36,7 @@ skopeo copy --quiet oci:build/images:keelson/pause:1 "docker-archive:$work/image
 
     . "$work/1/rsctl.env"
     is_durable 1 store.snapshot rsctl snapshot save "$work/store.snapshot"
+    is_durable 1 etcd.db rsctl export "$work/etcd.db"
 ) || exit
 
 for i in 3 2; do power_off "$i"; done

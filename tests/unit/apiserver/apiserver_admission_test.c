@@ -1,7 +1,9 @@
 /* Admission plugins as tables: what the cluster has, what is asked, what is decided. Wanted texts are Kubernetes'. */
 #include "tests/support/api/api_expect.h"
 
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
+#include "tests/support/json_text.h"
 
 #define NS "/api/v1/namespaces/default"
 #define POD(rest) "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i'" rest "}]}}"
@@ -272,9 +274,46 @@ static void asked_for(void **state)
     assert_true(closed);
 }
 
+static const struct json *find_class(const struct admission_view *view, UNUSED const struct kind *k,
+                                     UNUSED struct slice namespace, UNUSED struct slice name)
+{
+    return parse(view->impl, "{\"overhead\":{\"podFixed\":{\"cpu\":\"1\"}}}");
+}
+
+/* Webhooks change a pod between a plugin's two phases, so neither phase can rely on the other. */
+static void each_phase_refuses_by_itself(UNUSED void **state)
+{
+    static const struct {
+        int (*phase)(const struct admission *a, struct failure *f);
+        const char *pod;
+        int code;
+    } rows[] = {
+        {admission_pull_validate, POD(",'imagePullPolicy':'Always'"), 0},
+        {admission_pull_validate, POD(",'imagePullPolicy':'Never'"), ERR_FORBIDDEN},
+        {admission_runtime_change, WITH("'runtimeClassName':'vm','overhead':{'cpu':'1'}"), 0},
+        {admission_runtime_change, WITH("'runtimeClassName':'vm','overhead':{'cpu':'2'}"), ERR_FORBIDDEN},
+        {admission_runtime_validate, WITH("'runtimeClassName':'vm','overhead':{'cpu':'1'}"), 0},
+        {admission_runtime_validate, WITH("'runtimeClassName':'vm','overhead':{'cpu':'2'}"), ERR_FORBIDDEN},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json_doc *d = json_doc_new();
+        const struct admission_view view = {.get = find_class, .impl = d};
+        const struct verb_facts facts = {.kind = &kind_pod, .view = &view};
+        struct failure failure = {.code = 0};
+        char *pod = quoted(rows[i].pod);
+
+        assert_int_equal(rows[i].phase(&(struct admission){&facts, d, parse(d, pod), NULL}, &failure), rows[i].code);
+
+        failure_release(&failure);
+        mem_free(pod);
+        json_doc_free(d);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_phase_refuses_by_itself),
         cmocka_unit_test_setup_teardown(host_ports, setup, teardown),
         cmocka_unit_test_setup_teardown(limit_ranges, setup, teardown),
         cmocka_unit_test_setup_teardown(priorities, setup, teardown),

@@ -417,7 +417,11 @@ struct world {
 static int serve(void *arg, const struct http_call *c, struct buf *out)
 {
     struct world *w = arg;
+    if (strstr(c->url, "down.example") != NULL)
+        return ERR_CONNECT;
     if (strstr(c->url, "tokens.example") != NULL) {
+        if (w->is_down)
+            return ERR_CONNECT;
         bool known = strstr(c->body.data, "\"token\":\"hook\"") != NULL;
         buf_printf(out, "{\"status\":{\"authenticated\":%s,\"user\":{\"username\":\"hooked\",\"groups\":[\"h\"]}}}",
                    known ? "true" : "false");
@@ -682,9 +686,120 @@ static void test_anonymous(void **state)
     buf_release(&text);
 }
 
+static void an_unreachable_authenticator_admits_no_token(UNUSED void **state)
+{
+    struct world w;
+    struct buf text = {0}, token = {0};
+    world_begin_with(&w,
+                     CONFIG "jwt:\n- issuer: {url: '" ISSUER
+                            "', discoveryURL: 'https://down.example', audiences: [us]}\n"
+                            "  claimMappings: {username: {claim: sub, prefix: ''}}",
+                     NULL);
+
+    issue(w.old, "us", &token);
+    whoami(&w, &(struct http_header){SLICE("Authorization"), buf_slice(&token)}, NULL, NULL, &text);
+    expect_text("an issuer whose keys are unknown", &text, "401");
+
+    w.is_down = true;
+    whoami(&w, &(struct http_header){SLICE("Authorization"), SLICE("Bearer hook")}, NULL, NULL, &text);
+    expect_text("a webhook that is down", &text, "401");
+
+    struct user u; /* of a caller that cannot wait for a webhook */
+    assert_int_equal(token_webhook(NULL, "v1", SLICE("hook"), "us", NULL, NULL, &u, NULL), ERR_UNAUTHORIZED);
+
+    world_end(&w);
+    buf_release(&text);
+    buf_release(&token);
+}
+
+static void expect_mapped(const char *members, const char *wanted)
+{
+    static const char config[] =
+        CONFIG JWT "  claimMappings: {username: {expression: claims.name}, groups: {claim: groups, prefix: ''}}\n"
+                   "  claimValidationRules: [{claim: team, requiredValue: blue}, {expression: claims.level > 1}]";
+    struct authentication settings = {.doc = NULL};
+    struct json_doc *d = json_doc_new();
+    struct json *claims;
+    char *text = mem_printf("{\"iss\":\"https://a.example\",\"aud\":\"us\",\"exp\":9e9,%s}", members);
+    assert_ok(authentication_config_parse(slice_str(config), &settings, NULL));
+    assert_ok(json_parse(d, slice_str(text), &claims, NULL));
+
+    struct user u;
+    struct err why = {.message = "admitted"};
+    const int code = oidc_user(&settings.issuers[0], claims, NOW_S, d, &u, &why);
+    if (strstr(why.message, wanted) == NULL)
+        fail_msg("%.100s: %s", members, why.message);
+    assert_int_equal(code, strcmp(wanted, "admitted") == 0 ? 0 : ERR_UNAUTHORIZED);
+
+    mem_free(text);
+    json_doc_free(d);
+    authentication_release(&settings);
+}
+
+static void rules_and_expressions_refuse_claims(UNUSED void **state)
+{
+    expect_mapped("\"name\":\"jane\",\"team\":\"blue\",\"level\":2", "admitted");
+    expect_mapped("\"name\":\"jane\",\"level\":2", "required claim team not present");
+    expect_mapped("\"name\":\"jane\",\"team\":\"blue\",\"level\":1", "'claims.level > 1' failed");
+    expect_mapped("\"name\":\"jane\",\"team\":\"blue\"", "resulted in error");
+    expect_mapped("\"name\":7,\"team\":\"blue\",\"level\":2", "must return a string");
+    expect_mapped("\"name\":\"\",\"team\":\"blue\",\"level\":2", "empty username");
+}
+
+/* A policy may deny by a group, so no group may be left out. */
+static void too_many_groups_are_refused(UNUSED void **state)
+{
+    struct http_header headers[1 + USER_GROUPS_MAX] = {{SLICE("X-Remote-User"), SLICE("jane")}};
+    struct buf members = {0};
+    buf_append_str(&members, "\"name\":\"jane\",\"team\":\"blue\",\"level\":2,\"groups\":[");
+    for (size_t i = 1; i <= USER_GROUPS_MAX; i++) {
+        headers[i] = (struct http_header){SLICE("X-Remote-Group"), SLICE("g")};
+        buf_append_str(&members, i < USER_GROUPS_MAX ? "\"g\"," : "\"g\"]");
+    }
+    expect_mapped(members.data, "oidc: more than");
+    buf_release(&members);
+
+    const struct front_proxy proxy = {.user_headers = "X-Remote-User", .group_headers = "X-Remote-Group"};
+    const struct net_peer peer = {.proxy = "front"};
+    const struct http_request request = {.headers = headers, .header_count = ARRAY_LEN(headers), .peer = &peer};
+    struct json_doc *d = json_doc_new();
+    struct user u;
+    assert_int_equal(front_proxy_user(&proxy, &request, d, &u, NULL), ERR_UNAUTHORIZED);
+    json_doc_free(d);
+}
+
+/* jwt_sign always encodes the claims, so this token was signed with Node's crypto module. */
+static void signed_claims_must_be_base64(UNUSED void **state)
+{
+    static const char public_key[] = "{\"kty\":\"EC\",\"crv\":\"P-256\","
+                                     "\"x\":\"6ByWczA--4cyUGd2Af43c1Z6EuY5RzoqYa8ek21CmWA\","
+                                     "\"y\":\"nQF_mVQOD16oDM4qRAGq0Tte8DrgQuTa7NxhlCioToM\"}";
+    static const char token[] =
+        "eyJhbGciOiJFUzI1NiJ9.{}."
+        "bE7bwlnDh-bZAo0hU9KZoL85ZB8KrT3WZUEcxJaBgi1DkGchdaW9kp9oqMNsTqVM-x-czyvr3bgP2P9bcn4D6w";
+    struct json_doc *d = json_doc_new();
+    struct json *jwk;
+    struct jwt_key *key;
+    assert_ok(json_parse(d, slice_str(public_key), &jwk, NULL));
+    assert_ok(jwt_key_read(jwk, &key, NULL));
+
+    struct buf claims = {0};
+    struct err why;
+    assert_int_equal(jwt_verify(key, slice_str(token), &claims, &why), ERR_UNAUTHORIZED);
+    assert_non_null(strstr(why.message, "the claims are malformed"));
+
+    buf_release(&claims);
+    jwt_key_free(key);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_unreachable_authenticator_admits_no_token),
+        cmocka_unit_test(rules_and_expressions_refuse_claims),
+        cmocka_unit_test(too_many_groups_are_refused),
+        cmocka_unit_test(signed_claims_must_be_base64),
         cmocka_unit_test(test_token_file),
         cmocka_unit_test(test_bootstrap_tokens),
         cmocka_unit_test(test_front_proxies),

@@ -6,6 +6,7 @@
 #include "apiserver/auth/authz/access_webhook.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
+#include "common/kube/host_names.h"
 
 static struct auth_settings auth;
 #define FIXTURE_AUTH (&auth)
@@ -23,6 +24,8 @@ static int webhook(void *arg, const struct http_call *c, struct buf *out)
     if (strstr(asked->data, "\"group\":\"g\"") != NULL)
         buf_printf(out, "{\"status\":{\"allowed\":true,\"reason\":\"%s\"}}",
                    strstr(asked->data, "labelSelector") != NULL ? "selected" : "all");
+    else if (strstr(asked->data, "\"subresource\":\"network\"") != NULL)
+        buf_printf(out, "{\"status\":{\"%s\":true}}", strstr(asked->data, "barred") != NULL ? "denied" : "allowed");
     else if (strstr(asked->data, "\"user\":\"yes\"") != NULL)
         buf_append_str(out, "{\"status\":{\"allowed\":true}}");
     else if (strstr(asked->data, "\"user\":\"no\"") != NULL)
@@ -329,9 +332,34 @@ static void test_policies_wait_for_the_webhook(void **state)
     }
 }
 
+static void a_webhook_can_deny_the_pod_network_but_not_grant_it(UNUSED void **state)
+{
+    struct server s;
+    server_begin(&s, "Webhook,RBAC");
+    assert_int_equal(as(&s, "jane", PODS, "", NULL), 403);
+    assert_int_equal(as(&s, "jane/" HOST_NETPROXY, PODS, "", NULL), 200);
+    assert_int_equal(as(&s, "barred/" HOST_NETPROXY, PODS, "", NULL), 403);
+    server_end(&s);
+}
+
+static void a_server_without_a_key_says_why_it_refuses_tokens(UNUSED void **state)
+{
+    struct server s;
+    struct buf text = {0};
+    server_begin(&s, "RBAC");
+    assert_int_equal(as(&s, "admin/system:masters", "POST /apis/authentication.k8s.io/v1/tokenreviews",
+                        "{\"spec\":{\"token\":\"a.b.c\"}}", &text),
+                     201);
+    assert_non_null(strstr(text.data, "has no --service-account-key-file"));
+    server_end(&s);
+    buf_release(&text);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_names),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_webhook_can_deny_the_pod_network_but_not_grant_it),
+                                       cmocka_unit_test(a_server_without_a_key_says_why_it_refuses_tokens),
+                                       cmocka_unit_test(test_names),
                                        cmocka_unit_test(test_decisions),
                                        cmocka_unit_test(test_review),
                                        cmocka_unit_test(test_kept),

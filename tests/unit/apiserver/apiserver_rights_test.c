@@ -534,6 +534,9 @@ static void roles_do_not_lift_the_node_restriction(void **state)
                   "{'metadata':{'name':'c'},'spec':{" STORAGE "'resources':{'requests':{'storage':'1'}}}}"));
     static const struct expectation rows[] = {
         {"DELETE /api/v1/nodes/n2", "", 403, "is not allowed to modify node"},
+        {"PATCH /api/v1/nodes/n1",
+         "{'spec':{'configSource':{'configMap':{'namespace':'default','name':'c','kubeletConfigKey':'k'}}}}", 403,
+         "is not allowed to set configSource"},
         {"PATCH " NS "/pods/p", "{'metadata':{'labels':{'a':'b'}}}", 403, "can only create and delete mirror pods"},
         {"PATCH " NS "/pods/p/ephemeralcontainers", "{'spec':{'ephemeralContainers':[{'name':'e','image':'i'}]}}", 403,
          "unexpected pod subresource"},
@@ -843,9 +846,59 @@ static void a_deletion_needs_its_preconditions(void **state)
     mem_free(version);
 }
 
+static int list_pods_as_bob(struct fixture *f, const char *header, const char *letters)
+{
+    struct client c = {
+        .peer.common_name = "alice", .headers = {{SLICE("Impersonate-User"), SLICE("bob")}}, .header_count = 1};
+    for (const char *value = letters; *value != '\0'; value++)
+        c.headers[c.header_count++] = (struct http_header){slice_str(header), slice_of(value, 1)};
+
+    client_send(f, &c, "GET " NS "/pods", NULL, NULL, SLICE(""));
+    client_release(&c);
+    return c.status;
+}
+
+static void each_of_many_impersonated_values_needs_a_permission(void **state)
+{
+    static const char *const headers[] = {"Impersonate-Group", "Impersonate-Extra-a.io%2fkey"};
+    EXPECT(*state, GRANT("bob", RULE("''", "'pods'", "'list'")),
+           GRANT("alice", ON("'pods'", "'impersonate-on:user-info:list'")
+                              WHOM("'users','groups','userextras/a.io/key'", "user-info", "'bob','a','b','c','d'")));
+
+    for (size_t i = 0; i < ARRAY_LEN(headers); i++) {
+        assert_int_equal(list_pods_as_bob(*state, headers[i], "abcd"), 200);
+        assert_int_equal(list_pods_as_bob(*state, headers[i], "abcx"), 403);
+    }
+}
+
+static void a_driver_on_the_claims_node_needs_a_permission(void **state)
+{
+    static const char report[] = "{'status':{'devices':[{'driver':'d.io','pool':'p','device':'d'}]}}";
+    const struct request driver = {
+        .as_user = "system:serviceaccount:default:d",
+        .header = {SLICE("Impersonate-Extra-authentication.kubernetes.io%2fnode-name"), SLICE("n1")}};
+    EXPECT(*state,
+           GRANT("system:serviceaccount:default:d", RULE("'resource.k8s.io'", "'resourceclaims/status'", "'patch'")),
+           CREATE(CLAIMS, "{'metadata':{'name':'c'},"
+                          "'spec':{'devices':{'requests':[{'name':'r','exactly':{'deviceClassName':'gpu'}}]}}}"),
+           {"PATCH " CLAIMS "/c/status",
+            "{'status':{'allocation':{'devices':{'results':[{'request':'r','driver':'d.io','pool':'p','device':'d'}]},"
+            "'nodeSelector':{'nodeSelectorTerms':[{'matchFields':["
+            "{'key':'metadata.name','operator':'In','values':['n1']}]}]}}}}",
+            200, ""});
+    expect_as(*state, driver, "PATCH " CLAIMS "/c/status", report, 422, "cannot associated-node:patch");
+
+    EXPECT(*state,
+           CREATE(ROLES, ROLE("r", RULE("'resource.k8s.io'", "'resourceclaims/driver'", "'associated-node:patch'"))),
+           CREATE(BINDINGS, BINDING("r", "Role", "r", "system:serviceaccount:default:d")));
+    expect_as(*state, driver, "PATCH " CLAIMS "/c/status", report, 200, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(each_of_many_impersonated_values_needs_a_permission),
+        CASE(a_driver_on_the_claims_node_needs_a_permission),
         CASE(a_deletion_needs_its_preconditions),
         CASE(a_token_does_not_pass_to_a_new_object_of_the_same_name),
         CASE(a_user_named_star_is_one_user),

@@ -8,6 +8,7 @@
 #include "common/crypto/pki_request.h"
 #include "common/text_file.h"
 #include "controllers/auth/csr.h"
+#include "controllers/auth/csr_names.h"
 #include "tests/support/fake_view.h"
 #include "tests/support/pki_fixture.h"
 #include "tests/support/api/csr_samples.h"
@@ -705,9 +706,32 @@ static void a_key_is_that_of_its_certificate(void **state)
     buf_release(&other);
 }
 
+/* Only the first name and the first address are compared with those of other parties. */
+static void a_node_gets_one_name_and_one_address(void **state)
+{
+    static const struct {
+        const char *name;
+        size_t names, addresses;
+        int code;
+    } rows[] = {
+        {"n1", 1, 1, 0}, {"n1", 2, 1, ERR_FORBIDDEN}, {"n1", 1, 2, ERR_FORBIDDEN}, {"alias", 1, 1, ERR_FORBIDDEN}};
+    struct fixture *f = *state;
+    fake_view_add(&f->view, "nodes", NODE("n1", "10.0.0.1"));
+    confirm(&f->view, "n1", "n1 alias 10.0.0.1");
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct pki_csr requested = {.dns_name = rows[i].name,
+                                          .address = "10.0.0.1",
+                                          .dns_name_count = rows[i].names,
+                                          .address_count = rows[i].addresses};
+        assert_int_equal(csr_names_check(&f->view.view, SLICE("n1"), NULL, &requested, NULL), rows[i].code);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_node_gets_one_name_and_one_address, setup, teardown),
         cmocka_unit_test(requests_are_read),
         cmocka_unit_test(odd_requests_are_refused),
         cmocka_unit_test_setup_teardown(a_certificate_names_its_holder, setup, teardown),

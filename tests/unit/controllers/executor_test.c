@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#define BUSY(version) "{\"metadata\":{\"name\":\"busy\",\"uid\":\"u\",\"resourceVersion\":\"" version "\"}}"
 #define HELD_MAX 64
 #define ANSWER_MS 2 /* so that requests are beside each other */
 
@@ -29,6 +30,7 @@ struct fixture {
     size_t stuck;   /* requests that are never answered */
     struct buf log; /* "POST pods, " */
     unsigned ended, failed, open;
+    unsigned version; /* of the object "busy" */
 };
 
 static void delete_pod(struct plan *p, const char *name)
@@ -81,12 +83,39 @@ static void answer_all(struct timer *t)
         loop_timer_start(&f->env->loop, &f->answer, 10 * ANSWER_MS);
 }
 
+/* The object changes after each read, so only a write without a version succeeds. Logs the preconditions. */
+static void respond_as_busy(struct fixture *f, struct http_exchange *x)
+{
+    if (slice_is(x->request.method, "GET")) {
+        char *object = mem_printf(BUSY("%u"), ++f->version);
+        http_respond(x, 200, NULL, 0, slice_str(object), NULL);
+        mem_free(object);
+        return;
+    }
+
+    struct json_doc *d = json_doc_new();
+    struct json *patch;
+    assert_ok(json_parse(d, x->request.body, &patch, NULL));
+    const struct slice version = json_string_at(patch, "metadata.resourceVersion");
+    buf_printf(&f->log, "%.*s@%.*s, ", SLICE_ARGS(json_string_at(patch, "metadata.uid")), SLICE_ARGS(version));
+
+    if (version.size > 0)
+        http_respond(x, 409, NULL, 0, SLICE("{\"kind\":\"Status\",\"reason\":\"Conflict\",\"code\":409}"), NULL);
+    else
+        http_respond(x, 200, NULL, 0, SLICE(BUSY("9")), NULL);
+    json_doc_free(d);
+}
+
 static void on_request(void *core, struct http_exchange *x)
 {
     struct fixture *f = core;
     struct slice path = x->request.path;
     while (slice_find(path, '/') < path.size && path.size > 0)
         (void)slice_cut(&path, '/');
+    if (slice_is(path, "busy")) {
+        respond_as_busy(f, x);
+        return;
+    }
     buf_printf(&f->log, "%.*s %.*s, ", SLICE_ARGS(x->request.method), SLICE_ARGS(path));
     if (slice_is(path, "stuck")) {
         f->stuck++;
@@ -456,15 +485,40 @@ static void stuck_calls_hold_up_only_their_own(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void a_repeated_patch_names_the_version_that_was_checked(void **state)
+{
+    struct fixture *f = *state;
+    struct execution x = new_execution(f, "ns/a");
+    struct object *o;
+    assert_ok(object_new(SLICE(BUSY("1")), &o, NULL));
+    f->version = 1;
+    plan_patch(x.plan, "pods", SLICE("ns"), o->name, json_new_object(x.plan->doc));
+    plan_while_same(x.plan, o, "");
+
+    executor_run(f->executor, &x);
+    uv_env_run(f->uv, NULL, NULL);
+    assert_string_equal(f->log.data, "@1, u@2, u@3, u@, (ns/a) ");
+
+    plan_free(x.plan);
+    object_unref(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(many_requests_are_beside_each_other),      CASE(small_plans_are_not_interleaved),
-        CASE(a_crowded_namespace_gets_fewer_events),    CASE(what_waits_comes_last),
-        CASE(nothing_goes_whose_owner_lives),           CASE(a_path_that_is_not_served_proves_nothing),
-        CASE(owners_that_are_gone_are_looked_for_once), CASE(what_is_reviewed_needs_a_yes),
-        CASE(without_a_certificate_nothing_is_sent),    CASE(a_failure_ends_the_plan),
-        CASE(a_failure_ends_a_plan_that_has_a_turn),    CASE(a_stop_ends_all),
+        CASE(a_repeated_patch_names_the_version_that_was_checked),
+        CASE(many_requests_are_beside_each_other),
+        CASE(small_plans_are_not_interleaved),
+        CASE(a_crowded_namespace_gets_fewer_events),
+        CASE(what_waits_comes_last),
+        CASE(nothing_goes_whose_owner_lives),
+        CASE(a_path_that_is_not_served_proves_nothing),
+        CASE(owners_that_are_gone_are_looked_for_once),
+        CASE(what_is_reviewed_needs_a_yes),
+        CASE(without_a_certificate_nothing_is_sent),
+        CASE(a_failure_ends_the_plan),
+        CASE(a_failure_ends_a_plan_that_has_a_turn),
+        CASE(a_stop_ends_all),
         CASE(stuck_calls_hold_up_only_their_own),
     };
     return RUN_TESTS(tests);

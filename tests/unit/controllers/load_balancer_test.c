@@ -321,9 +321,22 @@ static void nothing_is_touched_without_a_pool(void **state)
     expect(f, "b", "", "", true);
 }
 
+static void a_finalizer_that_the_cache_lacks_is_kept(void **state)
+{
+    struct fixture *f = *state;
+    put_service(f, "a", 1, "");
+    fake_server_show(&f->server, &f->view, "services");
+    put(f, "services", "{\"metadata\":{\"name\":\"a\",\"namespace\":\"ns\",\"finalizers\":[\"a.io/other\"]}}");
+
+    struct plan *p = fake_view_reconcile(&f->view, &controller_load_balancer, "pool");
+    assert_int_equal(fake_server_do(&f->server, fake_plan_find(p, PLAN_PATCH, 0)), ERR_CONFLICT);
+    plan_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_finalizer_that_the_cache_lacks_is_kept, setup, teardown),
         cmocka_unit_test(pools),
         cmocka_unit_test_setup_teardown(services_get_addresses_by_age, setup, teardown),
         cmocka_unit_test_setup_teardown(who_has_no_ipv4_gets_none, setup, teardown),

@@ -1,4 +1,5 @@
-/* The stored configuration of the ingress controller, in a real directory. Each `restart` is a new controller. */
+/* The stored configuration of the ingress controller, in a real directory. Each `restart` is a new controller
+ * after a power loss: the disk keeps only synced writes. */
 #include "tests/test.h"
 
 #include "common/mem.h"
@@ -19,11 +20,19 @@ struct fixture {
 
 static int no_space(struct disk_job *job) { return err_set(&job->err, ERR_NO_SPACE, "the disk is full"); }
 
+static int lose_write(struct disk_job *job)
+{
+    job->bytes = SLICE("?");
+    return 0;
+}
+
 static void submit(void *impl, struct disk_job *job)
 {
     struct fixture *f = container_of(impl, struct fixture, ops);
     if (f->full && job->kind == DISK_WRITE)
         job->prepare = no_space;
+    else if (!job->sync && job->kind == DISK_WRITE)
+        job->prepare = lose_write;
     disk_submit(&uv_env_env(f->uv)->disk, job);
 }
 

@@ -710,9 +710,46 @@ static void addresses_of_nodes(void **state)
     buf_release(&out);
 }
 
+/* The route is rejected for its filter, so its paths respond with an error wherever it is attached. */
+static size_t paths_closed_by_a_route_in(const char *namespace)
+{
+    char *text = mem_printf("[{metadata: {name: c}, spec: {controllerName: " INGRESS_CONTROLLER "}},"
+                            "{metadata: {name: g, namespace: shop},"
+                            " spec: {gatewayClassName: c, listeners: [{name: l, protocol: HTTP, port: 80}]}},"
+                            "{metadata: {name: r, namespace: %s}, spec: {parentRefs: [{name: g, namespace: shop}],"
+                            " rules: [{filters: [{type: ExtensionRef}], backendRefs: [{kind: Other, name: web}]}]}}]",
+                            namespace);
+    struct json_doc *d = json_doc_new();
+    struct buf json = {0};
+    struct json *all;
+    assert_ok(yaml_to_json(slice_str(text), &json, NULL));
+    assert_ok(json_parse(d, buf_slice(&json), &all, NULL));
+
+    const struct json *o[] = {json_element(all, 0), json_element(all, 1), json_element(all, 2)};
+    struct model m;
+    struct gateways g;
+    model_make(&(struct model_input){.ingresses = o, .classes = o}, &m);
+    gateways_make(&(struct gateway_input){{{o, 1}, {o + 1, 1}, {o + 2, 1}}, .http_port = 80}, &m, &g);
+    const size_t count = g.match_count;
+
+    gateways_release(&g);
+    model_release(&m);
+    json_doc_free(d);
+    buf_release(&json);
+    mem_free(text);
+    return count;
+}
+
+static void a_rejected_route_closes_paths_only_where_it_is_allowed(UNUSED void **state)
+{
+    assert_int_equal(paths_closed_by_a_route_in("shop"), 1);
+    assert_int_equal(paths_closed_by_a_route_in("other"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_rejected_route_closes_paths_only_where_it_is_allowed),
         cmocka_unit_test(ingresses),
         cmocka_unit_test(gateways),
         cmocka_unit_test(without_a_class),

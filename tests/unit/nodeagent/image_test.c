@@ -613,6 +613,55 @@ static void a_manifest_with_a_wrong_digest_is_refused(void **state)
     buf_release(&name);
 }
 
+/* For a pod whose pull secret has this password; "": it has no secret. */
+static int get_for_pod(struct fixture *f, const char *password, enum pod_pull pull)
+{
+    struct get g = {.f = f};
+    char *secret = mem_printf("{\"%s\":{\"username\":\"ann\",\"password\":\"%s\"}}", f->address.data, password);
+    if (password[0] != '\0')
+        keyring_of((const char *[]){"{}", secret}, "", &g.keyring);
+    mem_free(secret);
+
+    (void)snprintf(g.name, sizeof g.name, "%s/keelson/demo:1", f->address.data);
+    g.request = (struct image_request){.image = g.name,
+                                       .credentials = buf_slice(&g.keyring),
+                                       .pull = pull,
+                                       .checks_access = true,
+                                       .done = on_got,
+                                       .data = &g};
+    f->open++;
+    image_ensure(f->images, &g.request);
+    await(f);
+    return g.status;
+}
+
+static void other_pods_cannot_use_a_private_image_or_its_layers(void **state)
+{
+    struct fixture *f = *state;
+    image_extend(f, "other/more:1");
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get_for_pod(f, "sesame", POD_PULL_ALWAYS));
+    assert_ok(get_for_pod(f, "sesame", POD_PULL_NEVER));
+    assert_int_equal(get_for_pod(f, "", POD_PULL_NEVER), ERR_NOT_FOUND);
+
+    /* Another repository names the private layer, and cannot serve it. */
+    struct get g;
+    shell(f, "rm $1/layout/blobs/sha256/$(ls $1/layers)", NULL);
+    assert_int_equal(get(f, &g, "other/more:1", "sesame"), ERR_UNAVAILABLE);
+}
+
+static void a_command_cannot_remove_a_preloaded_image(void **state)
+{
+    struct fixture *f = *state;
+    char *layout = mem_printf("%s/layout", f->root);
+    store_open(f, true, 0);
+    assert_ok(image_node_describe(f->root, NULL, layout, NULL));
+    mem_free(layout);
+
+    shell(f, "! $2 image remove keelson/pause:1 '' node $1 >$1/out 2>&1 && grep 'is preloaded from' $1/out", NULL);
+}
+
 int main(int argc, char **argv)
 {
     const int helper = host_helper_main(argc, argv);
@@ -625,6 +674,8 @@ int main(int argc, char **argv)
         return 1;
     }
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(other_pods_cannot_use_a_private_image_or_its_layers, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_command_cannot_remove_a_preloaded_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
         cmocka_unit_test(references),
         cmocka_unit_test(logins_are_tried_in_a_kubelets_order),

@@ -167,9 +167,52 @@ static void each_path_needs_its_subresource(void **state)
     }
 }
 
+static const struct net_peer administrator = {
+    .common_name = "admin", .organizations = {"system:masters"}, .organization_count = 1};
+static const struct net_peer apiserver = {.common_name = "kube-apiserver-kubelet-client"};
+static const struct net_peer user = {.common_name = "good"};
+
+static void only_an_administrator_changes_static_pods(void **state)
+{
+    static const struct http_exchange_ops ops = {.respond = on_respond};
+    static const struct {
+        const struct net_peer *peer;
+        const char *method;
+        int status;
+    } rows[] = {{&administrator, "POST", 200}, {&apiserver, "GET", 200}, {&apiserver, "POST", 403},
+                {&user, "GET", 200},           {&user, "POST", 403},     {&user, "DELETE", 403}};
+    struct fixture *f = *state;
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct request r = {
+            .x = {.ops = &ops,
+                  .request = {.method = slice_str(rows[i].method), .path = SLICE("/pods"), .peer = rows[i].peer}}};
+        server_auth_check(f->auth, &r.x);
+        direct_run_ms(&f->d, 100);
+        assert_int_equal(r.status, rows[i].status);
+    }
+}
+
+static bool is_exempt(const struct net_peer *peer)
+{
+    struct http_caller caller;
+    server_auth_identify(NULL, &(struct http_request){.peer = peer}, &caller);
+    return caller.trust == HTTP_CALLER_AUTHENTICATED;
+}
+
+static void only_privileged_callers_are_exempt_from_limits(UNUSED void **state)
+{
+    assert_true(is_exempt(&administrator));
+    assert_true(is_exempt(&apiserver));
+    assert_false(is_exempt(&user));
+    assert_false(is_exempt(NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_an_administrator_changes_static_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_privileged_callers_are_exempt_from_limits, setup, teardown),
         cmocka_unit_test_setup_teardown(each_path_needs_its_subresource, setup, teardown),
         cmocka_unit_test_setup_teardown(verdicts_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(wrong_tokens_evict_only_refusals, setup, teardown),

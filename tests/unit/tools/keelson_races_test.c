@@ -1,0 +1,174 @@
+/* Another client changes an object between keelson's read and its write. That change must stay. keelson's API client
+ * calls an API server in this process. */
+#include "tests/support/api/fake_http.h"
+#include "tests/support/stored_object.h"
+#include "tests/support/unlinked.h"
+
+#define member keelson_member /* the store has a struct member too */
+
+/* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/keelson/cluster/api.c"
+#include "tools/keelson/cluster/secret_refusal.c"
+#include "tools/keelson/cmd/rotate.c"
+#include "tools/keelson/install/network_parts.c"
+#include "tools/keelson/install/node_labels.c"
+#include "tools/keelson/manifests/objects.c"
+#include "tools/keelson/settings/settings.c"
+#include "tools/keelson/undo/write.c"
+#include "tools/keelson/upgrade/upgrade.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_settings_fetch,
+         cluster_settings_take_newer, complain, complain_usage, dns_service_print, documents_is_crd, host_output,
+         identities_obtain, ingress_objects_publish, install_publish_ca, install_start, member_end, member_start,
+         members_fetch, object_essence, object_is_derived, object_merge_patch, permissions_publish, pki_read,
+         plan_domain, plan_find, plan_processes, plan_ranges, plan_release, plan_routes_only, process_is_old,
+         process_state, reconfigure_host_serves, rotation_ca, rotation_follow, rotation_open, rotation_seal,
+         rotation_step_name, rotation_step_of, rotation_witness_clear, rotation_witness_get, rotation_witness_put,
+         service_drop_addresses, service_drop_node_ports, state_exists, state_read, state_remove, state_write,
+         undo_find_owner, undo_guard, undo_object_print_name, undo_step_is_held);
+
+#define MAP "/api/v1/namespaces/default/configmaps/m"
+#define MAP_KEY "/registry/configmaps/default/m"
+
+static struct world {
+    struct fixture *f;
+    struct fake_http http;
+    struct api *api;
+    struct json_doc *d;
+    struct err why;
+    const char *key, *change; /* the other client's merge patch, which precedes the next write */
+} world;
+
+uint64_t monotonic_ms(void) { return world.f->d.now_ms; }
+void sleep_ms(unsigned ms) { direct_run_ms(&world.f->d, ms); }
+char *undo_object_path(UNUSED const struct undo_object *o, UNUSED bool is_collection) { return mem_strdup(MAP); }
+
+static int serve(UNUSED void *arg, const struct http_call *call, struct buf *out)
+{
+    if (world.key != NULL && strcmp(call->method, "GET") != 0) {
+        stored_merge(world.f, world.key, world.change);
+        world.key = NULL;
+    }
+
+    struct client c = {0};
+    char *line = mem_printf("%s %s", call->method, strstr(call->url, "/api"));
+    client_send(world.f, &c, line, NULL, http_header_get(call->headers, call->header_count, "Content-Type").data,
+                call->body);
+    buf_append_slice(out, buf_slice(&c.answer));
+    client_release(&c);
+    mem_free(line);
+    return c.status;
+}
+
+static void before_next_write(const char *key, const char *change)
+{
+    world.key = key;
+    world.change = change;
+}
+
+static int make_world(void **state)
+{
+    (void)setup(state); /* it asserts */
+    world = (struct world){.f = *state, .d = json_doc_new(), .api = api_open(&(struct api_options){.address = "test"})};
+
+    struct env *env = uv_env_env(world.api->uv);
+    world.http = (struct fake_http){.loop = &env->loop, .answer = serve};
+    env->http = (struct http_client){&fake_http_ops, &world.http};
+    return 0;
+}
+
+static int free_world(void **state)
+{
+    api_close(world.api);
+    json_doc_free(world.d);
+    return teardown(state);
+}
+
+/* --- changed objects --- */
+
+static void a_dns_service_that_another_dns_has_adopted_stays(void **state)
+{
+    static const char key[] = "/registry/services/specs/kube-system/kube-dns";
+    expect(*state, "POST " SERVICES, "{'metadata':{'name':'kube-dns'},'spec':{'ports':[{'port':53}]}}", 201, "");
+
+    before_next_write(key, "{'spec':{'selector':{'app':'coredns'}}}");
+    assert_ok(hand_over(world.api, world.d, &world.why));
+    assert_stored(*state, key, "coredns");
+}
+
+static void a_node_keeps_a_new_taint(void **state)
+{
+    static const struct cluster before = {.host = "h1"}, after = {.host = "h1", .taints = "configured:NoSchedule"};
+    static const char key[] = "/registry/minions/h1";
+    expect(*state, "POST /api/v1/nodes", "{'metadata':{'name':'h1'}}", 201, "");
+
+    before_next_write(key, "{'spec':{'taints':[{'key':'broken','effect':'NoExecute'}]}}");
+    assert_ok(node_labels_update(world.api, &before, &after, &world.why));
+    assert_stored(*state, key, "broken");
+    assert_stored(*state, key, "configured");
+}
+
+static void only_one_master_gets_the_upgrade_lease(void **state)
+{
+    static const struct cluster own = {.host = "h1"};
+    static const char key[] = "/registry/leases/kube-system/" LEASE;
+    expect(*state, "POST " LEASES, "{'metadata':{'name':'" LEASE "'}}", 201, "");
+
+    before_next_write(key, "{'spec':{'holderIdentity':'h2'}}");
+    assert_int_equal(upgrade_lease_acquire(world.api, &own, 1, &world.why), ERR_TIMEOUT);
+    assert_stored(*state, key, "h2");
+}
+
+/* --- replaced objects --- */
+
+static struct json *map_that_will_be_replaced(void)
+{
+    struct json *map;
+    expect(world.f, "POST /api/v1/namespaces/default/configmaps", "{'metadata':{'name':'m'}}", 201, "");
+    assert_int_equal(ask(world.f, "GET " MAP, "", world.d, &map), 200);
+    before_next_write(MAP_KEY, "{'metadata':{'uid':'successor'}}");
+    return map;
+}
+
+static void the_objects_of_a_later_rotation_stay(void **state)
+{
+    const struct rotation rotation = {.api = world.api, .d = world.d};
+    assert_true(drop(&rotation, MAP, map_that_will_be_replaced(), &world.why) < 0);
+    assert_stored(*state, MAP_KEY, "successor");
+}
+
+static void a_removed_manifest_deletes_only_its_own_object(void **state)
+{
+    struct objects objects = {.api = world.api, .d = world.d, .discovered = json_new_object(world.d)};
+    struct json *reference = json_get(map_that_will_be_replaced(), "metadata");
+    json_set_str(world.d, reference, "apiVersion", "v1");
+    json_set_str(world.d, reference, "kind", "ConfigMap");
+
+    assert_int_equal(objects_delete(&objects, reference, &world.why), 0);
+    assert_stored(*state, MAP_KEY, "successor");
+}
+
+static void an_undo_gives_owners_only_to_the_object_that_it_restored(UNUSED void **state)
+{
+    struct writing writing = {.s = &(struct undo_session){.api = world.api}, .d = world.d};
+    const struct undo_object restored = {.live = map_that_will_be_replaced()};
+    struct json *owners = parse(world.d, "[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":\"p\",\"uid\":\"u\"}]");
+
+    assert_false(is_success(patch_metadata(&writing, &restored, "ownerReferences", owners)));
+    assert_non_null(strcasestr(writing.why.message, "uid"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_dns_service_that_another_dns_has_adopted_stays, make_world, free_world),
+        cmocka_unit_test_setup_teardown(a_node_keeps_a_new_taint, make_world, free_world),
+        cmocka_unit_test_setup_teardown(only_one_master_gets_the_upgrade_lease, make_world, free_world),
+        cmocka_unit_test_setup_teardown(the_objects_of_a_later_rotation_stay, make_world, free_world),
+        cmocka_unit_test_setup_teardown(a_removed_manifest_deletes_only_its_own_object, make_world, free_world),
+        cmocka_unit_test_setup_teardown(an_undo_gives_owners_only_to_the_object_that_it_restored, make_world,
+                                        free_world),
+    };
+    return RUN_TESTS(tests);
+}
