@@ -35,7 +35,7 @@ PATTERNS = {
         Pattern(call("fsync|fdatasync|syncfs"), "0", "(?!tools/keelson/doctor/)"),  # which only measures a disk
         Pattern(call("(file|directory|blob_names)_sync|sync_parent|host_sync_(directory|filesystem)"), "0"),
         Pattern(call("settle"), "0", "common/uv/uv_disk"),
-        Pattern(r"\b(?P<site>file_write_durably)\(", "file_write"),
+        Pattern(r"\b(?P<site>file_write_durably)\b", "file_write"),
         Pattern(r"\b(?P<site>O_DSYNC)\b", "0"),
         Pattern(r", (?P<site>HOST_DURABLE)(,|\)|};)", "HOST_WRITE_SOON"),
         Pattern(rf"(\.|job->)sync = {VALUE}", "false"),
@@ -89,6 +89,13 @@ PATTERNS = {
 IGNORED = {
     "controllers/framework/plan.c:plan_about",  # describes the object of an Event
     "nodeagent/server/server_auth.c:cache_put",  # chooses how long to cache a verdict
+    "tools/keelson/cmd/ingress.c:bind_role",  # deletes without a precondition, and names the reason
+    "tools/keelson/install/install.c:forget_masters",  # likewise
+}
+
+# Sites that no input can reach, and that stay as a second defence.
+UNREACHABLE = {
+    "apiserver/auth/authn/oidc.c:read_claims:permission2",  # the verified claims were parsed once before
 }
 
 
@@ -143,6 +150,9 @@ class Finder:
             self.unused.discard(pattern)
 
             name = f"{stem}{self.ordinals[stem]}"
+            if name in UNREACHABLE:
+                continue
+
             line = source.count("\n", 0, match.start("site")) + 1
             text, fault = (" ".join(part.split()) for part in (match["site"], match.expand(pattern.fault)))
             self.sites[name] = Site(name, kind, line, match.span("site"), text, fault, self.free_slot(name))
