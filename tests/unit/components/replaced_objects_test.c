@@ -9,10 +9,11 @@
 #include "scheduler/scheduler.h"
 
 /* NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tests/samples/feed_nodeagent.c"
 #include "tests/samples/node.c"
 #include "tests/samples/node_env.c"
 #include "tests/samples/node_runtime.c"
+
+#include "tests/samples/feed_nodeagent.c" /* last, because the others would shadow its names */
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define REPLACED "{'metadata':{'uid':'00000000-0000-0000-0000-000000000002'}}"
