@@ -14,7 +14,7 @@
 #include "common/crypto/tls.h"
 
 #define ADDRESS_MAX NET_ADDRESS_MAX
-#define FIRST_PING_MS 1000 /* of a draining connection */
+#define FIRST_PING_MS 1000 /* after a connection has begun to drain */
 #define PING_MS 15000
 #define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
 #define OLD_MS 60000       /* then HTTP/2 is tried again: the server may have been upgraded */
@@ -24,6 +24,8 @@
 #define SILENT_MS 10000
 /* A long response puts at most so much in front of a short one. */
 #define RESPONSE_WINDOW_BYTES (256 * 1024)
+/* A response that begins so late has no such limit, because each window may cost another slow round trip. */
+#define DISTANT_MS 500
 
 struct http2_calls {
     struct env *env;
@@ -376,6 +378,8 @@ static void on_header(struct http2_stream *stream, struct slice name, struct sli
 {
     struct shared_call *s = stream->data;
     if (slice_is(name, ":status")) {
+        if (!is_stream(s) && now_of(s->all) - s->received_ms >= DISTANT_MS)
+            http2_lift_limit(&s->connection->http2, stream);
         note_received(s);
         take_status(s, value);
     } else if (slice_is(name, "content-type")) {
