@@ -35,7 +35,7 @@ struct stream {
 struct chunk {
     struct list link;
     uint64_t due_us;
-    struct bytes *bytes; /* NULL: the end of the stream */
+    struct bytes *bytes;
 };
 
 static struct stream *of_core(struct http_exchange *x) { return container_of(x, struct stream, x); }
@@ -93,10 +93,6 @@ static void send_chunk(struct stream *s, struct bytes *bytes)
 {
     if (is_lost(s))
         return;
-    if (bytes == NULL) {
-        http2_exchange_end(&s->wire, NULL, 0);
-        return;
-    }
 
     s->x.pending_bytes += bytes->size;
     http2_exchange_push(&s->wire, bytes);
@@ -109,7 +105,7 @@ static void release_due(struct timer *t)
     LIST_FOR_EACH(at, &s->late)
     {
         struct chunk *c = container_of(at, struct chunk, link);
-        if (c->due_us > world_now()) {
+        if (c->due_us > world_now() && s->is_in_core) {
             loop_timer_start(loop_of(s), t, (c->due_us - world_now()) / MS + 1);
             return;
         }
@@ -123,7 +119,7 @@ static void write_chunk(struct http_exchange *x, struct bytes *bytes)
 {
     struct stream *s = of_core(x);
     const uint64_t lag_us = lag_of(s);
-    const bool is_heartbeat = bytes != NULL && slice_is(bytes_slice(bytes), "\n");
+    const bool is_heartbeat = slice_is(bytes_slice(bytes), "\n");
     if (is_heartbeat || (lag_us == 0 && list_empty(&s->late))) {
         send_chunk(s, bytes);
         return;
@@ -131,7 +127,7 @@ static void write_chunk(struct http_exchange *x, struct bytes *bytes)
 
     struct chunk *c = NEW(struct chunk);
     c->due_us = world_now() + lag_us;
-    c->bytes = bytes == NULL ? NULL : bytes_ref(bytes);
+    c->bytes = bytes_ref(bytes);
     list_push_back(&s->late, &c->link);
     release_due(&s->release);
 }
@@ -146,13 +142,17 @@ static void begin(struct http_exchange *x, int status, const struct http_header 
     http2_exchange_respond(&of_core(x)->wire, head, head[1].value.size > 0 ? 2 : 1, false);
 }
 
+/* The end is on time, because no heartbeat follows it. */
 static void end(struct http_exchange *x, bool is_clean)
 {
-    of_core(x)->is_in_core = false;
-    if (is_clean)
-        write_chunk(x, NULL);
+    struct stream *s = of_core(x);
+    s->is_in_core = false;
+    release_due(&s->release);
+
+    if (is_clean && !s->is_reset)
+        http2_exchange_end(&s->wire, NULL, 0);
     else
-        reset(of_core(x));
+        reset(s);
 }
 
 static void respond(struct http_exchange *x, int status, const struct http_header *headers, size_t count,

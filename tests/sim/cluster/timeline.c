@@ -111,7 +111,10 @@ static void print_changes(const struct json *before, const struct json *after, s
 static bool is_shown(const struct object_write *w)
 {
     const char *focus = world.run->focus;
-    if (focus != NULL && focus[0] != '\0' && strstr(w->record->title, focus) != NULL)
+    const bool is_renewal =
+        json_at(w->after, "spec.acquireTime") != NULL &&
+        json_same(json_at(w->before, "metadata.annotations"), json_at(w->after, "metadata.annotations"));
+    if (!is_renewal && focus != NULL && focus[0] != '\0' && strstr(w->record->title, focus) != NULL)
         return true;
 
     if (record_is(w->record, "Lease"))
