@@ -25,6 +25,10 @@
  * counting, because its server may be down. */
 #define OPENING_MAX 6
 #define OPENING_MS 250
+/* A call that may take PATIENT_CALL_MS gets a longer handshake. Behind a reverse tunnel or the API load balancer, the
+ * handshake also waits for their own connection. */
+#define PATIENT_CALL_MS 30000
+#define PATIENT_HANDSHAKE_MS 15000
 #define IDLE_MS_MAX 110000                     /* servers close connections that are idle for two minutes */
 #define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
 #define ADDRESSES_MAX 4                        /* addresses per DNS name */
@@ -549,12 +553,25 @@ static void on_open(struct net_conn *net)
     }
 }
 
+/* A call that is limited only by silence rather tries another server, and gets more time in its next attempt. */
+static bool has_patient_call(const struct server *s)
+{
+    const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
+    if (first == NULL || first->call->external)
+        return false;
+    return first->call->timeout_ms == 0 ? first->call->silence_ms == 0 : first->call->timeout_ms >= PATIENT_CALL_MS;
+}
+
 static void opening_timer_fired(struct timer *t)
 {
     struct connection *conn = container_of(t, struct connection, opening);
     if (conn->counted) {
         stop_counting(conn);
         loop_timer_start(&conn->pool->env->loop, t, conn->opening_ms - OPENING_MS);
+    } else if (conn->state == CONNECTION_HANDSHAKING && conn->opening_ms < PATIENT_HANDSHAKE_MS &&
+               has_patient_call(conn->server)) {
+        loop_timer_start(&conn->pool->env->loop, t, PATIENT_HANDSHAKE_MS - conn->opening_ms);
+        conn->opening_ms = PATIENT_HANDSHAKE_MS;
     } else {
         connect_timeouts_expired(&conn->pool->timeouts, conn->server->addresses[conn->address],
                                  conn->state != CONNECTION_CONNECTING, clock_monotonic_ms(&conn->pool->env->clock));

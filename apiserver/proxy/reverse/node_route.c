@@ -10,6 +10,7 @@
 
 /* With more tunnels than this, the HTTP client keeps none idle, because exec sessions count against the same limit. */
 #define KEPT_TUNNELS_MAX 128
+#define TUNNEL_DIAL_MS 30000 /* also for the TLS handshake, which waits for a write and four round trips */
 
 enum node_mode { NODE_DIRECT, NODE_FALLBACK, NODE_ALWAYS };
 
@@ -78,6 +79,7 @@ void node_route_apply_dial(const struct node_route *route, struct http_dial *dia
         return;
     dial->address = route->entrance;
     dial->server_name = route->ip;
+    dial->timeout_ms = TUNNEL_DIAL_MS;
 }
 
 bool node_route_dial_was_sent(const struct http_dial *dial)
