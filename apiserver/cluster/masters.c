@@ -26,6 +26,7 @@
 #define MASTERS_MAX 32
 #define MASTER_BEAT_MS 3000
 #define MASTER_SILENCE_MS 10000
+#define WRITES_PER_BEAT 3   /* its key, the endpoints and the slice; a slow store prolongs the silence by so many writes */
 #define MASTER_EARLY_MS 100 /* while what every cluster has is not there yet */
 #define MASTER_ADDRESS_MAX 48
 
@@ -41,6 +42,7 @@ struct master {
 struct beat {
     struct store_call call;
     struct apiserver *api;
+    uint64_t began_ms;
     struct deferred over;
 };
 
@@ -118,12 +120,13 @@ static void note(struct masters *m, struct slice address, int64_t revision, uint
     memcpy(made->address, address.data, address.size);
 }
 
-static void judge_silence(struct masters *m, uint64_t now)
+static void judge_silence(struct masters *m, uint64_t now, uint64_t write_ms)
 {
     for (size_t i = 0; i < m->seen_count; i++) {
         struct master *seen = &m->seen[i];
         const bool was_alive = seen->alive;
-        seen->alive = now - seen->changed_ms < MASTER_SILENCE_MS || strcmp(seen->address, m->address) == 0;
+        const uint64_t limit_ms = MASTER_SILENCE_MS + (was_alive ? WRITES_PER_BEAT * write_ms : 0);
+        seen->alive = now - seen->changed_ms < limit_ms || strcmp(seen->address, m->address) == 0;
         for (size_t n = 0; was_alive && !seen->alive && n < ROLL_CALL_LEASES; n++)
             roll_call_start(&m->roll_calls.of[n]); /* a standby may have run on its host */
     }
@@ -287,7 +290,7 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         m->seen[i].stored = false;
     for (size_t i = 0; i < all->kv_count; i++)
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
-    judge_silence(m, now);
+    judge_silence(m, now, now - b->began_ms);
     release_observe(a, all, &call->txn.results[siblings_is_first(a->siblings) ? 2 : 1].range);
     if (a->bootstrapped && siblings_is_first(a->siblings))
         write_service(m);
@@ -302,6 +305,7 @@ static void masters_beat(struct timer *t)
     struct beat *b = m->beat = NEW(struct beat);
     struct buf key = {0}, value = {0};
     b->api = a;
+    b->began_ms = clock_monotonic_ms(&a->env->clock);
     b->call.done = beat_done;
     deferred_init(&b->over, beat_over);
     a->ops_open++;

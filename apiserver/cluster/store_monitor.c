@@ -3,7 +3,8 @@
  *
  *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
  *
- * A store that responds slowly to every probe gets more time. The client's `on_leader` would be too late, because it waits for the timeouts of all silent endpoints. */
+ * A store that responds slowly to every probe gets more time. The client's `on_leader` would be too late, because
+ * it waits for the timeouts of all silent endpoints. */
 #include "common/base.h"
 
 #include "apiserver/cluster/store_monitor.h"
