@@ -16,10 +16,12 @@
 
 struct shared_object {
     struct shared_objects *all;
+    struct env *env; /* the last holder may outlive the client */
     char *key, *path;
     struct object_source source; /* its texts are in `path` and `key` */
     size_t holders;
-    struct list waiters;
+    struct list waiters, due; /* for the next result; for their turn after a result */
+    struct deferred turn;
 
     uint64_t wanted, content_wanted; /* the newest tickets of all readers, and of those that allow a download */
     struct kube_call call;
@@ -36,8 +38,6 @@ struct shared_object {
 };
 
 static void advance(struct shared_object *o);
-
-static struct env *env_of(const struct shared_object *o) { return kube_client_env(o->all->client); }
 
 static bool is_calling(const struct shared_object *o) { return o->call.impl != NULL; }
 
@@ -60,9 +60,11 @@ static void set_copy(struct shared_object *o, struct object_copy *copy)
 static void free_if_idle(struct shared_object *o)
 {
     ASSERT(list_empty(&o->waiters));
+    ASSERT(list_empty(&o->due));
     if (is_calling(o) || o->side_call.impl != NULL)
         return;
 
+    loop_undefer(&o->env->loop, &o->turn);
     object_copy_unref(o->copy);
     mem_free(o->failure);
     mem_free(o->side_version);
@@ -73,13 +75,23 @@ static void free_if_idle(struct shared_object *o)
 
 /* --- requests --- */
 
+/* One in each iteration of the loop, because each pod goes on to build its files or its environment. */
+static void wake_next(struct deferred *d)
+{
+    struct shared_object *o = container_of(d, struct shared_object, turn);
+    struct object_waiter *w = LIST_FIRST(&o->due, struct object_waiter, link);
+    if (w == NULL)
+        return;
+
+    list_remove(&w->link);
+    loop_defer(&o->env->loop, &w->wake);
+    loop_defer(&o->env->loop, d);
+}
+
 static void wake_waiters(struct shared_object *o)
 {
-    LIST_FOR_EACH(node, &o->waiters)
-    {
-        list_remove(node);
-        loop_defer(&env_of(o)->loop, &container_of(node, struct object_waiter, link)->wake);
-    }
+    list_splice(&o->due, &o->waiters);
+    loop_defer(&o->env->loop, &o->turn);
 }
 
 static struct slice version_of(const struct object_copy *c)
@@ -219,7 +231,7 @@ static void advance(struct shared_object *o)
         return;
 
     o->sent = o->all->ticket;
-    o->sent_ms = clock_monotonic_ms(&env_of(o)->clock);
+    o->sent_ms = clock_monotonic_ms(&o->env->clock);
     if (may_be_current)
         check(o, &o->call);
     else
@@ -245,7 +257,10 @@ struct shared_object *shared_object_hold(struct shared_objects *all, const struc
         .all = all, .key = key, .path = mem_strdup(source->path), .source = *source, .holders = 1};
     o->source.path = o->path;
     o->source.body = key + strlen(o->path) + 1;
+    o->env = kube_client_env(all->client);
     list_init(&o->waiters);
+    list_init(&o->due);
+    deferred_init(&o->turn, wake_next);
     map_put_borrowed(&all->objects, slice_str(key), o);
     return o;
 }

@@ -497,6 +497,33 @@ static void pods_share_one_download(void **state)
     assert_in_range(w.http.bytes, CONTENT_BYTES, CONTENT_BYTES * 11 / 10);
 }
 
+static void ignore(struct deferred *d) { (void)d; }
+
+static void on_fetched_alone(struct pod_fetch *f)
+{
+    struct deferred *next_iteration = f->data;
+    assert_true(list_empty(&next_iteration->link));
+    loop_defer(&w.f->d.env.loop, next_iteration);
+    on_fetched(f);
+}
+
+static void waiting_pods_continue_in_separate_iterations(void **state)
+{
+    struct deferred next_iteration;
+    (void)state;
+    deferred_init(&next_iteration, ignore);
+    create_content();
+
+    w.http.delayed_ms = 2000;
+    for (size_t i = 0; i < PODS; i++) {
+        fetch(i, true, 10);
+        w.users[i].fetch.done = on_fetched_alone;
+        w.users[i].fetch.data = &next_iteration;
+    }
+    run(5000);
+    assert_int_equal(content_of(PODS - 1), '1');
+}
+
 static void a_new_pod_sees_a_change_during_a_download(void **state)
 {
     (void)state;
@@ -577,6 +604,7 @@ int main(void)
         CASE(a_node_reports_its_status_after_a_partition),
         CASE(events_pass_those_of_a_hanging_namespace),
         CASE(pods_share_one_download),
+        CASE(waiting_pods_continue_in_separate_iterations),
         CASE(a_new_pod_sees_a_change_during_a_download),
         CASE(a_pod_that_joins_a_download_needs_no_further_round_trip),
         CASE(a_download_outlasts_the_fetch_of_a_running_pod),
