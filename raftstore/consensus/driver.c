@@ -153,6 +153,8 @@ static void check_leadership(struct driver *d)
 {
     bool leads = consensus_role(d->consensus) == ROLE_LEADER;
     if (d->lead_term != 0 && (!leads || consensus_term(d->consensus) != d->lead_term)) {
+        if (consensus_term(d->consensus) == d->lead_term)
+            driver_patience_resign(d);
         d->lead_term = 0;
         d->waiting_bytes = 0;
         fail_proposals(&d->waiting, ERR_OUTCOME_UNKNOWN);

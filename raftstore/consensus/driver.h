@@ -34,7 +34,8 @@ struct driver_options {
     struct configuration last_known; /* unless empty, replaces `bootstrap` for a log with entries but no membership change */
     unsigned heartbeat_ms, election_timeout_ms; /* 0: 200, 400 */
     uint64_t snapshot_log_bytes;     /* take one when the log since the last takes more disk space; 0: by the size of the state */
-    uint64_t trailing_bytes;         /* kept behind a snapshot for slow followers; 0: 16 MiB */
+    uint64_t trailing_bytes;         /* of the entries kept behind a snapshot for slow followers; 0: 16 MiB */
+    uint64_t trailing_disk_bytes;    /* their most disk space; 0: a multiple of trailing_bytes */
     uint64_t segment_bytes;          /* of the log; 0: 64 MiB */
     size_t batch_bytes;              /* as of wal_options */
     uint64_t cache_bytes;            /* of entries kept in memory; 0: 8 MiB */

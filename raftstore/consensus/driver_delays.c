@@ -29,6 +29,14 @@ uint64_t driver_round_trip_ms(const struct driver *d, uint64_t member)
     return 0;
 }
 
+bool driver_delays_responds(struct driver *d, uint64_t member)
+{
+    for (size_t i = 0; i < ARRAY_LEN(d->delays.peers); i++)
+        if (d->delays.peers[i].member == member)
+            return driver_now_ms(d) - d->delays.peers[i].ponged_ms < PING_MS + d->delays.election_ms;
+    return false;
+}
+
 uint64_t driver_sync_ms(const struct driver *d) { return d->wal == NULL ? 0 : wal_sync_ms(d->wal); }
 
 /* --- measuring --- */

@@ -232,10 +232,12 @@ bool driver_keep(struct driver *d); /* leader: what it does by itself; true whil
 void driver_delays_init(struct driver *d);
 void driver_delays_update(struct driver *d, uint64_t now_ms); /* after each event of consensus */
 void driver_delays_pong(struct driver *d, uint64_t from, uint64_t round);
+bool driver_delays_responds(struct driver *d, uint64_t member); /* to our pings */
 
 /* driver_patience.c */
 bool driver_patience_is_voting(struct driver *d);                              /* its pings ask the others to wait */
 void driver_patience_await(struct driver *d);                                  /* such a ping has arrived */
+void driver_patience_resign(struct driver *d);                                 /* it has stepped down within its term */
 void driver_patience_sent(struct driver *d, const struct message *m);
 bool driver_patience_ignores(const struct driver *d, const struct message *m);
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms); /* a term or vote has become durable */

@@ -6,7 +6,7 @@
  * leader is lost.
  *
  * A split vote costs several syncs. So a candidate's pings ask the others to wait while its vote is being written, and
- * of two members whose pre-votes cross, the one with the higher ID yields. */
+ * of two members whose pre-votes cross, the one with the higher ID yields, unless the other cannot hear it. */
 #include "common/base.h"
 
 #include "raftstore/consensus/driver_parts.h"
@@ -50,6 +50,17 @@ void driver_patience_await(struct driver *d)
     d->patience.until_ms = MAX(d->patience.until_ms, driver_now_ms(d) + wait_ms);
 }
 
+/* Followers that still hear it have waited through its grace, and need not wait for an election timeout too. */
+void driver_patience_resign(struct driver *d)
+{
+    const struct configuration *c = consensus_newest(d->consensus, NULL);
+    const struct peer_message m = {.kind = PEER_PING, .ping = {consensus_term(d->consensus), PEER_ROUND_RESIGNED}};
+
+    for (size_t i = 0; i < c->count; i++)
+        if (c->members[i].id != d->options.member_id)
+            driver_send(d, c->members[i].id, &m, false);
+}
+
 static bool grants_pre_vote(const struct message *m)
 {
     return m->kind == MESSAGE_REQUEST_VOTE_RESULT && m->request_vote_result.pre_vote && m->request_vote_result.granted;
@@ -59,7 +70,7 @@ void driver_patience_sent(struct driver *d, const struct message *m)
 {
     if (m->kind == MESSAGE_REQUEST_VOTE)
         d->patience.yields = false;
-    else if (grants_pre_vote(m) && m->to < d->options.member_id)
+    else if (grants_pre_vote(m) && m->to < d->options.member_id && driver_delays_responds(d, m->to))
         d->patience.yields = true;
 }
 

@@ -17,6 +17,8 @@
 
 #define SNAPSHOT_LOG_BYTES (64ull * 1024 * 1024)
 #define TRAILING_BYTES (16ull * 1024 * 1024)
+#define PADDING_MAX 4          /* trailing entries may take so many times their limit on disk */
+#define WITNESS_PADDING_MAX 16 /* it has no snapshot to send in their place. This suffices for single writes of 512 bytes */
 #define RECLAIM_RETRY_MS 10000
 #define WORK_BYTES (4u * 1024 * 1024) /* read of an incoming snapshot per job */
 
@@ -182,7 +184,11 @@ static void not_taken(struct driver *d, int status, uint64_t index, const struct
 /* The number of entries up to a snapshot at `index` that stay for slow followers. */
 static uint64_t trailing_entries(const struct driver *d, uint64_t index)
 {
-    const uint64_t wanted = wal_trailing(d->wal, index, d->options.trailing_bytes == 0 ? TRAILING_BYTES : d->options.trailing_bytes);
+    const struct driver_options *o = &d->options;
+    const uint64_t bytes = o->trailing_bytes == 0 ? TRAILING_BYTES : o->trailing_bytes;
+    const uint64_t padded_bytes = bytes * (o->witness ? WITNESS_PADDING_MAX : PADDING_MAX);
+
+    const uint64_t wanted = wal_trailing(d->wal, index, bytes, o->trailing_disk_bytes == 0 ? padded_bytes : o->trailing_disk_bytes);
     return d->short_of_space ? MIN(wanted, index - wal_last_removable(d->wal, index)) : wanted;
 }
 

@@ -264,6 +264,8 @@ void read_index_message(struct driver *d, uint64_t from, const struct peer_messa
         driver_send(d, from, &reply, false);
         if ((m->ping.round & PEER_ROUND_VOTING) != 0)
             driver_patience_await(d);
+        if (m->ping.round == PEER_ROUND_RESIGNED && m->ping.term == reply.ping.term)
+            driver_peer_lost(d, from);
         return;
     }
     case PEER_PONG: pong(d, from, m); return;

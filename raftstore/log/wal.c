@@ -142,12 +142,15 @@ uint64_t wal_bytes_between(const struct wal *w, uint64_t after, uint64_t last)
     return position_after(w, MAX(after, last)) - position_after(w, after);
 }
 
-uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes_max)
+uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes_max, uint64_t disk_bytes_max)
 {
     const uint64_t last = MIN(index, wal_last_index(w)), end = position_after(w, last);
     uint64_t after = last;
-    while (after > w->base_index && end - position_after(w, after - 1) <= bytes_max)
-        after--;
+    for (uint64_t bytes = 0; after > w->base_index; after--) {
+        bytes += wal_slot_at(w, after)->size + WAL_ENTRY_HEADER_BYTES;
+        if (bytes > bytes_max || end - position_after(w, after - 1) > disk_bytes_max)
+            break;
+    }
     return last - after;
 }
 
@@ -381,10 +384,10 @@ static void spare_fill(struct wal *w)
 
 /* The first segment of a run is taken as short as the first piece of it, and later ones while they are twice as long as the one
  * before, until they are whole: a member that has just started waits for one piece until it can vote, not for 64 MiB of zeros on
- * a disk that other members may be starting from too. */
+ * a disk that other members may be starting from too. A reset starts short again, because a slow disk has no whole spare. */
 static bool spare_enough(const struct wal *w, uint64_t size)
 {
-    uint64_t least = w->current_open ? MIN(2 * w->current_size, w->spare.target) : 0;
+    uint64_t least = w->current_open && !w->reset_wanted ? MIN(2 * w->current_size, w->spare.target) : 0;
     return !w->spare.busy && w->spare.filled >= MAX(size, least);
 }
 

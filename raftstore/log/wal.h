@@ -81,8 +81,8 @@ uint64_t wal_last_index(const struct wal *w);
 uint64_t wal_durable_index(const struct wal *w); /* up to here a crash keeps it */
 /* The disk space of the written entries behind `after` and up to `last`, with the padding and seals between them. */
 uint64_t wal_bytes_between(const struct wal *w, uint64_t after, uint64_t last);
-/* The number of entries up to `index` that together take at most `bytes` of disk space. */
-uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes);
+/* The number of entries up to `index` that together stay within both limits. */
+uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes_max, uint64_t disk_bytes_max);
 uint64_t wal_last_removable(const struct wal *w, uint64_t index); /* in the segments that wal_release would remove; 0: none */
 uint64_t wal_segment_count(const struct wal *w);
 bool wal_is_starting(const struct wal *w); /* a write would wait for the creation of this run's first segment */

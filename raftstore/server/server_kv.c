@@ -10,6 +10,7 @@
 
 #define READ_PAGE_KEYS 1024
 #define READ_PAGE_KEYS_FIRST 128
+#define READ_EARLIER_MS 1200 /* before its deadline, so that a single round that times out is enough */
 
 static void read_free(struct read *r)
 {
@@ -360,6 +361,15 @@ static bool may_answer_now(const struct read *r)
     return r->range.serializable && !server_status(r->server).catching_up;
 }
 
+/* The client library repeats a refused read at another member, which the leader may hear better. It would also repeat its writes
+ * there, so it is kept while large ones may be what delays the read. */
+static bool is_overdue(const struct read *r, uint64_t now_ms)
+{
+    struct server *s = r->server;
+    const bool can_move = r->caller->front->format == CALLER_FRAMES && s->write_bytes < ENTRY_BYTES_TARGET;
+    return r->deadline_ms + server_status(s).allowance_ms < now_ms + (can_move ? READ_EARLIER_MS : 0);
+}
+
 void reads_tick(struct server *s)
 {
     uint64_t now = server_now_ms(s);
@@ -377,7 +387,7 @@ void reads_tick(struct server *s)
             read_answer_soon(r);
         else if (leaderless && !r->is_ask)
             read_refuse(r, STORE_NO_LEADER, "this member knows of no leader, try another member");
-        else if (r->deadline_ms + server_status(s).allowance_ms < now && !r->is_ask)
+        else if (!r->is_ask && is_overdue(r, now))
             read_refuse(r, STORE_TIMED_OUT, "no leader responded in time");
         else
             read_start(r);

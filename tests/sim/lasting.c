@@ -56,7 +56,7 @@ static uint64_t used_blocks(struct sim_node *n)
 static uint64_t capacity_blocks(struct sim_node *n)
 {
     const struct driver_options *o = &n->options;
-    const uint64_t log_bytes = 2 * (o->snapshot_log_bytes + o->trailing_bytes) + 4 * o->segment_bytes;
+    const uint64_t log_bytes = 2 * (o->snapshot_log_bytes + o->trailing_disk_bytes) + 4 * o->segment_bytes;
     return used_blocks(n) + log_bytes / WAL_BLOCK_BYTES + 2 * SNAPSHOT_JOBS;
 }
 

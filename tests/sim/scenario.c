@@ -10,6 +10,7 @@
  * mixed_formats        members of two versions, of which one reads newer formats (mixed.c)
  * witness_handover     two members and a witness: one of the two dies when the other comes back without what was written meanwhile
  * witness_needs        the same, when the witness has dropped that: everybody waits for the one who has it, and says so (witness.c)
+ * witness_bridges      the witness keeps small entries behind its snapshot, although they are padded
  * witness_wiped        the witness loses its folder over and over, and a member dies as soon as it is back
  * lease_handover       a lease while leadership moves on and on, over the whole store (scenario_store.c)
  * lease_outage         leases while the members are partitioned, frozen or killed for longer than their TTL
@@ -17,6 +18,9 @@
  * watch_leader         a watch that requires a leader, through an election, a partition and an outage (scenario_watch.c)
  * rights               what a user may is taken away and given back, while members die (users.c)
  * slow_disks           elections and steady writes on disks that stay slow, and a quick failover afterwards (slow_disks.c)
+ * deaf_leader          a leader that receives nothing is replaced as soon as it steps down (deaf.c)
+ * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
+ * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
  * long_appends         R8: snapshots while appends that span many batches are partly written
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
  * unsettled_change     R4: a new leader changes the membership while an older leader's change is about (Ongaro, July 2015) */
@@ -367,11 +371,15 @@ bool scenario_run(struct sim *s, const char *name)
         {"quick_snapshots", quick_snapshots},
         {"unsettled_change", unsettled_change},
         {"slow_disks", scenario_slow_disks},
+        {"deaf_leader", scenario_deaf_leader},
+        {"deaf_candidate", scenario_deaf_candidate},
+        {"mute_follower", scenario_mute_follower},
         {"long_appends", long_appends},
         {"power_loss", scenario_power_loss},
         {"lost_record", scenario_lost_record},
         {"mixed_formats", scenario_mixed_formats},
         {"witness_handover", scenario_witness_handover},
+        {"witness_bridges", scenario_witness_bridges},
         {"witness_needs", scenario_witness_needs},
         {"witness_wiped", scenario_witness_wiped},
         {"lease_handover", scenario_lease_handover},

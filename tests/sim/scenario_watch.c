@@ -1,4 +1,4 @@
-/* The scenario watch_leader: a watch that requires a leader, through an election, a partition and an outage. */
+/* The scenarios watch_leader and mute_follower: a client with a watch, through elections, partitions and outages. */
 #include "common/base.h"
 #include "raftstore/client/client.h"
 #include "tests/sim/store_sim.h"
@@ -103,18 +103,48 @@ static void expect_next_write(struct observer *o)
         sim_violation(s, "the watch did not get the newest write");
 }
 
-void scenario_watch_leader(struct sim *s)
+static bool prepare(struct observer *o, struct sim *s)
 {
-    struct observer o;
     if (!s->options.store) {
         sim_violation(s, "this scenario needs --store");
-        return;
+        return false;
     }
     scenario_start(s, 1ULL << 40, 1);
     (void)scenario_elect(s); /* a failure is a violation */
     store_load_start(s, 1, 1 * MS);
     store_load_quiet(s);
-    observer_start(&o, s);
+    observer_start(o, s);
+    return true;
+}
+
+/* An API server reads once a second, and ends its watches after 4.4 seconds without a success. */
+void scenario_mute_follower(struct sim *s)
+{
+    struct observer o;
+    if (!prepare(&o, s))
+        return;
+
+    const struct sim_node *mute = sim_node_of(s, o.call.header.member_id);
+    cut_off(s, mute, mute == sim_leader(s) ? 2000 : 0);
+    heal(s);
+    for (size_t i = 0; i < s->members; i++)
+        s->net.blocked[mute->index][i] = true;
+
+    o.call = (struct store_call){.done = on_status};
+    store_range(o.client, &o.call, &(struct kv_range){.span = {.key = SLICE("key")}, .count_only = true}, 0);
+    sim_node_drain(o.host);
+    sim_run_until(s, s->now_us + 2500 * MS);
+    if (o.call.header.member_id == 0 || o.connections != 2)
+        sim_violation(s, "the read did not move to another member in time");
+
+    observer_stop(&o);
+}
+
+void scenario_watch_leader(struct sim *s)
+{
+    struct observer o;
+    if (!prepare(&o, s))
+        return;
 
     use_up_grace(s);
     cut_off(s, NULL, 650);

@@ -348,6 +348,7 @@ void membership_follow(struct sim *s);
 void witness_check(struct sim_node *n);  /* after each event of a member */
 bool witness_can_lose(struct sim *s, const struct configuration *c, const struct sim_node *n); /* the folder of `n`: the others have the rest */
 void scenario_witness_handover(struct sim *s);
+void scenario_witness_bridges(struct sim *s);
 void scenario_witness_needs(struct sim *s);
 void scenario_witness_wiped(struct sim *s);
 
@@ -382,10 +383,13 @@ struct sim_node *scenario_elect(struct sim *s); /* NULL: nobody, which is a viol
 void scenario_write(struct sim *s, struct sim_node *n, size_t count);
 void scenario_converge(struct sim *s, uint64_t within_ms);
 void scenario_slow_disks(struct sim *s); /* slow_disks.c */
+void scenario_deaf_leader(struct sim *s); /* deaf.c */
+void scenario_deaf_candidate(struct sim *s);
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);
 void scenario_watch_leader(struct sim *s); /* scenario_watch.c */
+void scenario_mute_follower(struct sim *s);
 void scenario_lease_under_writes(struct sim *s);
 bool scenario_run(struct sim *s, const char *name); /* false: no such scenario */
 

@@ -119,7 +119,7 @@ static void configure(struct sim *s, struct swarm *w)
         o->segment_bytes = (4 + sim_below(s, 28)) * 4096;
         o->cache_bytes = sim_chance(s, 300) ? 2000 : 0;
         o->snapshot_log_bytes = sim_chance(s, 300) ? 1 << 30 : SIM_PADDING * (2000 + sim_below(s, 40000));
-        o->trailing_bytes = 1 + sim_below(s, SIM_PADDING * 20000);
+        o->trailing_disk_bytes = 1 + sim_below(s, SIM_PADDING * 20000);
         o->append_bytes = o->inflight_bytes = inflight[sim_below(s, ARRAY_LEN(inflight))];
         o->batch_bytes = s->options.seed / 3 % 3 == 0 ? 200 : 0; /* appends then span batches */
         o->piece_bytes = 100 + sim_below(s, 2000);
@@ -159,7 +159,7 @@ void swarm_run(struct sim *s)
         w.every_us /= 2;
         for (size_t i = 0; i < s->members; i++) {
             s->nodes[i].options.snapshot_log_bytes /= 8;
-            s->nodes[i].options.trailing_bytes = 1 + s->nodes[i].options.trailing_bytes / 16;
+            s->nodes[i].options.trailing_disk_bytes = 1 + s->nodes[i].options.trailing_disk_bytes / 16;
         }
     }
     for (size_t i = 0; i < s->members; i++)

@@ -154,6 +154,31 @@ void scenario_witness_handover(struct sim *s)
     scenario_converge(s, 5000);
 }
 
+/* The missed entries fit into the trailing bytes by their own size, but not with their padding. */
+void scenario_witness_bridges(struct sim *s)
+{
+    if (!prepare(s))
+        return;
+    scenario_start(s, 2000, 64 * 1024);
+    struct sim_node *leader = scenario_elect(s);
+    if (leader == NULL)
+        return;
+
+    struct sim_node *other = other_of(s, leader);
+    sim_node_crash(other);
+    for (int i = 0; i < 100; i++) {
+        scenario_write(s, leader, 1);
+        sim_run_until(s, s->now_us + 30 * MS);
+    }
+    if (s->nodes[2].snapshot <= other->stored)
+        sim_violation(s, "the witness took no snapshot");
+
+    sim_node_start(other);
+    sim_node_crash(leader);
+    sim_clients_start(s, 4, 2 * MS);
+    expect_writes(s, "with the entries behind the witness's snapshot");
+}
+
 static void expect_needed(struct sim *s, const struct sim_node *n, uint64_t id)
 {
     struct driver_status status;

@@ -9,7 +9,7 @@ port=27000
 plan 2
 masters=$RSCTL_ENDPOINTS witness_client=127.0.0.1:$((port + 13))
 sizes=(--segment-bytes 256k --snapshot-log-bytes 256k)
-witness_sizes=(--segment-bytes 256k --snapshot-log-bytes 8m) # a write takes 16 KiB with its session
+witness_sizes=(--segment-bytes 256k --snapshot-log-bytes 2m) # it keeps 250 writes
 start 1 "${sizes[@]}"
 start 2 "${sizes[@]}"
 until_true 20 "two members" up

@@ -566,6 +566,33 @@ static void reset_during_a_rotation(void **state)
     }
 }
 
+/* On a slow disk the spare segment is short, because it grows only as the current one fills. */
+static void reset_waits_for_no_whole_segment(void **state)
+{
+    struct fixture f;
+    (void)state;
+    setup(&f);
+    struct wal_options o = options(&f);
+    o.segment_bytes = 8 << 20;
+    assert_ok(open_log(&f, o, 0, 0));
+    run(&f, 100);
+
+    f.node->disk.latency_min_us = f.node->disk.latency_max_us = 200 * MS;
+    append(&f, 1, 1, 1, 10);
+    run(&f, 5000);
+
+    struct write *w = NEW(struct write);
+    *w = (struct write){.append.done = write_done, .fixture = &f};
+    list_push_back(&f.writes, &w->link);
+    wal_reset(f.wal, 50, 2, &w->append);
+    run(&f, 700);
+    assert_int_equal(f.done, 2);
+
+    run(&f, 5000);
+    close_log(&f);
+    teardown(&f);
+}
+
 /* The first entry ends just before or after the target size of a batch, and the second does not fit the segment. */
 static void batch_fits_its_segment(void **state)
 {
@@ -673,7 +700,8 @@ int main(void)
         cmocka_unit_test(wrong_identity),
         cmocka_unit_test(unknown_format), cmocka_unit_test(full_disk),      cmocka_unit_test(snapshot_voids),
         cmocka_unit_test(real_disk),      cmocka_unit_test(released_segments_are_removed_one_by_one),
-        cmocka_unit_test(reset_during_a_rotation), cmocka_unit_test(batch_fits_its_segment), cmocka_unit_test(any_number_of_segments),
+        cmocka_unit_test(reset_during_a_rotation), cmocka_unit_test(reset_waits_for_no_whole_segment),
+        cmocka_unit_test(batch_fits_its_segment), cmocka_unit_test(any_number_of_segments),
     };
     return RUN_TESTS(tests);
 }

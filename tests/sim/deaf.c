@@ -1,0 +1,44 @@
+/* Scenarios with a member that sends but receives nothing, as behind a firewall that drops incoming connections. */
+#include "common/base.h"
+
+#include "tests/sim/sim.h"
+
+#define STEP_DOWN_MS 1050 /* a heartbeat, an election timeout and the grace */
+#define HURRIED_MS 150
+#define SLOW_ELECTION_MS 15000
+
+static void deafen(struct sim *s, const struct sim_node *n)
+{
+    for (size_t i = 0; i < s->members; i++)
+        s->net.blocked[i][n->index] = true;
+}
+
+static void expect_other_leader(struct sim *s, const struct sim_node *deaf, uint64_t within_ms)
+{
+    sim_run_until(s, s->now_us + within_ms * MS);
+    if (sim_leader(s) == NULL || sim_leader(s) == deaf)
+        sim_violation(s, "no other member leads after %llu ms", (unsigned long long)within_ms);
+}
+
+void scenario_deaf_leader(struct sim *s)
+{
+    scenario_start(s, 1ull << 40, 1);
+    const struct sim_node *leader = scenario_elect(s);
+    if (leader == NULL)
+        return;
+    sim_run_until(s, s->now_us + (1000 + sim_below(s, 1000)) * MS);
+
+    deafen(s, leader);
+    expect_other_leader(s, leader, STEP_DOWN_MS + HURRIED_MS);
+}
+
+/* Its pre-votes cross all those of the others, and it has the lowest ID. */
+void scenario_deaf_candidate(struct sim *s)
+{
+    s->net.delay_min_us = 300 * MS;
+    s->net.delay_max_us = 350 * MS;
+    deafen(s, &s->nodes[0]);
+
+    scenario_start(s, 1ull << 40, 1);
+    expect_other_leader(s, &s->nodes[0], SLOW_ELECTION_MS);
+}
