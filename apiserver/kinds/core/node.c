@@ -577,7 +577,6 @@ const struct kind kind_node = {
     .row = row,
     .check_update = check_update,
     .create_keeps_status = true,
-    .status_takes_metadata = true, /* a kubelet updates its labels through the status */
     .no_generation = true,
     .check_status = check_status,
 };

@@ -185,8 +185,8 @@ static void test_every_status(void **state)
     (void)state;
     size_t count = 0;
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
-        if (kinds_subresource(*k, SLICE("status")) == NULL || *k == &kind_customresourcedefinition || *k == &kind_node)
-            continue; /* their status takes the metadata, too */
+        if (kinds_subresource(*k, SLICE("status")) == NULL || *k == &kind_customresourcedefinition)
+            continue; /* a definition's status takes its metadata, too */
         struct json_doc *d = json_doc_new();
         struct verb_facts v = {.kind = *k, .subresource = "status"};
         struct json *old = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':1}}"),
