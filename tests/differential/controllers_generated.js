@@ -32,7 +32,9 @@ const workloads = {
     const retention = () => ({ persistentVolumeClaimRetentionPolicy: { whenDeleted: pick('Retain', 'Delete'), whenScaled: pick('Retain', 'Delete') } });
     const podManagementPolicy = pick('OrderedReady', 'Parallel');
     const claims = pick(true, false);
-    const newDisk = () => together(remove('PersistentVolumeClaim', 'data-w-0'), remove('Pod', 'w-0'));
+    // Without the hold, it is a race on both sides whether the controller sees the terminating claim, and warns.
+    const disk = ['PersistentVolumeClaim', 'data-w-0'];
+    const newDisk = () => [together(s.hold(...disk), remove(...disk), remove('Pod', 'w-0')), s.release];
     return {
       spec: {
         replicas: pick(1, 2, 3),
@@ -131,7 +133,7 @@ function generated(seed) {
     [together(s.hold(kind, 'w'), remove(kind, 'w'))],
     [remove(kind, 'w', 'Orphan'), create(workload)],
   );
-  return [...(others.length > 0 ? [create(...others)] : []), create(workload), ...Array.from({ length: CHANGES }, () => pick(...menu)()), ...last];
+  return [...(others.length > 0 ? [create(...others)] : []), create(workload), ...Array.from({ length: CHANGES }, () => pick(...menu)()).flat(), ...last];
 }
 
 /** Every pair of an obstacle and a change of another object that removes it, by name. */
