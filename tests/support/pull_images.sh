@@ -6,6 +6,8 @@
 # Suites also list images that do not exist or need a login, so a failed pull is only reported.
 set -euo pipefail
 directory=${1:?usage: tests/support/pull_images.sh DIRECTORY [COMMAND...]}
+exec {lock}<"$directory"
+flock "$lock" # the steps of a part begin together
 [ ! -f "$directory/images/index.json" ] || exit 0
 partial=$directory/images.partial # it stays after an interruption, so that the next run has its layers
 

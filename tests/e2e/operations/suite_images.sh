@@ -18,6 +18,13 @@ out=$(tests/support/pull_images.sh "$work/suite" echo "$registry/printed:1" 2>&1
 expect "the missing image" "not pulled: $registry/absent:1" "$out"
 expect "the layout" "^$registry/listed:1 $registry/manifest:1 $registry/printed:1$" "$(names_in "$work/suite/images" | xargs)"
 
+step "two runners begin together"
+mkdir "$work/both"
+tests/support/pull_images.sh "$work/both" sh -c "touch $work/begun && sleep 2 && echo $registry/printed:1" >/dev/null &
+first=$!
+until_true 10 "the first has begun" test -e "$work/begun"
+tests/support/pull_images.sh "$work/both" echo "$registry/printed:1" && wait "$first" || fail "one of them fails"
+
 step "an existing layout stays, and a failure leaves none"
 tests/support/pull_images.sh "$work/suite" false || fail "an existing layout was not accepted"
 for command in false "echo $registry/absent:1"; do
