@@ -8,7 +8,9 @@ It follows the objects' symbols as the linker would, so that only the affected p
 """
 
 import collections
+import os
 import pathlib
+import re
 import subprocess
 import sys
 
@@ -24,6 +26,7 @@ END_TO_END = {
     "netproxy/ingress/": "network/ingress*",
     "netproxy/": "network/*",
     "raftstore/": "store/* etcd/*",
+    "jepsen/faults/": "store/* node/image_power_cut",
     "jepsen/": "store/jepsen store/nemesis operations/chaos*",
     "tools/rsctl/": "store/rsctl* etcd/*",
     "tools/": "operations/*",
@@ -31,11 +34,23 @@ END_TO_END = {
     "docs/": "clients/docs operations/manual",
     "README.md": "clients/docs operations/manual",
     "examples/": "clients/docs",
-    "tests/e2e/lib/": "*/*",
+    "tests/bench/nodes/": "node/simulated_nodes",
+    "tests/csi/": "node/csi*",
+    "tests/devices/": "node/device_plugins node/dra_drivers",
+    "tests/differential/": "api/accepted_differences",
+    "tests/released/": "operations/released*",
+    "tests/support/https_server.py": "api/* network/masters_reach_pods",
+    "tests/ingress/": "network/ingress*",
+    "tests/cases/scheduling/": "workloads/scheduling",
     "tests/cases/": "api/* clients/*",
     "Makefile": "*/*",
     "VERSION": "operations/version",
 }
+
+# Tests and their libraries name the files that they read or run, by a path or by its beginning.
+READERS = "e2e unit support samples clients released replicas cases".split()
+NAMED_PATH = re.compile(r"\b(?:tests|tools|examples|docs|jepsen)/(?!e2e/[*$])[\w./-]+|(?<=require\(')\.[\w./-]+")
+NOT_READ = re.compile(r"^\s*(# |#include|//|/\*|\* ).*| # .*|PYTHONPATH=\S+", re.MULTILINE)
 
 
 def sources(directory: str, pattern: str = "*.c") -> list[pathlib.Path]:
@@ -63,12 +78,35 @@ def all_objects(build: str) -> set[str]:
     return objects_of(build, sum(programs().values(), library_sources()))
 
 
-def is_changed(built: str, changed: set[str]) -> bool:
-    """A file that is no C source, such as a script of the web UI, may be embedded by a source in a directory above."""
+def named_paths(reader: pathlib.Path) -> tuple[str, ...]:
+    names = NAMED_PATH.findall(NOT_READ.sub("", reader.read_text(errors="replace")))
+    return tuple(os.path.normpath(reader.parent / name) if name[0] == "." else name for name in names)
+
+
+def readers_of(changed: set[str]) -> set[str]:
+    """The files that use these at run time, directly or through others."""
+    files = (path for name in READERS for path in sources(f"tests/{name}", "*.*") if path.is_file())
+    names = {str(path): named_paths(path) for path in files}
+
+    found, left = set(), list(changed)
+    while left:
+        path = left.pop()
+        new = {reader for reader, prefixes in names.items() if path.startswith(prefixes)} - found
+        found |= new
+        left += new
+    return found
+
+
+def is_unlisted_input(path: str) -> bool:
+    """No dependency file lists a deleted source, or an embedded file such as a script of the web UI."""
+    return not path.endswith(".md") and not (path.endswith((".c", ".cc", ".h")) and os.path.exists(path))
+
+
+def is_changed(built: str, changed: set[str], unlisted: list[pathlib.Path]) -> bool:
+    """An unlisted input may belong to any source in a directory above it."""
     inputs = pathlib.Path(built).with_suffix(".d").read_text().replace("\\", " ").split()[1:]
     directory = pathlib.Path(inputs[0]).parent
-    embedded = (pathlib.Path(path) for path in changed if not path.endswith((".c", ".h", ".md")))
-    return not changed.isdisjoint([*inputs, "Makefile"]) or any(path.is_relative_to(directory) for path in embedded)
+    return not changed.isdisjoint([*inputs, "Makefile"]) or any(path.is_relative_to(directory) for path in unlisted)
 
 
 class Linker:
@@ -93,26 +131,34 @@ class Linker:
         return found
 
 
-def affected_programs(build: str, changed: set[str]) -> list[str]:
+def affected_programs(build: str, changed: set[str], readers: set[str]) -> list[str]:
     linker = Linker(build)
-    rebuilt = {built for built in all_objects(build) if is_changed(built, changed)}
+    unlisted = [pathlib.Path(path) for path in changed if is_unlisted_input(path)]
+    rebuilt = {built for built in all_objects(build) if is_changed(built, changed | readers, unlisted)}
     return [name for name, paths in programs().items() if rebuilt & linker.linked(objects_of(build, paths))]
 
 
-def affected_scripts(path: str) -> set[str]:
-    patterns = next((names for prefix, names in END_TO_END.items() if path.startswith(prefix)), "").split()
-    return {
+def patterns_of(path: str) -> list[str]:
+    return next((names for prefix, names in END_TO_END.items() if path.startswith(prefix)), "").split()
+
+
+def affected_scripts(changed: set[str], readers: set[str]) -> list[str]:
+    patterns = {pattern for path in changed for pattern in patterns_of(path)}
+    return [
         f"e2e/{script.stem}"
         for script in sources("tests/e2e", "*.sh")
-        if str(script) == path or path in script.read_text() or any(script.match(f"{p}.sh") for p in patterns)
-    }
+        if str(script) in changed | readers
+        or any(script.match(f"{pattern}.sh") for pattern in patterns)
+        or any(map(script.read_text().count, changed))
+    ]
 
 
 def main(verb: str, build: str, *changed: str) -> None:
     if verb == "objects":
         names = all_objects(build)
     else:
-        names = set(affected_programs(build, set(changed))).union(*map(affected_scripts, changed))
+        readers = readers_of(set(changed))
+        names = {*affected_programs(build, set(changed), readers), *affected_scripts(set(changed), readers)}
     print(*sorted(names), sep="\n")
 
 

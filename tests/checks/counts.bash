@@ -23,8 +23,12 @@ counts_of_status() { # exit code
 # A step that ends with "N passed, N failed" counts as that many. If it succeeds, it has excused its failures.
 counts_of_summary() { # exit code, file of its output
     local summary='^([0-9]+) passed, ([0-9]+) failed(, ([0-9]+) skipped)?$'
-    if [ "$1" = 0 ] && [[ $(tail -n 1 "$2") =~ $summary ]]; then
+    if [[ ! $(tail -n 1 "$2") =~ $summary ]]; then
+        counts_of_status "$1"
+    elif [ "$1" = 0 ]; then
         echo "${BASH_REMATCH[1]} 0 ${BASH_REMATCH[2]} ${BASH_REMATCH[4]:-0}"
+    elif [ "${BASH_REMATCH[2]}" != 0 ]; then
+        echo "${BASH_REMATCH[1]} ${BASH_REMATCH[2]} 0 ${BASH_REMATCH[4]:-0}"
     else
         counts_of_status "$1"
     fi

@@ -3,6 +3,7 @@
 #   tested KIND MINUTES NAME COMMAND…   the same, with KEELSON_BIN set to the build with sanitizers and coverage
 #   e2e MINUTES TEST VARIABLE=VALUE…    the same for an end-to-end test
 #   shown step …                        prints the output also after a pass
+#   single step …                       counts as one test, although its last line counts thousands of requests
 #   builds ARGUMENT…                    runs make before any step
 #   skips PATTERN REASON                allows a skip
 
@@ -10,7 +11,8 @@
 release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
 
 # With any of these variables set, a pass is not recorded.
-shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
+shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
+    ACTIONS MINUTES ROUNDS)
 
 declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
     [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
@@ -55,7 +57,8 @@ part_store() {
 }
 
 part_jepsen() {
-    tested waits 60 "every workload under several faults" "$several_processes" tests/isolated jepsen/campaign selection
+    shown tested waits 60 "every workload under several faults" "$several_processes" \
+        tests/isolated jepsen/campaign selection
 }
 
 part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
@@ -104,7 +107,7 @@ part_api() {
 
 part_replicas() {
     tested waits 45 "the same responses while one replica lags" LAGGING=1 tests/isolated tests/differential/run
-    tested waits 45 "the same authorization while one replica lags" LAGGING=1 tests/differential/rights
+    single tested waits 45 "the same authorization while one replica lags" LAGGING=1 tests/differential/rights
     # Above, two of three requests reach a current replica. Only the written cases depend on earlier writes.
     tested waits 30 "the written requests while all replicas lag" LAGGING=3 tests/isolated tests/differential/run '^([a-z]+ )?[A-Z_]+ /'
     tested waits 30 "the written authorization cases while all replicas lag" LAGGING=3 tests/differential/rights '^CASE '
@@ -120,7 +123,7 @@ part_controllers() {
 
 part_security() {
     local file
-    tested waits 30 "the same authorization as kube-apiserver" tests/differential/rights
+    single tested waits 30 "the same authorization as kube-apiserver" tests/differential/rights
     step waits 20 "every guard holds" tests/guards/run
     step waits 30 "every guard is broken in the release 15142c97" tests/guards/run --released
     for file in authentication authorization admission audit encryption flags; do e2e 10 "config_$file" E2E_APISERVER=real; done
@@ -145,7 +148,7 @@ part_kubelet() {
     for test in device_plugins dra_drivers huge_pages new_image simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
 }
 
-part_network() { tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns; }
+part_network() { single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns; }
 
 part_operations() {
     e2e 45 released_history RELEASE=15142c97

@@ -2,11 +2,12 @@
 """Keeps results.txt, which has the last run of each part. tiers.bash calls it from the repository's root.
 
 results.py record PART COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU
-results.py due PART...       those that have not passed on this version
-results.py oldest PART...    the one whose last run is the oldest
-results.py status PART...    prints all results; fails if one is no pass, or one of these parts is due
+results.py due PART...             those that have not passed on this version
+results.py oldest_first PART...    sorts them by their last runs, which include this clone's unrecorded ones
+results.py status PART...          prints all results; fails if one is no pass, or one of these parts is due
 """
 
+import calendar
 import collections
 import pathlib
 import subprocess
@@ -14,6 +15,8 @@ import sys
 import time
 
 RESULTS = pathlib.Path("tests/checks/results.txt")
+PROGRESS = pathlib.Path("build/progress")
+TIME = "%Y-%m-%dT%H:%MZ"
 ROW = "{:14} {:8} {:11} {:17} {:12} {:8} {:>6} {:>6} {:>5} {:>7} {:>7} {:>6}\n"
 Result = collections.namedtuple("Result", "verdict version time commit config passed failed known skipped seconds cpu")
 
@@ -27,7 +30,7 @@ def version() -> str:
 
 
 def is_same_code(commit: str, other: str) -> bool:
-    command = ["git", "diff", "--quiet", commit, other, "--", f":!{RESULTS}", ":!*.md"]
+    command = ["git", "diff", "--quiet", commit, other, "--", f":!{RESULTS}"]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
@@ -35,15 +38,15 @@ def verdict_of(before: Result | None, commit: str, failed: str) -> str:
     """A second run does not hide a failure. Only a change can fix it."""
     if failed != "0":
         return "failed"
-    if before and before.verdict != "passed" and is_same_code(before.commit, commit):
-        return "flaky"
+    if before and before.verdict in ("failed", "flaky"):
+        return "flaky" if is_same_code(before.commit, commit) else "fixed"
     return "passed"
 
 
 def record(part: str, commit: str, config: str, passed: str, failed: str, *rest: str) -> None:
     results = read_results()
     verdict = verdict_of(results.get(part), commit, failed)
-    now = time.strftime("%Y-%m-%dT%H:%MZ", time.gmtime())
+    now = time.strftime(TIME, time.gmtime())
     results.pop(part, None)  # the newest run is the last line
     results[part] = Result(verdict, version(), now, commit, config, passed, failed, *rest)
 
@@ -67,9 +70,17 @@ def due(*parts: str) -> None:
     print(*(part for part in parts if obstacle(results.get(part), True)))
 
 
-def oldest(*parts: str) -> None:
-    order = list(read_results())
-    print(min(parts, key=lambda part: order.index(part) if part in order else -1))
+def last_run(part: str, result: Result | None) -> float:
+    times = [path.stat().st_mtime for path in PROGRESS.glob(part)]
+    if result:
+        times.append(0 if result.time == "-" else calendar.timegm(time.strptime(result.time, TIME)))
+    return max(times, default=-1)
+
+
+def oldest_first(*parts: str) -> None:
+    results = read_results()
+    lines = {part: line for line, part in enumerate(results)}
+    print(*sorted(parts, key=lambda part: (last_run(part, results.get(part)), lines.get(part, 0))))
 
 
 def status(*required: str) -> None:
@@ -85,4 +96,4 @@ def status(*required: str) -> None:
 
 
 if __name__ == "__main__":
-    {verb.__name__: verb for verb in (record, due, oldest, status)}[sys.argv[1]](*sys.argv[2:])
+    {verb.__name__: verb for verb in (record, due, oldest_first, status)}[sys.argv[1]](*sys.argv[2:])

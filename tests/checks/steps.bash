@@ -7,6 +7,7 @@ log=$(mktemp -d)
 chmod 711 "$log" # programs that drop their privileges write reports too
 gate=""          # a busy step that the other busy steps wait for
 launcher=""      # a command prefix for the steps that wait
+deadline=""      # the value of SECONDS at which all steps are stopped, without a verdict
 waits_left=() busy_left=() alone_left=()
 declare -A running=([waits]=0 [busy]=0 [alone]=0)
 declare -A kind=() limit=() runs=() began=() # by name
@@ -38,6 +39,14 @@ add_step() { # kind, seconds, name, command…
     queue+=("$3")
 }
 
+is_time_up() { [ -n "$deadline" ] && [ "$SECONDS" -ge "$deadline" ]; }
+
+timeout_of() { # name
+    local seconds=${limit[$1]}
+    [ -z "$deadline" ] || [ $((SECONDS + seconds)) -le "$deadline" ] || seconds=$((deadline - SECONDS))
+    echo $((seconds > 0 ? seconds : 1))
+}
+
 begin_step() { # kind
     local -n next=$1_left
     local name=${next[0]} niceness=0 prefix="" directory file
@@ -46,13 +55,13 @@ begin_step() { # kind
     [ "$1" != busy ] || niceness=19
     [[ $name != unit/* ]] || niceness=3 # tests with real sockets have real timeouts, which they miss at the lowest priority
     [ -d "$directory" ] || mkdir -m 1777 "$directory"
-    rm -rf "${kept:?}/$file" "$kept/$file.log"
+    rm -rf "${kept:?}/$file"
     (
         export ASAN_OPTIONS=log_path=$directory/report:log_exe_name=1:handle_abort=1:quarantine_size_mb=64
         export UBSAN_OPTIONS=print_stacktrace=1 TSAN_OPTIONS=log_path=$directory/report
         # Processes of one program share a mapped file of counters.
         export LLVM_PROFILE_FILE=$directory/%c%m.profraw E2E_KEEP=${E2E_KEEP:-$kept/$file}
-        eval "set -- nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}"
+        eval "set -- nice -n $niceness timeout -v -k 120 $(timeout_of "$name") ${runs[$name]}"
         exec $prefix tests/checks/measured.py "$log/$file.cpu" "$@" # so that a signal reaches the step itself
     ) >"$log/$file" 2>&1 </dev/null &
     step_of[$!]=$name began[$name]=$SECONDS
@@ -80,6 +89,15 @@ keep_profile() { # name
     llvm-profdata merge --sparse --failure-mode=all -o "${profiles[$1]}/$(file_of "$1").profdata" "${raw[@]}"
 }
 
+# A second run does not remove the log of a failure.
+mention_earlier_failure() { # name
+    local file
+    file=$kept/$(file_of "$1")
+    [ -e "$file.log" ] || return 0
+    mv "$file.log" "$file.earlier.log"
+    echo "       it failed in its last run: that log is ${file#"$PWD/"}.earlier.log"
+}
+
 end_step() { # name, status
     local name=$1 status=$2 output seconds=$((SECONDS - ${began[$1]}))
     output=$(output_of "$name")
@@ -90,9 +108,17 @@ end_step() { # name, status
     take_reports "$name" || status=1
     keep_profile "$name" || status=1
     rm -rf "$output.evidence"
+    if [ "$status" = 124 ] && is_time_up && [ $((${began[$name]} + ${limit[$name]})) -gt "$deadline" ]; then
+        echo "stopped $name ($seconds s): the time is up"
+        return
+    fi
+
     step_counts "$name" "$status"
     case $? in
-    0) echo "ok     $name ($seconds s), step $(wc -l <"$log/times") of ${#kind[@]}" ;;
+    0)
+        echo "ok     $name ($seconds s), step $(wc -l <"$log/times") of ${#kind[@]}"
+        mention_earlier_failure "$name"
+        ;;
     77) echo "skipped $name: $(tail -n 1 "$output")" ;;
     *)
         mkdir -p "$kept" && cp "$output" "$kept/${output##*/}.log"
@@ -139,6 +165,7 @@ may_begin_busy() {
 
 run_steps() {
     while :; do
+        ! is_time_up || waits_left=() busy_left=() alone_left=()
         while may_begin_waiting; do begin_step waits; done
         while may_begin_busy; do begin_step busy; done
         [ "${#step_of[@]}" -gt 0 ] || [ "${#alone_left[@]}" = 0 ] || begin_step alone

@@ -208,17 +208,31 @@ run_suite() { # filter
     [ -n "$filter" ] || print_slowest
 }
 
-# Without BASE, the changes are those that are not pushed. Without an upstream, they are those that are not committed.
+default_base() {
+    local branch
+    for branch in '@{upstream}' origin/HEAD main HEAD; do git merge-base HEAD "$branch" 2>/dev/null && return; done
+}
+
+print_affected_parts() {
+    local name parts
+    parts=$(for name in "${!affected[@]}"; do
+        [[ $name != e2e/* ]] || sed -nE 's/^# check-all: ([^ ]+).*/\1/p' "$(script_of "$name")"
+    done | sort -u | xargs)
+    [ -z "$parts" ] || echo "longer tests of this change were not run: make check-all PART='$parts'"
+}
+
 run_affected() {
     local base names name
-    base=${BASE:-$(git merge-base HEAD '@{upstream}' 2>/dev/null || echo HEAD)}
+    base=${BASE:-$(default_base)}
     names=$(git diff --name-only --no-renames "$base" -- && git ls-files -o --exclude-standard) || exit
-    [ -n "$names" ] || die "no file has changed since $base: set BASE to an earlier commit"
+    [ -n "$names" ] || { echo "no file has changed since $base: set BASE to an earlier commit" && exit; }
     mapfile -t changed <<<"$names"
+    echo "changed files since $base: ${#changed[@]}"
 
     mapfile -t names < <(tests/checks/affected.py objects "build/$config")
     build_first "CONFIG=$config" "${names[@]}" || return
     tests/checks/affected.py tests "build/$config" "${changed[@]}" >"$log/affected" || exit
     for name in lint $(<"$log/affected"); do affected[$name]=1; done
     run_suite ""
+    print_affected_parts
 }

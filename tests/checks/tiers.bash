@@ -8,15 +8,19 @@ config=${TEST_CONFIG:-cov}
 # Linux shares the CPU among sessions, and every process of a cluster has one. In a common session, the scripts starve.
 launcher=setsid
 declare -A counted=() took=() used=() left=() may_skip=() # by part
-declare -A is_shown=()                                    # by step
+declare -A is_shown=() is_single=()                       # by step
 builds_left=(demo-images "CONFIG=$config build")
+resumes="" # set if the steps that have passed in an unfinished run are left out
 
 # --- the words of parts.bash ---
 
 step() { # kind, minutes, name, command…
     [[ $3 =~ ${STEP:-.} ]] || return 0
+    ! count_earlier_pass "$part: $3" || return 0
+
     add_step "$1" $((60 * $2)) "$part: $3" "${@:4}"
     profiles["$part: $3"]=$(profiles_of "$part")
+    load["$part: $3"]=${load["$part: $3"]:-$part_load}
     left[$part]=$((${left[$part]} + 1))
 }
 tested() { # kind, minutes, name, VARIABLE=VALUE…, command…
@@ -27,34 +31,74 @@ e2e() { # minutes, test, VARIABLE=VALUE…
     tested waits "$1" "${*:2}" "${@:3}" bash tests/e2e/*/"$2.sh"
 }
 shown() { is_shown["$part: $4"]=1 && "$@"; }
+single() { is_single["$part: $4"]=1 && "$@"; }
 builds() { builds_left+=("$*"); }
 skips() { may_skip[$part]+="|$1"; }
 profiles_of() { echo "$PWD/build/cov/profiles/$1"; }
 
 declare_part() {
-    local test variables
+    local test variables part_load
+    part_load=$(recorded_load "$part")
     counted[$part]="0 0 0 0" took[$part]=0 used[$part]=0 left[$part]=0 may_skip[$part]='^$'
-    [ "$config" != cov ] || [ -n "${STEP:-}" ] || rm -rf "$(profiles_of "$part")"
+    begin_progress "$part"
+    [ "$config" != cov ] || [ -n "${STEP:-}" ] || [ -s "$progress/$part" ] || rm -rf "$(profiles_of "$part")"
+
     ! declare -F "part_$part" >/dev/null || "part_$part"
     while read -r test; do
         read -ra variables < <(grep '^# check-all: ' "$test")
         e2e 45 "$(basename "$test" .sh)" "${variables[@]:3}"
     done < <(grep -lxE "# check-all: $part( .*)?" tests/e2e/*/*.sh)
+    [ "${left[$part]}" != 0 ] || [ -n "${STEP:-}" ] || end_part "$part"
+}
+
+# --- unfinished parts ---
+
+# A part's file has a line for each step that has passed, until the part ends or fails. Each run updates its time.
+progress=build/progress
+setting="$(<VERSION) $config"
+
+forget_progress() { : >"$progress/$1"; } # part
+
+begin_progress() { # part
+    mkdir -p "$progress" && touch "$progress/$1" || exit
+    [ -n "$resumes" ] || is_shortened || forget_progress "$1"
+}
+
+keep_pass() { # step, count, seconds, CPU time
+    is_on_commit && ! is_shortened || return 0
+    printf '%s\t%s\t%s\t%s\t%s\n' "$setting" "$@" >>"$progress/${1%%:*}"
+}
+
+count_earlier_pass() { # step; fails if there is none
+    local fields
+    [ -n "$resumes" ] || return
+    IFS=$'\t' read -ra fields < <(grep -F "$setting"$'\t'"$1"$'\t' "$progress/$part") || return
+
+    add_to_part "$part" "${fields[@]:2}"
+    echo "ok     $1, in an earlier run"
 }
 
 # --- results ---
+
+# A part's average stands in for the load of a step that has not run in this clone.
+recorded_load() { # part
+    awk -v part="$1" '$1 == part && $11 >= 10 && $12 != "-" { print int(100 * $12 / $11) + 1 }' tests/checks/results.txt
+}
 
 clean_commit() {
     [ -z "$(git status --porcelain -- . ':!tests/checks/results.txt')" ] && git rev-parse --short=12 HEAD
 }
 
+is_on_commit() { [ -n "$commit" ] && [ "$(clean_commit)" = "$commit" ]; }
+is_shortened() { [ -n "${STEP:-}$(printenv "${shorteners[@]}")" ]; }
+
 # A failure counts also in a shortened run.
 record() { # part; prints the outcome
-    if [ -z "$commit" ] || [ "$(clean_commit)" != "$commit" ]; then
+    if ! is_on_commit; then
         echo "not recorded: the files differ from a commit"
     elif [[ ${counted[$1]} == "0 0 "* ]]; then
         echo "not recorded: nothing ran"
-    elif [ -n "${STEP:-}$(printenv "${shorteners[@]}")" ] && ! has_failures "${counted[$1]}"; then
+    elif is_shortened && ! has_failures "${counted[$1]}"; then
         echo "not recorded: a variable has changed its steps"
     else
         printf 'recorded as '
@@ -67,6 +111,26 @@ end_part() { # part
     local outcome
     outcome=$(record "$1") && [[ $outcome != *flaky ]] || total=$(counts_add "$total" "$(counts_of_status 1)")
     echo "part $1: $(counts_text "${counted[$1]}") in ${took[$1]} s; $outcome" >>"$log/parts"
+    is_shortened || forget_progress "$1"
+}
+
+add_to_part() { # part, count, seconds, CPU time
+    total=$(counts_add "$total" "$2") counted[$1]=$(counts_add "${counted[$1]}" "$2")
+    took[$1]=$((${took[$1]} + $3)) used[$1]=$((${used[$1]} + $4))
+}
+
+count_step() { # step, count, seconds, CPU time
+    local part=${1%%:*}
+    add_to_part "$part" "${@:2}"
+    left[$part]=$((${left[$part]} - 1))
+    [[ $2 == "0 "* ]] || keep_pass "$@"
+    ! has_failures "${counted[$part]}" || forget_progress "$part"
+
+    if [ "${left[$part]}" = 0 ]; then
+        end_part "$part"
+    elif has_failures "$2"; then
+        record "$part" >/dev/null # at once, so that an interruption cannot hide it
+    fi
 }
 
 step_exited() { :; }
@@ -85,16 +149,14 @@ step_counts() { # name, status
 
     output=$(output_of "$1")
     count=$(counts_of_summary "$status" "$output")
+    [ -z "${is_single[$1]:-}" ] || count=$(counts_of_status "$status")
     if [ "${count##* }" != 0 ] && unlisted=$(unlisted_skips "$1"); then
         echo "FAILED: the part $part does not list this skip: $unlisted" >>"$output"
         status=1 count=$(counts_of_status 1)
     fi
     [ "$status" != 0 ] || [ -z "${is_shown[$1]:-}" ] || sed 's/^/       /' "$output"
 
-    total=$(counts_add "$total" "$count") counted[$part]=$(counts_add "${counted[$part]}" "$count")
-    took[$part]=$((${took[$part]} + SECONDS - ${began[$1]})) used[$part]=$((${used[$part]} + ${cpu[$1]}))
-    left[$part]=$((${left[$part]} - 1))
-    [ "${left[$part]}" != 0 ] || end_part "$part"
+    count_step "$1" "$count" $((SECONDS - ${began[$1]})) "${cpu[$1]}"
     return "$status"
 }
 
@@ -106,6 +168,7 @@ add_build() { [ -n "${kind["build: $1"]:-}" ] || add_step alone 3600 "build: $1"
 build() {
     # shellcheck disable=SC2034 # the steps' queues wait meanwhile
     local arguments build_failed=0 waits_left=() busy_left=() alone_left=()
+    local deadline="" # a stopped installation would leave broken packages
     add_build dependencies tools/deps.sh long
     # Steps that download it at the same time would remove each other's files.
     ! command -v micromamba >/dev/null || add_build kube-apiserver tests/support/kube_apiserver.sh
@@ -132,7 +195,7 @@ run_parts() { # names…
         [[ " ${parts[*]} " == *" $part "* ]] || die "there is no part $part; the parts are: ${parts[*]}"
         declare_part
     done
-    [ -n "${waits_left[*]}${busy_left[*]}${alone_left[*]}" ] || die "no step matches STEP=${STEP:-}"
+    [ -z "${STEP:-}" ] || [ -n "${waits_left[*]}${busy_left[*]}${alone_left[*]}" ] || die "no step matches STEP=$STEP"
 
     if ! build; then
         total=$(counts_add "$total" "$(counts_of_status 1)")
@@ -154,17 +217,32 @@ run_release() {
 
 without() { printf '%s\n' "${@:2}" | grep -vxF -- "${1// /$'\n'}"; } # names to omit, names…
 
-# A part that has begun is finished.
+skip_rest() { # part
+    [ "${left[$1]}" != 0 ] || return 0
+    add_to_part "$1" "0 0 0 ${left[$1]}" 0 0
+    echo "part $1: $(counts_text "${counted[$1]}"); the time is up, and a later search continues it" >>"$log/parts"
+}
+
 run_search() {
-    local next waiting minutes=${MINUTES:-60}
-    [[ $minutes =~ ^[0-9]+$ ]] || die "MINUTES must be a number"
+    local next others order minutes=${MINUTES:-60}
+    [[ $minutes =~ ^[0-9]{1,7}(\.[0-9]+)?$ ]] || die "MINUTES must be a number"
     unset MINUTES # the soak tests have such a variable too
-    mapfile -t waiting < <(without "${release_parts[*]}" "${parts[@]}")
-    while [ "${#waiting[@]}" -gt 0 ]; do
-        next=$(tests/checks/results.py oldest "${waiting[@]}") || exit
-        run_parts "$next" && [ "$SECONDS" -lt $((60 * 10#$minutes)) ] || return
-        mapfile -t waiting < <(without "$next" "${waiting[@]}")
+    deadline=$(awk -v minutes="$minutes" 'BEGIN { print int(60 * minutes) }')
+
+    mapfile -t others < <(without "${release_parts[*]}" "${parts[@]}")
+    order=$(tests/checks/results.py oldest_first "${others[@]}") || exit
+    for next in $order; do
+        run_parts "$next" || return
+        skip_rest "$next"
+        ! is_time_up || return 0
     done
+}
+
+# A skipped part, a run that was not recorded and a failure of the search block a release too.
+check_release() {
+    tests/checks/results.py status "${release_parts[@]}" | sed '1,/^$/d' && return
+    counts_text "$total"
+    exit 1
 }
 
 run_tier() { # a tier, or the names of parts
@@ -182,11 +260,12 @@ run_tier() { # a tier, or the names of parts
     commit=$(clean_commit)
     use_quick_programs
     case $* in
-    release) run_release ;;
-    search) run_search ;;
+    release) resumes=1 run_release ;;
+    search) resumes=1 run_search ;;
     '') run_parts "${parts[@]}" ;;
     *) run_parts "$@" ;;
     esac
     print_slowest
     [ ! -e "$log/parts" ] || cat "$log/parts"
+    [ "$*" != release ] || check_release
 }

@@ -99,6 +99,44 @@ tests/check-all release >/dev/null || fail "after the tier: $(blocking)"
 for part in orphan bad; do expect "the search" "^$part$" "$(MINUTES=0 ran search)"; done
 expect "a longer search" '^bad orphan$' "$(ran search)"
 
+step "a fix of a page is a fix, and the failure stays visible"
+BREAK=1 tests/check-all good >/dev/null
+echo fixed >page.md && commit
+out=$(tests/check-all good)
+expect "after the fix" 'recorded as fixed' "$out"
+expect "the log" 'build/logs/good__good.earlier.log' "$out"
+
+step "the search stops at its time, and a later one continues the part"
+cat >>tests/checks/parts.bash <<'PARTS'
+part_long() {
+    step alone 1 first sh -c 'echo "3 passed, ${BREAK:-0} failed"; exit "${BREAK:-0}"'
+    single step alone 1 second sh -c "${SECOND:-echo 9000 passed, 0 failed}" "$$"
+}
+PARTS
+commit
+out=$(MINUTES=0.5 SECOND='sleep 600' tests/check-all search)
+expect "the long step" '^stopped long: second' "$out"
+expect "the counts" '^3 passed, 0 failed, 1 skipped$' "$out"
+out=$(tests/check-all search)
+expect "the first step" 'long: first, in an earlier run' "$out"
+expect "the other parts come first" '^part long: 4 passed.* recorded as passed' "$(tail -n 2 <<<"$out")"
+
+step "an interrupted release tier keeps its passes and its failures"
+echo 'release_parts+=(long)' >>tests/checks/parts.bash
+sed -i '/^long /d' tests/checks/results.txt && commit
+interrupted() { SECOND='kill $0; sleep 600' tests/check-all "$@" >/dev/null; }
+interrupted release
+expect "after a pass" 'long: first, in an earlier run' "$(tests/check-all release)"
+BREAK=2 interrupted long
+expect "after a failure" '^long +failed .* cov +3 +2 ' "$(<tests/checks/results.txt)"
+
+step "the release tier fails while a release is blocked"
+echo 'release_parts+=(absent)' >>tests/checks/parts.bash
+echo 'part_absent() { skips a reason; step busy 1 a sh -c "exit 77"; }' >>tests/checks/parts.bash
+commit
+out=$(tests/check-all release) && fail "it passes without a part: $out"
+expect "the reason" '^absent blocks a release' "$out"
+
 step "steps that are known to wait run beyond the number of jobs"
 steps=$(($(nproc) + 3))
 mkdir build/met
@@ -106,6 +144,9 @@ echo "touch build/met/\$1; until [ \$(ls build/met | wc -l) = $steps ]; do sleep
 echo "part_idle() { for n in {1..$steps}; do step waits 1/6 \$n sh build/meet \$n; done; }" >>tests/checks/parts.bash
 seq "$steps" | sed 's/^/60\t60\tidle: /' >>build/step-times
 out=$(tests/check-all idle) || fail "they do not meet: $out"
+rm build/step-times build/met/*
+echo 'idle passed 1.0.0 - 0 cov 1 0 0 0 600 6' >>tests/checks/results.txt
+out=$(tests/check-all idle) || fail "they do not meet in a new clone: $out"
 
 step "a change selects the programs that link it, and its directory's end-to-end tests"
 mkdir -p tests/e2e/store && touch tests/e2e/store/near.sh raftstore/unused/unused.h
@@ -113,6 +154,9 @@ echo '#include "raftstore/unused/unused.h"' >>raftstore/unused/unused.c
 echo 'int unused(void); int outer(void) { return unused(); }' >raftstore/outer.c
 echo 'int outer(void); int main(void) { return outer(); }' | tee tests/unit/{links,replaces}_test.c >/dev/null
 echo 'int unused(void) { return 0; }' >>tests/unit/replaces_test.c
+echo 'const char *input = "tests/data/input-%d";' >>tests/unit/replaces_test.c
+echo '. tests/support/library.bash' >tests/e2e/any/reader.sh
+echo 'cat tests/data/cases/*' >tests/support/library.bash
 for object in $(tests/checks/affected.py objects build); do
     source=${object#build/}
     mkdir -p "${object%/*}" && gcc -I. -MMD -c -o "$object" "${source%.o}.c" || fail "compile $object"
@@ -121,3 +165,17 @@ for file in raftstore/unused/unused.{c,h}; do
     expect "$file" '^e2e/near unit/links_test$' "$(tests/checks/affected.py tests build "$file" | xargs)"
 done
 expect "a test" '^e2e/other$' "$(tests/checks/affected.py tests build tests/e2e/any/other.sh | xargs)"
+for pair in tests/data/input-1:unit/replaces_test tests/data/cases/new:e2e/reader raftstore/gone.c:'.*links_test.*'; do
+    expect "${pair%:*}" "^${pair#*:}$" "$(tests/checks/affected.py tests build "${pair%:*}" | xargs)"
+done
+
+step "a branch's commits and untracked files are its change, and the longer tests are named"
+rm tests/unit/* && install /dev/stdin tools/lint.sh <<<'#!/bin/sh'
+printf 'all:\nbuild/san/%%.o: %%.c\n\tmkdir -p $(@D) && gcc -I. -MMD -c -o $@ $<\n' >>Makefile
+commit && git branch -M main && git checkout -qb topic
+tests/check-all changed >/dev/null || fail "no change is a failure"
+echo true >tests/support/library.bash && commit
+echo '# check-all: slow' >tests/e2e/any/slow.sh
+out=$(tests/check-all change 2>&1) || fail "$out"
+expect "the committed change" '^ok +e2e/reader' "$out"
+expect "the longer test" "PART='slow'" "$out"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Every program names its version and commit: with --version, in its first log line, in keelson status and in a metric. A source archive
-# and a shallow clone know their commit, and make release refuses local changes and stale parts. Needs root.
+# and a shallow clone know their commit, and make release refuses local changes and failed parts. Needs root.
 . tests/e2e/lib/lib.sh
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 version=$(<VERSION) commit=$(tools/commit.sh)
