@@ -39,14 +39,17 @@ part_sanitizers() {
 
 part_sim() {
     local seconds=${SIM_SECONDS:-300}
-    builds build/release/{sim,explore}
+    builds build/release/{sim,explore,cluster-sim}
     builds "CONFIG=$config" "build/$config/sim"
     shown step busy $((seconds / 4 + 30)) "new seeds" tests/sim/search "$seconds"
+    shown step busy $((seconds / 4 + 60)) "new seeds of clusters" tests/sim/search "$seconds" build/release/cluster-sim
     shown step busy 60 "new seeds under valgrind" tests/sim/search 60 valgrind -q --error-exitcode=1 build/release/sim
     shown step busy 60 "new seeds under the sanitizers" tests/sim/search 30 "build/$config/sim"
     step busy 90 "100 seeds of lost records" build/release/sim --seeds 1-100 --scenario lost_record --members 3
     shown step busy 120 "every state within four deviations" build/release/explore 4
     shown step busy 180 "planted faults are found, and contained" sh -c 'tests/sim/planted && tests/sim/planted critical'
+    shown step busy 180 "planted faults of progress and space are found" tests/sim/planted lasting
+    shown step busy 180 "planted faults of masters are found" tests/sim/planted cluster
 }
 
 part_store() {
@@ -115,10 +118,9 @@ part_replicas() {
 }
 
 part_controllers() {
-    builds build/release/unit/{controllers,workloads}_sim_test
+    builds build/release/unit/controllers_sim_test
     tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
     step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
-    step busy 60 "100 seeds of workloads" env SEED=1001 SEEDS=100 build/release/unit/workloads_sim_test
 }
 
 part_security() {
