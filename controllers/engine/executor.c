@@ -27,7 +27,8 @@
 #define CONFLICTS_MAX 3 /* the limit for one action whose grounds hold */
 #define GONE_MAX 4096   /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
-#define SETTLE_MS 10000 /* how long a plan waits for the caches to show its writes */
+#define SETTLE_MS 10000 /* between two looks at caches that do not show a plan's writes */
+#define SETTLE_MAX_MS 300000 /* then the plan ends nevertheless, as Kubernetes' expectations expire */
 
 struct executor {
     struct env *env;
@@ -139,12 +140,30 @@ static void end(struct execution *x)
     x->done(x, x->failed);
 }
 
-static void waited_too_long(struct timer *t)
+/* A bookmark advances a cache without a change, so only this timer notices it. A cache that has never loaded may be of
+ * a resource that is not served. */
+static void look_again(struct timer *t)
 {
     struct execution *x = container_of(t, struct execution, settle);
-    log_warn(x->executor->env->log, "timed out waiting for the caches to show a write", "controller=%s key=%s",
-             x->controller, x->key);
-    end(x);
+    struct executor *e = x->executor;
+    if (is_settled(x)) {
+        end(x);
+        return;
+    }
+
+    const size_t resource = x->expectations[x->expectations_met].resource;
+    x->waited_ms += SETTLE_MS;
+    if (x->waited_ms >= SETTLE_MAX_MS || !informer_synced(e->caches[resource])) {
+        log_warn(e->env->log, "timed out waiting for the caches to show a write", "controller=%s key=%s", x->controller,
+                 x->key);
+        end(x);
+        return;
+    }
+
+    if (x->waited_ms == SETTLE_MS)
+        log_warn(e->env->log, "waiting for a lagging cache to show a write", "controller=%s key=%s resource=%s",
+                 x->controller, x->key, resource_at(resource)->name);
+    loop_timer_start(&e->env->loop, t, SETTLE_MS);
 }
 
 static void look_at_caches(struct deferred *d)
@@ -715,7 +734,7 @@ void executor_run(struct executor *e, struct execution *x)
     x->executor = e;
     x->is_confirmed = x->plan->premise.judged == NULL;
     x->plan->is_terse = executor_is_crowded(e, slice_str(x->key));
-    timer_init(&x->settle, waited_too_long);
+    timer_init(&x->settle, look_again);
     list_init(&x->calls);
     list_init(&x->turn);
     list_push_back(&e->executions, &x->link);

@@ -582,12 +582,13 @@ static void end_if_closed(struct controller_runtime *r)
 static void reconciled(struct runner *runner, struct slice key, const struct plan *plan, bool failed)
 {
     struct controller_runtime *r = runner->runtime;
+    const bool had_failures = map_get(&runner->failures, key) != NULL; /* this plan may have put them into a status */
     mem_free(plan->failures.size > 0 ? map_put(&runner->failures, key, mem_slice_dup(buf_slice(&plan->failures)))
                                      : map_remove(&runner->failures, key));
     if (!r->close.begun && plan->again_ms > 0 && !failed)
         workqueue_add_after(runner->queue, key, plan->again_ms);
     workqueue_done(runner->queue, key, !failed);
-    if (!r->close.begun && plan->cut && !failed)
+    if (!r->close.begun && (plan->cut || had_failures) && !failed)
         workqueue_add(runner->queue, key);
 }
 

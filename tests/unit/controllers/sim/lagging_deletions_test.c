@@ -2,12 +2,15 @@
  * for a deletion, and only the lagging watch would show that. An object named "control" lacks that step. */
 #include "tests/support/api/sim_leaders.h"
 
+#include "common/kube/fields.h"
+
 #define CORE "/api/v1/namespaces/default"
 #define APPS "/apis/apps/v1/namespaces/default"
 #define JOBS "/apis/batch/v1/namespaces/default/jobs"
 #define WIDGETS "/apis/example.com/v1/namespaces/default/widgets"
 #define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 #define OWNER "/apis/rbac.authorization.k8s.io/v1/namespaces/default/roles/owner"
+#define ADMISSION "/apis/admissionregistration.k8s.io/v1"
 #define SHOP "/api/v1/namespaces/shop"
 #define CONTAINERS "'containers':[{'name':'c','image':'i'}]"
 #define SCHEMA "'schema':{'openAPIV3Schema':{'type':'object'}}"
@@ -343,6 +346,64 @@ static void a_collection_spares_an_object_that_left_it(void **state UNUSED)
     assert_kept(CORE "/secrets/s28", false);
 }
 
+/* --- waiting for the caches --- */
+
+static size_t count_pods(void)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    assert_int_equal(ask(s.f, "GET " CORE "/pods", "", d, &list), 200);
+
+    const size_t count = json_size(json_get(list, "items"));
+    json_doc_free(d);
+    return count;
+}
+
+static void a_long_lag_creates_no_surplus(void **state UNUSED)
+{
+    begin_lag("/pods");
+    create_set("web", 3);
+    run_ms(1000);
+    SEND("PATCH " APPS "/replicasets/web", "{'spec':{'replicas':4}}");
+    run_ms(35000);
+    assert_in_range(count_pods(), 3, 4);
+
+    end_lag();
+    assert_int_equal(count_pods(), 4);
+}
+
+static bool reports_failed_deletion(void)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *o = NULL;
+    assert_int_equal(ask(s.f, "GET " SHOP, "", d, &o), 200);
+
+    const bool reports = json_find(json_at(o, "status.conditions"), "reason", SLICE("ContentDeletionFailed")) != NULL;
+    json_doc_free(d);
+    return reports;
+}
+
+static void a_successful_retry_clears_the_failure_at_once(void **state UNUSED)
+{
+    SEND(
+        "POST " ADMISSION "/validatingadmissionpolicies",
+        "{'metadata':{'name':'keep'},'spec':{'validations':[{'expression':'false'}],'matchConstraints':{"
+        "'resourceRules':[{'operations':['DELETE'],'apiGroups':[''],'apiVersions':['v1'],'resources':['secrets']}]}}}");
+    SEND("POST " ADMISSION "/validatingadmissionpolicybindings",
+         "{'metadata':{'name':'keep'},'spec':{'policyName':'keep','validationActions':['Deny']}}");
+    SEND("POST /api/v1/namespaces", "{'metadata':{'name':'shop'}}");
+    SEND("POST " SHOP "/secrets", "{'metadata':{'name':'held','finalizers':['example.com/stuck']}}");
+    SEND("DELETE " SHOP, "{}");
+    run_ms(15000);
+    assert_true(reports_failed_deletion());
+
+    SEND("DELETE " ADMISSION "/validatingadmissionpolicybindings/keep", "{}");
+    for (int i = 0; i < 100 && *field_of(SHOP "/secrets/held", "metadata.deletionTimestamp") == '\0'; i++)
+        run_ms(500);
+    run_ms(500);
+    assert_false(reports_failed_deletion());
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void)
@@ -361,6 +422,8 @@ int main(void)
         CASE(a_new_namespace_of_the_same_name_keeps_its_content),
         CASE(a_version_that_is_not_served_proves_no_deletion),
         CASE(a_collection_spares_an_object_that_left_it),
+        CASE(a_long_lag_creates_no_surplus),
+        CASE(a_successful_retry_clears_the_failure_at_once),
     };
     return RUN_TESTS(tests);
 }
