@@ -13,7 +13,7 @@ static bool renews_leadership(const struct object_write *w)
 {
     const char *name = w->record->name;
     return w->before != NULL && (strcmp(name, "kube-scheduler") == 0 || strcmp(name, "kube-controller-manager") == 0) &&
-           faults_last(UPSETS_LEADERS) + TAKEOVER_US < world_now();
+           world.has_booted && !faults_excuse(UPSETS_LEADERS, TAKEOVER_US);
 }
 
 static const char *check_same_term(const struct object_write *w)
@@ -23,8 +23,19 @@ static const char *check_same_term(const struct object_write *w)
     return TEXT("is lost by %s, whose master is healthy", json_string_at(w->before, "spec.holderIdentity").data);
 }
 
+static bool changes_reachable_node(const struct object_write *w)
+{
+    return has_condition(w->before, "Ready") && !faults_excuse(UPSETS_NODES, NODE_GRACE_US + TAKEOVER_US);
+}
+
+static const char *check_ready(const struct object_write *w)
+{
+    return has_condition(w->after, "Ready") ? NULL : "is no longer ready, but can reach a master";
+}
+
 const struct invariant lease_invariants[] = {
     {"a leader keeps its Lease", "Lease", renews_leadership, check_same_term},
+    {"a node stays ready", "Node", changes_reachable_node, check_ready},
     {0},
 };
 

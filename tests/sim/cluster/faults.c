@@ -8,8 +8,8 @@
 #include "tests/sim/cluster/node_runtime.h"
 #include "tests/sim/cluster/programs.h"
 #include "tests/sim/cluster/timeline.h"
+#include "tests/sim/cluster/users.h"
 
-#define UPSETS_ALL (UPSETS_LEADERS | UPSETS_NODES)
 #define HEALTHY_CACHE_AGE_US (2 * SECOND)
 #define UPSET_CACHE_AGE_US (90 * SECOND)
 
@@ -235,7 +235,7 @@ static const char *lose_messages(const struct step *s, bool is_on)
 
 static const char *lag(const struct step *s, bool is_on, const char *watches)
 {
-    const unsigned lag_ms = ONE_OF(s->variant, 300, 3000, 10000);
+    const unsigned lag_ms = ONE_OF(s->variant, 300, 3000, 15000);
     front_faults.lag_us = is_on ? lag_ms * MS : 0;
     return TEXT("the watches of %s lag by %u ms", watches, lag_ms);
 }
@@ -286,31 +286,31 @@ static const char *stop_webhooks(UNUSED const struct step *s, bool is_on)
 }
 
 const struct fault faults[] = {
-    {crash_any, FAULT_OUTAGE, UPSETS_ALL, 2},
-    {crash_leader, FAULT_OUTAGE, UPSETS_LEADERS, 2},
-    {stop_leader, FAULT_INSTANT, UPSETS_LEADERS, 1},
-    {restart_agent, FAULT_INSTANT, 0, 3},
-    {kill_container, FAULT_INSTANT, 0, 1},
-    {freeze, FAULT_OUTAGE, UPSETS_ALL, 1},
-    {cut_power, FAULT_OUTAGE, UPSETS_ALL, 2},
-    {cut_all_power, FAULT_OUTAGE, UPSETS_ALL, 1},
-    {jump_clock, FAULT_OUTAGE, 0, 1},
-    {fill_disk, FAULT_OUTAGE, UPSETS_ALL, 1},
-    {isolate, FAULT_OUTAGE, UPSETS_ALL, 1},
-    {split_masters, FAULT_OUTAGE, UPSETS_ALL, 1},
-    {reset_connections, FAULT_INSTANT, UPSETS_LEADERS, 1},
-    {lose_messages, FAULT_OUTAGE, UPSETS_ALL, 2},
-    {stop_webhooks, FAULT_LONG, 0, 3},
+    {crash_any, FAULT_OUTAGE, UPSETS_ALL, 2, NULL},
+    {crash_leader, FAULT_OUTAGE, UPSETS_LEADERS, 2, NULL},
+    {stop_leader, FAULT_INSTANT, UPSETS_LEADERS, 1, NULL},
+    {restart_agent, FAULT_INSTANT, 0, 5, NULL},
+    {kill_container, FAULT_INSTANT, 0, 1, NULL},
+    {freeze, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {cut_power, FAULT_OUTAGE, UPSETS_ALL, 2, NULL},
+    {cut_all_power, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {jump_clock, FAULT_OUTAGE, 0, 1, NULL},
+    {fill_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {isolate, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {split_masters, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {reset_connections, FAULT_INSTANT, UPSETS_LEADERS, 1, NULL},
+    {lose_messages, FAULT_OUTAGE, UPSETS_ALL, 2, NULL},
+    {stop_webhooks, FAULT_LONG, 0, 4, &operation_set_webhooks},
 
-    {slow_process, FAULT_SLOW, UPSETS_LEADERS, 1},
-    {slow_disks, FAULT_SLOW, UPSETS_LEADERS, 2},
-    {narrow_node_link, FAULT_SLOW, 0, 3},
-    {delay_node_link, FAULT_SLOW, 0, 2},
-    {delay_master_links, FAULT_SLOW, 0, 1},
-    {lag_resource, FAULT_SLOW, 0, 2},
-    {lag_some, FAULT_SLOW, 0, 3},
-    {slow_webhooks, FAULT_SLOW, 0, 2},
-    {hang_webhook, FAULT_SLOW, 0, 2},
+    {slow_process, FAULT_SLOW, UPSETS_LEADERS, 1, NULL},
+    {slow_disks, FAULT_SLOW, UPSETS_LEADERS, 2, NULL},
+    {narrow_node_link, FAULT_SLOW, 0, 3, NULL},
+    {delay_node_link, FAULT_SLOW, 0, 2, NULL},
+    {delay_master_links, FAULT_SLOW, 0, 1, NULL},
+    {lag_resource, FAULT_SLOW, 0, 2, NULL},
+    {lag_some, FAULT_SLOW, 0, 5, NULL},
+    {slow_webhooks, FAULT_SLOW, 0, 2, &operation_set_webhooks},
+    {hang_webhook, FAULT_SLOW, 0, 2, &operation_set_webhooks},
 };
 const size_t fault_count = ARRAY_LEN(faults);
 
@@ -348,10 +348,15 @@ uint64_t faults_last(enum upset upset)
     return last_us;
 }
 
+bool faults_excuse(enum upset upset, uint64_t aftermath_us)
+{
+    const uint64_t last_us = faults_last(upset);
+    return last_us != 0 && world_now() <= last_us + aftermath_us;
+}
+
 uint64_t faults_cache_horizon(void)
 {
-    const uint64_t last_us = faults_last(UPSETS_CACHES);
-    const bool is_healthy = last_us == 0 || last_us + UPSET_CACHE_AGE_US < world_now();
-    const uint64_t age_us = is_healthy ? HEALTHY_CACHE_AGE_US : UPSET_CACHE_AGE_US;
+    const uint64_t age_us =
+        faults_excuse(UPSETS_CACHES, UPSET_CACHE_AGE_US) ? UPSET_CACHE_AGE_US : HEALTHY_CACHE_AGE_US;
     return world_now() - MIN(world_now(), age_us);
 }

@@ -9,6 +9,7 @@ enum upset {
     UPSETS_CACHES = 1,  /* controllers may act on old state; every fault has it */
     UPSETS_LEADERS = 2, /* the controllers or the scheduler may lose their Lease */
     UPSETS_NODES = 4,   /* a node may miss its heartbeats */
+    UPSETS_ALL = UPSETS_LEADERS | UPSETS_NODES,
 };
 
 struct fault {
@@ -22,6 +23,7 @@ struct fault {
     } course;
     unsigned upsets;
     unsigned weight;
+    const struct operation *needs; /* without which it has no effect; may be NULL */
 };
 
 extern const struct fault faults[];
@@ -30,5 +32,8 @@ extern const size_t fault_count;
 void faults_inject(const struct step *s);
 uint64_t faults_last(enum upset upset); /* when such a fault was last in force; 0: never */
 uint64_t faults_cache_horizon(void);    /* no decision may rest on state that was replaced before this time */
+
+/* True while such a fault is in force, and for that long afterwards. */
+bool faults_excuse(enum upset upset, uint64_t aftermath_us);
 
 #endif

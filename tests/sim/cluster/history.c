@@ -168,8 +168,9 @@ void history_run(const struct run *run, struct outcome *outcome)
 {
     const struct shape *s = &run->script->shape;
     world_begin(run, outcome);
-    timeline_add("cluster", "masters=%zu nodes=%zu balancers=%d page=%u requests=%u compaction_ms=%u", s->masters,
-                 s->nodes, s->has_balancers, s->page_objects, s->requests_max, s->compaction_ms);
+    timeline_add(
+        "cluster", "masters=%zu nodes=%zu balancers=%d page=%u requests=%u compaction_ms=%u scheduler_calls=%u",
+        s->masters, s->nodes, s->has_balancers, s->page_objects, s->requests_max, s->compaction_ms, s->scheduler_calls);
 
     run_phases(run->script);
     outcome->trace = world.sim.trace;

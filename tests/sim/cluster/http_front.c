@@ -6,6 +6,7 @@
 
 #include "apiserver/apiserver.h"
 #include "common/http/http2/serving.h"
+#include "tests/sim/cluster/invariants.h"
 #include "tests/sim/cluster/programs.h"
 
 #include <stdlib.h>
@@ -163,6 +164,9 @@ static void respond(struct http_exchange *x, int status, const struct http_heade
     s->is_in_core = false;
     if (is_lost(s))
         return;
+
+    if (status == 200)
+        invariants_check_download(&x->request, shared != NULL ? bytes_slice(shared) : body);
 
     begin(x, status, headers, count);
     if (shared != NULL)

@@ -10,6 +10,7 @@
 #include "tests/sim/cluster/network.h"
 
 #include "common/table_hash.h"
+#include "tests/sim/cluster/invariants.h"
 
 #include <stdio.h>
 
@@ -446,7 +447,13 @@ static void shut(struct end *e, bool flush)
         end_within(e->peer, KEEPALIVE_US, ERR_EOF);
 }
 
-static void close_connection(struct net_conn *net, bool flush) { shut(net->impl, flush); }
+static void close_connection(struct net_conn *net, bool flush)
+{
+    struct end *e = net->impl;
+    if (!flush && e->state == END_OPEN && e == &e->connection->server)
+        invariants_check_abort(e->process);
+    shut(e, flush);
+}
 
 struct net network_of(struct process *p)
 {

@@ -120,7 +120,7 @@ static const char *delete_application(struct user *u, const struct step *s)
     static const char *const policies[] = {"Background", "Background", "Foreground", "Orphan"};
     const struct application a = application_of(s);
     const char *policy = policies[s->variant % ARRAY_LEN(policies)];
-    const bool keeps_data = s->variant % 3 == 0;
+    const bool keeps_data = s->variant % 3 != 0;
 
     if (keeps_data)
         release_data(u, s);
@@ -313,7 +313,7 @@ static const char *set_webhook(struct user *u, const char *type, const char *pol
                                          "'replicasets','persistentvolumeclaims'"};
     const char *resources = "'services'";
     for (size_t i = 0; i < ARRAY_LEN(groups); i++)
-        if ((choice >> i & 1) != 0)
+        if ((choice >> 2 * i & 3) != 0)
             resources = TEXT("%s,%s", resources, groups[i]);
 
     create_or_patch(u, TEXT(ADMISSION "/%swebhookconfigurations", type), "own",
@@ -351,7 +351,7 @@ static const char *set_up(struct user *u, UNUSED const struct step *s)
 
 const struct operation operations[] = {
     {create_application, 4, false},
-    {delete_application, 4, false},
+    {delete_application, 6, false},
     {scale, 4, false},
     {roll, 6, false},
     {annotate, 1, false},
@@ -370,9 +370,11 @@ const struct operation operations[] = {
     {set_budget, 2, true},
     {restrict_pods, 1, false},
     {lift_guards, 2, false},
-    {set_webhooks, 2, true},
+    {set_webhooks, 1, false},
     {delete_webhook, 1, false},
 };
 const size_t operation_count = ARRAY_LEN(operations);
 
-const struct operation operation_set_up = {.prepare = set_up}, operation_lift_guards = {.prepare = lift_guards};
+const struct operation operation_set_up = {.prepare = set_up};
+const struct operation operation_set_webhooks = {.prepare = set_webhooks};
+const struct operation operation_lift_guards = {.prepare = lift_guards};

@@ -161,8 +161,8 @@ static void start_controllers(struct process *p)
 
 static void start_scheduler(struct process *p)
 {
-    const struct scheduler_options o = {.client = program_api_client(p, SCHEDULER_CALLS_MAX),
-                                        .identity = identity_of(p)};
+    const size_t calls_max = world.shape->scheduler_calls != 0 ? world.shape->scheduler_calls : SCHEDULER_CALLS_MAX;
+    const struct scheduler_options o = {.client = program_api_client(p, calls_max), .identity = identity_of(p)};
     p->run.component = scheduler_new(&p->node->env, &o);
 }
 

@@ -7,13 +7,16 @@
 #include "tests/sim/cluster/users.h"
 
 #define ROWS_MAX 32
-#define SUBJECTS_MAX 4
+#define SUBJECTS_MAX 3
+#define FAULTS_MAX 5 /* rows that one seed uses */
 
 struct draw {
     struct script *script;
     struct prng prng;
     uint64_t at_us;
-    unsigned operations[ROWS_MAX], faults[ROWS_MAX]; /* this seed's weight of each row */
+    unsigned operations[ROWS_MAX]; /* this seed's weight of each row */
+    const struct fault *faults[FAULTS_MAX];
+    unsigned fault_count;
     unsigned subjects[SUBJECTS_MAX], subject_count;
 };
 
@@ -43,6 +46,7 @@ static void draw_shape(struct draw *d)
     s->compaction_ms = ONE_OF(any(d), 300000, 30000);
     s->finished_pods = ONE_OF(any(d), 0, 3);
     s->snapshot_log_bytes = ONE_OF(any(d), 0, 1024 * 1024);
+    s->scheduler_calls = ONE_OF(any(d), 0, 4);
 }
 
 static void draw_mix(struct draw *d)
@@ -55,8 +59,16 @@ static void draw_mix(struct draw *d)
 
     /* An outage excuses lost Leases, so it would hide what the milder faults do to them. */
     const bool is_mild = below(d, 2) == 0;
+    unsigned weights[ROWS_MAX] = {0};
     for (size_t i = 0; i < fault_count; i++)
-        d->faults[i] = below(d, 2) == 0 && (!is_mild || faults[i].upsets == 0) ? faults[i].weight : 0;
+        weights[i] = (!is_mild || faults[i].upsets == 0) ? faults[i].weight : 0;
+
+    d->fault_count = 2 + below(d, FAULTS_MAX - 1);
+    for (size_t i = 0; i < d->fault_count; i++) {
+        const size_t row = weighted(d, weights);
+        d->faults[i] = &faults[row];
+        weights[row] = 0;
+    }
 
     d->subject_count = 1 + below(d, SUBJECTS_MAX);
     for (size_t i = 0; i < d->subject_count; i++)
@@ -75,15 +87,38 @@ static struct step *add_step(struct draw *d, unsigned subject)
     return s;
 }
 
-static void add_fault(struct draw *d)
+static void add_operation(struct draw *d, unsigned subject, const struct operation *o)
+{
+    add_step(d, subject)->operation = o;
+}
+
+static void add_fault(struct draw *d, const struct fault *f)
 {
     struct step *s = add_step(d, any(d));
-    s->fault = &faults[weighted(d, d->faults)];
+    s->fault = f;
 
     const unsigned duration_ms = s->fault->course == FAULT_LONG ? 100000 : ONE_OF(any(d), 500, 5000, 20000, 70000);
     const bool stays = s->fault->course == FAULT_SLOW && below(d, 4) > 0;
     if (s->fault->course != FAULT_INSTANT && !stays)
         s->duration_us = (duration_ms + below(d, duration_ms / 2)) * MS;
+}
+
+/* Most slow things are slow before the applications start. */
+static void add_beginning(struct draw *d)
+{
+    for (size_t i = 0; i < d->fault_count; i++) {
+        if (d->faults[i]->needs != NULL)
+            add_operation(d, d->subjects[0], d->faults[i]->needs);
+        if (d->faults[i]->course == FAULT_SLOW && below(d, 3) > 0)
+            add_fault(d, d->faults[i]);
+    }
+
+    for (size_t i = 0; i < d->subject_count; i++) {
+        add_operation(d, d->subjects[i], &operations[0]);
+        for (const struct operation *o = operations; o < operations + operation_count; o++)
+            if (o->is_initial && below(d, 2) == 0)
+                add_operation(d, d->subjects[i], o);
+    }
 }
 
 void script_draw(struct script *s, uint64_t seed)
@@ -93,24 +128,16 @@ void script_draw(struct script *s, uint64_t seed)
     prng_seed(&d.prng, ~seed);
     draw_shape(&d);
     draw_mix(&d);
-
-    for (unsigned left = below(&d, 3); left > 0; left--)
-        add_fault(&d);
-    for (size_t i = 0; i < d.subject_count; i++) {
-        add_step(&d, d.subjects[i])->operation = &operations[0];
-        for (const struct operation *o = operations; o < operations + operation_count; o++)
-            if (o->is_initial && below(&d, 2) == 0)
-                add_step(&d, d.subjects[i])->operation = o;
-    }
+    add_beginning(&d);
 
     unsigned subject = d.subjects[0];
-    for (unsigned left = 15 + below(&d, 30); left > 0; left--) {
+    for (unsigned left = 12 + below(&d, 20); left > 0; left--) {
         if (below(&d, 3) == 0)
             subject = d.subjects[below(&d, d.subject_count)];
 
-        if (below(&d, 5) == 0)
-            add_fault(&d);
+        if (below(&d, 3) == 0)
+            add_fault(&d, d.faults[below(&d, d.fault_count)]);
         else
-            add_step(&d, subject)->operation = &operations[weighted(&d, d.operations)];
+            add_operation(&d, subject, &operations[weighted(&d, d.operations)]);
     }
 }

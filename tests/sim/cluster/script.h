@@ -13,6 +13,7 @@ struct shape {
     size_t masters, nodes;
     bool has_balancers; /* as installed hosts; otherwise each client has all API servers, as with `keelson up` */
     unsigned page_objects, requests_max, compaction_ms, finished_pods, snapshot_log_bytes;
+    unsigned scheduler_calls;
 };
 
 struct step {

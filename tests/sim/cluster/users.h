@@ -19,7 +19,7 @@ struct operation {
 /* operations.c */
 extern const struct operation operations[]; /* the first creates an application */
 extern const size_t operation_count;
-extern const struct operation operation_set_up, operation_lift_guards;
+extern const struct operation operation_set_up, operation_set_webhooks, operation_lift_guards;
 
 void users_start(struct process *p);
 void users_perform(const struct step *s); /* keeps the step */
