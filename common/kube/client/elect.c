@@ -572,6 +572,8 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
     return e;
 }
 
+uint64_t elector_deadline_ms(const struct elector *e) { return e->deadline_ms; }
+
 bool elector_leads(const struct elector *e) { return e->leads; }
 bool elector_stands_by(const struct elector *e) { return e->stands_by; }
 uint64_t elector_term_version(const struct elector *e) { return e->term_version; }

@@ -22,6 +22,7 @@ struct elector_options {
 
 struct elector *elector_new(struct kube_client *c, const struct elector_options *o);
 bool elector_leads(const struct elector *e);
+uint64_t elector_deadline_ms(const struct elector *e); /* monotonic: it stops leading then, unless it renews */
 bool elector_stands_by(const struct elector *e);
 /* The resourceVersion of the write that began the current term. Every fenced write of an earlier term has a lower one. */
 uint64_t elector_term_version(const struct elector *e);

@@ -103,6 +103,8 @@ struct leader *leader_new(struct kube_client *client, const struct leader_option
 
 bool leader_leads(const struct leader *l) { return l->state == LEADER_LEADING; }
 
+uint64_t leader_deadline_ms(const struct leader *l) { return elector_deadline_ms(l->elector); }
+
 void leader_metrics(const struct leader *l, struct buf *out)
 {
     buf_printf(out,

@@ -22,6 +22,7 @@ struct leader_options {
 
 struct leader *leader_new(struct kube_client *client, const struct leader_options *o);
 bool leader_leads(const struct leader *l);
+uint64_t leader_deadline_ms(const struct leader *l); /* as elector_deadline_ms; only while it leads */
 void leader_metrics(const struct leader *l, struct buf *out); /* appends Prometheus text */
 void leader_close(struct leader *l, void (*closed)(void *arg), void *arg);
 

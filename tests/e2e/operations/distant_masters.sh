@@ -11,7 +11,7 @@ hosts=4
 
 delay() { # host, milliseconds, destinations
     nsenter --net="/run/netns/$name-$1" build/release/faults/packets 1 "$2" 0 0 0 1 &
-    helpers+=("$!")
+    helpers+=("$!") && disown
     until_true 10 "the queue of h$1" on "$1" grep . /proc/net/netfilter/nfnetlink_queue
     on "$1" iptables -w -t mangle -A POSTROUTING -o eth0 -d "$3" -j NFQUEUE --queue-num 1 --queue-bypass ||
         fail "delay the packets of h$1"
@@ -21,7 +21,7 @@ leaders() {
     on 1 curl -sf http://127.0.0.1:2381/metrics | grep '^raftstore_term '
     kubectl -n kube-system get lease kube-scheduler kube-controller-manager keelson-virtual-address \
         -o 'jsonpath={range .items[*]}{.spec.holderIdentity} {.spec.acquireTime}{"\n"}{end}'
-    cat "$work"/[123]/logs/*.log | grep -cE '"leading"|released the virtual|the store is lost'
+    grep -hE '"leading"|released the virtual|the store is lost' "$work"/[123]/logs/*.log
 }
 
 succeeds 1 init --host h1 --virtual-address "$network.100"
@@ -71,6 +71,10 @@ refuse "doctor" "does not respond" "$out"
 heal 4
 
 step "masters that are 300 ms apart"
+# The Leases' holders, on h1, then need a further round trip for each write.
+store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@"); }
+store move-leader "$(jq -r '.members[0].storeId' "$work/2/cluster.json")" >/dev/null || fail "move the store's leader"
+until_true 10 "h2 has committed a write" write 0
 before=$(leaders)
 expect "the term" "^raftstore_term " "$before"
 for i in 1 2 3; do delay $i 300 "$network.0/30"; done

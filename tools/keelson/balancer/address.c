@@ -30,13 +30,14 @@
 #define PROBE_MS 900
 #define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
 #define ANNOUNCEMENTS 3 /* because one may be lost */
-/* A master that cannot renew the Lease for RENEW_MS releases the address. One that dies just before keeps it for
- * LIFE_S more. */
+/* A master that cannot renew the Lease for RENEW_MS releases the address. If this process dies, the kernel
+ * removes the address after LIFE_S, and at most OVERTIME_MS after that deadline. */
 #define LEASE_MS 6000
-#define RENEW_MS 2500
+#define RENEW_MS 4500
+#define OVERTIME_MS 1000
 #define RETRY_MS 800
 #define LIFE_S 3
-_Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could hold the address at the same time");
+_Static_assert(RENEW_MS + OVERTIME_MS < LEASE_MS, "two masters could hold the address at the same time");
 
 /* --- validation --- */
 
@@ -108,8 +109,12 @@ static void renew(struct holder *h)
 {
     char address[80], lifetime[16];
     struct err why;
+    const uint64_t now_ms = clock_monotonic_ms(&h->env->clock), deadline_ms = leader_deadline_ms(h->leader);
+    if (now_ms >= deadline_ms)
+        return;
+
     (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
-    (void)snprintf(lifetime, sizeof lifetime, "%d", LIFE_S);
+    (void)snprintf(lifetime, sizeof lifetime, "%d", MIN(LIFE_S, (int)((deadline_ms - now_ms + OVERTIME_MS) / 1000)));
     if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", lifetime, "preferred_lft",
                  h->c->ipv6 ? "0" : lifetime, h->c->ipv6 ? "nodad" : NULL, NULL) != 0)
         log_error(h->env->log, "cannot assign the virtual address", "reason=\"%s\"", why.message);

@@ -47,6 +47,12 @@ struct api *api_open(const struct api_options *o)
     return a;
 }
 
+void api_lengthen_timeout(struct api *a, unsigned timeout_ms)
+{
+    if (a->options.timeout_ms != 0)
+        a->options.timeout_ms = MAX(a->options.timeout_ms, timeout_ms);
+}
+
 void api_close(struct api *a)
 {
     if (a == NULL)

@@ -20,7 +20,8 @@ struct api_options {
 };
 
 struct api *api_open(const struct api_options *o);
-void api_close(struct api *a); /* NULL is fine */
+void api_lengthen_timeout(struct api *a, unsigned timeout_ms); /* to at least this */
+void api_close(struct api *a);                                 /* NULL is fine */
 
 /* Returns the HTTP status, or ERR_* if there was no response. PATCH is a merge patch. *ret is the response's JSON,
  * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. The refusal of a

@@ -9,6 +9,7 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/health/report.h"
+#include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/pki/rotation.h"
 
 #define REQUEST_MS 8000 /* only members that have just responded are asked, so a late one is slow */
@@ -78,6 +79,11 @@ static const struct json *get(struct api *a, const char *path, struct health_pro
     return status == 200 ? response : NULL;
 }
 
+static void wait_longer(void *api, const char *remedy UNUSED, const char *problem UNUSED)
+{
+    api_lengthen_timeout(api, SLOW_LINK_REQUEST_MS);
+}
+
 void health_probe_collect(const struct cluster *c, struct api *a, struct health_probe *ret)
 {
     int64_t created_us;
@@ -89,8 +95,10 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
         collect_store(c, ret);
     if (a == NULL && !c->witness)
         (void)err_set(&ret->api, ERR_TLS, "cannot read the certificates in %s/pki", c->directory);
-    if (a != NULL)
+    if (a != NULL) {
+        verdict_on_delays(ret, &(struct verdict){wait_longer, a});
         ret->nodes = json_get(get(a, "/api/v1/nodes?limit=5000", ret), "items");
+    }
     if (a != NULL && c->installed && c->masters > 0) {
         const struct json *namespace = get(a, "/api/v1/namespaces/kube-system", ret);
         if (time_parse(json_string_at(namespace, "metadata.creationTimestamp"), &created_us) == 0)
