@@ -69,6 +69,12 @@ static void begin_patient(struct reporter *r)
 
 static void report_free(struct report *report)
 {
+    struct map *victims = &report->reporter->victims;
+    if (report->uid != NULL)
+        map_remove(victims, slice_str(report->uid));
+    if (victims->size == 0)
+        map_release(victims);
+
     list_remove(&report->link);
     list_remove(&report->turn);
     mem_free(report->deletes);
@@ -179,13 +185,17 @@ void report_writes(struct reporter *r, const struct api_writes *writes)
 
 void report_preempted(struct reporter *r, const struct placed_pod *placed, const struct object *by, const char *node)
 {
+    if (map_get(&r->victims, slice_str(placed->uid)) != NULL)
+        return;
+
     struct json_doc *d = json_doc_new();
     struct object *victim = named(placed);
     struct report *report = begin_report(r);
     char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
     report->deletes =
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
-    report->uid = mem_strdup(victim->uid);
+    report->uid = mem_strdup(placed->uid);
+    map_put(&r->victims, slice_str(report->uid), report);
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
                                          "default-scheduler: preempting to accommodate a higher priority pod");

@@ -7,6 +7,7 @@
 #include "common/kube/client/client.h"
 #include "common/kube/object.h"
 #include "common/list.h"
+#include "common/map.h"
 #include "scheduler/loop/backlog.h"
 
 struct placed_pod;
@@ -31,6 +32,7 @@ struct reporter {
     struct kube_client *client;
     struct list open;                     /* in flight or in `patient` */
     struct list patient;                  /* queued low-priority events, the oldest first */
+    struct map victims;                   /* UID → its open report */
     size_t patient_count, patient_active; /* queued; in flight */
     const struct workqueue_stats *pods;   /* the queue that has priority; set by the owner */
     uint64_t paid_ms;                     /* the rate limit for updates is used up to this time */
@@ -57,7 +59,7 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
                           const char *nominated);
 /* Sends the writes of PostFilter. */
 void report_writes(struct reporter *r, const struct api_writes *writes);
-/* Preempts a pod: sets its condition DisruptionTarget, and then deletes it. */
+/* Preempts a pod: sets its condition DisruptionTarget, and then deletes it. Does nothing while that is in progress. */
 void report_preempted(struct reporter *r, const struct placed_pod *victim, const struct object *by, const char *node);
 
 #endif

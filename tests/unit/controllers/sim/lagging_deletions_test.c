@@ -3,6 +3,8 @@
 #include "tests/support/api/sim_leaders.h"
 
 #include "common/kube/fields.h"
+#include "scheduler/cycle/snapshot.h"
+#include "scheduler/loop/report.h"
 
 #define CORE "/api/v1/namespaces/default"
 #define APPS "/apis/apps/v1/namespaces/default"
@@ -348,11 +350,11 @@ static void a_collection_spares_an_object_that_left_it(void **state UNUSED)
 
 /* --- waiting for the caches --- */
 
-static size_t count_pods(void)
+static size_t count_of(const char *resource)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    assert_int_equal(ask(s.f, "GET " CORE "/pods", "", d, &list), 200);
+    assert_int_equal(ask(s.f, TEXT("GET " CORE "/%s", resource), "", d, &list), 200);
 
     const size_t count = json_size(json_get(list, "items"));
     json_doc_free(d);
@@ -366,10 +368,10 @@ static void a_long_lag_creates_no_surplus(void **state UNUSED)
     run_ms(1000);
     SEND("PATCH " APPS "/replicasets/web", "{'spec':{'replicas':4}}");
     run_ms(35000);
-    assert_in_range(count_pods(), 3, 4);
+    assert_in_range(count_of("pods"), 3, 4);
 
     end_lag();
-    assert_int_equal(count_pods(), 4);
+    assert_int_equal(count_of("pods"), 4);
 }
 
 static bool reports_failed_deletion(void)
@@ -404,6 +406,29 @@ static void a_successful_retry_clears_the_failure_at_once(void **state UNUSED)
     assert_false(reports_failed_deletion());
 }
 
+/* --- slow writes --- */
+
+static void on_idle(UNUSED void *arg) {}
+
+/* The scheduler's cache shows a victim as running until both of its writes have ended. */
+static void a_victim_is_preempted_once_at_a_time(void **state UNUSED)
+{
+    struct reporter r;
+    reporter_init(&r, &s.f->d.env, s.clients[1], on_idle, NULL);
+    r.pods = &(struct workqueue_stats){0};
+    create_pod("victim", "web", "n");
+    const struct placed_pod victim = {.key = TEXT("default/victim"),
+                                      .uid = field_of(CORE "/pods/victim", "metadata.uid")};
+
+    for (size_t round = 1; round <= 2; round++) {
+        for (int cycle = 0; cycle < 5; cycle++)
+            report_preempted(&r, &victim, &(struct object){.uid = "other"}, "n");
+        run_ms(1000);
+        assert_kept(CORE "/pods/victim", false);
+        assert_int_equal(count_of("events?fieldSelector=reason=Preempted"), round);
+    }
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, start, stop)
 
 int main(void)
@@ -424,6 +449,7 @@ int main(void)
         CASE(a_collection_spares_an_object_that_left_it),
         CASE(a_long_lag_creates_no_surplus),
         CASE(a_successful_retry_clears_the_failure_at_once),
+        CASE(a_victim_is_preempted_once_at_a_time),
     };
     return RUN_TESTS(tests);
 }
