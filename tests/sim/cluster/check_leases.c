@@ -20,7 +20,7 @@ static const char *check_same_term(const struct object_write *w)
 {
     if (json_same(json_at(w->before, "spec.acquireTime"), json_at(w->after, "spec.acquireTime")))
         return NULL;
-    return TEXT("is lost by %s, whose master is healthy", json_string_at(w->before, "spec.holderIdentity").data);
+    return TEXT("is acquired by %s, although all masters work", json_string_at(w->after, "spec.holderIdentity").data);
 }
 
 static bool changes_reachable_node(const struct object_write *w)

@@ -46,7 +46,7 @@ static void draw_shape(struct draw *d)
     s->compaction_ms = ONE_OF(any(d), 300000, 30000);
     s->finished_pods = ONE_OF(any(d), 0, 3);
     s->snapshot_log_bytes = ONE_OF(any(d), 0, 1024 * 1024);
-    s->scheduler_calls = ONE_OF(any(d), 0, 4);
+    s->scheduler_calls = ONE_OF(any(d), 0, 4, 4);
 }
 
 static void draw_mix(struct draw *d)
