@@ -14,6 +14,10 @@
 
 #include <inttypes.h>
 
+/* So many preemptions bypass the client's queue, as a Lease does. Behind slow events, a victim's condition would
+ * expire before its deletion. */
+#define URGENT_VICTIMS_MAX 16
+
 struct report {
     struct reporter *reporter;
     struct kube_call call;
@@ -39,7 +43,7 @@ static void delete_victim(struct report *report)
     char *path = report->deletes;
     const struct kube_deletion deletion = {.uid = report->uid, .exception = "a pod keeps its priority and its node"};
     report->deletes = NULL;
-    report->call = (struct kube_call){.done = reported};
+    report->call = (struct kube_call){.done = reported, .probes = report->call.probes};
     kube_deletion_send(report->reporter->client, &report->call, path, &deletion);
     mem_free(path);
 }
@@ -196,6 +200,7 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(placed->uid);
     map_put(&r->victims, slice_str(report->uid), report);
+    report->call.probes = r->victims.size <= URGENT_VICTIMS_MAX;
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
                                          "default-scheduler: preempting to accommodate a higher priority pod");

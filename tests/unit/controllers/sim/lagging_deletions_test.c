@@ -410,15 +410,21 @@ static void a_successful_retry_clears_the_failure_at_once(void **state UNUSED)
 
 static void on_idle(UNUSED void *arg) {}
 
+static struct placed_pod prepare_preemption(struct reporter *r, struct kube_client *client)
+{
+    static const struct workqueue_stats no_pods;
+    reporter_init(r, &s.f->d.env, client, on_idle, NULL);
+    r->pods = &no_pods;
+
+    create_pod("victim", "web", "n");
+    return (struct placed_pod){.key = TEXT("default/victim"), .uid = field_of(CORE "/pods/victim", "metadata.uid")};
+}
+
 /* The scheduler's cache shows a victim as running until both of its writes have ended. */
 static void a_victim_is_preempted_once_at_a_time(void **state UNUSED)
 {
     struct reporter r;
-    reporter_init(&r, &s.f->d.env, s.clients[1], on_idle, NULL);
-    r.pods = &(struct workqueue_stats){0};
-    create_pod("victim", "web", "n");
-    const struct placed_pod victim = {.key = TEXT("default/victim"),
-                                      .uid = field_of(CORE "/pods/victim", "metadata.uid")};
+    const struct placed_pod victim = prepare_preemption(&r, s.clients[1]);
 
     for (size_t round = 1; round <= 2; round++) {
         for (int cycle = 0; cycle < 5; cycle++)
@@ -427,6 +433,29 @@ static void a_victim_is_preempted_once_at_a_time(void **state UNUSED)
         assert_kept(CORE "/pods/victim", false);
         assert_int_equal(count_of("events?fieldSelector=reason=Preempted"), round);
     }
+}
+
+static void a_preemption_overtakes_queued_events(void **state UNUSED)
+{
+    const char *endpoint = "https://system:kube-scheduler";
+    const struct kube_client_options o = {
+        .endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test", .calls_max = 1};
+    struct reporter r;
+    const struct placed_pod victim = prepare_preemption(&r, kube_client_new(&s.f->d.env, &o));
+
+    struct object *pending = NULL;
+    assert_ok(object_new(SLICE("{\"metadata\":{\"namespace\":\"default\",\"name\":\"p\"}}"), &pending, NULL));
+    s.http.latency_ms = 200;
+    for (int i = 0; i < 10; i++)
+        report_event(&r, pending, "Warning", "FailedScheduling", "no room", NULL);
+    report_preempted(&r, &victim, pending, "n");
+    run_ms(1000);
+    assert_kept(CORE "/pods/victim", false);
+
+    s.http.latency_ms = 0;
+    run_ms(1000);
+    kube_client_close(r.client, on_idle, NULL);
+    object_unref(pending);
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, start, stop)
@@ -450,6 +479,7 @@ int main(void)
         CASE(a_long_lag_creates_no_surplus),
         CASE(a_successful_retry_clears_the_failure_at_once),
         CASE(a_victim_is_preempted_once_at_a_time),
+        CASE(a_preemption_overtakes_queued_events),
     };
     return RUN_TESTS(tests);
 }
