@@ -27,7 +27,7 @@
 #define CONFLICTS_MAX 3 /* the limit for one action whose grounds hold */
 #define GONE_MAX 4096   /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
-#define SETTLE_MS 10000 /* between two looks at caches that do not show a plan's writes */
+#define SETTLE_MS 10000      /* between two looks at caches that do not show a plan's writes */
 #define SETTLE_MAX_MS 300000 /* then the plan ends nevertheless, as Kubernetes' expectations expire */
 
 struct executor {

@@ -29,7 +29,7 @@ struct execution {
     struct expectation *expectations;
     size_t expectation_count, expectations_met;
     struct timer settle;
-    unsigned waited_ms; /* for the caches */
+    unsigned waited_ms;            /* for the caches */
     struct list link, turn, calls; /* turn: in its tenant's turns, or among those that wait for the caches */
 };
 
