@@ -57,9 +57,25 @@ static const char *check_surge(const struct object_write *w)
     return active <= replicas + (replicas + 3) / 4 ? NULL : TEXT("is pod %ld for %ld replicas", active, replicas);
 }
 
+/* A Deployment may shrink a ReplicaSet by pods that are not ready. They can become ready before their deletion. */
+static bool served_when_set_shrank(const struct record *pod)
+{
+    const struct record *set = record_controller(pod);
+    if (!record_is(set, "ReplicaSet"))
+        return true;
+
+    const struct version *scaled = set->newest;
+    while (scaled->previous != NULL && json_same(json_get(scaled->previous->json, "spec"), json_get(set->json, "spec")))
+        scaled = scaled->previous;
+
+    bool served = false;
+    FOR_EACH_VERSION(v, pod, scaled->at_us) { served = is_serving_pod(v->json); }
+    return served;
+}
+
 static bool takes_replica(const struct object_write *w)
 {
-    return begins_deletion(w) && is_serving_pod(w->before) &&
+    return begins_deletion(w) && is_serving_pod(w->before) && served_when_set_shrank(w->record) &&
            (is_of_steady(w, "Deployment") || is_of_steady(w, "StatefulSet"));
 }
 
