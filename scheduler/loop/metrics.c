@@ -83,8 +83,8 @@ void scheduler_metrics_decided(struct scheduler_metrics *m, struct slice pod, co
 void scheduler_metrics_ended(struct scheduler_metrics *m, struct slice pod, enum attempt_result result, uint64_t now_ns)
 {
     const struct pending_pod *p = map_get(&m->pods, pod);
-    if (p == NULL)
-        return; /* it was deleted meanwhile */
+    if (p == NULL || p->attempts == 0)
+        return; /* it was deleted meanwhile, and a new pod may have its name */
     observe(&m->attempts_ns[result], &of_attempt, seconds(p->begun_ns, now_ns));
     if (result != ATTEMPT_SCHEDULED) {
         m->incoming[result == ATTEMPT_ERROR ? INCOMING_BACKOFF : INCOMING_UNSCHEDULABLE]++;
