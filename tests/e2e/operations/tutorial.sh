@@ -1,12 +1,25 @@
 #!/usr/bin/env bash
 # Runs docs/tutorial.md on Debian 13 with systemd, booted in namespaces. tests/machines/tutorial_host.sh has the checks.
 # With MACHINE=1 the host is a virtual machine with cgroup v2 and AppArmor. Needs root and a Debian mirror.
+# With KUBECTL_FROM=bookworm or trixie it has the kubectl of that Debian release instead of this machine's.
 # check-all: package
 # release build: the package has it
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
 script=tests/machines/tutorial_host.sh
+
+install_kubectl() {
+    if [ -z "${KUBECTL_FROM:-}" ]; then
+        cp "$kubectl_program" "$root/usr/local/bin/kubectl" || fail "copy kubectl"
+        return
+    fi
+
+    echo "deb $mirror $KUBECTL_FROM main" >"$root/etc/apt/sources.list.d/kubectl.list"
+    apt_in "$root" update
+    install_with "$root" "kubernetes-client/$KUBECTL_FROM"
+    chroot "$root" dpkg-query --show kubernetes-client
+}
 
 in_namespaces() {
     boot_systemd "$v2"
@@ -21,7 +34,7 @@ in_machine() {
     chroot "$root" systemctl -q enable systemd-networkd || fail "enable networkd"
     unmount_disk
 
-    ROOT_DISK=$work/disk MEMORY=1536M VIRTUAL_TIME=1 \
+    ROOT_DISK=$disk MEMORY=1536M VIRTUAL_TIME=1 \
         QEMU_ARGUMENTS="-netdev hubport,id=lan,hubid=0 -device virtio-net-pci,netdev=lan,romfile=" \
         tests/machines/kernel.sh env -C /root MACHINE=1 bash "$script"
 }
@@ -29,6 +42,7 @@ in_machine() {
 step "a host"
 new_disk_with_package
 cp --parents "$script" tests/e2e/lib/{lib.sh,oom.bash} docs/tutorial.md "$root/root/" &&
-    cp examples/notes.yaml "$root/root/" && cp "$kubectl_program" "$root/usr/local/bin/kubectl" || fail "copy the files"
+    cp examples/notes.yaml "$root/root/" || fail "copy the files"
+install_kubectl
 
 if [ -n "${MACHINE:-}" ]; then in_machine; else in_namespaces; fi
