@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A host with the package and systemd loses power, and with it all unsynced data. It comes back by itself, with every
-# acknowledged write and its volume. Needs root and a Debian mirror.
+# acknowledged write, its volume, and the units that a command has just enabled. Needs root and a Debian mirror.
 # check-all: package
 # release build: it installs the package
 online=1 own_mounts=1
@@ -16,13 +16,30 @@ serves() {
     until_output 60 "so does the Service, by its name" '^buy milk$' in_pod curl -sS -m 5 http://web
 }
 
-step "a host with an application"
+unit_files() { find "$root/etc/systemd/system" -path '*/system/*keelson-*' ! -type d -printf '%P %s\n' | sort; }
+
+cut_power_after() { # command
+    local before
+    step "a power cut right after $*"
+    must "$@"
+    before=$(unit_files)
+    cut_power
+
+    out=$(diff <(echo "$before") <(unit_files)) || fail "the units' links and drop-ins have changed: $out"
+    boot_systemd "$v2"
+}
+
+step "a host"
 new_disk_with_package
 boot_systemd "$v2"
 must sh -c 'dpkg -i /root/keelson_*.deb'
-must keelson init --pods
-must keelson ingress on
+must sync --file-system /
+cut_power_after keelson init --pods
+cut_power_after keelson stop node
+cut_power_after keelson start node
+cut_power_after keelson ingress on
 
+step "an application"
 kubectl apply -f examples/notes.yaml >/dev/null || fail "apply"
 kubectl -n notes rollout status deployment/web --timeout=120s >/dev/null || fail "the rollout"
 in_pod sh -c 'echo "buy milk" | dd of=/www/index.html conv=fsync status=none' || fail "write to the volume"

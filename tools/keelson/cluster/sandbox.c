@@ -348,9 +348,9 @@ static int add_drop_in(const char *process, const char *name, const char *text, 
 {
     char *directory = mem_printf(DROP_IN_DIRECTORY, process), *path = mem_printf("%s/%s", directory, name);
     const bool needed = access(path, F_OK) != 0;
-    int rv = needed ? directory_make(directory, 0755, reterr) : 0;
+    int rv = needed ? directories_make_for(path, 0755, reterr) : 0;
     if (needed && rv == 0)
-        rv = file_write(path, slice_str(text), 0644, reterr);
+        rv = file_write_durably(path, slice_str(text), 0644, reterr);
     mem_free(directory);
     mem_free(path);
     return rv == 0 ? needed : rv;

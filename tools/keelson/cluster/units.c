@@ -16,7 +16,9 @@
 #include "tools/keelson/cluster/sandbox.h"
 
 #define UNIT_SIZE 64
-#define DROP_INS "/etc/systemd/system/keelson-.service.d" /* applies to all units */
+#define LOCAL_UNITS "/etc/systemd/system"
+#define ENABLED_UNITS LOCAL_UNITS "/multi-user.target.wants"
+#define DROP_INS LOCAL_UNITS "/keelson-.service.d" /* applies to all units */
 #define MOUNT_DROP_IN DROP_INS "/data-directory.conf"
 
 static void unit_name(const char *process, char text[UNIT_SIZE])
@@ -100,7 +102,7 @@ int units_link(const struct cluster *c, struct err *reterr)
     for (const char *at = c->directory; *at != '\0'; at++) /* systemd expands %, and removes a backslash */
         buf_printf(&text, *at == '%' || *at == '\\' ? "%1$c%1$c" : "%c", *at);
     buf_append_char(&text, '\n');
-    int rv = directory_make(DROP_INS, 0755, reterr);
+    int rv = directories_make_for(MOUNT_DROP_IN, 0755, reterr);
     if (rv == 0)
         rv = file_write_durably(MOUNT_DROP_IN, buf_slice(&text), 0644, reterr);
     buf_release(&text);
@@ -151,6 +153,17 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
     return state;
 }
 
+/* systemctl does not sync its links, so a power cut could undo the change. It creates their directory with the first
+ * link, and removes it with the last. */
+static int set_enabled(const char *unit, bool enabled, struct err *reterr)
+{
+    int rv = host_run(reterr, "systemctl", "-q", enabled ? "enable" : "disable", unit, NULL);
+    if (rv == 0 && !path_is_absent(ENABLED_UNITS))
+        rv = file_sync(ENABLED_UNITS, reterr);
+
+    return rv == 0 ? file_sync(LOCAL_UNITS, reterr) : rv;
+}
+
 /* Does not block: systemd would wait until the process is ready, which the caller checks itself. */
 int unit_start(const char *process, struct err *reterr)
 {
@@ -158,7 +171,7 @@ int unit_start(const char *process, struct err *reterr)
     unit_name(process, unit);
     int rv = sandbox_install(process, reterr);
     if (rv == 0)
-        rv = host_run(reterr, "systemctl", "-q", "enable", unit, NULL);
+        rv = set_enabled(unit, true, reterr);
     return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
 }
 
@@ -173,7 +186,7 @@ int unit_end(const char *process, bool kill, struct err *reterr)
         sandbox_remove(process);
     if (kill) /* otherwise it stays in the list of failed units */
         (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
-    return rv == 0 ? host_run(reterr, "systemctl", "-q", "disable", unit, NULL) : rv;
+    return rv == 0 ? set_enabled(unit, false, reterr) : rv;
 }
 
 void unit_log(const char *process, unsigned lines, struct buf *out)
