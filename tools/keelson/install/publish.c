@@ -12,8 +12,12 @@
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/token.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/lineage.h"
 
+#define VIRTUAL_ADDRESS_WAIT_MS 60000 /* longer than its longest Lease */
+#define PROBE_MS 1000
+#define PROBE_PAUSE_MS 200
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 #define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
 #define GROUP "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Group\",\"name\":"
@@ -117,6 +121,41 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
     return rv;
 }
 
+static int probe_api(const char *address, struct tls *tls, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = PROBE_MS});
+    const int status = api_text(a, "/livez", NULL, reterr);
+
+    api_close(a);
+    return MIN(status, 0);
+}
+
+/* The join commands name the virtual address. After a restore or a recovery, this master takes it only when the Lease
+ * of a lost one has expired. The cluster works without it, so a timeout is only a warning. */
+static int await_virtual_address(const struct cluster *c, struct tls *tls, struct err *reterr)
+{
+    const uint64_t deadline_ms = monotonic_ms() + VIRTUAL_ADDRESS_WAIT_MS;
+    char address[80];
+    struct err why;
+
+    ip_host_port(slice_str(c->virtual_address), 6443, address, sizeof address);
+    (void)printf("waiting for the virtual address\n");
+    (void)fflush(stdout);
+
+    do {
+        const int rv = probe_api(address, tls, &why);
+        if (rv == 0)
+            return 0;
+        if (rv == ERR_CANCELED)
+            return err_set(reterr, rv, "%s", why.message);
+        sleep_ms(PROBE_PAUSE_MS);
+    } while (monotonic_ms() < deadline_ms);
+
+    (void)fprintf(stderr, "keelson: warning: the virtual address does not respond (see keelson logs keeper): %s\n",
+                  why.message);
+    return 0;
+}
+
 int install_finish(struct cluster *c, struct err *reterr)
 {
     const bool first = !c->exists;
@@ -133,6 +172,8 @@ int install_finish(struct cluster *c, struct err *reterr)
         if (rv == 0)
             rv = install_start_node(c, reterr);
     }
+    if (rv == 0 && c->virtual_address[0] != '\0' && !c->trial)
+        rv = await_virtual_address(c, tls, reterr);
     if (rv == 0)
         rv = backup_key_make(c, key, reterr);
     if (rv == 0) {
