@@ -15,6 +15,7 @@
 
 #include <stdio.h>
 #include <unistd.h>
+#include <utime.h>
 
 #include "common/env/beat.h"
 #include "common/env/clock.h"
@@ -41,6 +42,7 @@
 #define CHOSEN_MS                                                                                                      \
     (10 * 60 * 1000) /* shorter than a connection's life, so that nodes return to a master that was down */
 #define SHUNNED_MS 60000
+#define SLOW_AGAIN_S 60
 #define IDLE_SENDS_MAX 4 /* between two probes of an idle target: controllers and schedulers poll their Leases */
 #define BUSY_MS 3000     /* after a new connection: all targets are probed every PROBE_MS */
 #define LEARN_MIN_MS 1000
@@ -543,13 +545,22 @@ static void leave_if_outdone(struct target *t)
     }
 }
 
+/* An idle supervisor makes the host's report only after one of its files has changed. */
+static void note_slowness(struct balance *b)
+{
+    const int64_t now_s = (int64_t)clock_wall_ms(&b->env->clock) / 1000;
+    if (b->learned != NULL && now_s - b->slow_s > SLOW_AGAIN_S)
+        (void)utime(b->learned, NULL); /* otherwise the report follows within ten minutes */
+    b->slow_s = now_s;
+}
+
 static void note_response(struct target *t, uint64_t epoch, bool is_ready)
 {
     struct balance *b = t->balance;
     const bool was_slow = t->liveness.took_ms >= SLOW_RESPONSE_MS; /* one such probe may have met a restart */
     liveness_respond(&t->liveness, now_ms_of(t));
     if (was_slow && t->liveness.took_ms >= SLOW_RESPONSE_MS && !is_spare(t))
-        b->slow_s = (int64_t)clock_wall_ms(&b->env->clock) / 1000;
+        note_slowness(b);
 
     if (epoch < b->epoch)
         state_set(t, TARGET_OBSOLETE);

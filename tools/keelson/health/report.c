@@ -181,7 +181,8 @@ int report_run(const struct cluster *c, struct err *reterr)
     struct buf text = {0};
     char *path = mem_printf(PUBLISHED_FILE, c->directory);
     int rv = 0;
-    json_print(c->masters > 0 ? report_make(c, d) : node_report_make(c, d), &text);
+    const struct json *report = c->masters > 0 ? report_make(c, d) : node_report_make(c, d);
+    json_print(report, &text);
     const size_t size = text.size;
     buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
                (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
@@ -190,6 +191,8 @@ int report_run(const struct cluster *c, struct err *reterr)
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0644, reterr);
     }
+    if (rv == 0 && json_bool_at(report, "slowLink", false)) /* no file changes when that ends */
+        rv = TASK_PENDING;
     mem_free(path);
     buf_release(&text);
     json_doc_free(d);
