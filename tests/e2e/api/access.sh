@@ -118,7 +118,10 @@ step "secrets in the store"
 stored() { rsctl get "/registry/secrets/default/$1" --print-value-only | tr -d '\0' | head -c 60; }
 kubectl create secret generic plain --from-literal=word=sesame >/dev/null || fail "a secret"
 expect "before there are keys" '^\{"' "$(stored plain)"
-reread() { [ "$(grep -c 'reloaded the encryption configuration' "$CLUSTER_DIR"/logs/master-1.apiserver.log)" -ge "$1" ]; }
+reread() { # times, by each process
+    [ "$(grep -c 'reloaded the encryption configuration' "$CLUSTER_DIR"/logs/master-1.apiserver.log)" -ge \
+        $(($1 * ${KEELSON_APISERVER_PROCESSES:-1})) ]
+}
 keys "$first"
 until_true 10 "the first key" reread 1
 kubectl create secret generic young --from-literal=word=sesame >/dev/null || fail "a secret"

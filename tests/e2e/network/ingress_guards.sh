@@ -39,4 +39,5 @@ chmod 711 "$work" && install -d -o nobody -m 700 "$state" "$work/keys" &&
     install -o nobody -m 400 "$CLUSTER_DIR"/pki/{ca.crt,admin.crt,admin.key} "$work/keys" || fail "the user's files"
 kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
     kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 # the search for leaks needs ptrace, which the unit forbids
 API=$(api_url) ingress_python guards.py || fail "the histories"

@@ -12,8 +12,10 @@ is_refused() { [[ $("$@" 2>&1) == *"corrupt cluster"* ]] || fail "a quarantined 
 post() { curl -s --noproxy '*' --max-time 5 "http://$(client_address 1)/v3/$1" -d "$2"; } # path, body
 damage() { python3 tests/support/flip_bit.py "${pids[m1]}" "key$marker" || fail "no bit was flipped"; }
 make_snapshot_due() { head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler &>/dev/null; }
+has_scrubbed() { curl -s --noproxy '*' "http://$(client_address 1)/metrics" | grep '^raftstore_scrubs_total [1-9]'; }
 found_with_key() {
     found
+    until_true 30 "the first scrub, which could otherwise find the damage first" has_scrubbed >/dev/null
     at 1 put key $marker >/dev/null || fail "put"
 }
 
