@@ -160,6 +160,12 @@ part_operations() {
     e2e 45 upgrade_all RELEASE=7aa37fe2
 }
 
+part_package() {
+    step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
+    step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \
+        env FILE_SYSTEM=btrfs KUBECTL_FROM=bookworm bash tests/e2e/operations/tutorial.sh
+}
+
 part_operators() {
     local seed
     for seed in {1..3}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
