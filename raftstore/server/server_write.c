@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "raftstore/server/server_internal.h"
 
+#define ETCD_WRITE_MS 7000
 #define SLOW_LINK_BYTES_PER_MS 100 /* a large write gets the time to travel at this rate */
 
 /* --- proposing --- */
@@ -331,6 +332,14 @@ static bool awaits_election(const struct caller *c, uint64_t allowance_ms)
            !server_leaderless_for(c->server, WRITE_PARKED_MS + allowance_ms);
 }
 
+/* etcd's clients do not repeat a write, and no other member would commit it sooner than the leader. A sync that has just
+ * stalled is not measured yet. */
+static uint64_t deadline_of(struct server *s, const struct write *w)
+{
+    const bool waits_as_etcd = server_leads(s) && w->caller != NULL && w->caller->front->awaits_elections;
+    return w->deadline_ms + (waits_as_etcd ? ETCD_WRITE_MS - WRITE_PARKED_MS : 0);
+}
+
 void writes_tick(struct server *s)
 {
     uint64_t now = server_now_ms(s), allowance_ms = server_status(s).allowance_ms;
@@ -340,7 +349,7 @@ void writes_tick(struct server *s)
     {
         struct write *w = container_of(node, struct write, link);
         const uint64_t more_ms = allowance_ms + w->command.size / SLOW_LINK_BYTES_PER_MS;
-        if (w->deadline_ms + more_ms < now || (leaderless && !awaits_election(w->caller, allowance_ms))) {
+        if (deadline_of(s, w) + more_ms < now || (leaderless && !awaits_election(w->caller, allowance_ms))) {
             give_up(s, w, leaderless);
         } else if (w->sent_ms == 0 || (forwards && w->sent_ms + WRITE_RETRY_MS + more_ms < now)) {
             write_send(s, w);
