@@ -17,9 +17,10 @@ for write in first later; do # the first one opens the member's session
     kill -STOP "${pids[m3]}"
     crash 1
     post put >"$dir/put.log" &
+    put=$!
     until_true 10 "member 2 refuses reads" refuses_reads
     kill -CONT "${pids[m3]}"
-    wait $!
+    wait "$put"
     grep -q '"revision"' "$dir/put.log" || fail "the put failed"
     ok "a $write write waits for the election"
 done
