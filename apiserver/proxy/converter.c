@@ -25,7 +25,7 @@ struct converting {
     struct deferred turn;
     size_t at, requested; /* objects that are converted, and objects in the current call */
     char uid[UUID_TEXT_SIZE];
-    uint64_t began_ms; /* of the current call */
+    uint64_t began_ms; /* the start of the current call */
     int status;
     struct err why;
 };

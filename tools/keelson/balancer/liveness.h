@@ -12,7 +12,7 @@
 #define LIVENESS_SILENCE_MS 30000U
 
 struct liveness {
-    unsigned timeout_ms;            /* of the next probe */
+    unsigned timeout_ms;            /* the limit for the next probe */
     unsigned failures;              /* consecutive probes during which nothing arrived */
     uint64_t failed_ms, waited_ms;  /* when the first of those ended, and their total duration */
     uint64_t asked_ms;              /* when the last probe began */
