@@ -1,12 +1,13 @@
-/* The metrics by which the API server and the API load balancer tell `keelson status` what is slow. Each has the time
- * of the last slow response. */
+/* How the API server and the API load balancer tell `keelson status` what is slow. */
 #ifndef COMMON_KUBE_SLOWNESS_H
 #define COMMON_KUBE_SLOWNESS_H
 
 #include "common/base.h"
 
 #define SLOW_RESPONSE_MS 1000
+/* The time of the last slow call. */
 #define SLOW_WEBHOOK_METRIC "apiserver_webhook_slow_call_timestamp_seconds"
-#define SLOW_LINK_METRIC "keelson_balance_slow_probe_timestamp_seconds"
+/* A file beside the list of masters, which is replaced every minute while probes are slow. */
+#define SLOW_LINK_SUFFIX ".slow"
 
 #endif

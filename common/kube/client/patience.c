@@ -5,7 +5,10 @@
 /* An expiry may have been an outage, so one quick response undoes it. A slow response shows a slow peer. */
 #define DOUBTS_AFTER_SLOW_RESPONSE 3
 
-static bool can_double(const struct patience *p) { return patience_factor(p) < PATIENCE_FACTOR_MAX; }
+static bool can_double(const struct patience *p)
+{
+    return patience_factor(p) < (p->factor_max != 0 ? p->factor_max : PATIENCE_FACTOR_MAX);
+}
 
 static bool is_quick(const struct patience *p, uint64_t took_ms) { return took_ms < patience_ms(p) / 8; }
 

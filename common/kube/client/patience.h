@@ -1,5 +1,5 @@
 /* A timeout that follows the speed of a peer. It doubles when it expires or nearly does, and returns to its base when
- * responses are quick again. Pure; the API client and the elector use it. */
+ * responses are quick again. Pure. */
 #ifndef COMMON_KUBE_CLIENT_PATIENCE_H
 #define COMMON_KUBE_CLIENT_PATIENCE_H
 
@@ -7,9 +7,10 @@
 
 #define PATIENCE_FACTOR_MAX 8
 
-/* Zero-initialised but for `base_ms`. */
+/* Zero-initialised but for the first two fields. */
 struct patience {
     unsigned base_ms;
+    unsigned factor_max; /* 0: PATIENCE_FACTOR_MAX */
     unsigned doublings;
     unsigned doubts; /* quick responses that must come before it shortens */
 };

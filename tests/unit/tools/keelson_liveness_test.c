@@ -6,14 +6,13 @@
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NEVER UINT32_MAX
-#define NEW_SERVER ((struct liveness){.timeout_ms = LIVENESS_TIMEOUT_MIN_MS})
 
 /* Returns when the probe ends. */
 static uint64_t probe(struct liveness *l, uint64_t now_ms, unsigned needs_ms)
 {
-    const uint64_t end_ms = now_ms + MIN(needs_ms, l->timeout_ms);
+    const uint64_t end_ms = now_ms + MIN(needs_ms, liveness_timeout_ms(l));
     l->asked_ms = now_ms;
-    if (needs_ms < l->timeout_ms)
+    if (needs_ms < liveness_timeout_ms(l))
         liveness_respond(l, end_ms);
     else
         liveness_time_out(l, end_ms);
@@ -22,7 +21,7 @@ static uint64_t probe(struct liveness *l, uint64_t now_ms, unsigned needs_ms)
 
 static void a_quick_server_outdoes_a_silent_one_in_two_seconds(void **state UNUSED)
 {
-    struct liveness dead = NEW_SERVER, other = NEW_SERVER, earlier = NEW_SERVER;
+    struct liveness dead = liveness_new(), other = liveness_new(), earlier = liveness_new();
     probe(&earlier, 100, 5);
     const uint64_t now_ms = probe(&dead, 100, NEVER);
     probe(&other, now_ms, 5);
@@ -36,7 +35,8 @@ static void a_quick_server_outdoes_a_silent_one_in_two_seconds(void **state UNUS
 static void a_slow_link_ends_no_server(void **state UNUSED)
 {
     for (unsigned needs_ms = 900; needs_ms < LIVENESS_TIMEOUT_MAX_MS; needs_ms += 100) {
-        struct liveness chosen = NEW_SERVER, spare = {.timeout_ms = LIVENESS_TIMEOUT_MAX_MS};
+        struct liveness chosen = liveness_new(), spare = liveness_new();
+        patience_responded(&spare.timeout, LIVENESS_TIMEOUT_MAX_MS);
         uint64_t now_ms = 1;
         for (int i = 0; i < 6; i++) {
             probe(&spare, now_ms, needs_ms);
@@ -47,16 +47,29 @@ static void a_slow_link_ends_no_server(void **state UNUSED)
 
         for (int i = 0; i < 4; i++)
             now_ms = probe(&chosen, now_ms, 5);
-        assert_int_equal(chosen.timeout_ms, LIVENESS_TIMEOUT_MIN_MS);
+        assert_int_equal(liveness_timeout_ms(&chosen), LIVENESS_TIMEOUT_MIN_MS);
     }
+}
+
+static void the_end_of_a_delay_ends_no_server(void **state UNUSED)
+{
+    struct liveness chosen = liveness_new(), spare = liveness_new();
+    uint64_t now_ms = probe(&chosen, 1, NEVER);
+    probe(&spare, now_ms, NEVER);
+    now_ms = probe(&chosen, now_ms, NEVER);
+
+    now_ms = probe(&spare, now_ms, 5);
+    assert_false(liveness_is_outdone(&chosen, &spare));
+    probe(&chosen, now_ms, NEVER);
+    assert_true(liveness_is_outdone(&chosen, &spare));
 }
 
 static void only_silence_ends_the_last_server(void **state UNUSED)
 {
-    struct liveness l = NEW_SERVER;
+    struct liveness l = liveness_new();
     uint64_t now_ms = 1;
     for (int i = 0; i < 10; i++) {
-        l.received_ms = now_ms + l.timeout_ms - 1;
+        l.received_ms = now_ms + liveness_timeout_ms(&l) - 1;
         now_ms = probe(&l, now_ms, NEVER);
         assert_false(liveness_is_failing(&l));
     }
@@ -71,6 +84,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
                                        cmocka_unit_test(a_slow_link_ends_no_server),
+                                       cmocka_unit_test(the_end_of_a_delay_ends_no_server),
                                        cmocka_unit_test(only_silence_ends_the_last_server)};
     return RUN_TESTS(tests);
 }

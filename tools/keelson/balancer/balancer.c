@@ -15,7 +15,6 @@
 
 #include <stdio.h>
 #include <unistd.h>
-#include <utime.h>
 
 #include "common/env/beat.h"
 #include "common/env/clock.h"
@@ -43,6 +42,7 @@
     (10 * 60 * 1000) /* shorter than a connection's life, so that nodes return to a master that was down */
 #define SHUNNED_MS 60000
 #define SLOW_AGAIN_S 60
+#define SLOW_LINK_METRIC "keelson_balance_slow_probe_timestamp_seconds"
 #define IDLE_SENDS_MAX 4 /* between two probes of an idle target: controllers and schedulers poll their Leases */
 #define BUSY_MS 3000     /* after a new connection: all targets are probed every PROBE_MS */
 #define LEARN_MIN_MS 1000
@@ -317,7 +317,7 @@ static unsigned connect_timeout_ms(const struct pair *p)
     const struct balance *b = p->balance;
     for (size_t i = 0; i < b->target_count; i++)
         if ((p->tried >> i & 1) == 0 && b->targets[i].state != TARGET_OBSOLETE && b->targets[i].liveness.failures == 0)
-            return p->target->liveness.timeout_ms;
+            return liveness_timeout_ms(&p->target->liveness);
     return LIVENESS_TIMEOUT_MAX_MS;
 }
 
@@ -484,7 +484,7 @@ static struct http_call call_to(const struct target *t, const char *url,
                               .headers = &closes,
                               .header_count = is_spare(t) ? 1 : 0,
                               .tls = t->balance->tls,
-                              .timeout_ms = t->liveness.timeout_ms,
+                              .timeout_ms = liveness_timeout_ms(&t->liveness),
                               .shares = true,
                               .done = done,
                               .data = data};
@@ -545,13 +545,20 @@ static void leave_if_outdone(struct target *t)
     }
 }
 
-/* An idle supervisor makes the host's report only after one of its files has changed. */
+/* The file also wakes the supervisor, which then publishes the host's report. */
 static void note_slowness(struct balance *b)
 {
     const int64_t now_s = (int64_t)clock_wall_ms(&b->env->clock) / 1000;
-    if (b->learned != NULL && now_s - b->slow_s > SLOW_AGAIN_S)
-        (void)utime(b->learned, NULL); /* otherwise the report follows within ten minutes */
+    const bool is_noted = now_s / SLOW_AGAIN_S == b->slow_s / SLOW_AGAIN_S;
     b->slow_s = now_s;
+    if (b->learned == NULL || is_noted)
+        return;
+
+    struct err err;
+    char *path = mem_printf("%s" SLOW_LINK_SUFFIX, b->learned);
+    if (file_write(path, SLICE(""), 0644, &err) != 0)
+        log_warn(b->env->log, "cannot record the slow link", "why=\"%s\"", err.message);
+    mem_free(path);
 }
 
 static void note_response(struct target *t, uint64_t epoch, bool is_ready)
@@ -653,7 +660,7 @@ static int target_add(struct balance *b, struct slice address, struct err *reter
     if (t == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
     t->state = TARGET_UNKNOWN;
-    t->liveness = (struct liveness){.timeout_ms = LIVENESS_TIMEOUT_MIN_MS};
+    t->liveness = liveness_new();
     t->rank = (uint32_t)random_u64(&b->env->random);
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
     loop_timer_start(&b->env->loop, &t->timer, 0);

@@ -4,20 +4,29 @@
 
 #define FAILURES_MIN 2
 #define MARGIN 4 /* a probe takes three round trips on a new connection, and one on an open connection */
+#define LIMIT_DOUBLINGS 2
 
-static unsigned bounded(uint64_t timeout_ms)
+struct liveness liveness_new(void)
 {
-    return (unsigned)MIN(MAX(timeout_ms, (uint64_t)LIVENESS_TIMEOUT_MIN_MS), (uint64_t)LIVENESS_TIMEOUT_MAX_MS);
+    const unsigned factor_max = LIVENESS_TIMEOUT_MAX_MS / LIVENESS_TIMEOUT_MIN_MS;
+    return (struct liveness){.timeout = {.base_ms = LIVENESS_TIMEOUT_MIN_MS, .factor_max = factor_max}};
 }
+
+unsigned liveness_timeout_ms(const struct liveness *l) { return patience_ms(&l->timeout); }
 
 void liveness_respond(struct liveness *l, uint64_t now_ms)
 {
     ASSERT(now_ms >= l->asked_ms);
 
+    const uint64_t took_ms = now_ms - l->asked_ms;
+    const bool was_slower = l->took_ms > 2 * took_ms + LIVENESS_TIMEOUT_MIN_MS / MARGIN;
+    if (l->failures > 0 || was_slower)
+        l->recovered_ms = l->asked_ms;
+
     l->failures = 0;
     l->responded_ms = now_ms;
-    l->took_ms = now_ms - l->asked_ms;
-    l->timeout_ms = bounded(MAX(MARGIN * l->took_ms, (uint64_t)l->timeout_ms / 2));
+    l->took_ms = took_ms;
+    patience_responded(&l->timeout, took_ms * MARGIN / 2); /* which doubles it again */
 }
 
 void liveness_fail(struct liveness *l, uint64_t now_ms)
@@ -28,13 +37,14 @@ void liveness_fail(struct liveness *l, uint64_t now_ms)
         l->failed_ms = now_ms;
         l->waited_ms = 0;
     }
-    l->waited_ms += MIN(now_ms - l->asked_ms, (uint64_t)l->timeout_ms); /* the rest is a pause of this process */
+    l->unanswered_ms = l->asked_ms;
+    l->waited_ms += MIN(now_ms - l->asked_ms, (uint64_t)liveness_timeout_ms(l)); /* this process may have paused */
 }
 
 void liveness_time_out(struct liveness *l, uint64_t now_ms)
 {
     /* What arrives early in a probe may have been sent before the server failed. */
-    const bool has_progress = l->received_ms > l->asked_ms + l->timeout_ms / 2;
+    const bool has_progress = l->received_ms > l->asked_ms + liveness_timeout_ms(l) / 2;
     if (has_progress)
         l->failures = 0;
     else
@@ -42,12 +52,12 @@ void liveness_time_out(struct liveness *l, uint64_t now_ms)
 
     /* The first failure keeps the timeout, so that a failover takes two short ones. */
     if (has_progress || liveness_is_failing(l))
-        l->timeout_ms = bounded(2 * (uint64_t)l->timeout_ms);
+        patience_expired(&l->timeout, patience_factor(&l->timeout));
 }
 
 void liveness_limit(struct liveness *l, const struct liveness *better)
 {
-    l->timeout_ms = MIN(l->timeout_ms, MARGIN * better->timeout_ms);
+    l->timeout.doublings = MIN(l->timeout.doublings, better->timeout.doublings + LIMIT_DOUBLINGS);
 }
 
 bool liveness_is_failing(const struct liveness *l) { return l->failures >= FAILURES_MIN; }
@@ -59,6 +69,10 @@ bool liveness_is_silent(const struct liveness *l)
 
 bool liveness_is_outdone(const struct liveness *l, const struct liveness *other)
 {
+    /* A delay of this host's own link may have ended, so earlier failures prove nothing. */
+    if (l->unanswered_ms < other->recovered_ms)
+        return false;
+
     return liveness_is_failing(l) && other->failures == 0 && other->responded_ms - other->took_ms >= l->failed_ms &&
            MARGIN * other->took_ms <= l->waited_ms;
 }

@@ -6,19 +6,25 @@
 #define TOOLS_KEELSON_BALANCER_LIVENESS_H
 
 #include "common/base.h"
+#include "common/kube/client/patience.h"
 
 #define LIVENESS_TIMEOUT_MIN_MS 1000U
 #define LIVENESS_TIMEOUT_MAX_MS 16000U
 #define LIVENESS_SILENCE_MS 30000U
 
 struct liveness {
-    unsigned timeout_ms;            /* the limit for the next probe */
+    struct patience timeout;        /* the limit for the next probe */
     unsigned failures;              /* consecutive probes during which nothing arrived */
     uint64_t failed_ms, waited_ms;  /* when the first of those ended, and their total duration */
+    uint64_t unanswered_ms;         /* when the last of those began */
+    uint64_t recovered_ms;          /* the start of the last probe that ended a time of failures or slow responses */
     uint64_t asked_ms;              /* when the last probe began */
     uint64_t responded_ms, took_ms; /* the end and the duration of the last probe that got a response */
     uint64_t received_ms;           /* when a client last got data from the server */
 };
+
+struct liveness liveness_new(void);
+unsigned liveness_timeout_ms(const struct liveness *l);
 
 /* The results of a probe. The caller sets `asked_ms` and `received_ms`. */
 void liveness_respond(struct liveness *l, uint64_t now_ms);

@@ -16,6 +16,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/uv/uv_confine.h"
+#include "common/kube/slowness.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -333,6 +334,8 @@ static int prepare_data(const struct cluster *c, const struct member *m, const s
         rv = move_learned_file(c, "apiservers", reterr);
         if (rv == 0)
             rv = move_learned_file(c, "apiservers.epoch", reterr);
+        if (rv == 0)
+            rv = move_learned_file(c, "apiservers" SLOW_LINK_SUFFIX, reterr);
         if (rv == 0)
             rv = give_directory(data, 0755, s->user, reterr);
     }

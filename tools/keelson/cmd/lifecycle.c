@@ -122,7 +122,7 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
-        "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "nemesis",
+        "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "apiservers.slow", "nemesis",
         "retired", "former-masters", "former-nodes", UNFINISHED_APPLY, UNFINISHED_REMOVE,  UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);

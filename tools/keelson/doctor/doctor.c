@@ -453,14 +453,29 @@ static const struct {
     void (*run)(struct doctor *d);
     enum doctor_scope scope;
 } checks[] = {
-    {programs, DOCTOR_MACHINE},     {selinux, DOCTOR_MACHINE},   {forwarding, DOCTOR_MACHINE},
-    {doctor_firewalls, DOCTOR_ALL}, {doctor_mtu, DOCTOR_ALL},    {doctor_ranges, DOCTOR_ALL},
-    {swap, DOCTOR_MACHINE},         {space, DOCTOR_MACHINE},     {syncs, DOCTOR_MACHINE},
-    {time_set, DOCTOR_MACHINE},     {files, DOCTOR_MACHINE},     {certificates_and_tasks, DOCTOR_ALL},
-    {processes, DOCTOR_ALL},        {master_routes, DOCTOR_ALL}, {virtual_address, DOCTOR_ALL},
-    {cluster, DOCTOR_CLUSTER},      {pod_networks, DOCTOR_ALL},  {server_certificates, DOCTOR_ALL},
-    {damaged_objects, DOCTOR_ALL},  {pods, DOCTOR_ALL},          {doctor_parts, DOCTOR_ALL},
-    {doctor_release, DOCTOR_ALL},   {archive, DOCTOR_ALL},
+    {programs, DOCTOR_MACHINE},
+    {selinux, DOCTOR_MACHINE},
+    {forwarding, DOCTOR_MACHINE},
+    {doctor_firewalls, DOCTOR_ALL},
+    {doctor_mtu, DOCTOR_ALL},
+    {swap, DOCTOR_MACHINE},
+    {space, DOCTOR_MACHINE},
+    {syncs, DOCTOR_MACHINE},
+    {time_set, DOCTOR_MACHINE},
+    {files, DOCTOR_MACHINE},
+    {certificates_and_tasks, DOCTOR_ALL},
+    {processes, DOCTOR_ALL},
+    {master_routes, DOCTOR_ALL},
+    {virtual_address, DOCTOR_ALL},
+    {cluster, DOCTOR_CLUSTER},
+    {doctor_ranges, DOCTOR_ALL},
+    {pod_networks, DOCTOR_ALL},
+    {server_certificates, DOCTOR_ALL},
+    {damaged_objects, DOCTOR_ALL},
+    {pods, DOCTOR_ALL},
+    {doctor_parts, DOCTOR_ALL},
+    {doctor_release, DOCTOR_ALL},
+    {archive, DOCTOR_ALL},
 };
 
 unsigned doctor_run(const struct cluster *c)
@@ -470,11 +485,10 @@ unsigned doctor_run(const struct cluster *c)
     const char *identity = !c->installed || c->masters > 0 ? "admin" : c->own_identities ? "netproxy" : "node";
     struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
     plan_endpoint(c, address, sizeof address);
-    const unsigned timeout_ms = slow_responses_here(c) ? SLOW_LINK_REQUEST_MS : REQUEST_MS;
     struct doctor d = {
         .c = c,
         .api = tls == NULL ? NULL
-                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = timeout_ms})};
+                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
     trial_print(c);
     const enum doctor_scope scope = doctor_host_state(&d);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)

@@ -90,12 +90,15 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
     *ret = (struct health_probe){.host = c->installed ? c->host : "this machine",
                                  .backup_s = c->installed && c->masters > 0 ? c->backup_s : 0,
                                  .disk_is_full = report_disk_is_full(c),
+                                 .link_is_slow = slow_responses_here(c),
                                  .d = json_doc_new()};
     if (c->masters > 0 || c->witness)
         collect_store(c, ret);
     if (a == NULL && !c->witness)
         (void)err_set(&ret->api, ERR_TLS, "cannot read the certificates in %s/pki", c->directory);
     if (a != NULL) {
+        if (ret->link_is_slow)
+            api_lengthen_timeout(a, SLOW_LINK_REQUEST_MS);
         verdict_on_delays(ret, &(struct verdict){wait_longer, a});
         ret->nodes = json_get(get(a, "/api/v1/nodes?limit=5000", ret), "items");
     }

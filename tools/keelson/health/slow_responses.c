@@ -1,8 +1,9 @@
-/* Reads the metrics of common/kube/slowness.h, and the nodes' reports; see slow_responses.h. */
+/* Reads the signs of common/kube/slowness.h, and the nodes' reports; see slow_responses.h. */
 #include "common/base.h"
 #include "tools/keelson/health/slow_responses.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <time.h>
 
 #include "common/crypto/tls.h"
@@ -10,6 +11,7 @@
 #include "common/kube/slowness.h"
 #include "common/map.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/membership/clocks.h"
 
 #define RECENT_S 300
 #define RECENTLY "in the last five minutes"
@@ -34,8 +36,7 @@ static bool next_recent(struct slice *rest, struct slice metric, struct slice *r
 /* Other checks report a process that does not respond. */
 static void append_metrics(const char *address, struct tls *tls, struct buf *out)
 {
-    struct api *a =
-        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = REQUEST_MS});
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS});
     struct err why;
     (void)api_text(a, "/metrics", out, &why);
     api_close(a);
@@ -52,15 +53,10 @@ static void add(const struct health_probe *f, char *text, struct json *list)
 
 bool slow_responses_here(const struct cluster *c)
 {
-    char address[80];
-    struct buf metrics = {0};
-    plan_health_address(c, &c->members[c->member_count - 1], "balance", address, sizeof address);
-    if (address[0] != '\0')
-        append_metrics(address, NULL, &metrics);
-
-    struct slice rest = buf_slice(&metrics), label;
-    const bool is_slow = next_recent(&rest, SLICE(SLOW_LINK_METRIC), &label);
-    buf_release(&metrics);
+    struct stat file;
+    char *path = mem_printf("%s/apiservers" SLOW_LINK_SUFFIX, c->directory);
+    const bool is_slow = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), RECENT_S);
+    mem_free(path);
     return is_slow;
 }
 
@@ -139,7 +135,7 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
 {
     struct json *list = json_new_array(f->d);
     verdict_on_delays(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
-    if (slow_responses_here(c))
+    if (f->link_is_slow)
         add_link(f, slice_str(f->host), list);
     add_nodes(f, list);
     if (c->masters > 0 && f->api.code == 0)

@@ -23,6 +23,7 @@ struct health_probe {
     unsigned backup_s;
     struct err store;  /* why this host's store does not respond; code 0: it does */
     bool disk_is_full; /* that of this host's store */
+    bool link_is_slow; /* that of this host */
     struct members_state masters;
     struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
     struct store_delays delays[STORE_MEMBERS_MAX];  /* likewise */

@@ -278,8 +278,8 @@ int install_check_same(const struct install_options *o, const struct cluster *c,
 /* An interrupted or older `keelson down` may have left these. */
 static void remove_stale_files(const struct cluster *c)
 {
-    static const char *const names[] = {"apiservers", "apiservers.epoch", "former-masters",  "former-nodes",
-                                        "unfinished", UNFINISHED_APPLY,   UNFINISHED_UPGRADE};
+    static const char *const names[] = {"apiservers",   "apiservers.epoch", "apiservers.slow", "former-masters",
+                                        "former-nodes", "unfinished",       UNFINISHED_APPLY,  UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         (void)unlink(path); /* it usually does not exist */
