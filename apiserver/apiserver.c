@@ -63,6 +63,7 @@ static void finish_close(struct deferred *d)
         return;
     bootstrap_free(a->bootstrap);
     store_monitor_free(a->store_monitor);
+    usages_forget_speeds(a);
     masters_free(a->masters);
     reverse_tunnels_free(a->reverse_tunnels);
     release_free(a->release_record);

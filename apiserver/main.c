@@ -347,10 +347,11 @@ int main(int argc, char **argv)
     timer_init(&p.stop, stop);
     timer_init(&p.listen, listen_when_ready);
     p.shutdown_delay = o.shutdown_delay;
+    const struct cgroup_limits resources = uv_siblings_resources();
     if (code == 0)
-        code = uv_siblings_fork(&p.siblings, o.processes > 0 ? (size_t)o.processes : process_count_default(uv_siblings_resources()), &why);
+        code = uv_siblings_fork(&p.siblings, o.processes > 0 ? (size_t)o.processes : process_count_default(resources), &why);
     if (o.workers == 0 && p.siblings.shared != NULL)
-        o.workers = (int64_t)worker_count_default(uv_siblings_resources(), p.siblings.shared->count);
+        o.workers = (int64_t)worker_count_default(resources, p.siblings.shared->count);
     o.audit.siblings = p.siblings.shared;
     const bool is_first = siblings_is_first(p.siblings.shared);
     if (!is_first && mallctl != NULL) /* jemalloc disables it in a child; without it, freed memory returns later */

@@ -107,5 +107,6 @@ void components_begin(struct api_request *r);
 void components_leave(struct components *c);
 void usages_begin(struct api_request *r);
 void usages_leave(struct usages *u);
+void usages_forget_speeds(struct apiserver *a);
 
 #endif

@@ -10,6 +10,7 @@
 #include "apiserver/cluster/store_monitor.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
+#include "common/kube/client/patience.h"
 
 #define PROBE_MS 1000 /* shares its wakeup with the client's ping */
 #define PAUSE_MS 1000
@@ -23,7 +24,7 @@ struct store_monitor {
     struct store_call probe;
     bool probing;
     uint64_t asked_ms, took_ms; /* the start of the last probe, and the duration of the last that succeeded */
-    uint64_t lost_ms;
+    struct patience silence;
 };
 
 static void notify(struct deferred *d)
@@ -48,9 +49,9 @@ static void on_probed(struct store_call *call, int status, const struct err *why
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     a->store_revision = call->header.revision;
 
-    /* A single slow probe may only have waited for an election. */
+    /* A single slow probe may only have waited for an election. The next one may wait behind a write as well. */
     const uint64_t took_ms = a->store_seen_ms - m->asked_ms;
-    m->lost_ms = MAX(PROBE_MS + 3 * MIN(took_ms, m->took_ms), (m->lost_ms + LOST_MS) / 2);
+    patience_responded(&m->silence, 2 * MIN(took_ms, m->took_ms));
     m->took_ms = took_ms;
 }
 
@@ -72,14 +73,15 @@ static void on_tick(struct timer *t)
     /* A pause of this process says nothing about the store. The short delays of a busy one count, or they would add up. */
     const uint64_t until_ms = now_ms > t->deadline_ms + PAUSE_MS ? t->deadline_ms : now_ms;
     const uint64_t silent_ms = until_ms - MIN(a->store_seen_ms, until_ms);
+    const uint64_t lost_ms = patience_ms(&m->silence);
     a->store_seen_ms = now_ms - silent_ms;
-    if (!a->store_lost && silent_ms >= m->lost_ms) {
+    if (!a->store_lost && silent_ms >= lost_ms) {
         a->store_lost = true;
         log_warn(a->env->log, "the store is lost; ending all watches", "silent_ms=%u", (unsigned)silent_ms);
         loop_defer(&a->env->loop, &m->notify);
     }
     const uint64_t delay_ms = beat_delay_ms(&a->env->clock, PROBE_MS, 0);
-    loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, m->lost_ms - silent_ms));
+    loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, lost_ms - silent_ms));
     if (!m->probing)
         probe(m);
 }
@@ -89,7 +91,7 @@ void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *
     struct store_monitor *m = a->store_monitor = NEW(struct store_monitor);
     m->api = a;
     m->on_lost = on_lost;
-    m->lost_ms = LOST_MS;
+    m->silence.base_ms = LOST_MS;
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     deferred_init(&m->notify, notify);
     timer_init(&m->tick, on_tick);

@@ -1,27 +1,29 @@
 /* Serves NodeMetrics and PodMetrics. Each read queries the node agents, whose /stats/summary has the current rates, so
- * no replica keeps any state.
+ * no replica keeps any metrics.
  *
  *   select from the caches ──▶ call each node ──all responded, or READER_MS passed──▶ respond
  *
  * All requests share ASKS_MAX calls round robin, so a request for one pod does not wait behind one for all pods. The
  * pods of an unresponsive agent are omitted. Only the selected metrics are kept, already printed. A call outlives a
- * client that disconnects, and delays the apiserver's shutdown by at most AGENT_MS. */
+ * client that disconnects, and delays the apiserver's shutdown by at most READER_MS. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/request/computed_response.h"
+#include "common/kube/client/patience.h"
 #include "common/kube/condition.h"
 #include "common/map.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
 
-#define ASKS_MAX 64     /* concurrent calls to agents */
-#define AGENT_MS 2000   /* timeout of one call */
-#define TUNNEL_MS 4000  /* the same through a reverse tunnel, which the node may have to open first */
-#define READER_MS 10000 /* timeout of one request; the autoscaler reads every 15 s */
+#define ASKS_MAX 64         /* concurrent calls to agents */
+#define AGENT_MS 2000       /* timeout of one call, which lengthens for a slow node */
+#define TUNNEL_MS 4000      /* the same through a reverse tunnel, which the node may have to open first */
+#define READER_MS 10000     /* timeout of one request; the autoscaler reads every 15 s */
+#define SLOW_NODES_MAX 5000 /* then all are forgotten, with those that were deleted */
 #define SUMMARY_BYTES_MAX (4 * 1024 * 1024)
 
 /* A call to one node agent. */
@@ -31,6 +33,8 @@ struct usage_ask {
     struct slice node; /* a key of `nodes` */
     struct node_route route;
     char *url;
+    struct patience patience;
+    uint64_t called_ms;
 };
 
 /* A node or pod that the request selects. */
@@ -220,9 +224,40 @@ static void keep_all(struct usages *u, struct slice node, const struct json *sum
 static void call_agent(struct usage_ask *ask)
 {
     struct apiserver *a = ask->owner->api;
-    ask->call.timeout_ms = ask->route.tunnels ? TUNNEL_MS : AGENT_MS;
+    const struct patience *known = map_get(&a->usage_slow_nodes, ask->node);
+    ask->patience = known != NULL ? *known : (struct patience){0};
+    ask->patience.base_ms = ask->route.tunnels ? TUNNEL_MS : AGENT_MS;
+    ask->called_ms = clock_monotonic_ms(&a->env->clock);
+
+    ask->call.timeout_ms = MIN(patience_ms(&ask->patience), (unsigned)READER_MS);
+    ask->call.silence_ms = known != NULL ? ask->call.timeout_ms : 0; /* gives its handshake more time too */
     node_route_apply(a, &ask->route, &ask->call);
     http_call_start(&a->env->http, &ask->call);
+}
+
+void usages_forget_speeds(struct apiserver *a)
+{
+    MAP_RELEASE_WITH(&a->usage_slow_nodes, mem_free);
+    a->usage_slow_nodes = (struct map){0};
+}
+
+static void note_speed(struct usage_ask *ask, int status)
+{
+    struct apiserver *a = ask->owner->api;
+    if (status == 0)
+        patience_responded(&ask->patience, clock_monotonic_ms(&a->env->clock) - ask->called_ms);
+    else if (status == ERR_TIMEOUT)
+        patience_expired(&ask->patience, patience_factor(&ask->patience));
+
+    mem_free(map_remove(&a->usage_slow_nodes, ask->node));
+    if (patience_factor(&ask->patience) == 1)
+        return;
+
+    if (a->usage_slow_nodes.size >= SLOW_NODES_MAX)
+        usages_forget_speeds(a);
+    struct patience *kept = NEW(struct patience);
+    *kept = ask->patience;
+    (void)map_put(&a->usage_slow_nodes, ask->node, kept);
 }
 
 static void requested(struct http_call *call, int status, const struct err *why)
@@ -233,6 +268,7 @@ static void requested(struct http_call *call, int status, const struct err *why)
         call_agent(ask);
         return;
     }
+    note_speed(ask, status);
     struct json_doc *d = json_doc_new();
     struct json *summary = NULL;
     struct err bad = {0};

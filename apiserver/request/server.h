@@ -123,8 +123,9 @@ struct apiserver {
     int64_t store_revision; /* at the last probe; 0: none has succeeded */
     bool store_lost;        /* no member with a leader is reachable, so the caches may miss changes */
     bool closing, leaving;
-    struct list usage_readers; /* usage.c: requests that still have agents to call, served round robin */
-    size_t usage_asks;         /* their calls in flight */
+    struct list usage_readers;   /* usage.c: requests that still have agents to call, served round robin */
+    size_t usage_asks;           /* their calls in flight */
+    struct map usage_slow_nodes; /* name → struct patience */
     size_t caches_open, ops_open;
     struct deferred finish;
     struct closing close;

@@ -32,7 +32,7 @@ static void on_time(struct timer *t)
     struct http_call *c = a->call;
     struct err why;
     a->agents->open--;
-    if (strstr(c->url, "10.0.0.3:") != NULL) {
+    if (strstr(c->url, "10.0.0.3:") != NULL || a->agents->think_ms > c->timeout_ms) {
         err_set(&why, ERR_TIMEOUT, "no answer");
         c->done(c, ERR_TIMEOUT, &why);
         return;
@@ -47,13 +47,13 @@ static void on_start(void *impl, struct http_call *c)
     struct agents *s = impl;
     struct answer *a = &s->answers[s->asked];
     (void)snprintf(s->urls[s->asked++], sizeof s->urls[0], "%s", c->url);
-    assert_true(s->asked < ARRAY_LEN(s->answers) && c->timeout_ms > 0 && c->timeout_ms <= 2000);
+    assert_true(s->asked < ARRAY_LEN(s->answers) && c->timeout_ms > 0 && c->timeout_ms <= 10000);
     assert_non_null(strstr(c->url, ":10250/stats/summary"));
     *a = (struct answer){.call = c, .agents = s};
     s->most_open = MAX(s->most_open, ++s->open);
     timer_init(&a->timer, on_time);
     loop_timer_start(&s->f->d.env.loop, &a->timer,
-                     strstr(c->url, "10.0.0.3:") != NULL ? c->timeout_ms : MAX(s->think_ms, 1U));
+                     strstr(c->url, "10.0.0.3:") != NULL ? c->timeout_ms : MIN(MAX(s->think_ms, 1U), c->timeout_ms));
 }
 
 static void on_cancel(void *impl, struct http_call *c)
@@ -202,12 +202,40 @@ static void waits_for_nobody(void **state)
     s.think_ms = 20;
     client_send(f, &gone, METRICS "/nodes", "application/json", NULL, SLICE(""));
     gone.x.gone(&gone.x);
-    direct_run_ms(&f->d, 2100);
+    direct_run_ms(&f->d, 4100); /* the silent node gets more time now */
     assert_false(gone.answered);
     assert_int_equal(s.asked, 64); /* and nobody else for him */
     client_release(&gone);
     client_release(&c);
     json_doc_free(d);
+}
+
+static int read_node_within(struct fixture *f, unsigned ms)
+{
+    struct client c = {.status = 0};
+    client_send(f, &c, METRICS "/nodes/n1", "application/json", NULL, SLICE(""));
+    direct_run_ms(&f->d, ms);
+    assert_true(c.answered);
+
+    const int status = c.status;
+    client_release(&c);
+    return status;
+}
+
+static void a_slow_node_gets_more_time(void **state)
+{
+    struct fixture *f = *state;
+    struct agents s = {.f = f, .think_ms = 3000};
+    f->d.env.http = (struct http_client){&agents_ops, &s};
+    add_node(f, 1, "True");
+    assert_int_equal(read_node_within(f, 2000), 404);
+    assert_int_equal(read_node_within(f, 3000), 200);
+
+    s.think_ms = 1;
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(read_node_within(f, 10), 200);
+    s.think_ms = 3000;
+    assert_int_equal(read_node_within(f, 2000), 404);
 }
 
 static void readers_take_turns(void **state)
@@ -238,6 +266,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(tells_of_pods_that_have_a_rate, setup, teardown),
         cmocka_unit_test_setup_teardown(believes_agents_about_their_own_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(waits_for_nobody, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_slow_node_gets_more_time, setup, teardown),
         cmocka_unit_test_setup_teardown(readers_take_turns, setup, teardown),
     };
     return RUN_TESTS(tests);
