@@ -166,7 +166,7 @@ static void renew(struct timer *t)
 
     struct renewal *r = NEW(struct renewal);
     r->lease = l;
-    r->call = (struct kube_call){.done = on_patched, .probes = true, .as_node = l->o.as_node};
+    r->call = (struct kube_call){.done = on_patched, .is_urgent = true, .as_node = l->o.as_node};
     list_push_back(&l->renewals, &r->link);
     l->renewal_count++;
 

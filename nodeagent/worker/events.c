@@ -48,7 +48,7 @@ static void posting_free(struct posting *p)
     mem_free(p);
 }
 
-static void send_next(struct events *e);
+static void send_next(struct events *e, const char *namespace);
 
 static void count_call(struct posting *p, bool up)
 {
@@ -64,13 +64,20 @@ static void on_posted(struct kube_call *call, int status, struct slice body, con
     count_call(p, false);
     if (status < 0 && status != ERR_CANCELED)
         log_debug(e->env->log, "cannot create an Event", "path=%s why=%s", p->path, why->message);
-    posting_free(p);
     if (status != ERR_CANCELED)
-        send_next(e);
+        send_next(e, p->namespace);
+    posting_free(p);
 }
 
-static void send(struct posting *p)
+static bool has_free_call(const struct events *e, const char *namespace)
 {
+    return map_counted(&e->namespace_calls, slice_str(namespace)) < EVENTS_CALLS_MAX;
+}
+
+static void send_if_free(struct posting *p)
+{
+    if (!has_free_call(p->events, p->namespace) || map_counted(&p->events->subject_calls, slice_str(p->uid)) > 0)
+        return;
     list_remove(&p->link);
     count_call(p, true);
     p->call.done = on_posted;
@@ -80,13 +87,16 @@ static void send(struct posting *p)
         kube_create(p->events->client, &p->call, p->path, buf_slice(&p->body));
 }
 
-static void send_next(struct events *e)
+/* The end of a call frees only its own namespace. */
+static void send_next(struct events *e, const char *namespace)
 {
     LIST_FOR_EACH(node, &e->queue) {
         struct posting *p = container_of(node, struct posting, link);
-        if (map_counted(&e->namespace_calls, slice_str(p->namespace)) < EVENTS_CALLS_MAX &&
-            map_counted(&e->subject_calls, slice_str(p->uid)) == 0)
-            send(p);
+        if (strcmp(p->namespace, namespace) != 0)
+            continue;
+        if (!has_free_call(e, namespace))
+            return;
+        send_if_free(p);
     }
 }
 
@@ -132,6 +142,7 @@ static void post_repeat(struct events *e, const struct events_subject *s, struct
     time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
     p->path = kube_path("/api/v1/namespaces/%s/events/%s", r->namespace, r->name);
     buf_printf(&p->body, "{\"count\":%lld,\"lastTimestamp\":\"%s\"}", (long long)r->count, now);
+    send_if_free(p);
 }
 
 /* The fields of the subject that event_new reads. */
@@ -165,6 +176,7 @@ static struct remembered *post_new(struct events *e, const struct events_subject
     if (p != NULL) {
         p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
         json_print(event, &p->body);
+        send_if_free(p);
     }
     json_doc_free(d);
     return r;
@@ -187,7 +199,6 @@ void events_post(struct events *e, const struct events_subject *s, bool warning,
         (void)map_put(&e->remembered, slice_str(key), post_new(e, s, warning, reason, message));
     }
     mem_free(key);
-    send_next(e);
 }
 
 struct events *events_new(struct env *env, struct kube_client *client, const char *component, const char *host)

@@ -43,7 +43,7 @@ static void delete_victim(struct report *report)
     char *path = report->deletes;
     const struct kube_deletion deletion = {.uid = report->uid, .exception = "a pod keeps its priority and its node"};
     report->deletes = NULL;
-    report->call = (struct kube_call){.done = reported, .probes = report->call.probes};
+    report->call = (struct kube_call){.done = reported, .is_urgent = report->call.is_urgent};
     kube_deletion_send(report->reporter->client, &report->call, path, &deletion);
     mem_free(path);
 }
@@ -200,7 +200,7 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(placed->uid);
     map_put(&r->victims, slice_str(report->uid), report);
-    report->call.probes = r->victims.size <= URGENT_VICTIMS_MAX;
+    report->call.is_urgent = r->victims.size <= URGENT_VICTIMS_MAX;
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
                                          "default-scheduler: preempting to accommodate a higher priority pod");

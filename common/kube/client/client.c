@@ -339,7 +339,7 @@ static void answered(struct http_call *http, int status, const struct err *why)
         next_endpoint(r);
     else if (!r->refused && !r->accepted)
         follow(r);
-    if ((failed || http->http_status == 503) && r->call != NULL && r->call->probes && c->endpoint_count > 1)
+    if ((failed || http->http_status == 503) && r->call != NULL && r->call->is_urgent && c->endpoint_count > 1)
         abandon_unmonitored(c, r->endpoint);
     if (may_retry(r, status)) {
         loop_timer_start(&r->client->env->loop, &r->retry, KUBE_RETRY_MS);
@@ -512,7 +512,7 @@ static void check_call(struct timer *t)
 
 static bool shares_connection(const struct kube_client *c, const struct kube_call *call, const char *path)
 {
-    if (call->probes && call->timeout_ms != 0) /* a leader needs this response in time, also during a large list */
+    if (call->is_urgent && call->timeout_ms != 0) /* a leader needs this response in time, also during a large list */
         return false;
     return c->multiplexes || strchr(path, '?') == NULL; /* otherwise lists get connections of their own, for speed */
 }
@@ -535,7 +535,7 @@ static void start_call(struct kube_client *c, struct kube_call *call, const char
         r->holder = mem_strdup(c->holder);
     }
     call->impl = r;
-    if (c->queue.calls_max == 0 || call->probes)
+    if (c->queue.calls_max == 0 || call->is_urgent)
         send(r);
     else
         call_queue_join(&c->queue, &r->place, path);

@@ -49,7 +49,7 @@ struct kube_call {
     const char *accept;    /* borrowed; NULL: application/json */
     unsigned timeout_ms;   /* of each attempt; 0: it waits while its server shows signs of life */
     bool gives_up;         /* a time-out is told at once, not tried again */
-    bool probes;           /* for a Lease: it waits in no queue, and if it fails, watches without heartbeats leave that server */
+    bool is_urgent;        /* it waits in no queue, and if it fails, watches without heartbeats leave that server */
     unsigned attempts_max; /* 0: 20 */
     size_t body_bytes_max; /* of the answer, else ERR_TOO_LARGE; 0: HTTP_BODY_MAX */
     struct buf *answer;    /* while `done` runs: what `body` is in, which may be taken away whole */

@@ -49,6 +49,8 @@ struct elector {
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
     uint64_t sent_ms;     /* of the last renewal or acquisition */
     unsigned sent_factor; /* of the duration in it */
+    char sent_time[TIME_TEXT_MAX]; /* its renewTime */
+    bool is_confirmed;    /* the watch has shown it before its response */
     uint64_t called_ms;   /* the start of the call in flight */
     uint64_t deadline_ms;
     struct patience reads, writes;
@@ -157,7 +159,7 @@ static struct kube_call new_call(struct elector *e, const struct patience *p,
 {
     e->busy = true;
     e->called_ms = clock_monotonic_ms(&e->env->clock);
-    return (struct kube_call){.done = done, .data = e, .timeout_ms = patience_ms(p), .gives_up = true, .probes = true};
+    return (struct kube_call){.done = done, .data = e, .timeout_ms = patience_ms(p), .gives_up = true, .is_urgent = true};
 }
 
 static void call_ended(struct elector *e, struct patience *p, int status)
@@ -214,6 +216,10 @@ static void written(struct kube_call *call, int status, struct slice body, const
 {
     struct elector *e = call->data;
     call_ended(e, &e->writes, status);
+    if (status == ERR_TIMEOUT && e->is_confirmed && e->leads) {
+        again(e, 0);
+        return;
+    }
     buf_reset(&e->held);
     if (e->close.begun) {
         end_if_closing(e);
@@ -238,15 +244,16 @@ static void written(struct kube_call *call, int status, struct slice body, const
         again(e, e->options.retry_ms / (e->leads ? 4 : 1));
 }
 
+static int64_t duration_s(const struct elector *e, unsigned factor) { return (e->options.lease_ms * factor + 999) / 1000; }
+
 static void set_times(struct elector *e, struct json_doc *d, struct json *spec, bool acquired)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(clock_wall_ms(&e->env->clock) * 1000, 6, now);
-    json_set_str(d, spec, "renewTime", now);
+    time_format(clock_wall_ms(&e->env->clock) * 1000, 6, e->sent_time);
+    json_set_str(d, spec, "renewTime", e->sent_time);
     if (acquired)
-        json_set_str(d, spec, "acquireTime", now);
+        json_set_str(d, spec, "acquireTime", e->sent_time);
     json_set_str(d, spec, "holderIdentity", e->identity);
-    json_set_int(d, spec, "leaseDurationSeconds", (int64_t)((e->options.lease_ms * patience_factor(&e->writes) + 999) / 1000));
+    json_set_int(d, spec, "leaseDurationSeconds", duration_s(e, patience_factor(&e->writes)));
 }
 
 /* Empty if there is none. An acquisition by a patch leaves the annotation, which then names the holder. */
@@ -279,6 +286,7 @@ static void send(struct elector *e, const struct json *lease, bool create)
     json_print(lease, &text);
     e->sent_ms = clock_monotonic_ms(&e->env->clock);
     e->sent_factor = patience_factor(&e->writes);
+    e->is_confirmed = false;
     if (e->leads && deadline_of_sent(e) < e->deadline_ms) /* a shorter duration applies even if the response is lost */
         set_deadline(e, deadline_of_sent(e));
     e->call = new_call(e, &e->writes, written);
@@ -376,13 +384,35 @@ static void hurry(struct elector *e)
         again(e, 0);
 }
 
-/* The watch only prompts looks and renewals, so a stale event decides nothing. */
+static bool shows_sent(const struct elector *e, const struct json *spec)
+{
+    return slice_is(json_string_at(spec, "holderIdentity"), e->identity) && slice_is(json_string_at(spec, "acquireTime"), e->since) &&
+           slice_is(json_string_at(spec, "renewTime"), e->sent_time) &&
+           json_int_at(spec, "leaseDurationSeconds", 0) == duration_s(e, e->sent_factor);
+}
+
+/* When writes suddenly become slow, a renewal can take effect although its call times out. */
+static void confirm(struct elector *e, const struct json *lease)
+{
+    if (deadline_of_sent(e) <= e->deadline_ms || !shows_sent(e, json_get(lease, "spec")))
+        return;
+
+    set_deadline(e, deadline_of_sent(e));
+    e->is_confirmed = true;
+    buf_reset(&e->held);
+    json_print(lease, &e->held);
+    if (!e->busy)
+        again(e, 0);
+}
+
+/* Times count from our own requests, so a stale event decides nothing. */
 static void lease_changed(void *arg, struct object *old, struct object *new)
 {
     struct elector *e = arg;
     struct json_doc *d = json_doc_new();
     const struct json *lease = new == NULL ? NULL : object_tree(new, d);
     if (e->leads) {
+        confirm(e, lease);
         if (old != NULL && standby_of(lease).size == 0 && standby_of(object_tree(old, d)).size > 0)
             hurry(e);
     } else if (new != NULL && strtoull(new->resource_version, NULL, 10) > (e->seen == NULL ? 0 : strtoull(e->seen, NULL, 10))) {

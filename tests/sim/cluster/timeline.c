@@ -114,7 +114,8 @@ static bool is_shown(const struct object_write *w)
     const bool is_renewal =
         json_at(w->after, "spec.acquireTime") != NULL &&
         json_same(json_at(w->before, "metadata.annotations"), json_at(w->after, "metadata.annotations"));
-    if (!is_renewal && focus != NULL && focus[0] != '\0' && strstr(w->record->title, focus) != NULL)
+    if ((!is_renewal || world.run->is_verbose) && focus != NULL && focus[0] != '\0' &&
+        strstr(w->record->title, focus) != NULL)
         return true;
 
     if (record_is(w->record, "Lease"))

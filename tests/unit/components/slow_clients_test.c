@@ -239,6 +239,16 @@ static void a_lease_follows_the_speed_of_writes(void **state)
     assert_int_equal(lease_seconds(), 5);
 }
 
+static void a_leader_survives_a_sudden_slowdown(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.write_ms = 3500;
+    run(60000);
+    assert_int_equal(w.terms, 1);
+    assert_true(elector_leads(w.electors[0]));
+}
+
 static void a_slow_leader_stops_before_its_successor_starts(void **state)
 {
     (void)state;
@@ -594,6 +604,7 @@ int main(void)
         CASE(an_informer_works_with_a_delay_of_fourteen_seconds),
         CASE(connects_get_more_time_until_one_is_quick),
         CASE(a_lease_follows_the_speed_of_writes),
+        CASE(a_leader_survives_a_sudden_slowdown),
         CASE(a_slow_leader_stops_before_its_successor_starts),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
