@@ -10,7 +10,7 @@
  *
  * What a disabled part has left on the host is removed while preparing.
  *
- * Other programs flush the kernel's rules, so `inspect` polls a counter of changes and restores what is missing. */
+ * Other programs flush the kernel's rules, and reset addresses, routes and sysctls. `inspect` restores what is missing. */
 #include "common/base.h"
 
 #include "common/closing.h"
@@ -19,17 +19,20 @@
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/transition.h"
+#include "common/uv/uv_host_probe.h"
+#include "common/uv/uv_route_changes.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_config.h"
 #include "netproxy/dns/dns_endpoint.h"
+#include "netproxy/dns/dns_probe.h"
 #include "netproxy/dns/dns_process.h"
 #include "netproxy/handover.h"
+#include "netproxy/host_settings.h"
 #include "netproxy/parts.h"
 #include "netproxy/services/firewall.h"
-#include "netproxy/services/forwarding.h"
 #include "netproxy/policy/enforcer.h"
 #include "netproxy/services/health_ports.h"
 #include "netproxy/services/iptables.h"
@@ -44,14 +47,10 @@
 
 #include <stdio.h>
 
-#define COMMAND_WAIT_MS 10000
-#define COMMAND_WORDS_MAX 8
 #define DNS_SPARE_PORT 10253 /* for when a resolver of the host listens on port 53 of all addresses */
 #define TRANSACTION_ELEMENTS 256 /* no more services are added to one that has so many */
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
-
-enum step { STEP_HAND_OVER, STEP_NO_ADDRESS, STEP_CLOSED, STEP_CLOSED6, STEP_FORWARD, STEP_FORWARD6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
 
 /* The rules of one IP family. */
 struct stack {
@@ -72,11 +71,10 @@ struct netproxy {
     char upstreams[DNS_UPSTREAMS_MAX][64];
     size_t upstream_count;
     enum netproxy_state state;
-    enum step step;
-    struct buf conntrack_script; /* empty: the limits stay */
-    struct proc_run command;
-    const char *words[COMMAND_WORDS_MAX]; /* of the command */
-    bool command_runs;
+    struct host_settings *settings; /* NULL: a master without pods */
+    struct route_changes *links;
+    uint64_t inspected_ms; /* when the host's links and settings last were */
+    struct dns_probe *dns_probe; /* NULL: no DNS, or another Service proxy may divert the host's queries */
     struct timer settle, again; /* again: a failed preparation */
     struct timer forget;        /* connections that lead past what changed */
     struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
@@ -102,7 +100,7 @@ struct netproxy {
     char dns_endpoint_listen[NET_ADDRESS_MAX];
     struct firewall *firewall; /* NULL: the host's firewall is left alone */
     bool opens_firewall;
-    struct timer inspect; /* have other programs changed the kernel's rules? */
+    struct timer inspect; /* have other programs changed the host's network? */
     bool inspects_again;  /* a repair has failed */
     uint64_t repairs;
     struct announcer *announcer;
@@ -533,7 +531,7 @@ static void slice_changed(void *arg, struct object *old, struct object *new)
 
 static bool is_applied(void *arg) { return ((const struct netproxy *)arg)->applied; }
 
-/* --- rules that another program has removed --- */
+/* --- what another program has removed --- */
 
 static void note_repair(struct netproxy *n, const char *what)
 {
@@ -580,9 +578,8 @@ static int redirect_dns(struct netproxy *n, struct err *reterr)
     return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, needed ? n->dns_served : 0, reterr);
 }
 
-static void inspect(struct timer *t)
+static void inspect_rules(struct netproxy *n)
 {
-    struct netproxy *n = container_of(t, struct netproxy, inspect);
     struct backend *first = n->stacks[0].backend;
     struct err why;
     int rv = 0;
@@ -611,7 +608,43 @@ static void inspect(struct timer *t)
     if (rv != 0)
         log_error(n->env->log, "cannot restore the Service rules", "reason=\"%s\" retry_ms=%d", why.message, NETPROXY_RETRY_MIN_MS);
     n->inspects_again = rv != 0;
-    loop_timer_start(&n->env->loop, &n->inspect, rv != 0 ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
+}
+
+static void inspect_host(struct netproxy *n)
+{
+    const bool links_changed = route_changes_take(n->links);
+    n->inspected_ms = clock_monotonic_ms(&n->env->clock);
+    if (n->routes != NULL)
+        routes_inspect(n->routes, links_changed);
+    if (n->routes_only)
+        return;
+
+    if (links_changed && announcer_repair(n->announcer))
+        note_repair(n, "load balancer addresses");
+    for (const char *lost; (lost = host_settings_take_lost(n->settings)) != NULL;)
+        note_repair(n, lost);
+    if (host_settings_are_due(n->settings))
+        host_settings_apply(n->settings);
+
+    if (n->dns_probe != NULL && n->dns != NULL && dns_process_serves(n->dns))
+        dns_probe_send(n->dns_probe, n->dns_listen);
+    if (iptables_unload_if_draining(n->iptables))
+        start_update(n);
+}
+
+static void inspect(struct timer *t)
+{
+    struct netproxy *n = container_of(t, struct netproxy, inspect);
+    if (n->routes_only) {
+        inspect_host(n);
+        loop_timer_start(&n->env->loop, t, ROUTES_INSPECT_MS);
+        return;
+    }
+
+    inspect_rules(n);
+    if (clock_monotonic_ms(&n->env->clock) - n->inspected_ms >= ROUTES_INSPECT_MS)
+        inspect_host(n);
+    loop_timer_start(&n->env->loop, t, n->inspects_again ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
 }
 
 static void open_firewall(struct netproxy *n)
@@ -669,9 +702,10 @@ static void watch_api(struct netproxy *n)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
     if (!n->is_provisional)
         enforce_policies(n);
-    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device});
+    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device, host_has_address});
     if (n->opens_firewall)
         open_firewall(n);
+    n->inspected_ms = clock_monotonic_ms(&n->env->clock);
     loop_timer_start(&n->env->loop, &n->inspect, 0);
     if (n->route_mode != ROUTE_MODE_NONE) {
         watch_nodes(n);
@@ -695,9 +729,6 @@ static void watch_api(struct netproxy *n)
 
 /* --- preparing --- */
 
-static void next_step(struct netproxy *n);
-static void end_if_closed(struct netproxy *n);
-
 static void dns_configured(void *arg)
 {
     struct netproxy *n = arg;
@@ -717,6 +748,10 @@ static void start_serving(struct netproxy *n)
     watch_api(n);
     if (n->dns_address[0] != '\0') {
         n->dns_config = dns_config_new(n->client, n->domain, n->dns_own, dns_configured, n);
+        n->open++;
+    }
+    if (n->dns_address[0] != '\0' && has_part(n, PART_SERVICE_PROXY)) {
+        n->dns_probe = dns_probe_new(n->env, n->dns_address, n->domain);
         n->open++;
     }
     if (n->dns_address[0] != '\0' && n->has_dns_address != NULL)
@@ -790,38 +825,25 @@ static void serve_dns(struct netproxy *n, unsigned port)
     n->open++;
 }
 
-static void try_again(struct netproxy *n, const char *what, const char *why)
+static void try_again(struct netproxy *n, const struct err *why)
 {
-    (void)err_set(&n->last, ERR_IO, "%s: %.200s", what, why);
-    log_error(n->env->log, "cannot prepare the host's network", "step=\"%s\" reason=\"%.200s\" retry_ms=%d", what, why,
-              NETPROXY_RETRY_MIN_MS);
+    n->last = *why;
+    log_error(n->env->log, "cannot prepare the host's network", "reason=\"%s\" retry_ms=%d", why->message, NETPROXY_RETRY_MIN_MS);
     loop_timer_start(&n->env->loop, &n->again, NETPROXY_RETRY_MIN_MS);
 }
 
-static void commanded(struct proc_run *run, int status, const struct proc_exit *exit)
+static void settings_applied(void *arg, const struct err *why)
 {
-    struct netproxy *n = run->data;
-    bool good = status == 0 && exit->code == 0 && exit->signal == 0;
-    char why[256];
-    (void)snprintf(why, sizeof why, "%.*s", (int)MIN(run->errors.size, (size_t)200),
-                   run->errors.size == 0 ? "" : run->errors.data);
-    buf_release(&run->output);
-    buf_release(&run->errors);
-    n->command_runs = false;
-    if (n->state == NETPROXY_CLOSING) {
-        end_if_closed(n);
-    } else if (good || n->step == STEP_NO_ADDRESS || /* it was not there */
-               n->step == STEP_MODULE || /* built in, or loaded by systemd: the setting below tells */
-               n->step == STEP_BRIDGE || n->step == STEP_BRIDGE6) { /* without bridge filtering there is none, nor any need */
-        n->step++;
-        next_step(n);
-    } else if (n->step == STEP_CONNTRACK) { /* Services work with the kernel's limits too */
-        log_warn(n->env->log, "cannot set the limits of connection tracking", "reason=\"%.200s\"",
-                 status != 0 ? run->err.message : why);
-        n->step++;
-        next_step(n);
+    struct netproxy *n = arg;
+    if (n->state == NETPROXY_SERVING) {
+        if (why != NULL)
+            log_error(n->env->log, "cannot restore a setting of the host", "reason=\"%s\"", why->message);
+    } else if (why != NULL) {
+        try_again(n, why);
+    } else if (n->dns_address[0] != '\0') {
+        serve_dns(n, n->dns_port);
     } else {
-        try_again(n, run->argv[0], status != 0 ? run->err.message : why);
+        start_serving(n);
     }
 }
 
@@ -834,82 +856,21 @@ static int remove_disabled(struct netproxy *n, struct err *reterr)
     return rv;
 }
 
-static void next_step(struct netproxy *n)
+/* The guard of loopback addresses must be there before route_localnet. */
+static void prepare(struct netproxy *n)
 {
-    /* Node ports on 127.0.0.1; answers between pods of one bridge must pass the rules that changed their addresses. */
-    static const char *const commands[STEP_COUNT][COMMAND_WORDS_MAX] = {
-        [STEP_HAND_OVER] = {"sh", "-c", iptables_hand_over_script},
-        [STEP_NO_ADDRESS] = {"ip", "addr", "del", NULL, "dev", "lo"},
-        /* Pods may run before the apiservers answer: what they send to others is not to leave as it is. */
-        [STEP_CLOSED] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL},
-        [STEP_CLOSED6] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL}, /* for good */
-        [STEP_FORWARD] = {"sh", "-c", FORWARDING_IPV4_SCRIPT},
-        [STEP_FORWARD6] = {"sh", "-c", FORWARDING_IPV6_SCRIPT},
-        [STEP_LOCALNET] = {"sysctl", "-qw", "net.ipv4.conf.all.route_localnet=1"},
-        [STEP_MODULE] = {"modprobe", "-q", "br_netfilter"}, /* no kernel loads it by itself */
-        [STEP_BRIDGE] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=1"},
-        [STEP_BRIDGE6] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-ip6tables=1"},
-        [STEP_CONNTRACK] = {"sh", "-c"},
-        [STEP_ADDRESS] = {"ip", "addr", "replace", NULL, "dev", "lo"},
-    };
     struct err why;
-    if (n->step == STEP_HAND_OVER && remove_disabled(n, &why) != 0) {
-        try_again(n, "disabled parts", why.message);
-        return;
-    }
-    if (n->step == STEP_HAND_OVER && has_part(n, PART_SERVICE_PROXY))
-        n->step++;
-    if (n->step == STEP_NO_ADDRESS && n->former_dns_address == NULL)
-        n->step++;
-    if (n->step == STEP_CLOSED && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr == NULL))
-        n->step++;
-    if (n->step == STEP_CLOSED6 && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr6 == NULL))
-        n->step++;
-    if (n->step == STEP_FORWARD && n->cidr == NULL)
-        n->step++;
-    if (n->step == STEP_FORWARD6 && n->cidr6 == NULL)
-        n->step++;
-    if (n->step == STEP_LOCALNET && n->cidr == NULL) /* nothing of 127.0.0.1 is asked for by others */
-        n->step++;
-    if (n->step == STEP_BRIDGE6 && n->cidr6 == NULL)
-        n->step++;
-    if (n->step == STEP_CONNTRACK && n->conntrack_script.size == 0)
-        n->step++;
-    if (n->step == STEP_LOCALNET && backend_guard_loopback(n->stacks[0].backend, &why) != 0) {
-        try_again(n, "loopback guard", why.message);
-        return;
-    }
-    if (n->step == STEP_COUNT || (n->step == STEP_ADDRESS && n->dns_address[0] == '\0')) {
-        if (n->dns_address[0] != '\0')
-            serve_dns(n, n->dns_port);
-        else
-            start_serving(n);
-        return;
-    }
-    memcpy(n->words, commands[n->step], sizeof n->words);
-    if (n->step == STEP_CONNTRACK)
-        n->words[2] = n->conntrack_script.data;
-    if (n->step == STEP_NO_ADDRESS)
-        n->words[3] = n->former_dns_address;
-    if (n->step == STEP_ADDRESS)
-        n->words[3] = n->dns_address;
-    if (n->step == STEP_CLOSED || n->step == STEP_CLOSED6)
-        n->words[4] = n->step == STEP_CLOSED ? n->cidr : n->cidr6;
-    n->command = (struct proc_run){.argv = n->words,
-                                   .stdout_fd = -1,
-                                   .stderr_fd = -1,
-                                   .timeout_ms = COMMAND_WAIT_MS,
-                                   .done = commanded,
-                                   .data = n};
-    n->command_runs = true;
-    proc_run(&n->env->proc, &n->command);
+    if (remove_disabled(n, &why) != 0 || (n->cidr != NULL && backend_guard_loopback(n->stacks[0].backend, &why) != 0))
+        try_again(n, &why);
+    else
+        host_settings_apply(n->settings);
 }
 
 static void prepare_again(struct timer *t)
 {
     struct netproxy *n = container_of(t, struct netproxy, again);
     if (n->state == NETPROXY_PREPARING)
-        next_step(n);
+        prepare(n);
     else
         serve_dns(n, n->dns_served);
 }
@@ -926,7 +887,7 @@ static void free_all(struct netproxy *n)
     }
     changed_services_release(&n->watched);
     mem_pool_release(&n->pool);
-    buf_release(&n->conntrack_script);
+    route_changes_free(n->links);
     mem_free(n->node_name);
     mem_free(n->node_zone);
     mem_free(n->cluster_cidr);
@@ -942,7 +903,7 @@ static void free_all(struct netproxy *n)
 
 static void end_if_closed(struct netproxy *n)
 {
-    if (n->state != NETPROXY_CLOSING || n->command_runs || n->open > 0)
+    if (n->state != NETPROXY_CLOSING || n->open > 0)
         return;
     const struct closing closing = n->close;
     free_all(n);
@@ -1035,6 +996,8 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
     timer_init(&n->inspect, inspect);
+    n->links = route_changes_new();
+    loop_timer_start(&env->loop, &n->inspect, ROUTES_INSPECT_MS);
     watch_nodes(n);
     n->routes = routes_new(&(struct routes_options){
         .env = env, .client = o->client, .nodes = n->nodes, .mode = route_mode, .cluster_cidr = o->cluster_cidr, .master_address = text});
@@ -1097,7 +1060,6 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
         ip_host_port(slice_str(usual), o->dns_port, n->dns_own, sizeof n->dns_own);
     }
     n->opens_firewall = o->open_firewall;
-    conntrack_limits_script(&o->conntrack, CONNTRACK_DIRECTORY, &n->conntrack_script);
     n->upstream_count = upstream_count;
     memcpy(n->upstreams, upstreams, sizeof upstreams);
     if (upstream_count == 0)
@@ -1119,19 +1081,27 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
     timer_init(&n->inspect, inspect);
-    next_step(n);
+    n->links = route_changes_new();
+    n->settings = host_settings_new(&(struct host_settings_options){
+        .env = env, .cidr = n->cidr, .cidr6 = n->cidr6, .dns_address = n->dns_address, .former_dns_address = n->former_dns_address,
+        .encrypts = route_mode == ROUTE_MODE_WIREGUARD, .hands_over = !has_part(n, PART_SERVICE_PROXY), .conntrack = o->conntrack,
+        .applied = settings_applied, .arg = n});
+    n->open++;
+    prepare(n);
     *ret = n;
     return 0;
 }
 
 static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\0' && (n->dns == NULL || !dns_process_serves(n->dns)); }
 
+static bool is_dns_silent(const struct netproxy *n) { return n->dns_probe != NULL && dns_probe_fails(n->dns_probe); }
+
 static const char *policy_problem(const struct netproxy *n) { return n->enforcer == NULL ? NULL : enforcer_problem(n->enforcer); }
 
 bool netproxy_ready(const struct netproxy *n)
 {
     return n->routes_only ? routes_ready(n->routes, NULL)
-                          : n->applied && !lacks_dns(n) && policy_problem(n) == NULL;
+                          : n->applied && !lacks_dns(n) && !is_dns_silent(n) && policy_problem(n) == NULL;
 }
 
 bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }
@@ -1146,6 +1116,8 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
                    n->last.code == 0 ? "" : n->last.message);
     else if (n->dns_trouble.code != 0)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
+    else if (is_dns_silent(n))
+        buf_printf(out, "the cluster DNS does not answer queries on %s", n->dns_listen);
     else if (n->unsynced > 0)
         buf_append_str(out, "Services and EndpointSlices have not been listed yet");
     else if (n->applied && policy_problem(n) != NULL)
@@ -1208,7 +1180,6 @@ static void part_closed(void *arg)
 
 void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
 {
-    bool command_runs = n->command_runs;
     closing_begin(&n->close, closed, arg);
     TRANSITION(n->state, FROM(NETPROXY_PREPARING, NETPROXY_SERVING), NETPROXY_CLOSING);
     loop_timer_stop(&n->env->loop, &n->settle);
@@ -1241,8 +1212,8 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
         dns_process_close(n->dns, part_closed, n);
         n->dns = NULL;
     }
-    if (command_runs)
-        proc_run_kill(&n->env->proc, &n->command);
-    else if (n->open == 0)
-        end_if_closed(n);
+    if (n->dns_probe != NULL)
+        dns_probe_close(n->dns_probe, part_closed, n);
+    if (n->settings != NULL)
+        host_settings_close(n->settings, part_closed, n);
 }

@@ -14,7 +14,6 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/transition.h"
-#include "common/uv/uv_route_changes.h"
 #include "netproxy/services/model.h"
 #include "netproxy/routes/routes.h"
 #include "netproxy/routes/wireguard.h"
@@ -26,7 +25,6 @@
 #define EARLY_MS 500
 #define EARLY_DENIALS_MAX 60
 #define RETRY_MS 5000
-#define RELIST_MS 5000
 #define CHANGES_MAX 5 /* without a Node update; then another program reverts them, or we misread them */
 
 /* Set on nodes whose mode is not auto. All nodes must use the same mode. */
@@ -50,7 +48,6 @@ struct routes {
     struct route_self self;
     char master_key[IP_TEXT_MAX]; /* this master's key in the ConfigMap of masters */
     struct route_table has;
-    struct route_changes *kernel;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
@@ -62,7 +59,8 @@ struct routes {
     enum routes_state state;
     struct proc_run command;
     struct commands commands; /* the steps of the listing or change in progress */
-    struct timer settle, relist;
+    bool links_changed;       /* since the last listing */
+    struct timer settle;
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informer, command and API call */
     struct deferred end;
@@ -130,7 +128,7 @@ static void compare_modes(struct routes *r, const char *odd, struct slice mode)
         r->warned = false;
     } else if (r->odd_since_ms == 0) {
         r->odd_since_ms = now_ms;
-    } else if (!r->warned && now_ms - r->odd_since_ms >= RELIST_MS) {
+    } else if (!r->warned && now_ms - r->odd_since_ms >= ROUTES_INSPECT_MS) {
         log_warn(r->env->log, "cannot reach the pods of a node that has a different --pod-network",
                  "node=%s its=%.*s own=%s", odd, SLICE_ARGS(mode), route_mode_name(r->self.mode));
         r->warned = true;
@@ -197,7 +195,6 @@ static void end(struct deferred *d)
     struct routes *r = container_of(d, struct routes, end);
     route_table_release(&r->has);
     commands_release(&r->commands);
-    route_changes_free(r->kernel);
     mem_free(r->node_name);
     mem_free(r->all_pods);
     closing_free(r->close, r);
@@ -292,7 +289,8 @@ static void change(struct routes *r)
     r->agreed_sum = r->has.sum;
     r->settled = r->settled || r->commands.count == 0;
     if (r->commands.count > 0 && ++r->changes > CHANGES_MAX) {
-        log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d", RELIST_MS);
+        log_error(r->env->log, "the routes to the pods of other nodes keep changing back", "retry_ms=%d",
+                  ROUTES_INSPECT_MS);
     } else if (r->commands.count > 0) {
         log_info(r->env->log, "changing the routes to the pods of other nodes", "routes=%zu tunnels=%u none=%u",
                  wanted.routes.size - wanted.tunnels, wanted.tunnels, wanted.none);
@@ -394,24 +392,23 @@ static void settle(struct timer *t)
         return;
     }
     route_table_release(&r->has);
+    r->links_changed = false;
     route_table_query(&r->self, &r->commands);
     if (r->self.mode == ROUTE_MODE_WIREGUARD)
         wireguard_query(&r->commands);
     commands_start(r, ROUTES_LISTING);
 }
 
-static void relist(struct timer *t)
+void routes_inspect(struct routes *r, bool links_changed)
 {
-    struct routes *r = container_of(t, struct routes, relist);
     r->changes = 0;
     r->masters_overdue = informer_synced(r->nodes);
+    r->links_changed = r->links_changed || links_changed;
     /* The kernel does not report changes of WireGuard's peers. */
-    if (r->state == ROUTES_IDLE &&
-        (route_changes_take(r->kernel) || !r->agreed || r->self.mode == ROUTE_MODE_WIREGUARD))
+    if (r->state == ROUTES_IDLE && (r->links_changed || !r->agreed || r->self.mode == ROUTE_MODE_WIREGUARD))
         r->state = ROUTES_NEW;
     if (r->state == ROUTES_NEW)
         settle_in(r, 0);
-    loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
 }
 
 /* A server without netproxy's view also sends the frequent status updates that do not affect routes. */
@@ -488,10 +485,8 @@ struct routes *routes_new(const struct routes_options *o)
         route_master_address(slice_str(o->master_address), family, tunnel_address);
         (void)snprintf(r->self.pods, sizeof r->self.pods, "%s/%d", tunnel_address, family == IP_V6 ? 128 : 32);
     }
-    r->kernel = route_changes_new();
     r->client = o->client;
     timer_init(&r->settle, settle);
-    timer_init(&r->relist, relist);
     deferred_init(&r->end, end);
     r->nodes = o->nodes;
     r->open = 1;
@@ -500,7 +495,6 @@ struct routes *routes_new(const struct routes_options *o)
                                                                     .changed = masters_changed,
                                                                     .synced = synced,
                                                                     .arg = r});
-    loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
     return r;
 }
 
@@ -521,7 +515,6 @@ void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->settle);
-    loop_timer_stop(&r->env->loop, &r->relist);
     if (r->publishes)
         kube_cancel(r->client, &r->publish);
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING)

@@ -9,6 +9,8 @@
 #include "common/kube/client/client.h"
 #include "netproxy/routes/route_table.h"
 
+#define ROUTES_INSPECT_MS 5000
+
 struct informer;
 struct object;
 struct routes;
@@ -28,6 +30,8 @@ struct routes *routes_new(const struct routes_options *o);
 /* The owner of `nodes` forwards its callbacks. */
 void routes_node_changed(struct routes *r, const struct object *old, const struct object *new);
 void routes_nodes_synced(struct routes *r);
+/* Restores lost routes. The owner calls this every ROUTES_INSPECT_MS. */
+void routes_inspect(struct routes *r, bool links_changed);
 /* False until the kernel's routes have matched the Nodes once; appends the reason to `why`, which may be NULL. */
 bool routes_ready(const struct routes *r, struct buf *why);
 size_t routes_held(const struct routes *r);

@@ -265,6 +265,20 @@ void announcer_sync(struct announcer *a)
         next(a);
 }
 
+bool announcer_repair(struct announcer *a)
+{
+    const size_t before = a->held.size;
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&a->held, &at)) != NULL;)
+        if (map_get(&a->wanted, map_key(e)) != NULL && !a->link.has(e->key))
+            mem_free(map_remove(&a->held, map_key(e)));
+
+    if (a->held.size == before)
+        return false;
+    next(a);
+    return true;
+}
+
 static void try_again(struct timer *t) { announcer_sync(container_of(t, struct announcer, again)); }
 
 /* --- the component --- */

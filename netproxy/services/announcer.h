@@ -18,6 +18,7 @@ struct announcer;
 struct announcer_link {
     int (*announce)(const char *address, struct err *reterr);
     bool (*device)(const char *address, char ret[NEIGHBOR_DEVICE_MAX], struct buf *subnets);
+    bool (*has)(const char *address);
 };
 
 struct announcer *announcer_new(struct env *env, const char *node_name,
@@ -27,6 +28,7 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
 /* Call it once all Services are known. From then on the host's addresses are reconciled, including those of an
  * earlier netproxy. */
 void announcer_sync(struct announcer *a);
+bool announcer_repair(struct announcer *a); /* true: another program had removed an address */
 size_t announcer_held(const struct announcer *a);
 /* The addresses stay on the host. */
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg);

@@ -164,17 +164,18 @@ static void choose(struct picture *p, const char *chain, const struct rule *r, s
  * here. */
 static void chain_inner(struct picture *p, const struct rule *r, char name[64])
 {
+    const size_t count = model_count_serving(r, false);
     if (r->affinity_seconds > 0)
-        (void)snprintf(name, 64, "%s-sticky-%us-%zu", kind_of(r)->name, r->affinity_seconds, r->endpoint_count);
+        (void)snprintf(name, 64, "%s-sticky-%us-%zu", kind_of(r)->name, r->affinity_seconds, count);
     else
-        (void)snprintf(name, 64, "%s-any-%zu", kind_of(r)->name, r->endpoint_count);
+        (void)snprintf(name, 64, "%s-any-%zu", kind_of(r)->name, count);
     if (!chain_add(p, name))
         return;
     struct nft_batch *out = &p->backend->made;
     nft_rule(out, name);
     nft_if_network(out, NFT_SADDR, NFT_IS_NOT, p->backend->cidr);
     nft_then_jump(out, "mark-masquerade");
-    choose(p, name, r, r->endpoint_count, 0);
+    choose(p, name, r, count, 0);
 }
 
 /* External addresses: always masqueraded, the endpoint may be on another node and would answer around this one. */
@@ -192,19 +193,11 @@ static void chain_external(struct picture *p, const struct rule *r, char name[64
     nft_then_goto(out, inner);
 }
 
-static size_t local_count(const struct rule *r)
-{
-    size_t n = 0;
-    for (size_t i = 0; i < r->endpoint_count; i++)
-        n += r->endpoints[i].local;
-    return n;
-}
-
 /* externalTrafficPolicy Local: the client's address is kept; pods and the node itself reach all endpoints. */
 static void chain_external_local(struct picture *p, const struct rule *r, char name[64])
 {
     char all[64];
-    size_t local = local_count(r);
+    size_t local = model_count_serving(r, true);
     chain_external(p, r, all);
     (void)snprintf(name, 64, "local-%zu-of-%.40s", local, all);
     if (!chain_add(p, name))
@@ -256,10 +249,11 @@ static void slot_elements(struct picture *p, const struct rule *r, const char *w
 
 static void endpoint_elements(struct picture *p, const struct rule *r, const char *where)
 {
-    unsigned local = LOCAL_SLOTS;
+    unsigned any = 0, local = LOCAL_SLOTS;
     for (size_t i = 0; i < r->endpoint_count; i++) {
         const struct rule_endpoint *e = &r->endpoints[i];
-        slot_elements(p, r, where, (unsigned)i, e);
+        if (!e->only_local)
+            slot_elements(p, r, where, any++, e);
         if (e->local && r->external_local)
             slot_elements(p, r, where, local++, e);
     }

@@ -1,5 +1,5 @@
 /* Enables IP forwarding, which a node needs for node ports and load balancer addresses even without pods. Pure.
- * netproxy.c runs the script. */
+ * host_settings.c runs the script. */
 #ifndef NETPROXY_SERVICES_FORWARDING_H
 #define NETPROXY_SERVICES_FORWARDING_H
 

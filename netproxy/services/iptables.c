@@ -14,6 +14,7 @@
 #include "netproxy/services/relays.h"
 
 #define COMMAND_WAIT_MS 60000
+#define DRAIN_MS 60000 /* between two looks at the connections of real servers, as in kube-proxy */
 #define WHY_BYTES 300
 #define CHECK_FAILED 3 /* exit code of the script in iptables_check */
 
@@ -31,7 +32,7 @@ struct iptables {
     struct buf input;
     struct proc_run check;
     bool checks, is_lost; /* is_lost: detected during a commit */
-    uint64_t checked_sum;
+    uint64_t checked_sum, drained_ms;
     struct netfilter *kernel;
     struct deferred end;
     struct closing close;
@@ -79,8 +80,8 @@ static const char prepare_userspace_script[] =
     "done\n"
     "way -I POSTROUTING -j KUBE-POSTROUTING\n";
 
-/* Prints the existing virtual servers and addresses, which are kept. The ARP settings ensure that only the
- * announcing node responds for a Service's address. */
+/* Deletes the real servers without weight and connections. Prints the existing virtual servers and addresses, which
+ * are kept. The ARP settings ensure that only the announcing node responds for a Service's address. */
 static const char prepare_ipvs_script[] =
     "command -v ipvsadm >/dev/null || { echo 'ipvsadm is missing (Debian: ipvsadm)' >&2; exit 1; }\n"
     "modprobe -q ip_vs\n" /* the sysctls need it; may fail if it is built in, or under systemd */
@@ -100,6 +101,8 @@ static const char prepare_ipvs_script[] =
     "for c in INPUT OUTPUT; do jump filter $c KUBE-SERVICES; done\n"
     "jump filter INPUT KUBE-PROXY-FIREWALL\n"
     "jump filter FORWARD KUBE-FORWARD\n"
+    "ipvsadm -Ln | awk '/^[A-Z]/ { server = $1 == \"TCP\" ? $2 : \"\" }\n"
+    "    server && $1 == \"->\" && $4 + $5 + $6 == 0 { print \"-d -t\", server, \"-r\", $2 }' | ipvsadm -R\n"
     "ipvsadm -S -n\n"
     "ip -o -4 addr show dev " IPVS_DEVICE " | awk '{ sub(\"/.*\", \"\", $4); print \"address \" $4 }'\n";
 
@@ -299,6 +302,17 @@ void iptables_remove(struct iptables *t)
     ASSERT(t->state == IPTABLES_IDLE);
     buf_reset(&t->input);
     command(t, IPTABLES_REMOVING, argv);
+}
+
+bool iptables_unload_if_draining(struct iptables *t)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&t->options.env->clock);
+    if (!t->servers.drains || !t->loaded || t->state != IPTABLES_IDLE || now_ms - t->drained_ms < DRAIN_MS)
+        return false;
+
+    t->drained_ms = now_ms;
+    t->loaded = false;
+    return true;
 }
 
 bool iptables_loaded(const struct iptables *t) { return t->loaded; }

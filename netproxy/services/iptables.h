@@ -27,6 +27,8 @@ struct iptables_options {
 
 struct iptables *iptables_new(const struct iptables_options *o);
 bool iptables_loaded(const struct iptables *t);
+/* True: the owner must commit, which deletes the real servers of IPVS whose connections have ended. */
+bool iptables_unload_if_draining(struct iptables *t);
 /* A rule_table_changed_fn; `iptables` is the struct iptables. Changes while it is not loaded need not be reported. */
 void iptables_change(void *iptables, const struct rule *before, const struct rule *after);
 /* `committed` follows. The table must not change until then. */

@@ -9,6 +9,7 @@
 
 #define HASH_LETTERS 16
 #define MASQUERADE "0x4000"
+#define UNMARKED "-m mark ! --mark " MASQUERADE "/" MASQUERADE
 
 static const char *const protocols[] = {[RULE_TCP] = "tcp", [RULE_UDP] = "udp", [RULE_SCTP] = "sctp"};
 
@@ -100,15 +101,12 @@ static void endpoint(struct writing *w, const struct port *p, const struct rule 
  * probability. */
 static void choose(struct writing *w, const struct port *p, const char *chain, const struct rule *r, bool local)
 {
-    size_t count = 0, left;
-    for (size_t i = 0; i < r->endpoint_count; i++)
-        count += !local || r->endpoints[i].local;
     for (int remembered = r->affinity_seconds > 0; remembered >= 0; remembered--) {
-        left = count;
+        size_t left = model_count_serving(r, local);
         for (size_t i = 0; i < r->endpoint_count; i++) {
             const struct rule_endpoint *e = &r->endpoints[i];
             char to[64], name[32];
-            if (local && !e->local)
+            if (!model_serves(e, local))
                 continue;
             (void)snprintf(to, sizeof to, "%s:%u", e->address, e->port);
             iptables_chain_name("SEP", p->name, p->protocol, to, name);
@@ -155,13 +153,7 @@ static void external(struct writing *w, const struct port *p, const char *chain,
         buf_printf(&w->nat, "-A %s -j %s\n", chain, local);
 }
 
-static bool has_local(const struct rule *r)
-{
-    for (size_t i = 0; r != NULL && i < r->endpoint_count; i++)
-        if (r->endpoints[i].local)
-            return true;
-    return false;
-}
+static bool has_local(const struct rule *r) { return r != NULL && model_count_serving(r, true) > 0; }
 
 /* "-d 10.96.0.10/32 -p udp -m comment --comment "…" -m udp --dport 53". */
 static void match(struct buf *out, const struct rule *r, const char *what)
@@ -270,12 +262,16 @@ static void write_common(struct writing *w, struct buf *chains)
     buf_append_str(&w->nat,
                    "-A KUBE-SERVICES -m comment --comment \"node ports come last\" -m addrtype --dst-type LOCAL -j "
                    "KUBE-NODEPORTS\n"
-                   "-A KUBE-MARK-MASQ -j MARK --or-mark " MASQUERADE "\n"
-                   "-A KUBE-POSTROUTING -m mark --mark " MASQUERADE "/" MASQUERADE
-                   " -m comment --comment \"answers have to come back here\" -j MASQUERADE --random-fully\n");
+                   "-A KUBE-MARK-MASQ -j MARK --or-mark " MASQUERADE "\n");
     if (w->rules->hides_pods)
-        buf_printf(&w->nat, "-A KUBE-POSTROUTING -s %s ! -d %s -j MASQUERADE --random-fully\n", w->rules->cidr,
-                   w->rules->cidr);
+        buf_printf(&w->nat, "-A KUBE-POSTROUTING -s %s ! -d %s " UNMARKED " -j MASQUERADE --random-fully\n",
+                   w->rules->cidr, w->rules->cidr);
+
+    /* A tunnel's outer packet would inherit the mark, and be masqueraded too. */
+    buf_append_str(&w->nat, "-A KUBE-POSTROUTING " UNMARKED " -j RETURN\n"
+                            "-A KUBE-POSTROUTING -j MARK --xor-mark " MASQUERADE "\n"
+                            "-A KUBE-POSTROUTING -m comment --comment \"answers have to come back here\" -j MASQUERADE "
+                            "--random-fully\n");
 }
 
 static void write_filter(const struct writing *w, struct buf *out)
@@ -286,6 +282,8 @@ static void write_filter(const struct writing *w, struct buf *out)
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         buf_printf(out, ":%s - [0:0]\n", names[i]);
     buf_append_slice(out, buf_slice(&w->filter));
+    /* An invalid reply is not translated back, and the client would reset the connection. */
+    buf_printf(out, "-A KUBE-FORWARD -s %s -m conntrack --ctstate INVALID -j DROP\n", w->rules->cidr);
     buf_append_str(out, "-A KUBE-FORWARD -m mark --mark " MASQUERADE "/" MASQUERADE " -j ACCEPT\n"
                         "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT\nCOMMIT\n");
 }

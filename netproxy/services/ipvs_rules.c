@@ -6,6 +6,8 @@
 
 #include "common/mem.h"
 
+#define DRAINING " -m -w 0"
+
 static const char *const protocols[] = {[RULE_TCP] = "tcp", [RULE_UDP] = "udp", [RULE_SCTP] = "sctp"};
 static const char *const options[] = {[RULE_TCP] = "-t", [RULE_UDP] = "-u", [RULE_SCTP] = "--sctp-service"};
 
@@ -25,42 +27,72 @@ static void server_text(const struct ipvs_rules *r, const struct rule *rule, str
     if (rule->affinity_seconds > 0)
         buf_printf(out, " -p %u", rule->affinity_seconds);
     for (size_t i = 0; i < rule->endpoint_count; i++)
-        if (!local || rule->endpoints[i].local)
+        if (model_serves(&rule->endpoints[i], local))
             buf_printf(out, "\n-r %s:%u -m -w 1", rule->endpoints[i].address, rule->endpoints[i].port);
 }
 
-/* Writes `command` for the real servers in `text` that are not in `other`. */
-static void write_differing(const char *command, const char *server, struct slice text, struct slice other,
-                            struct buf *out)
+/* "-r 10.244.1.2:8080", from a line that begins with it. */
+static struct slice real_of(struct slice line)
 {
-    struct map others = {0};
-    while (other.size > 0)
-        map_put(&others, slice_cut(&other, '\n'), &others);
-    (void)slice_cut(&text, '\n');
-    while (text.size > 0) {
-        const struct slice line = slice_cut(&text, '\n');
-        const struct slice real = {line.data, slice_find(line, ' ') + 1 +
-                                                  slice_find(slice_from(line, slice_find(line, ' ') + 1), ' ')};
-        if (map_get(&others, line) == NULL)
-            buf_printf(out, "%s %s %.*s\n", command, server, SLICE_ARGS(strcmp(command, "-a") == 0 ? line : real));
-    }
-    map_release(&others);
+    const size_t flag = MIN(strlen("-r "), line.size);
+    return slice_of(line.data, flag + slice_find(slice_from(line, flag), ' '));
 }
 
-static void server_change(const char *server, const char *before, const char *after, struct buf *out)
+static void write_removal(const char *server, struct slice line, struct buf *draining, struct buf *out)
 {
-    struct slice old = slice_str(before == NULL ? "" : before), new = slice_str(after == NULL ? "" : after);
-    struct slice old_rest = old, new_rest = new;
-    const struct slice old_way = slice_cut(&old_rest, '\n'), new_way = slice_cut(&new_rest, '\n');
-    if (after == NULL) {
-        buf_printf(out, "-D %s\n", server);
+    if (!slice_has_prefix(slice_str(server), SLICE("-t "))) {
+        buf_printf(out, "-d %s %.*s\n", server, SLICE_ARGS(real_of(line)));
         return;
     }
-    if (before == NULL || !slice_equal(old_way, new_way))
-        buf_printf(out, "%s %s %.*s\n", before == NULL ? "-A" : "-E", server, SLICE_ARGS(new_way));
-    write_differing("-a", server, new, old, out);
-    write_differing("-d", server, old, new, out);
+
+    buf_printf(draining, "\n%.*s" DRAINING, SLICE_ARGS(real_of(line)));
+    if (!slice_has_suffix(line, SLICE(DRAINING)))
+        buf_printf(out, "-e %s %.*s" DRAINING "\n", server, SLICE_ARGS(real_of(line)));
 }
+
+/* Deleting a real server would end its connections. So one of TCP gets the weight 0, and a line in `draining`. */
+static void write_reals(const char *server, struct slice old, struct slice new, struct buf *draining, struct buf *out)
+{
+    struct map lines = {0}, leaving = {0};
+    for (struct slice rest = old; rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        map_put(&lines, line, &lines);
+        map_put(&leaving, real_of(line), &leaving);
+    }
+
+    while (new.size > 0) {
+        const struct slice line = slice_cut(&new, '\n');
+        const bool exists = map_remove(&leaving, real_of(line)) != NULL;
+        if (map_get(&lines, line) == NULL)
+            buf_printf(out, "%s %s %.*s\n", exists ? "-e" : "-a", server, SLICE_ARGS(line));
+    }
+
+    while (old.size > 0) {
+        const struct slice line = slice_cut(&old, '\n');
+        if (map_get(&leaving, real_of(line)) != NULL)
+            write_removal(server, line, draining, out);
+    }
+    map_release(&lines);
+    map_release(&leaving);
+}
+
+/* Adds the draining real servers to `text`. */
+static void server_change(struct ipvs_rules *r, const char *server, const char *before, struct buf *text,
+                          struct buf *out)
+{
+    struct slice old = slice_str(before == NULL ? "" : before), new = buf_slice(text);
+    const struct slice old_way = slice_cut(&old, '\n'), new_way = slice_cut(&new, '\n');
+    if (!slice_equal(old_way, new_way))
+        buf_printf(out, "%s %s %.*s\n", before == NULL ? "-A" : "-E", server, SLICE_ARGS(new_way));
+
+    struct buf draining = {0};
+    write_reals(server, old, new, &draining, out);
+    buf_append_slice(text, buf_slice(&draining));
+    r->drains = r->drains || draining.size > 0;
+    buf_release(&draining);
+}
+
+static bool has_reals(const char *text) { return text != NULL && strchr(text, '\n') != NULL; }
 
 static void write_servers(struct ipvs_rules *r, const struct rule_table *b, struct map *addresses, struct buf *out)
 {
@@ -72,22 +104,21 @@ static void write_servers(struct ipvs_rules *r, const struct rule_table *b, stru
         char server[96];
         if (rule->address[0] != '\0')
             map_put(addresses, slice_str(rule->address), r);
-        if (rule->verdict != RULE_FORWARD)
-            continue;
         (void)snprintf(server, sizeof server, "%s %s:%u", options[rule->protocol], address_of(r, rule), rule->port);
+        if (rule->verdict != RULE_FORWARD && !has_reals(map_get(&r->servers, slice_str(server))))
+            continue;
         buf_reset(&text);
         server_text(r, rule, &text);
-        char *before = map_remove(&r->servers, slice_str(server)), *after = mem_slice_dup(buf_slice(&text));
-        if (before == NULL || strcmp(before, after) != 0)
-            server_change(server, before, after, out);
+        char *before = map_remove(&r->servers, slice_str(server));
+        if (before == NULL || strcmp(before, text.data) != 0)
+            server_change(r, server, before, &text, out);
+        char *after = mem_slice_dup(buf_slice(&text));
         mem_free(before);
         mem_free(map_put(&wanted, slice_str(server),
                          after)); /* an external address may be the node's own: the later rule wins */
     }
     for (size_t at = 0; (e = map_next(&r->servers, &at)) != NULL;) {
-        char *server = mem_slice_dup(map_key(e));
-        server_change(server, e->value, NULL, out);
-        mem_free(server);
+        buf_printf(out, "-D %.*s\n", SLICE_ARGS(map_key(e)));
         mem_free(e->value);
     }
     map_release(&r->servers);
@@ -120,13 +151,14 @@ static void match(const struct ipvs_rules *r, const struct rule *rule, struct bu
 
 static void write_filter(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {
-    size_t reached = 0;
-    for (size_t i = 0; i < rule->endpoint_count; i++)
-        reached += !rule->external_local || rule->endpoints[i].local;
-    if (reached == 0) {
+    if (model_count_serving(rule, rule->external_local) == 0) {
         buf_append_str(out, "-A KUBE-SERVICES");
         match(r, rule, out);
         buf_printf(out, " -j %s\n", rule->verdict == RULE_REJECT ? "REJECT" : "DROP");
+    } else if (!rule->external) {
+        buf_append_str(out, "-A KUBE-SERVICES");
+        match(r, rule, out);
+        buf_append_str(out, " -j RETURN\n");
     }
     for (size_t i = 0; rule->restricted && i < rule->client_count; i++) {
         char range[MODEL_RANGE_TEXT_MAX];
@@ -140,6 +172,20 @@ static void write_filter(const struct ipvs_rules *r, const struct rule *rule, st
         match(r, rule, out);
         buf_append_str(out, " -j DROP\n");
     }
+}
+
+/* Cluster IPs are local addresses, so the host's own servers would respond on them. An external address may be one of
+ * the host's. */
+static void write_other_ports(const struct rule_table *b, struct buf *out)
+{
+    struct map addresses = {0};
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
+        const struct rule *rule = e->value;
+        if (!rule->external && map_put(&addresses, slice_str(rule->address), &addresses) == NULL)
+            buf_printf(out, "-A KUBE-SERVICES -d %s/32 -j REJECT\n", rule->address);
+    }
+    map_release(&addresses);
 }
 
 /* The node's own packets are translated before `filter` sees them, and their source is the Service's address. */
@@ -186,8 +232,10 @@ static void write_tables(const struct ipvs_rules *r, const struct rule_table *b,
 {
     struct map_entry *e;
     buf_append_str(out, "*filter\n:KUBE-SERVICES - [0:0]\n:KUBE-PROXY-FIREWALL - [0:0]\n:KUBE-FORWARD - [0:0]\n");
+    buf_append_str(out, "-A KUBE-SERVICES -m conntrack ! --ctstate NEW -j RETURN\n");
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         write_filter(r, e->value, out);
+    write_other_ports(b, out);
     buf_append_str(out, "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j "
                         "ACCEPT\nCOMMIT\n*mangle\n:KUBE-PROXY-FIREWALL - [0:0]\n");
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
@@ -203,6 +251,7 @@ void ipvs_rules_write(struct ipvs_rules *r, const struct rule_table *b, struct b
 {
     struct map addresses = {0};
     buf_append_str(out, "ipvsadm -R <<'SERVERS'\n");
+    r->drains = false;
     write_servers(r, b, &addresses, out);
     buf_append_str(out, "SERVERS\niptables-restore -w 10 --noflush <<'TABLES'\n");
     write_tables(r, b, out);

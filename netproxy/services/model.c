@@ -432,6 +432,35 @@ static unsigned affinity(const struct json *service)
     return seconds < 1 || seconds > 86400 ? AFFINITY_DEFAULT_S : (unsigned)seconds;
 }
 
+size_t model_count_serving(const struct rule *r, bool stays_local)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < r->endpoint_count; i++)
+        count += model_serves(&r->endpoints[i], stays_local);
+    return count;
+}
+
+/* A load balancer goes on sending to this node until its health check fails, so terminating pods serve meanwhile. */
+static void add_terminating_local(struct arena *arena, struct port_facts *f)
+{
+    if (f->for_local.count == 0 || count_local(&f->all) > 0)
+        return;
+
+    struct rule_endpoint *both = arena_alloc(arena, (f->all.count + f->for_local.count) * sizeof *both);
+    size_t count = f->all.count;
+    memcpy(both, f->all.items, count * sizeof *both);
+    for (const struct rule_endpoint *e = f->for_local.items; e < f->for_local.items + f->for_local.count; e++) {
+        if (bsearch(e, f->all.items, f->all.count, sizeof *e, model_endpoint_order) != NULL)
+            continue;
+        both[count] = *e;
+        both[count++].only_local = true;
+    }
+
+    qsort(both, count, sizeof *both, model_endpoint_order);
+    f->all.items = both;
+    f->all.count = count;
+}
+
 static void service_port(struct work *w, const struct json *service, struct slice key, const struct json *port)
 {
     struct port_facts f = {.affinity_seconds = affinity(service)};
@@ -449,6 +478,7 @@ static void service_port(struct work *w, const struct json *service, struct slic
         f.all = terminating;
     f.near = nearest(&w->out->arena, &f.all);
     cluster_rule(w, &f, service);
+    add_terminating_local(&w->out->arena, &f);
     external_rules(w, &f, service, port);
     node_address_rules(w, &f, service);
 }

@@ -29,8 +29,12 @@ struct rule_endpoint {
     uint16_t port;
     bool local; /* on this node */
     enum model_hint hints[MODEL_HINT_SCOPES]; /* whether it should serve this node, and this node's zone */
+    bool only_local;      /* it is terminating, and serves only clients that must stay on this node */
     bool nodeless;        /* it names no node, as Endpoints written by hand usually do not */
 };
+
+/* `stays_local`: a Local policy keeps the client on this node. */
+static inline bool model_serves(const struct rule_endpoint *e, bool stays_local) { return stays_local ? e->local : !e->only_local; }
 
 /* Such an endpoint needs a hairpin rule. `pods`: the network of all pods. */
 bool model_may_be_own_pod(const struct rule_endpoint *e, const struct ip_range *pods);
@@ -53,6 +57,8 @@ struct rule {
     const char *comment;             /* "namespace/service:port" */
     struct rule *next_claim;         /* the book's (rule_table.h) */
 };
+
+size_t model_count_serving(const struct rule *r, bool stays_local);
 
 struct rules {
     struct rule *rules; /* sorted by protocol, address, port: equal input gives equal output; no two for one triple */

@@ -6,7 +6,7 @@
 #include "common/kube/condition.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
-#include "common/uv/uv_port_probe.h"
+#include "common/uv/uv_host_probe.h"
 
 #define PROBE_MS 2000 /* the longest that a program which starts after the Service lacks its port */
 

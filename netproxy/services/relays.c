@@ -53,7 +53,7 @@ const struct rule_endpoint *turns_take(struct turns *t, bool only_local)
 {
     for (size_t i = 0; i < t->count; i++) {
         const struct rule_endpoint *e = &t->endpoints[t->next++ % t->count];
-        if (!only_local || e->local)
+        if (model_serves(e, only_local))
             return e;
     }
     return NULL;

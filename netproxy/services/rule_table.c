@@ -97,7 +97,9 @@ static bool same_endpoints(const struct rule *a, const struct rule *b)
         return false;
     for (size_t i = 0; i < a->endpoint_count; i++)
         if (model_endpoint_order(&a->endpoints[i], &b->endpoints[i]) != 0 ||
-            a->endpoints[i].local != b->endpoints[i].local || a->endpoints[i].nodeless != b->endpoints[i].nodeless)
+            a->endpoints[i].local != b->endpoints[i].local ||
+            a->endpoints[i].only_local != b->endpoints[i].only_local ||
+            a->endpoints[i].nodeless != b->endpoints[i].nodeless)
             return false;
     return true;
 }

@@ -26,6 +26,10 @@ expect "a node answers for it" '^node-[12]$' "$node"
 on_lo() { ip netns exec "$(tag)-$1" ip -o -4 addr show dev lo | grep -F " $ip/32 "; }
 on_lo "$node" >/dev/null || fail "the address is not on $node"
 
+step "another program removes the address"
+ip -n "$(tag)-$node" addr del "$ip/32" dev lo || fail "ip addr del"
+until_true 15 "it is restored" on_lo "$node"
+
 step "one more that asks for an address, and one of another class"
 kubectl create -f - >/dev/null <<JSON || fail "create"
 {"apiVersion": "v1", "kind": "List", "items": [

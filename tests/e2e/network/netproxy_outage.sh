@@ -34,6 +34,20 @@ reaches() { kubectl exec client -- curl -sf -m 1 web; }
 until_true 30 "a new Service responds under its name" reaches
 expect "the Node after a restart of netproxy" "^$before$" "$(ready)"
 
+step "another program removes the DNS address, and resets sysctls"
+sysctls=(net.ipv4.ip_forward net.ipv4.conf.all.route_localnet)
+are_on() { [[ $("${on_node[@]}" sysctl -n "${sysctls[@]}") != *0* ]]; }
+"${on_node[@]}" ip addr del 10.96.0.10/32 dev lo && "${on_node[@]}" sysctl -qw "${sysctls[@]/%/=0}" || fail "reset"
+until_true 15 "the sysctls are restored" are_on
+until_true 15 "the Service responds under its name again" reaches
+expect "the Node after the repair" "^$before$" "$(ready)"
+
+step "a firewall drops DNS queries"
+"${on_node[@]}" iptables -w -t mangle -A INPUT -p udp --dport 53 -j DROP || fail "iptables"
+until_output 60 "the Node shows it" '^False .*the cluster DNS does not answer queries' ready
+"${on_node[@]}" iptables -w -t mangle -F INPUT || fail "iptables"
+until_output 30 "the Node recovers" '^True' ready
+
 step "the kernel refuses the policies"
 kubectl create -f - >/dev/null <<<'{"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": {"podSelector": {}}}' ||
     fail "policy"

@@ -13,7 +13,7 @@ leads_to() { # service, its address, how many endpoints
     if [ "$mode" = userspace ]; then # no rule knows
         [ "$(on_node sh -c "$(asks "$2" 12)" | sort -u | wc -l)" = "$3" ]
     elif [ "$mode" = ipvs ]; then
-        [ "$(on_node ipvsadm -Ln -t "$2:80" | grep -c Masq)" = "$3" ]
+        [ "$(on_node ipvsadm -Ln -t "$2:80" | grep -cE 'Masq +1 ')" = "$3" ]
     elif [ "$mode" = iptables ]; then
         [ "$(on_node iptables -t nat -S | grep -cE -- "^-A KUBE-SVC-.* \"default/$1:http -> .*KUBE-SEP")" = "$3" ]
     else

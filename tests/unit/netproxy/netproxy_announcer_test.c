@@ -72,7 +72,7 @@ static int setup(void **state)
     buf_append(&told, "", 0);
     deferred_init(&f->answer, answer);
     timer_init(&f->limit, stop);
-    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device});
+    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device, NULL});
     *state = f;
     return 0;
 }

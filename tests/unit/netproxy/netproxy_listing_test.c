@@ -32,6 +32,11 @@ static const struct {
      SERVICE("near", "\"clusterIP\":\"10.96.0.7\",\"externalTrafficPolicy\":\"Local\",\"loadBalancerSourceRanges\":["
                      "\"192.0.2.0/24\"]," HTTP "}]" BALANCED),
      "{\"addresses\":[\"10.244.1.2\"],\"nodeName\":\"n1\"},{\"addresses\":[\"10.244.2.2\"],\"nodeName\":\"n2\"}"},
+    {"ending",
+     SERVICE("ending",
+             "\"clusterIP\":\"10.96.0.9\",\"externalTrafficPolicy\":\"Local\"," HTTP ",\"nodePort\":30081}]}}"),
+     "{\"addresses\":[\"10.244.1.2\"],\"nodeName\":\"n1\",\"conditions\":{\"ready\":false,\"serving\":true,"
+     "\"terminating\":true}},{\"addresses\":[\"10.244.2.2\"],\"nodeName\":\"n2\"}"},
     {"empty", SERVICE("empty", "\"clusterIP\":\"10.96.0.8\"," HTTP "}]}}"), ""},
 };
 
@@ -123,7 +128,7 @@ static void nftables(void **state)
     compare("nft -t list table ip kube-proxy | sed '/hook output/{s/dstnat - 10/-110/; s/dstnat/-100/}' &&"
             " nft list "
             "table ip kube-proxy |"
-            " sed -nE 's/^\t+ *(elements = \\{ )?([0-9][^}]*[0-9a-z])(,| \\})$/\\2/p' | LC_ALL=C sort",
+            " sed -nE 's/^\t+ *(elements = \\{ )?(([0-9]|tcp \\.)[^}]*[0-9a-z])(,| \\})$/\\2/p' | LC_ALL=C sort",
             "tests/data/services.nft");
     backend_free(b);
     rule_table_release(&book);
@@ -295,6 +300,30 @@ static void ipvs_commit(struct uv_env *uv, const struct rule_table *book)
     uv_env_run(uv, NULL, NULL);
 }
 
+static void ipvs_drains(struct uv_env *uv, struct rule_table *book)
+{
+    FILE *client = popen("busybox nc 10.96.0.6 80 | grep -q '200 OK'", "we");
+    assert_non_null(client);
+    assert_true(succeeds("timeout 60 sh -c 'until ipvsadm -Lnc | grep -q ESTABLISHED; do sleep 0.1; done'"));
+
+    for (size_t i = 0; i < 2; i++) {
+        struct json_doc *d = json_doc_new();
+        const struct json *service = parsed(d, things[i].service);
+        struct rules rules;
+        model_rules(&(struct model_input){.services = &service, .service_count = 1, .node_name = "n1"}, &rules);
+        rule_table_put(book, slice_str(things[i].name), &rules, nothing, NULL);
+        json_doc_free(d);
+    }
+    ipvs_commit(uv, book);
+    ipvs_commit(uv, book);
+    assert_false(succeeds("ipvsadm -S -n | grep -q 10.96.0.5:"));
+    assert_false(succeeds("curl -s -m 10 -o /dev/null http://10.96.0.6/"));
+
+    assert_true(fputs("HEAD /services.ipvs HTTP/1.0\r\n\r\n", client) >= 0);
+    assert_int_equal(pclose(client), 0);
+    put_all(book, nothing, NULL);
+}
+
 /* A kernel that has it: tests/machines/kernel.sh. A connection finds its endpoint, and a second proxy takes over what
  * the first has left. */
 static void ipvs(void **state)
@@ -312,8 +341,10 @@ static void ipvs(void **state)
     ipvs_commit(uv, &book);
     compare("ipvsadm -S -n | LC_ALL=C sort && ip -o -4 addr show dev kube-ipvs0 | awk '{print $4}' | LC_ALL=C sort",
             "tests/data/services.ipvs-kernel");
-    assert_true(succeeds("busybox httpd -p 10.244.1.2:8080 -h tests/data && curl -sf -m 10 -o /dev/null "
+    assert_true(succeeds("busybox httpd -p 8080 -h tests/data && curl -sf -m 10 -o /dev/null "
                          "http://10.96.0.6/services.ipvs"));
+    assert_false(succeeds("curl -s -m 10 -o /dev/null http://10.96.0.6:8080/"));
+    ipvs_drains(uv, &book);
     ipvs_commit(uv, &book);
     compare("ipvsadm -S -n | LC_ALL=C sort && ip -o -4 addr show dev kube-ipvs0 | awk '{print $4}' | LC_ALL=C sort",
             "tests/data/services.ipvs-kernel");

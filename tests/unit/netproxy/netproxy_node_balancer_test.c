@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_host_probe.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/node_balancer.h"
 
@@ -91,8 +92,30 @@ static void only_granted_and_free_ports(void **state)
     uv_env_free(uv);
 }
 
+static void outgoing_connections_take_no_port(void **state UNUSED)
+{
+    const struct ip loopback = ip_of_v4(INADDR_LOOPBACK);
+    unsigned port;
+    const int server = listen_on_any_port(&port);
+
+    for (int udp = 0; udp < 2; udp++) {
+        struct sockaddr_in address;
+        socklen_t size = sizeof address;
+        const int client = socket(AF_INET, udp ? SOCK_DGRAM : SOCK_STREAM, 0);
+        assert_true(client >= 0);
+        assert_ok(getsockname(server, (struct sockaddr *)&address, &size));
+        assert_ok(connect(client, (struct sockaddr *)&address, size));
+
+        assert_ok(getsockname(client, (struct sockaddr *)&address, &size));
+        assert_false(port_is_in_use(&loopback, udp, ntohs(address.sin_port)));
+        assert_ok(close(client));
+    }
+    assert_ok(close(server));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(only_granted_and_free_ports)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(only_granted_and_free_ports),
+                                       cmocka_unit_test(outgoing_connections_take_no_port)};
     return RUN_TESTS(tests);
 }
