@@ -180,6 +180,8 @@ void rollout_move(struct rollout *r)
     int64_t others = rollout_sum(r, set_wanted) - current->wanted;
     if (!r->recreate) {
         current->scale_to = rollout_new_size(r, current->wanted, rollout_sum(r, set_held) - set_held(current));
+        if (others > 0 && current->available > current->wanted) /* after a rollback, its status counts pods that are leaving */
+            current->scale_to = MIN(current->scale_to, current->wanted);
         shrink_old(r);
         return;
     }

@@ -324,14 +324,33 @@ static void sent_again(struct timer *t)
     action_end(c, ERR_CANCELED, (struct slice){0}, &why);
 }
 
-/* The first attempt created the object. Reads it to learn which version the caches must show. */
+static struct slice first_owner(const struct json *object)
+{
+    return json_string_at(json_element(json_at(object, "metadata.ownerReferences"), 0), "uid");
+}
+
+/* An object that has another owner was there before, and no change of it would wake the controller. */
+static void created_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct action_call *c = call->data;
+    struct json *found;
+    struct err taken;
+    if (status == 0 && json_parse(c->execution->plan->doc, body, &found, NULL) == 0 &&
+        !slice_equal(first_owner(found), first_owner(action_of(c)->body))) {
+        status = err_set(&taken, ERR_EXISTS, "%s \"%s\" already exists", action_of(c)->resource, c->name);
+        why = &taken;
+    }
+    action_end(c, status, body, why);
+}
+
+/* The first attempt may have created the object. Reads it to learn which version the caches must show. */
 static void read_created(struct action_call *c)
 {
     struct buf path = {0};
     buf_append_str(&path, action_of(c)->path);
     kube_path_append(&path, "/%s", c->name);
     c->sent = CREATES_MAX;
-    c->call = (struct kube_call){.done = action_done, .data = c, .accept = KUBE_METADATA};
+    c->call = (struct kube_call){.done = created_seen, .data = c, .accept = KUBE_METADATA};
     kube_get(c->execution->executor->client, &c->call, path.data);
     buf_release(&path);
 }

@@ -351,6 +351,8 @@ void plan_event(struct plan *p, const struct json *object, const char *component
     if (p->count == PLAN_ACTIONS_MAX || p->event_count >= PLAN_EVENTS_MAX + (p->count - p->event_count))
         return; /* a plan full of events would be cut before its first write, and repeat without end */
     p->event_count++;
+    /* An Event is named by its object and time. The clock has milliseconds, and objects of several kinds share a name. */
+    wall_us += (int64_t)((hash_bytes(json_string_at(object, "metadata.uid")) ^ hash_bytes(slice_str(component))) % 1000);
     struct event_facts facts = {
         .component = component, .type = type, .reason = reason, .message = message, .wall_us = wall_us, .salt = p->count,
     };

@@ -15,6 +15,7 @@ struct told {
     uint64_t salt;
     uint64_t looked_ms, written_ms, hash; /* hash: of the reported decision */
     unsigned times;
+    bool is_outdated; /* a newer reason awaits its report */
 };
 
 /* Zero-initialised is empty. */

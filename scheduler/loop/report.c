@@ -26,6 +26,7 @@ struct report {
     bool of_claim;          /* a write of PostFilter */
     char *deletes;          /* the path of a victim to delete afterwards; NULL: none */
     char *uid;              /* the victim's */
+    char *pending;          /* the UID of a pod that gets its condition; NULL: none */
     char *creates, *event;  /* path and text to re-create an expired event; NULL: none */
 };
 
@@ -79,10 +80,17 @@ static void report_free(struct report *report)
     if (victims->size == 0)
         map_release(victims);
 
+    struct map *conditions = &report->reporter->conditions;
+    if (report->pending != NULL)
+        map_count(conditions, slice_str(report->pending), false);
+    if (conditions->size == 0)
+        map_release(conditions);
+
     list_remove(&report->link);
     list_remove(&report->turn);
     mem_free(report->deletes);
     mem_free(report->uid);
+    mem_free(report->pending);
     mem_free(report->creates);
     mem_free(report->event);
     mem_free(report);
@@ -332,6 +340,15 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
     if (nominated != NULL)
         json_set(d, json_get(patch, "status"), "nominatedNodeName",
                  nominated[0] != '\0' ? json_new_str(d, nominated) : json_new_null(d));
-    send_patch(r, begin(r), pod, patch);
+
+    struct report *report = begin_report(r);
+    report->pending = mem_strdup(pod->uid);
+    map_count(&r->conditions, slice_str(pod->uid), true);
+    send_patch(r, &report->call, pod, patch);
     json_doc_free(d);
+}
+
+bool report_is_open(const struct reporter *r, const struct object *pod)
+{
+    return map_counted(&r->conditions, slice_str(pod->uid)) > 0;
 }

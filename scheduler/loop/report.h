@@ -33,6 +33,7 @@ struct reporter {
     struct list open;                     /* in flight or in `patient` */
     struct list patient;                  /* queued low-priority events, the oldest first */
     struct map victims;                   /* UID → its open report */
+    struct map conditions;                /* UID → the number of open writes of PodScheduled */
     size_t patient_count, patient_active; /* queued; in flight */
     const struct workqueue_stats *pods;   /* the queue that has priority; set by the owner */
     uint64_t paid_ms;                     /* the rate limit for updates is used up to this time */
@@ -57,6 +58,7 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
 /* Sets the condition with a reason such as "Unschedulable", and the nominated node, which NULL keeps and "" removes. */
 void report_unschedulable(struct reporter *r, const struct object *pod, const char *reason, const char *message,
                           const char *nominated);
+bool report_is_open(const struct reporter *r, const struct object *pod); /* that write */
 /* Sends the writes of PostFilter. */
 void report_writes(struct reporter *r, const struct api_writes *writes);
 /* Preempts a pod: sets its condition DisruptionTarget, and then deletes it. Does nothing while that is in progress. */

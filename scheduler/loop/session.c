@@ -84,6 +84,13 @@ static void tell_why(struct scheduler_session *s, const struct object *pod, cons
                      const char *text, const struct decision *d, bool news)
 {
     struct told *told = backlog_told(&s->backlog, pod->key);
+    if (d->nominated == NULL && report_is_open(&s->reporter, pod)) { /* bindings would wait behind outdated reasons */
+        told->is_outdated = told->is_outdated || news;
+        if (told->is_outdated)
+            workqueue_add_after(s->queue, slice_str(pod->key), backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
+        return;
+    }
+    news = news || told->is_outdated;
     if (!news && !report_may_be_old(&s->reporter, told))
         return;
     const char *why = why_tell(&s->teller, pod, info, d, now_ms(s));

@@ -99,11 +99,19 @@ static bool is_guarded_eviction(const struct object_write *w)
            budget_of(w->record, w->before) != NULL;
 }
 
-/* Kubernetes promises that evictions see each other. Other losses count once the budget's controller has seen them. */
+static bool is_evicted_under(const struct record *pod, const struct record *budget)
+{
+    const struct version *first = pod->newest;
+    while (first->previous != NULL && is_evicted(first->previous->json))
+        first = first->previous;
+    return is_evicted(first->json) && first->at_us >= budget->created_us;
+}
+
+/* Evictions see each other through the budget's status. Other losses count once its controller has seen them. */
 static bool may_count_as_healthy(const struct record *pod, const struct record *budget)
 {
     const uint64_t since_us = faults_cache_horizon();
-    if (is_evicted(pod->json) || (pod->gone_us != 0 && pod->gone_us < since_us))
+    if (is_evicted_under(pod, budget) || (pod->gone_us != 0 && pod->gone_us < since_us))
         return false;
 
     FOR_EACH_VERSION(v, pod, since_us)

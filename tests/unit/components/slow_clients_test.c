@@ -333,6 +333,27 @@ static void a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease(void *
     scheduler_close(s, NULL, NULL);
 }
 
+static void a_pending_pod_has_one_report_at_a_time(void **state)
+{
+    (void)state;
+    must("POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
+    struct scheduler *s = scheduler_new(&w.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
+    w.http.held = w.http.counted = "/pods/p0/status";
+    w.http.held_ms = 30000;
+    create_pod("kube-system", 0, "'nodeSelector':{'no':'node'},");
+
+    for (int i = 0; i < 4; i++) {
+        run(6000);
+        must("POST /api/v1/nodes", "{'metadata':{'name':'n%d'},'status':{'allocatable':{'pods':'9'}}}", i);
+    }
+    run(60000);
+
+    const struct json *conditions = stored("GET /api/v1/namespaces/kube-system/pods/p0", "status.conditions");
+    assert_true(slice_has_prefix(json_string_at(json_element(conditions, 0), "message"), SLICE("0/4 nodes")));
+    assert_int_equal(w.http.count, 2);
+    scheduler_close(s, NULL, NULL);
+}
+
 /* --- the Node and its Lease --- */
 
 static struct json *no_images(void *arg, struct json_doc *d, size_t max)
@@ -609,6 +630,7 @@ int main(void)
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
         CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
+        CASE(a_pending_pod_has_one_report_at_a_time),
         CASE(a_node_renews_while_its_writes_are_refused),
         CASE(a_node_renews_while_responses_are_late),
         CASE(a_restarted_agent_writes_only_its_status),

@@ -207,6 +207,31 @@ static void deployment_counts_what_it_adds_as_unavailable(void **state)
     plan_free(p);
 }
 
+static void rollback_does_not_count_leaving_pods(void **state)
+{
+    struct fake_view *v = *state;
+    add_deployment(v, 4, "i:1", "");
+    add_set(v, "web-1", "i:1", 1, 3, 3);
+    add_set(v, "web-2", "i:2", 2, 2, 2);
+    struct plan *p = fake_view_reconcile(v, &controller_deployment, "ns/web");
+    assert_int_equal(scaled_to(p, "ns/web-2"), -1);
+    plan_free(p);
+}
+
+static void namesakes_get_their_own_events(void **state UNUSED)
+{
+    struct plan *plans[] = {plan_new(), plan_new()};
+    for (size_t i = 0; i < ARRAY_LEN(plans); i++) {
+        struct json *object = json_new_object(plans[i]->doc), *metadata = json_ensure_object(plans[i]->doc, object, "metadata");
+        json_set_str(plans[i]->doc, metadata, "name", "web");
+        json_set_str(plans[i]->doc, metadata, "uid", i == 0 ? "job" : "budget");
+        plan_event(plans[i], object, "test", "Normal", "Reason", "text", 1000000);
+    }
+    assert_false(json_same(json_at(plans[0]->actions[0].body, "metadata.name"), json_at(plans[1]->actions[0].body, "metadata.name")));
+    plan_free(plans[0]);
+    plan_free(plans[1]);
+}
+
 static void deployment_that_is_paused_rolls_nothing(void **state)
 {
     struct fake_view *v = *state;
@@ -1046,6 +1071,8 @@ int main(void)
         CASE(deployment_waits_for_the_new_ones),
         CASE(deployment_counts_what_it_adds_as_unavailable),
         CASE(deployment_that_is_paused_rolls_nothing),
+        CASE(rollback_does_not_count_leaving_pods),
+        CASE(namesakes_get_their_own_events),
         CASE(deployment_gives_an_old_template_a_new_revision),
         CASE(deployment_resizes_in_proportion),
         CASE(deployment_forgets_what_is_beyond_its_history),

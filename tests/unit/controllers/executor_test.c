@@ -117,6 +117,15 @@ static void on_request(void *core, struct http_exchange *x)
         return;
     }
     buf_printf(&f->log, "%.*s %.*s, ", SLICE_ARGS(x->request.method), SLICE_ARGS(path));
+    if (slice_is(path, "secrets")) { /* the first outcome is unknown */
+        if (f->version++ == 0)
+            http_respond(x, 500, NULL, 0, SLICE("{\"kind\":\"Status\",\"reason\":\"InternalError\",\"code\":500}"),
+                         NULL);
+        else
+            http_respond(x, 409, NULL, 0, SLICE("{\"kind\":\"Status\",\"reason\":\"AlreadyExists\",\"code\":409}"),
+                         NULL);
+        return;
+    }
     if (slice_is(path, "stuck")) {
         f->stuck++;
         return;
@@ -229,6 +238,25 @@ static void many_requests_are_beside_each_other(void **state)
                                  SLICE("(combined from similar events): Created pod: new")));
     plan_free(large.plan);
     plan_free(small.plan);
+}
+
+static void a_repeated_create_takes_no_foreign_object(void **state)
+{
+    static const char *const bodies[] = {"{\"metadata\":{\"name\":\"lives\"}}",
+                                         "{\"metadata\":{\"name\":\"lives\",\"ownerReferences\":[{\"uid\":\"o\"}]}}"};
+    struct fixture *f = *state;
+    for (unsigned owners = 0; owners < ARRAY_LEN(bodies); owners++) {
+        struct execution x = new_execution(f, "ns/set");
+        struct json *body;
+        assert_ok(json_parse(x.plan->doc, slice_str(bodies[owners]), &body, NULL));
+        plan_create(x.plan, "secrets", SLICE("ns"), body);
+
+        f->version = 0;
+        executor_run(f->executor, &x);
+        uv_env_run(f->uv, NULL, NULL);
+        assert_int_equal(f->failed, owners);
+        plan_free(x.plan);
+    }
 }
 
 /* The first 32 plans of a namespace have an event for each pod, and those that wait behind them one for all. */
@@ -519,6 +547,7 @@ int main(void)
         CASE(a_failure_ends_the_plan),
         CASE(a_failure_ends_a_plan_that_has_a_turn),
         CASE(a_stop_ends_all),
+        CASE(a_repeated_create_takes_no_foreign_object),
         CASE(stuck_calls_hold_up_only_their_own),
     };
     return RUN_TESTS(tests);
