@@ -2,9 +2,11 @@
 #include "common/base.h"
 #include "tools/keelson/manifests/documents.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
+#include "common/encoding/json_scan.h"
 #include "common/encoding/yaml.h"
 
 bool documents_is_file(const char *name)
@@ -24,6 +26,18 @@ static int add_object(struct json_doc *d, const struct json *object, struct json
     return 0;
 }
 
+/* The API omits the type of a list's items. */
+static void inherit_type(struct json_doc *d, const struct json *list, struct json *item)
+{
+    struct slice kind = json_string_at(list, "kind");
+    if (json_type(item) != JSON_OBJECT || json_get(item, "kind") != NULL || json_get(item, "apiVersion") != NULL)
+        return;
+
+    kind.size -= strlen("List");
+    json_set_string(d, item, "apiVersion", json_string_at(list, "apiVersion"));
+    json_set_string(d, item, "kind", kind);
+}
+
 static int add_document(struct json_doc *d, const struct json *document, struct json *objects, struct err *reterr)
 {
     int rv = 0;
@@ -31,8 +45,45 @@ static int add_document(struct json_doc *d, const struct json *document, struct 
         return 0;
     if (!slice_has_suffix(json_string_at(document, "kind"), SLICE("List")) || json_get(document, "items") == NULL)
         return add_object(d, document, objects, reterr);
-    for (struct json_iterator i = json_iterate(json_get(document, "items")); rv == 0 && json_next(&i);)
+
+    for (struct json_iterator i = json_iterate(json_get(document, "items")); rv == 0 && json_next(&i);) {
+        inherit_type(d, document, i.value);
         rv = add_document(d, i.value, objects, reterr);
+    }
+    return rv;
+}
+
+static struct slice skip_space(struct slice text)
+{
+    while (text.size > 0 && isspace((unsigned char)text.data[0]))
+        text = slice_from(text, 1);
+    return text;
+}
+
+/* YAML has neither escapes for surrogate pairs, nor several objects in a row. NULL: the text is not JSON. */
+static struct json *parse_json(struct json_doc *d, struct slice text)
+{
+    const struct slice mark = SLICE("\xef\xbb\xbf");
+    struct json *documents = json_new_array(d), *one;
+    if (slice_has_prefix(text, mark))
+        text = slice_from(text, mark.size);
+
+    for (size_t end; (text = skip_space(text)).size > 0; text = slice_from(text, end)) {
+        end = text.data[0] == '{' ? json_skip(text, 0) : 0;
+        if (end == 0 || json_parse(d, slice_of(text.data, end), &one, NULL) != 0)
+            return NULL;
+        json_append(documents, json_share(d, one));
+    }
+    return documents;
+}
+
+static int parse_yaml(struct json_doc *d, struct slice text, struct json **ret, struct err *reterr)
+{
+    struct buf json = {0};
+    int rv = yaml_documents_to_json(text, &json, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&json), ret, reterr);
+    buf_release(&json);
     return rv;
 }
 
@@ -54,16 +105,11 @@ static void remove_quotation(struct err *why)
 
 int documents_parse(struct json_doc *d, struct slice text, struct json **ret_objects, struct err *reterr)
 {
-    struct json *objects = json_new_array(d), *parsed;
-    struct buf json = {0};
-    int rv = 0;
-    if (json_parse(d, text, &parsed, NULL) == 0) /* YAML has no escapes for surrogate pairs */
-        rv = add_document(d, parsed, objects, reterr);
-    else if ((rv = yaml_documents_to_json(text, &json, reterr)) == 0 &&
-             (rv = json_parse(d, buf_slice(&json), &parsed, reterr)) == 0)
-        for (struct json_iterator i = json_iterate(parsed); rv == 0 && json_next(&i);)
-            rv = add_document(d, i.value, objects, reterr);
-    buf_release(&json);
+    struct json *objects = json_new_array(d), *documents = parse_json(d, text);
+    int rv = documents != NULL ? 0 : parse_yaml(d, text, &documents, reterr);
+    for (struct json_iterator i = json_iterate(documents); rv == 0 && json_next(&i);)
+        rv = add_document(d, i.value, objects, reterr);
+
     if (rv == 0)
         *ret_objects = objects;
     else
@@ -74,7 +120,8 @@ int documents_parse(struct json_doc *d, struct slice text, struct json **ret_obj
 static struct slice group_of(const struct json *object)
 {
     const struct slice version = json_string_at(object, "apiVersion");
-    return slice_of(version.data, slice_find(version, '/') % version.size);
+    const size_t slash = slice_find(version, '/');
+    return slice_of(version.data, slash < version.size ? slash : 0);
 }
 
 void documents_name(const struct json *object, struct buf *out)
@@ -87,17 +134,17 @@ void documents_name(const struct json *object, struct buf *out)
     buf_append_slice(out, json_string_at(object, "metadata.name"));
 }
 
-static bool is_kind(const struct json *object, const char *group, const char *kind)
+bool documents_is_kind(const struct json *object, const char *group, const char *kind)
 {
     return slice_is(group_of(object), group) && slice_is(json_string_at(object, "kind"), kind);
 }
 
 bool documents_is_crd(const struct json *object)
 {
-    return is_kind(object, "apiextensions.k8s.io", "CustomResourceDefinition");
+    return documents_is_kind(object, "apiextensions.k8s.io", "CustomResourceDefinition");
 }
 
 bool documents_comes_first(const struct json *object)
 {
-    return is_kind(object, "", "Namespace") || documents_is_crd(object);
+    return documents_is_kind(object, "", "Namespace") || documents_is_crd(object);
 }

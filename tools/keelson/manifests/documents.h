@@ -7,7 +7,7 @@
 
 /* True for the names that `kubectl apply -f DIRECTORY` reads, in any case. */
 bool documents_is_file(const char *name);
-/* The text is YAML with any number of documents, or JSON. The result has the items in place of a list, and omits empty
+/* The text is YAML or JSON, with any number of documents. The result has the items in place of a list, and omits empty
  * documents. ERR_BAD_REQUEST: the text is invalid, or a document lacks a field that identifies an object. No error
  * quotes the text. */
 int documents_parse(struct json_doc *d, struct slice text, struct json **ret_objects, struct err *reterr);
@@ -16,6 +16,7 @@ int documents_parse(struct json_doc *d, struct slice text, struct json **ret_obj
 void documents_name(const struct json *object, struct buf *out);
 /* True for kinds that other objects need to exist first. */
 bool documents_comes_first(const struct json *object);
+bool documents_is_kind(const struct json *object, const char *group, const char *kind);
 bool documents_is_crd(const struct json *object);
 
 #endif

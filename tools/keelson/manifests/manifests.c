@@ -5,6 +5,7 @@
  * permission to write a ConfigMap must not be enough to have an object deleted.
  *
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
+ *   report.started    for the ID of each object that runs once: the hash of the content that has run
  *   report.problems   texts for keelson status
  *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
  *                     current, "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
@@ -28,6 +29,7 @@
 #include "tools/keelson/cluster/task.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/manifests/accidents.h"
+#include "tools/keelson/manifests/declaration.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/manifests/documents.h"
 #include "tools/keelson/manifests/objects.h"
@@ -39,6 +41,7 @@
 #define FULL_S 60        /* between two applies of an unchanged object */
 #define RETRY_S 10       /* also how long an object must be missing before it is pruned */
 #define OBJECTS_MAX 2000 /* the reports of all masters must fit one ConfigMap */
+#define STARTS_KEPT 500
 #define PROBLEMS_MAX 20
 #define ID_SIZE 17
 #define CONFIRMATION "manifests.confirm" /* outside the directory, which may be read-only or unmounted */
@@ -57,7 +60,8 @@ struct pass {
     struct json *state, *applied, *problems;
     size_t problem_count;
     struct map declared;    /* ID → struct declared, in the order of the files */
-    struct json *others;    /* for each other master's name, its report.objects */
+    struct json *others;    /* for each other master's name, its report */
+    struct json *reports;   /* of all present and former masters */
     const char *unreported; /* a master whose declarations are unknown; NULL: none */
     const char *directory;
     struct reading reading;
@@ -257,6 +261,16 @@ static const struct json *report_of(const struct pass *p, const struct json *rep
     return NULL;
 }
 
+static void keep_reports(struct pass *p, const struct json *texts)
+{
+    static const char *const paths[] = {"manifests.started"};
+    struct json *report;
+    for (struct json_iterator i = json_iterate(texts); json_next(&i);)
+        if (json_parse_paths(p->d, json_string(i.value), paths, 1, &report, NULL) == 0 &&
+            json_at(report, paths[0]) != NULL)
+            json_append(p->reports, json_share(p->d, json_get(report, "manifests")));
+}
+
 /* A restored cluster has reports of masters that are no members. */
 static int fetch_others(struct pass *p, struct err *reterr)
 {
@@ -266,6 +280,7 @@ static int fetch_others(struct pass *p, struct err *reterr)
     if (rv != 0)
         return rv;
     const int status = api_request(p->objects.api, "GET", REPORTS_PATH, NULL, p->d, &map, reterr);
+    keep_reports(p, json_get(map, "data"));
     for (const struct member_state *m = masters.list; m < masters.list + masters.count; m++) {
         if (m->witness || strcmp(m->name, p->c->host) == 0)
             continue;
@@ -273,7 +288,7 @@ static int fetch_others(struct pass *p, struct err *reterr)
         if (report == NULL)
             p->unreported = json_string(json_new_str(p->d, m->name)).data;
         else if (json_at(report, "manifests.objects") != NULL)
-            json_set(p->d, p->others, m->name, json_share(p->d, json_at(report, "manifests.objects")));
+            json_set(p->d, p->others, m->name, json_share(p->d, json_get(report, "manifests")));
     }
     return status == 404 ? 0 : api_result(status, reterr);
 }
@@ -282,7 +297,7 @@ static int fetch_others(struct pass *p, struct err *reterr)
 static const char *newer_master(const struct pass *p, const struct declared *o)
 {
     for (struct json_iterator i = json_iterate(p->others); json_next(&i);) {
-        struct slice rest = json_string(json_get(i.value, o->id));
+        struct slice rest = json_string(json_get(json_get(i.value, "objects"), o->id));
         const struct slice hash = slice_cut(&rest, ' ');
         if (rest.size == 0 || slice_is(hash, o->hash))
             continue;
@@ -296,7 +311,7 @@ static const char *newer_master(const struct pass *p, const struct declared *o)
 static bool is_declared_elsewhere(const struct pass *p, struct slice id)
 {
     for (struct json_iterator i = json_iterate(p->others); json_next(&i);)
-        if (json_get_slice(i.value, id) != NULL)
+        if (json_get_slice(json_get(i.value, "objects"), id) != NULL)
             return true;
     return false;
 }
@@ -307,6 +322,53 @@ static void fail(struct pass *p, const char *path, const char *name, const struc
 {
     problem(p, path, name, why->message);
     p->leaves_work = true;
+}
+
+static bool reports_start(const struct json *report, const struct declared *o)
+{
+    return slice_is(json_string(json_get(json_get(report, "started"), o->id)), o->hash);
+}
+
+/* Reports of former masters count too, because a restored cluster has only those. */
+static bool has_started(const struct pass *p, const struct declared *o)
+{
+    bool has = reports_start(json_get(p->state, "report"), o);
+    for (struct json_iterator i = json_iterate(p->reports); !has && json_next(&i);)
+        has = reports_start(i.value, o);
+    return has;
+}
+
+/* The record is saved at once, because the rest of the pass may fail. */
+static int apply_once(struct pass *p, const struct declared *o, const struct json *object, struct json *entry,
+                      struct err *reterr)
+{
+    if (reports_start(json_get(p->state, "report"), o))
+        return 0;
+
+    const int rv = has_started(p, o) ? 0 : objects_apply(&p->objects, object, entry, reterr);
+    if (rv != 0)
+        return rv;
+    json_set_str(p->d, json_ensure_object(p->d, p->state, "report.started"), o->id, o->hash);
+    return save(p, reterr);
+}
+
+static int apply_declaration(struct pass *p, const struct declared *o, struct json *entry, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *object = declaration_of(d, o->object);
+    const int rv = declaration_runs_once(object) ? apply_once(p, o, object, entry, reterr)
+                                                 : objects_apply(&p->objects, object, entry, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+/* A file that is missing for a while must not repeat its Jobs, so only the limit ends a record. */
+static void forget_starts(struct pass *p)
+{
+    struct json *started = json_at(p->state, "report.started");
+    for (struct json_iterator i = json_iterate(started); json_size(started) > STARTS_KEPT && json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL)
+            json_iterator_remove(&i);
 }
 
 static void apply(struct pass *p, const struct declared *o)
@@ -325,7 +387,7 @@ static void apply(struct pass *p, const struct declared *o)
     (void)json_remove(entry, "hash");
     if (winner != NULL)
         (void)err_set(&why, ERR_CONFLICT, "the master %s has a newer, different version: copy its file here", winner);
-    if (winner != NULL || objects_apply(&p->objects, o->object, entry, &why) != 0)
+    if (winner != NULL || apply_declaration(p, o, entry, &why) != 0)
         fail(p, o->path, o->name, &why);
     else
         json_set_str(p->d, entry, "hash", o->hash);
@@ -397,6 +459,7 @@ static int converge(struct pass *p, const struct json *files, struct err *reterr
         return rv;
     apply_all(p, true);
     apply_all(p, false);
+    forget_starts(p);
     if (files == NULL) /* a directory that is gone may only be unmounted */
         json_set(p->d, p->state, "applied", json_new_object(p->d));
     else if (p->problem_count == 0)
@@ -458,6 +521,7 @@ int manifests_run(const struct cluster *c, struct err *reterr)
     p.applied = json_ensure_object(p.d, p.state, "applied");
     p.problems = json_new_array(p.d);
     p.others = json_new_object(p.d);
+    p.reports = json_new_array(p.d);
     int rv = 0;
     const bool is_used = files != NULL || json_string_at(p.state, "files").size > 0;
     if (is_used && !is_being_written(files, p.now_s) && (rv = backup_key_bytes(c, p.key, reterr)) == 0)

@@ -72,6 +72,30 @@ static bool is_established(const struct json *crd)
     return slice_is(json_string_at(condition_of(crd, "Established"), "status"), "True");
 }
 
+#define AS_MANAGER "?fieldManager=" OBJECTS_MANAGER "&fieldValidation=Strict"
+
+static int patch_or_create(struct api *a, const char *path, const struct json *object, struct json_doc *d,
+                           struct json **ret, struct err *why)
+{
+    char *item = mem_printf("%s" AS_MANAGER, path);
+    char *collection = mem_printf("%.*s" AS_MANAGER, (int)(strrchr(path, '/') - path), path);
+
+    int status = api_request(a, "PATCH", item, object, d, ret, why);
+    if (status == 404)
+        status = api_request(a, "POST", collection, object, d, ret, why);
+
+    mem_free(item);
+    mem_free(collection);
+    return status;
+}
+
+/* kubectl's own apply takes a repeated variable or port, and the server's does not. */
+static bool refuses_repetition(int status, const struct json *response)
+{
+    const struct slice message = json_string_at(response, "message");
+    return status >= 300 && message.size > 0 && strstr(message.data, "duplicate entries for key") != NULL;
+}
+
 int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr)
 {
     const struct slice namespace = json_string_at(object, "metadata.namespace");
@@ -84,7 +108,9 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     json_set_string(o->d, reference, "name", json_string_at(object, "metadata.name"));
     int rv = path_of(o, reference, &path, reterr);
     if (rv == 0) {
-        const int status = api_apply(o->api, path.data, OBJECTS_MANAGER, object, d, &response, reterr);
+        int status = api_apply(o->api, path.data, OBJECTS_MANAGER, object, d, &response, reterr);
+        if (refuses_repetition(status, response))
+            status = patch_or_create(o->api, path.data, object, d, &response, reterr);
         rv = result_of(o, status, response, reterr);
     }
     if (rv == 0)
