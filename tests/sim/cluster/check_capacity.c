@@ -72,12 +72,24 @@ static bool is_charged(const struct object_write *w)
     return w->before == NULL && quota != NULL && json_at(quota->json, "status.hard.pods") != NULL;
 }
 
+/* A pod that came before the quota's first status was not charged. It counts once the controller has seen it. */
+static bool may_be_unseen(const struct record *pod, const struct record *quota)
+{
+    const struct version *first = quota->newest;
+    while (first->previous != NULL && json_at(first->previous->json, "status.hard.pods") != NULL)
+        first = first->previous;
+    return pod->created_us <= first->at_us && pod->created_us >= faults_cache_horizon();
+}
+
 static const char *check_quota(const struct object_write *w)
 {
     const struct record *quota = quota_of(w->record);
     const long limit = strtol(json_string_at(quota->json, "status.hard.pods").data, NULL, 10);
     long used = 0;
-    FOR_EACH(pod, "Pod") { used += strcmp(pod->namespace, quota->namespace) == 0 && is_active_pod(pod->json); }
+    FOR_EACH(pod, "Pod")
+    {
+        used += strcmp(pod->namespace, quota->namespace) == 0 && is_active_pod(pod->json) && !may_be_unseen(pod, quota);
+    }
     return used <= limit ? NULL : TEXT("is pod %ld under a quota of %ld", used, limit);
 }
 
