@@ -5,6 +5,7 @@
 # release build: it compares times
 cd "$(dirname "$0")/../../.." || exit
 port=24760
+export TMPDIR=/dev/shm # a stall of the real disk would add seconds to one side
 . tests/e2e/lib/joined.bash
 store_flags=()
 limit_s=40
