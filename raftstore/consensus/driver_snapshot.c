@@ -292,6 +292,8 @@ static bool is_due(struct driver *d, uint64_t index)
 {
     if (index <= d->snapshot.index)
         return false;
+    if (index == 1) /* libraft would send an empty follower neither that snapshot nor the entry */
+        return false;
     return driver_log_bytes(d) >= driver_snapshot_threshold(d) || (d->short_of_space && frees_space(d, index));
 }
 
