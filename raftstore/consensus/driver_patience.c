@@ -87,8 +87,10 @@ void driver_peer_sending(struct driver *d, uint64_t member)
         return;
 
     consensus_heard(d->consensus, now_ms, member);
-    if (consensus_leader(d->consensus) == 0) /* the sender probably leads */
+    if (consensus_leader(d->consensus) == 0) { /* the sender probably leads, so an open pre-vote ends too */
+        d->patience.yields = true;
         driver_patience_await(d);
+    }
     if (consensus_role(d->consensus) == ROLE_LEADER || now_ms - d->reassured_ms < d->options.heartbeat_ms / 2)
         return;
 
