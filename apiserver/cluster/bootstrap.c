@@ -131,6 +131,13 @@ static unsigned port_of(const struct apiserver *a)
     return colon == NULL ? PORT_UNTOLD : (unsigned)strtoul(colon + 1, NULL, 10);
 }
 
+/* The cache that decides about this object if it is the default StorageClass, and otherwise NULL. That class is only for a
+ * cluster without any: as the newest default, it would take the claims of the operator's classes. */
+static const struct watch_cache *rivals_of(const struct apiserver *a, const struct bootstrap_object *o)
+{
+    return strcmp(o->kind, "StorageClass") == 0 ? a->caches[kinds_index(&kind_storageclass)] : NULL;
+}
+
 /* Prints the object to write. False: the stored one needs no change. */
 static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, const struct cached *found)
 {
@@ -139,6 +146,8 @@ static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, co
     const bool is_stale_map =
         found != NULL && strcmp(o->kind, "ConfigMap") == 0 && (!tells(found, a->client_ca) || !tells(found, a->proxy_ca));
     if (found != NULL && !is_role && !is_stale_map)
+        return false;
+    if (rivals_of(a, o) != NULL && watch_cache_count(rivals_of(a, o)) > 0)
         return false;
     char address[IP_TEXT_MAX];
     masters_service_address(a, address);
@@ -179,6 +188,10 @@ static void bootstrap_step(struct timer *t)
         b->next++;
     if (!more) {
         finish(b);
+        return;
+    }
+    if (rivals_of(b->api, &o) != NULL && !watch_cache_synced(rivals_of(b->api, &o))) {
+        loop_timer_start(&b->api->env->loop, &b->retry, CACHE_RETRY_MS);
         return;
     }
     buf_reset(&b->call.path);
