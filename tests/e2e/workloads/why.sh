@@ -64,6 +64,19 @@ kubectl patch event forged --type=json -p '[{"op":"add","path":"/metadata/annota
     >/dev/null || fail "the annotation"
 expect "its decision" '^  an older text$' "$(keelson why waits)"
 
+step "a pod that waits for a provisioner"
+kubectl create -f - >/dev/null <<'YAML' || fail "a class and a claim"
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: kept}, provisioner: rancher.io/local-path,
+  volumeBindingMode: WaitForFirstConsumer}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+  spec: {storageClassName: kept, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+YAML
+pod stores 1m '"tolerations":[{"operator":"Exists"}],"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"data"}}],'
+until_true 20 "the claim" says stores "claim data waits for a volume from the provisioner rancher.io/local-path"
+refuse_output "expired decisions" "No decision" keelson why stores
+
 step "a pod behind a gate, and none"
 pod gated 1 '"schedulingGates":[{"name":"example.com/quota"}],'
 expect "the gate" 'scheduling gates are removed: example.com/quota$' "$(keelson why gated)"

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "tools/keelson/cmd/decision.h"
 
+#define OWN_PROVISIONER "keelson.io/local-path"
 #define SCORES_SHOWN 4 /* nodes; if fewer are listed, no others could run the pod */
 
 static int64_t time_of(const struct json *event)
@@ -139,7 +140,7 @@ static void print_placed(const struct json *decision, struct slice node, struct 
 }
 
 /* Without an event, prints what the pod's own fields show. */
-static void print_without_event(const struct json *pod, struct buf *out)
+static void print_without_event(const struct json *pod, bool awaits_volume, int64_t now_us, struct buf *out)
 {
     struct json_iterator i = json_iterate(json_at(pod, "spec.schedulingGates"));
     struct slice scheduler = json_string_at(pod, "spec.schedulerName");
@@ -156,6 +157,15 @@ static void print_without_event(const struct json *pod, struct buf *out)
     while (json_next(&i))
         if (slice_is(json_string_at(i.value, "type"), "PodScheduled") && json_string_at(i.value, "message").size > 0)
             buf_printf(out, "%.*s\n", SLICE_ARGS(json_string_at(i.value, "message")));
+    if (awaits_volume)
+        return;
+
+    int64_t created_us = 0;
+    (void)time_parse(json_string_at(pod, "metadata.creationTimestamp"), &created_us); /* otherwise it counts as old */
+    if (now_us - created_us < 3600 * (int64_t)1000000) {
+        buf_printf(out, "No decision of the scheduler %.*s is recorded.\n", SLICE_ARGS(scheduler));
+        return;
+    }
     buf_printf(out,
                "No decision of the scheduler %.*s is recorded: decisions expire with the pod's events, an hour after "
                "the last one.\n",
@@ -198,9 +208,28 @@ bool decision_pod_uses(const struct json *pod, const struct json *claim)
            json_find(json_at(claim, "metadata.ownerReferences"), "uid", json_string_at(pod, "metadata.uid")) != NULL;
 }
 
-void decision_print(const struct json *pod, const struct json *event, const struct json *decision, int64_t now_us,
-                    struct buf *out)
+/* The scheduler writes no event while a provisioner works. False: no claim waits for one. */
+static bool print_awaited_volumes(const struct json *claims, struct buf *out)
 {
+    const size_t before = out->size;
+    for (struct json_iterator i = json_iterate(claims); json_next(&i);) {
+        const struct json *annotations = json_at(i.value, "metadata.annotations");
+        const struct slice provisioner = json_string(json_get(annotations, "volume.kubernetes.io/storage-provisioner"));
+        if (provisioner.size == 0 || !slice_is(json_string_at(i.value, "status.phase"), "Pending"))
+            continue;
+
+        buf_printf(out, "Its claim %.*s waits for a volume from the provisioner %.*s of the StorageClass %.*s.\n",
+                   SLICE_ARGS(json_string_at(i.value, "metadata.name")), SLICE_ARGS(provisioner),
+                   SLICE_ARGS(json_string_at(i.value, "spec.storageClassName")));
+        if (!slice_is(provisioner, OWN_PROVISIONER))
+            buf_append_str(out, "Check that this provisioner runs. keelson's own is " OWN_PROVISIONER ".\n");
+    }
+    return out->size > before;
+}
+
+void decision_print(const struct decision_facts *f, int64_t now_us, struct buf *out)
+{
+    const struct json *pod = f->pod, *event = f->event, *decision = f->decision;
     struct slice node = json_string_at(pod, "spec.nodeName");
     buf_printf(out, "%.*s/%.*s ", SLICE_ARGS(json_string_at(pod, "metadata.namespace")),
                SLICE_ARGS(json_string_at(pod, "metadata.name")));
@@ -208,8 +237,9 @@ void decision_print(const struct json *pod, const struct json *event, const stru
         buf_printf(out, "is on %.*s.\n", SLICE_ARGS(node));
     else
         buf_append_str(out, "has no node.\n");
+    const bool awaits_volume = print_awaited_volumes(f->volume_claims, out);
     if (event == NULL) {
-        print_without_event(pod, out);
+        print_without_event(pod, awaits_volume, now_us, out);
         disarm(out);
         return;
     }

@@ -68,6 +68,38 @@ static int read_decision(struct uv_env *uv, struct kube_client *client, const st
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
 
+/* An ephemeral volume's claim is named after the pod and the volume. NULL: the volume has no claim. */
+static char *claim_path(const struct json *pod, const struct json *volume)
+{
+    const struct slice namespace = json_string_at(pod, "metadata.namespace");
+    const struct slice name = json_string_at(volume, "persistentVolumeClaim.claimName");
+    if (name.size > 0)
+        return kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s", SLICE_ARGS(namespace),
+                         SLICE_ARGS(name));
+    if (json_get(volume, "ephemeral") == NULL)
+        return NULL;
+    return kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s-%.*s", SLICE_ARGS(namespace),
+                     SLICE_ARGS(json_string_at(pod, "metadata.name")), SLICE_ARGS(json_string_at(volume, "name")));
+}
+
+/* The scheduler's event names a claim that is missing. */
+static struct json *read_volume_claims(struct uv_env *uv, struct kube_client *client, const struct json *pod,
+                                       struct json_doc *d)
+{
+    struct json *claims = json_new_array(d), *claim = NULL;
+    for (struct json_iterator i = json_iterate(json_at(pod, "spec.volumes")); json_next(&i);) {
+        struct err why;
+        char *path = claim_path(pod, i.value);
+        const int rv = path == NULL ? ERR_NOT_FOUND : ask(uv, client, path, d, &claim, &why);
+        if (rv == 0)
+            json_append(claims, claim);
+        else if (rv != ERR_NOT_FOUND)
+            (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
+        mem_free(path);
+    }
+    return claims;
+}
+
 static void closed(void *arg) { uv_env_stop(arg); }
 
 static int look(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
@@ -88,7 +120,10 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
     if (event != NULL)
         rv = read_decision(uv, client, event, d, &decision, &err);
     if (pod != NULL && events != NULL) {
-        decision_print(pod, event, decision, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
+        struct decision_facts facts = {.pod = pod, .event = event, .decision = decision};
+        if (json_string_at(pod, "spec.nodeName").size == 0)
+            facts.volume_claims = read_volume_claims(uv, client, pod, d);
+        decision_print(&facts, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
         (void)fputs(text.data, stdout);
     }
     buf_release(&path);
