@@ -4,6 +4,7 @@
 
 #include "common/encoding/json.h"
 #include "common/encoding/base64.h"
+#include "common/encoding/yaml_hint.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
@@ -344,6 +345,8 @@ static int convert(struct slice text, int (*print)(struct walk *w), bool texts, 
         return err_set(reterr, ERR_TOO_LARGE, "yaml: %%TAG directives are longer than %d bytes", TAG_DIRECTIVES_BYTES_MAX);
     parser_open(&w.parser, text);
     int rv = print(&w);
+    if (w.parser.problem != NULL)
+        yaml_hint(text, reterr);
     if (rv == 0 && w.merges)
         rv = resolve_merges(&w);
     if (rv == 0 && texts)
