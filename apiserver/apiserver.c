@@ -185,6 +185,8 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
         code = admission_plugins_parse(o->enabled_plugins, o->disabled_plugins, &plugins, reterr);
     if (code == 0)
         code = service_networks_parse(o->service_networks == NULL ? SERVICE_NETWORKS : o->service_networks, &networks, reterr);
+    if (code == 0 && o->node_ports != NULL)
+        code = service_networks_set_ports(&networks, o->node_ports, reterr);
     if (code != 0)
         return code;
     struct tls *any_tls;
@@ -215,7 +217,10 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->proxy_certificate_file = o->proxy_certificate_file;
     a->proxy_key_file = o->proxy_key_file;
     a->token_key = o->token_key;
-    a->issuer = o->issuer == NULL ? "https://kubernetes.default.svc.cluster.local" : o->issuer;
+    a->issuer = o->issuer == NULL ? ISSUER_DEFAULT : o->issuer;
+    a->audiences = o->audiences == NULL ? a->issuer : o->audiences;
+    a->jwks_uri = o->jwks_uri;
+    a->tolerations = o->tolerations;
     a->bookmark_ms = o->bookmark_ms == 0 ? BOOKMARK_MS : o->bookmark_ms;
     a->request_shares.capacity = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;
     a->term_shares.capacity = WATCHED_TERMS_MAX;

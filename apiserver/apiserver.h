@@ -11,7 +11,10 @@
 #include "common/env/loop_calls.h"
 #include "common/uv/http_server.h"
 
+#define ISSUER_DEFAULT "https://kubernetes.default.svc.cluster.local"
+
 struct apiserver;
+struct default_tolerations;
 struct store_client;
 struct tls;
 struct jwt_key;
@@ -32,7 +35,11 @@ struct apiserver_options {
     const struct auth_settings *auth; /* apiserver/auth/settings.h; NULL: all as it is by default; borrowed */
     struct vault *vault;             /* apiserver/encryption/vault.h, of the store's client; NULL: nothing is encrypted; borrowed */
     struct audit *audit;             /* apiserver/audit/audit.h; NULL: nothing is logged; borrowed */
-    const char *issuer;              /* of tokens; NULL: https://kubernetes.default.svc.cluster.local; borrowed */
+    const char *issuer;              /* of tokens, with commas; the first is for new ones; NULL: ISSUER_DEFAULT; borrowed */
+    const char *audiences;           /* of this API, with commas; NULL: the issuers; borrowed */
+    const char *jwks_uri;            /* NULL: below the first issuer; borrowed */
+    const char *node_ports;          /* "30000-32767"; NULL: that */
+    const struct default_tolerations *tolerations; /* NULL: TOLERATION_SECONDS; borrowed */
     const char *advertise;           /* "host:port" that others reach this replica by; NULL: unknown; borrowed */
     const char *component_metrics;   /* apiserver/proxy/component_metrics.h; NULL: none; borrowed */
     const char *archive_directory, *archive_key_file; /* NULL: writes record no author; borrowed */

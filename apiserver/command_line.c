@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/command_line.h"
+#include "apiserver/apiserver.h"
 #include "apiserver/request/job.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
@@ -13,7 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FLAGS_MAX 96
+#define FLAGS_MAX 112
 #define INFLIGHT_MAX 1000000
 
 /* The rows' names are Kubernetes', and so are the defaults. */
@@ -255,7 +256,9 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->reads_max = READS_MAX;
     o->mutations_max = MUTATIONS_MAX;
     o->history_versions = HISTORY_VERSIONS;
-    o->service_account_issuer = "https://kubernetes.default.svc.cluster.local";
+    o->service_account_issuer = ISSUER_DEFAULT;
+    o->node_ports = NODE_PORTS_DEFAULT;
+    o->tolerations = (struct default_tolerations){TOLERATION_SECONDS, TOLERATION_SECONDS};
     const struct flag flags[] = {
         {.name = "listen", .type = FLAG_TEXT, .target = &o->listen, .help = "numeric HOST:PORT to listen on"},
         {.name = "listen-http",
@@ -287,6 +290,10 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_TEXT,
          .target = &o->advertise,
          .help = "HOST:PORT at which clients reach this API server"},
+        {.name = "advertise-address",
+         .type = FLAG_TEXT,
+         .target = &o->advertise_address,
+         .help = "IP address that replaces --advertise, with the port of --listen"},
         {.name = "emulated-version",
          .type = FLAG_TEXT,
          .target = &o->emulated_version,
@@ -308,6 +315,14 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .target = &o->tls_cert,
          .help = "serving certificate (PEM); if not set, the server uses plain HTTP"},
         {.name = "tls-key", .type = FLAG_TEXT, .target = &o->tls_key, .help = "private key (PEM) of --tls-cert"},
+        {.name = "tls-min-version",
+         .type = FLAG_TEXT,
+         .target = &o->tls_policy.min_version,
+         .help = TLS_MIN_VERSION_HELP},
+        {.name = "tls-cipher-suites",
+         .type = FLAG_TEXT,
+         .target = &o->tls_policy.cipher_suites,
+         .help = TLS_CIPHER_SUITES_HELP},
         {.name = "client-ca",
          .type = FLAG_TEXT,
          .target = &o->client_ca,
@@ -331,18 +346,35 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .target = &o->proxy_cert,
          .help = "client certificate (PEM) for aggregated API servers, signed by the front-proxy CA"},
         {.name = "proxy-client-key-file", .type = FLAG_TEXT, .target = &o->proxy_key, .help = "private key (PEM) of --proxy-client-cert-file"},
+        {.name = "service-account-signing-key-file",
+         .type = FLAG_TEXT,
+         .target = &o->signing_key_file,
+         .help = "private key (PEM, P-256 or RSA) that signs ServiceAccount tokens"},
         {.name = "service-account-key-file",
          .type = FLAG_TEXT,
          .target = &o->service_account_key_file,
-         .help = "private key (PEM, P-256 or RSA) that signs ServiceAccount tokens; if not set, no tokens are issued"},
+         .help = "keys (PEM) that also verify tokens; may be repeated; without --service-account-signing-key-file, only the last file counts, and its private key signs"},
         {.name = "service-account-issuer",
          .type = FLAG_TEXT,
          .target = &o->service_account_issuer,
-         .help = "issuer of ServiceAccount tokens"},
+         .help = "issuer of ServiceAccount tokens; if it is repeated, all are accepted, and new tokens have the first"},
+        {.name = "api-audiences",
+         .type = FLAG_TEXT,
+         .target = &o->audiences,
+         .help = "comma-separated audiences of which a token must have one; if not set, the issuers"},
+        {.name = "service-account-jwks-uri",
+         .type = FLAG_TEXT,
+         .target = &o->jwks_uri,
+         .help = "URL of the token keys in the OIDC discovery document; if not set, /openid/v1/jwks of the issuer"},
         {.name = "service-cluster-ip-range",
          .type = FLAG_TEXT,
          .target = &o->service_networks,
          .help = "CIDR of Service cluster IPs; for dual-stack, two comma-separated CIDRs with the primary IP family first"},
+        {.name = "service-node-port-range",
+         .type = FLAG_TEXT,
+         .target = &o->node_ports,
+         .environment = "KEELSON_NODE_PORT_RANGE",
+         .help = "range of node ports"},
         {.name = "service-repair-interval",
          .type = FLAG_MS,
          .target = &o->service_repair_interval,
@@ -371,6 +403,16 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_TEXT,
          .target = &o->disabled_plugins,
          .help = "comma-separated default admission plugins to disable"},
+        {.name = "default-not-ready-toleration-seconds",
+         .type = FLAG_INT,
+         .target = &o->tolerations.not_ready_s,
+         .environment = "KEELSON_POD_TOLERATION_SECONDS",
+         .help = "seconds for which a new pod tolerates a node that is not ready"},
+        {.name = "default-unreachable-toleration-seconds",
+         .type = FLAG_INT,
+         .target = &o->tolerations.unreachable_s,
+         .environment = "KEELSON_POD_TOLERATION_SECONDS",
+         .help = "seconds for which a new pod tolerates an unreachable node"},
         {.name = "admission-control-config-file",
          .type = FLAG_TEXT,
          .target = &o->admission_config,
@@ -400,10 +442,6 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_INT,
          .target = &o->worker_threshold,
          .help = "size in bytes of a write, with its old object, from which a worker thread handles it; other work counts by its estimated CPU time; 0 means all work"},
-        {.name = "tracing-config-file",
-         .type = FLAG_TEXT,
-         .target = &o->tracing_config,
-         .help = "refused: tracing is not supported"},
         {.name = "log-level", .type = FLAG_TEXT, .target = &o->log_level, .help = "log level: debug, info, warn or error"},
     };
     struct flag *at = out + ARRAY_LEN(flags);
@@ -445,16 +483,27 @@ static bool read_minor(const char *version, unsigned *ret)
     return false;
 }
 
+static int take_advertise_address(struct command_line *o, struct err *reterr)
+{
+    const char *port = strrchr(o->listen, ':');
+    struct ip address;
+    if (o->advertise_address == NULL || port == NULL)
+        return 0;
+    if (!ip_read(slice_str(o->advertise_address), &address))
+        return err_set(reterr, ERR_BAD_REQUEST, "--advertise-address must be an IP address");
+
+    o->advertise = arena_printf(&o->given.memory, ip_family(&address) == IP_V6 ? "[%s]%s" : "%s%s", o->advertise_address, port);
+    return 0;
+}
+
 int command_line_parse(int argc, char **argv, struct command_line *ret, bool *ret_help, struct err *reterr)
 {
     struct flag flags[FLAGS_MAX];
     struct flags_result given = {0};
     *ret = (struct command_line){.listen = NULL};
     table(ret, flags);
-    int code = flags_parse(flags, argc, argv, getenv, &given, reterr);
-    /* This comes before the help, with which `keelson config` checks each argument. */
-    if (code == 0 && ret->tracing_config != NULL)
-        code = err_set(reterr, ERR_BAD_REQUEST, "--tracing-config-file: tracing is not supported; remove the flag");
+    ret->given.program = "kube-apiserver";
+    int code = kube_flags_parse(&ret->given, flags, argc, argv, getenv, &given, reterr);
     *ret_help = code == 0 && given.help;
     if (code == 0 && given.argument_count > 0)
         code = err_set(reterr, ERR_BAD_REQUEST, "unexpected argument \"%s\"; see --help", given.arguments[0]);
@@ -486,7 +535,11 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--proxy-client-cert-file and --proxy-client-key-file must be given together");
     if (log_level_parse(ret->log_level, &ret->level) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error");
+    ret->service_account_issuer = kube_flags_joined(&ret->given, "service-account-issuer");
+    ret->audiences = kube_flags_joined(&ret->given, "api-audiences");
     code = component_metrics_check(ret->component_metrics, reterr);
+    if (code == 0)
+        code = take_advertise_address(ret, reterr);
     if (code == 0)
         code = audit_sender_flags_check(&ret->audit.webhook, reterr);
     return code != 0 ? code : split_endpoints(ret, reterr);

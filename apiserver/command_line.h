@@ -4,9 +4,12 @@
 
 #include "apiserver/audit/audit.h"
 #include "apiserver/auth/settings.h"
+#include "apiserver/verbs/admission/default_tolerations.h"
 #include "common/base.h"
+#include "common/crypto/tls_policy.h"
 #include "common/err.h"
 #include "common/env/log.h"
+#include "common/kube/flags/kube_flags.h"
 #include "raftstore/api/client.h"
 
 /* Texts are borrowed from argv; NULL where a flag was not given. */
@@ -30,7 +33,10 @@ struct command_line {
     struct auth_flags auth;
     const char *encryption_config;
     bool encryption_reload;
-    const char *tracing_config; /* refused */
+    const char *advertise_address, *node_ports, *signing_key_file, *audiences, *jwks_uri;
+    struct default_tolerations tolerations;
+    struct tls_policy tls_policy;
+    struct kube_flags given; /* the caller releases it */
     struct audit_flags audit;
     const char *endpoints[STORE_ENDPOINTS_MAX]; /* of `store`, into `endpoint_text` */
     size_t endpoint_count;

@@ -236,11 +236,27 @@ static int start_keeping(struct process *p, const struct command_line *o, struct
 
 static const char *agent_of_pod(void *routes, const char *address) { return pod_routes_find(routes, address); }
 
+/* Without a signing key the last key file is the only one: it may replace a key that must not be trusted any more. */
+static int read_token_keys(struct process *p, const struct command_line *o, struct err *why)
+{
+    if (o->signing_key_file == NULL) {
+        const int code = o->service_account_key_file == NULL ? 0 : jwt_key_load(o->service_account_key_file, &p->token_key, why);
+        return code == ERR_TLS ? err_wrap(why, code, "without --service-account-signing-key-file") : code;
+    }
+
+    int code = jwt_key_load(o->signing_key_file, &p->token_key, why);
+    for (size_t i = 0; code == 0 && i < o->given.count; i++)
+        if (strcmp(o->given.all[i].name, "service-account-key-file") == 0)
+            code = jwt_key_trust(p->token_key, o->given.all[i].value, why);
+    return code;
+}
+
 static int start(struct process *p, const struct command_line *o, struct err *why)
 {
     int code;
     p->uv = uv_env_new("apiserver", o->level);
     version_log(uv_env_env(p->uv)->log);
+    kube_flags_warn(&o->given, uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     uv_env_add_workers(p->uv, (size_t)o->workers);
     zone_local(SLICE(""), 0, &(struct tm){0}); /* its first call changes the environment, which no worker may do */
@@ -255,8 +271,9 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
         return err_set(why, ERR_BAD_REQUEST, "--tunnel-to-pods needs --kubelet-cert, with which node agents admit this API server");
     if (o->tunnel_to_pods)
         uv_net_use_gateways(uv_env_net(p->uv), &(struct uv_net_gateways){&http_gateway_ops, p->kubelet_tls, agent_of_pod, &p->pod_routes});
-    if (o->service_account_key_file != NULL &&
-        (code = jwt_key_load(o->service_account_key_file, &p->token_key, why)) != 0)
+    if (p->server_tls != NULL && (code = tls_restrict(p->server_tls, &o->tls_policy, why)) != 0)
+        return code;
+    if ((code = read_token_keys(p, o, why)) != 0)
         return code;
     p->files.client_ca = o->client_ca;
     p->files.proxy_ca = o->auth.proxy_ca;
@@ -310,6 +327,10 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .auth = &p->auth,
                                     .audit = p->audit,
                                     .vault = p->vault,
+                                    .node_ports = o->node_ports,
+                                    .tolerations = &o->tolerations,
+                                    .audiences = o->audiences,
+                                    .jwks_uri = o->jwks_uri,
                                     .issuer = o->service_account_issuer};
     if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
         return code;
@@ -342,6 +363,7 @@ int main(int argc, char **argv)
     int code = command_line_parse(argc, argv, &o, &help, &why);
     if (help) {
         command_line_help();
+        kube_flags_release(&o.given);
         return 0;
     }
     timer_init(&p.stop, stop);
@@ -375,6 +397,7 @@ int main(int argc, char **argv)
     buf_release(&p.proxy_ca);
     auth_settings_release(&p.auth);
     admission_config_free(p.admission);
+    kube_flags_release(&o.given);
     if (p.failure.code != 0)
         fprintf(stderr, "apiserver: %s\n", p.failure.message);
     return p.failure.code != 0 || p.siblings.failed;

@@ -16,6 +16,7 @@ struct controllers {
     struct address_pool pool;
     struct pod_networks pod_networks;
     int64_t finished_pods;
+    unsigned node_grace_ms, node_startup_grace_ms;
     bool signs, balances, gives_networks;
     struct steady_clock clock; /* a standby must notice a jump too, since it may lead next */
     struct timer tick;
@@ -33,7 +34,8 @@ static void *new_runtime(struct controllers *c, bool stands_by)
 {
     c->runtime = controller_runtime_new(c->env, &(struct controller_runtime_options){
         .client = c->client, .stands_by = stands_by, .clock = c->clock, .root_ca = buf_slice(&c->root_ca), .signer = c->signs ? &c->signer : NULL,
-        .pool = c->balances ? &c->pool : NULL, .pod_networks = c->gives_networks ? &c->pod_networks : NULL, .finished_pods = c->finished_pods});
+        .pool = c->balances ? &c->pool : NULL, .pod_networks = c->gives_networks ? &c->pod_networks : NULL, .finished_pods = c->finished_pods,
+        .node_grace_ms = c->node_grace_ms, .node_startup_grace_ms = c->node_startup_grace_ms});
     return c;
 }
 
@@ -62,6 +64,8 @@ struct controllers *controllers_new(struct env *env, const struct controllers_op
     if (c->balances)
         c->pool = *o->pool;
     c->finished_pods = o->finished_pods;
+    c->node_grace_ms = o->node_grace_ms;
+    c->node_startup_grace_ms = o->node_startup_grace_ms;
     c->gives_networks = o->pod_networks != NULL;
     if (c->gives_networks)
         c->pod_networks = *o->pod_networks;

@@ -11,6 +11,7 @@ struct process {
     const char *signing_certificate, *signing_key, *signing_duration, *balancer_addresses, *cluster_cidr;
     bool unannounced;
     int64_t finished_pods;
+    unsigned node_grace_ms, node_startup_grace_ms;
     bool allocates;
     struct pod_network_sizes node_parts;
 };
@@ -39,6 +40,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
             .client = p->client, .identity = p->identity, .root_ca = buf_slice(&ca), .signer = signs ? &signer : NULL,
             .pool = c->balancer_addresses != NULL ? &pool : NULL,
             .pod_networks = c->allocates ? &pods : NULL,
+            .node_grace_ms = c->node_grace_ms, .node_startup_grace_ms = c->node_startup_grace_ms,
+            .lease_ms = p->lease_ms, .renew_ms = p->renew_ms, .retry_ms = p->retry_ms,
             .finished_pods = c->finished_pods > 0 ? c->finished_pods : INT64_MAX});
     if (code == 0 && !signs)
         log_info(p->env->log, "certificate signing is disabled", "missing=--cluster-signing-cert-file");
@@ -87,10 +90,14 @@ int main(int argc, char **argv)
         {"node-cidr-mask-size-ipv4", FLAG_INT, &c.node_parts.family_bits[IP_V4], "prefix length of a Node's IPv4 pod CIDR (default 24)", 0, NULL},
         {"node-cidr-mask-size-ipv6", FLAG_INT, &c.node_parts.family_bits[IP_V6], "prefix length of a Node's IPv6 pod CIDR (default 64)", 0, NULL},
         {"terminated-pod-gc-threshold", FLAG_INT, &c.finished_pods, "number of terminated pods to keep before the oldest are deleted; 0 keeps all", 0, NULL},
+        {"node-monitor-grace-period", FLAG_MS, &c.node_grace_ms, "how long a node may be silent before it is NotReady; nodes report every 10s (default 50s)", 0, "KEELSON_NODE_GRACE_PERIOD"},
+        {"node-startup-grace-period", FLAG_MS, &c.node_startup_grace_ms, "how long a new node may be silent before it is NotReady (default 1m)", 0, NULL},
         {0},
     };
     const struct kube_process_spec spec = {
         .component = "controllers",
+        .counterpart = "kube-controller-manager",
+        .elects = true,
         .usage = "controllers: runs the Kubernetes controllers, which reconcile the cluster with its objects\nusage: controllers --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10257",
         .flags = flags,

@@ -162,6 +162,7 @@ int main(int argc, char **argv)
         return clean_up(argv[3]);
     const struct kube_process_spec spec = {
         .component = "netproxy",
+        .counterpart = "kube-proxy",
         .usage = "netproxy: implements Services, NetworkPolicies and the cluster DNS on one node\nusage: netproxy --node-name NAME --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "0.0.0.0:10256",
         .spare_port = NETPROXY_SPARE_HEALTH_PORT,

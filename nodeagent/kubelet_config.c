@@ -8,6 +8,8 @@
 #include "common/duration.h"
 #include "common/encoding/json.h"
 #include "common/encoding/yaml.h"
+#include "common/kube/flags/flag_table.h"
+#include "common/separated.h"
 
 #define API_VERSION "kubelet.config.k8s.io/v1beta1"
 #define KIND "KubeletConfiguration"
@@ -55,11 +57,13 @@ static const struct setting {
     {"kubeReserved", "kube-reserved", PAIRS, NULL},
     {"maxPods", "max-pods", SCALAR, NULL},
     {"memorySwap.swapBehavior", "swap-behavior", SCALAR, NULL},
+    {"nodeStatusUpdateFrequency", "node-status-update-frequency", SCALAR, NULL},
     {"podCIDR", "pod-cidr", SCALAR, NULL},
     {"podPidsLimit", "pod-max-pids", SCALAR, NULL},
     {"registerWithTaints", "register-with-taints", TAINTS, NULL},
     {"resolvConf", "resolv-conf", EXACT, NULL},
     {"runtimeRequestTimeout", "runtime-request-timeout", SCALAR, NULL},
+    {"seccompDefault", "seccomp-default", EXACT, NULL},
     {"shutdownGracePeriod", "shutdown-grace-period", SCALAR, NULL},
     {"shutdownGracePeriodByPodPriority", "shutdown-grace-period-by-pod-priority", PERIODS, NULL},
     {"shutdownGracePeriodCriticalPods", "shutdown-grace-period-critical-pods", SCALAR, NULL},
@@ -67,53 +71,13 @@ static const struct setting {
     {"staticPodURL", "manifest-url", SCALAR, NULL},
     {"systemReserved", "system-reserved", PAIRS, NULL},
     {"tlsCertFile", "server-cert", SCALAR, NULL},
+    {"tlsCipherSuites", "tls-cipher-suites", LIST, NULL},
+    {"tlsMinVersion", "tls-min-version", SCALAR, NULL},
     {"tlsPrivateKeyFile", "server-key", SCALAR, NULL},
 };
 
-/* Settings without a flag, and the one value that needs none: the kubelet's or kubeadm's default, or what the agent
- * does anyway. Any other value is refused if the row names a missing feature, and else only warned of. */
-static const struct fixed {
-    const char *path, *value; /* as JSON */
-    const char *missing;
-} fixed[] = {
-    {"cpuManagerPolicy", "\"none\"", "the CPU manager"},
-    {"memoryManagerPolicy", "\"None\"", "the memory manager"},
-    {"topologyManagerPolicy", "\"none\"", "the topology manager"},
-    {"tracing", "null", "tracing"},
-    {"apiVersion", "\"" API_VERSION "\"", NULL},
-    {"kind", "\"" KIND "\"", NULL},
-    {"authentication.anonymous.enabled", "false", NULL},
-    {"authentication.webhook.cacheTTL", "\"2m0s\"", NULL},
-    {"authentication.webhook.enabled", "true", NULL},
-    {"authentication.x509.clientCAFile", "\"/etc/kubernetes/pki/ca.crt\"", NULL},
-    {"authorization.mode", "\"Webhook\"", NULL},
-    {"authorization.webhook.cacheAuthorizedTTL", "\"5m0s\"", NULL},
-    {"authorization.webhook.cacheUnauthorizedTTL", "\"30s\"", NULL},
-    {"cgroupDriver", "\"cgroupfs\"", NULL},
-    {"cgroupsPerQOS", "true", NULL},
-    {"containerLogMaxFiles", "5", NULL},
-    {"containerLogMaxSize", "\"10Mi\"", NULL},
-    {"cpuCFSQuota", "true", NULL},
-    {"cpuCFSQuotaPeriod", "\"100ms\"", NULL},
-    {"enableControllerAttachDetach", "true", NULL},
-    {"enableDebuggingHandlers", "true", NULL},
-    {"enableServer", "true", NULL},
-    {"enforceNodeAllocatable", "[\"pods\"]", NULL},
-    {"failCgroupV1", "false", NULL},
-    {"localStorageCapacityIsolation", "true", NULL},
-    {"mergeDefaultEvictionSettings", "false", NULL},
-    {"nodeLeaseDurationSeconds", "40", NULL},
-    {"nodeStatusMaxImages", "50", NULL},
-    {"nodeStatusReportFrequency", "\"5m0s\"", NULL},
-    {"nodeStatusUpdateFrequency", "\"10s\"", NULL},
-    {"podLogsDir", "\"/var/log/pods\"", NULL},
-    {"protectKernelDefaults", "false", NULL},
-    {"registerNode", "true", NULL},
-    {"rotateCertificates", "true", NULL},
-    {"seccompDefault", "false", NULL},
-    {"serializeImagePulls", "false", NULL},
-    {"topologyManagerScope", "\"container\"", NULL},
-};
+/* The absent settings that stop the agent. Others are only warned of, so that a kubelet's file works as it is. */
+#define ESSENTIAL "cpuManagerPolicy memoryManagerPolicy topologyManagerPolicy tracing"
 
 /* --- reading --- */
 
@@ -223,16 +187,25 @@ static int setting_take(struct reader *r, const struct setting *s, const struct 
     return is_valid ? 0 : err_set(reterr, ERR_BAD_REQUEST, "%s has the wrong type or an invalid character", s->path);
 }
 
-static int fixed_check(struct reader *r, const struct fixed *f, const struct json *v, struct err *reterr)
+static bool is_done_anyway(const struct flag_row *row, const struct json *v)
 {
-    struct json *usual = NULL;
-    const int rv = json_parse(r->doc, slice_str(f->value), &usual, NULL);
-    ASSERT(rv == 0);
-    if (is_unset(v) || json_equal(v, usual))
+    struct buf text = {0};
+    const bool is_simple = json_type(v) == JSON_ARRAY ? elements_append(LIST, v, &text) : scalar_append(v, "", &text);
+    const bool is = is_simple && flag_row_lists(row, buf_slice(&text));
+    buf_release(&text);
+    return is;
+}
+
+/* For a setting that has no flag here. */
+static int row_check(struct reader *r, const char *path, const struct flag_row *row, const struct json *v,
+                     struct err *reterr)
+{
+    if (is_unset(v) || is_done_anyway(row, v))
         return 0;
-    if (f->missing != NULL)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: %s is not supported; remove the setting", f->path, f->missing);
-    ignore(r, f->path, "");
+    if (separated_has(SLICE(ESSENTIAL), ' ', row->field))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: %.*s; remove the setting", path, SLICE_ARGS(row->reason));
+
+    ignore(r, path, "");
     return 0;
 }
 
@@ -242,9 +215,10 @@ static int value_take(struct reader *r, const char *path, const struct json *v, 
     for (size_t i = 0; i < ARRAY_LEN(settings); i++)
         if (strcmp(path, settings[i].path) == 0)
             return setting_take(r, &settings[i], v, reterr);
-    for (size_t i = 0; i < ARRAY_LEN(fixed); i++)
-        if (strcmp(path, fixed[i].path) == 0)
-            return fixed_check(r, &fixed[i], v, reterr);
+    struct flag_row row;
+    if (flag_table_field("kubelet", slice_str(path), &row) &&
+        (json_type(v) != JSON_OBJECT || row.support == SUPPORT_ABSENT))
+        return row_check(r, path, &row, v, reterr);
     if (json_type(v) != JSON_OBJECT && !is_unset(v))
         ignore(r, path, "");
     int rv = 0;

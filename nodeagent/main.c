@@ -88,6 +88,8 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
         rv = tls_new(&files, &client, reterr);
     if (rv == 0)
         rv = tls_new(&server_files, &server, reterr);
+    if (rv == 0)
+        rv = tls_restrict(server, &o->tls_policy, reterr);
     if (rv == 0) /* last: an agent with wrong files leaves no mounts on the machine */
         rv = o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr) : mounts_enter(o, reterr);
     if (rv < 0)
@@ -99,6 +101,7 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
     uv_env_add_proc(p->uv);
     if (unprotected.code != 0)
         log_info(uv_env_env(p->uv)->log, "running without protection from the OOM killer", "why=\"%s\"", unprotected.message);
+    kube_flags_warn(&o->given, uv_env_env(p->uv)->log);
     if (o->ignored != NULL)
         log_warn(uv_env_env(p->uv)->log, "settings of the KubeletConfiguration have no effect", "settings=\"%s\"", o->ignored);
     struct nodeagent_options agent = agent_options_component(o, client, self);
@@ -140,8 +143,10 @@ int main(int argc, char **argv)
     if (hollow_wanted(argc, argv))
         return hollow_main(argc, argv);
     rv = agent_options_parse(argc, argv, getenv, &o, &err);
-    if (rv > 0)
+    if (rv > 0) {
+        agent_options_release(&o);
         return 0;
+    }
     if (rv == 0)
         rv = open_all(&p, &o, &err);
     if (rv < 0) {

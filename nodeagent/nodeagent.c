@@ -221,6 +221,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+    a->worker_options.seccomp_default = o->seccomp_default;
     a->objects.client = a->client;
     a->worker_options.objects = &a->objects;
     a->worker_options.network_problem = network_problem;
@@ -244,6 +245,9 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                           .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
                                           .agent_version = KUBE_VERSION, .port = o->port, .reverse_tunnel = o->reverse_tunnel, .reserved = o->reserved};
+    report->facts.has_cloud_provider = o->has_cloud_provider;
+    report->facts.provider_id = o->provider_id;
+    report->every_ms = o->status_every_ms;
     int rv = host_facts(a->root, &report->facts.host, reterr);
     const struct host_facts *host = &report->facts.host;
     report->facts.host.limited_swap = o->policy.limited_swap;

@@ -17,6 +17,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/slices.h"
 #include "nodeagent/kubelet_config.h"
+#include "nodeagent/node/node_lease.h"
 #include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/pod/pod_support.h"
 
@@ -78,6 +79,8 @@ static int check(const struct options *o, struct err *reterr)
                        o->config);
     if (o->manifests_every_ms == 0 || o->manifest_url_every_ms == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--file-check-frequency and --http-check-frequency must be greater than 0");
+    if (slice_str(o->cloud_provider).size > 0 && strcmp(o->cloud_provider, "external") != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--cloud-provider must be external or empty");
     if (o->runtime_request_ms == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--runtime-request-timeout must be greater than 0");
     if (o->eviction_grace_s < 0)
@@ -188,7 +191,7 @@ static int config_apply(struct options *o, const struct flag *flags, int argc, c
     if (rv == 0)
         rv = flags_parse(flags, config.argc, (char **)config.argv, NULL, &of_file, reterr);
     if (rv == 0)
-        rv = flags_parse(flags, argc, argv, lookup, &again, reterr);
+        rv = kube_flags_parse(&o->given, flags, argc, argv, lookup, &again, reterr);
     o->config = NULL;
     o->ignored = config.ignored;
     flags_release(&of_file);
@@ -226,6 +229,14 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
          .help = "serve the node's /var/log at /logs/ of --listen"},
         {.name = "server-cert", .type = FLAG_TEXT, .target = &ret->server_cert, .help = "serving certificate file for --listen (PEM)"},
         {.name = "server-key", .type = FLAG_TEXT, .target = &ret->server_key, .help = "private key file for --server-cert (PEM)"},
+        {.name = "tls-min-version", .type = FLAG_TEXT, .target = &ret->tls_policy.min_version, .help = TLS_MIN_VERSION_HELP},
+        {.name = "tls-cipher-suites", .type = FLAG_TEXT, .target = &ret->tls_policy.cipher_suites, .help = TLS_CIPHER_SUITES_HELP},
+        {.name = "node-status-update-frequency", .type = FLAG_MS, .target = &ret->status_every_ms,
+         .help = "interval between checks of the Node's status; below 10s, also between renewals of its Lease; less than 1s counts as 1s"},
+        {.name = "cloud-provider", .type = FLAG_TEXT, .target = &ret->cloud_provider,
+         .help = "with `external`, a cloud controller manager initializes a new Node and sets its addresses"},
+        {.name = "provider-id", .type = FLAG_TEXT, .target = &ret->provider_id, .help = "spec.providerID of a new Node"},
+        {.name = "seccomp-default", .type = FLAG_BOOL, .target = &ret->seccomp_default, .help = "give containers without a seccomp profile the profile RuntimeDefault"},
         {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "data directory for pod state, images and logs"},
         {.name = "volumes-folder", .type = FLAG_TEXT, .target = &ret->volumes_folder, .help = "directory for local-path volumes; if unset, `volumes` in --root"},
         {.name = "pod-cidr", .type = FLAG_TEXT, .target = &ret->pod_cidr, .help = "CIDR of this node's pods; for dual-stack, two comma-separated CIDRs"},
@@ -295,7 +306,9 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {0},
     };
     struct flags_result result;
-    int rv = flags_parse(flags, argc, argv, lookup, &result, reterr);
+    ret->given.program = "kubelet";
+    ret->status_every_ms = NODE_LEASE_RENEW_MS;
+    int rv = kube_flags_parse(&ret->given, flags, argc, argv, lookup, &result, reterr);
     if (rv < 0)
         return rv;
     bool stray = result.argument_count > 0;
@@ -347,6 +360,10 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .pods_max = (unsigned)o->pods_max,
         .labels = o->labels,
         .taints = o->taints,
+        .has_cloud_provider = slice_str(o->cloud_provider).size > 0,
+        .provider_id = o->provider_id,
+        .status_every_ms = MAX(o->status_every_ms, 1000u),
+        .seccomp_default = o->seccomp_default,
         .pod_cidr = o->pod_cidr,
         .requests_pod_cidr = o->requests_pod_cidr,
         .images = o->images,
@@ -400,5 +417,6 @@ void agent_options_release(struct options *o)
         mem_free(o->endpoints[i]);
     o->endpoint_count = 0;
     arena_clear(&o->arena);
+    kube_flags_release(&o->given);
     buf_release(&o->configz);
 }

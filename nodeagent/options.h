@@ -4,8 +4,10 @@
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "common/crypto/tls_policy.h"
 #include "common/err.h"
 #include "common/kube/client/client.h"
+#include "common/kube/flags/kube_flags.h"
 #include "nodeagent/nodeagent.h"
 
 struct options {
@@ -42,6 +44,11 @@ struct options {
     struct arena arena;  /* of the values from a KubeletConfiguration */
     const char *ignored; /* its settings that have no effect, for a warning; NULL: none */
     struct buf configz;
+    struct kube_flags given;
+    struct tls_policy tls_policy;
+    const char *cloud_provider, *provider_id;
+    unsigned status_every_ms;
+    bool seccomp_default;
 };
 
 /* 0, 1 when help was asked for and printed, ERR_BAD_REQUEST naming the flag. */

@@ -33,6 +33,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     me->scheduler = scheduler_new(p->env, &(struct scheduler_options){
                                               .client = p->client,
                                               .identity = p->identity,
+                                              .lease_ms = p->lease_ms, .renew_ms = p->renew_ms, .retry_ms = p->retry_ms,
                                               .config = me->config_file != NULL ? &me->config : NULL,
                                           });
     return 0;
@@ -60,6 +61,8 @@ int main(int argc, char **argv)
     };
     const struct kube_process_spec spec = {
         .component = "scheduler",
+        .counterpart = "kube-scheduler",
+        .elects = true,
         .usage = "scheduler: assigns pending pods to nodes\nusage: scheduler --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "127.0.0.1:10259",
         .calls_max = SCHEDULER_CALLS_MAX,

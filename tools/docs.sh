@@ -124,4 +124,5 @@ update() { # file, command that prints it…
 update docs/reference/keelson.md commands_page keelson
 update docs/reference/rsctl.md commands_page rsctl
 update docs/reference/flags.md flags_page
+update docs/reference/kubernetes-flags.md tools/flag_table.py
 update docs/compatibility.md compatibility_page

@@ -62,7 +62,7 @@ static int of_webhook(const struct token_question *q, struct user *ret, struct e
     struct apiserver *a = q->r->api;
     if (a->token_webhook == NULL || !q->is_ours)
         return ERR_NOT_FOUND;
-    return token_webhook(a->token_webhook, q->settings->token_webhook_version, q->token, a->issuer, &q->r->asked,
+    return token_webhook(a->token_webhook, q->settings->token_webhook_version, q->token, a->audiences, &q->r->asked,
                          q->r->doc, ret, why);
 }
 
@@ -85,8 +85,8 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
                                .settings = r->api->auth,
                                .token = token,
                                .audiences = audiences,
-                               .is_ours =
-                                   json_size(audiences) == 0 || json_has_slice(audiences, slice_str(r->api->issuer))};
+                               .is_ours = json_size(audiences) == 0 ||
+                                          json_size(authn_common_audiences(r, NULL, audiences)) > 0};
     struct err why = {.message = "invalid bearer token: no authenticator recognizes it"};
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
         struct user u = {.group_count = 0};

@@ -7,6 +7,7 @@
 #include "apiserver/cluster/health.h"
 #include "apiserver/discovery/discovery_extensions.h"
 #include "apiserver/discovery/scrape.h"
+#include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
@@ -375,19 +376,21 @@ static void answer_version(struct api_request *r)
 /* Where others find the key that proves tokens of service accounts (OpenID Connect Discovery 1.0, section 4.2). */
 static void answer_issuer(struct api_request *r)
 {
-    struct slice issuer = slice_str(r->api->issuer);
+    struct slice issuers = slice_str(r->api->issuer), issuer = slice_cut(&issuers, ',');
     struct json_doc *d = r->doc;
     struct json *o = json_new_object(d), *list;
     struct buf out = {0}, keys = {0};
     buf_printf(&keys, "%.*s/openid/v1/jwks", (int)(issuer.size - slice_has_suffix(issuer, SLICE("/"))), issuer.data);
     json_set_string(d, o, "issuer", issuer);
-    json_set_string(d, o, "jwks_uri", buf_slice(&keys));
+    json_set_string(d, o, "jwks_uri", r->api->jwks_uri != NULL ? slice_str(r->api->jwks_uri) : buf_slice(&keys));
     json_set(d, o, "response_types_supported", list = json_new_array(d));
     json_append(list, json_new_str(d, "id_token"));
     json_set(d, o, "subject_types_supported", list = json_new_array(d));
     json_append(list, json_new_str(d, "public"));
     json_set(d, o, "id_token_signing_alg_values_supported", list = json_new_array(d));
-    json_append(list, json_new_str(d, jwt_key_algorithm(r->api->token_key)));
+    for (const struct jwt_key *k = r->api->token_key; k != NULL; k = jwt_key_next(k))
+        if (!json_has(list, jwt_key_algorithm(k)))
+            json_append(list, json_new_str(d, jwt_key_algorithm(k)));
     json_print(o, &out);
     r->cache.control = "public, max-age=3600";
     request_answer(r, 200, "application/json", buf_slice(&out));
@@ -400,7 +403,11 @@ static void answer_keys(struct api_request *r)
     struct buf out = {0};
     struct err why;
     buf_append_str(&out, "{\"keys\":[");
-    int code = jwt_key_public(r->api->token_key, &out, &why);
+    int code = 0;
+    for (const struct jwt_key *k = r->api->token_key; code == 0 && k != NULL; k = jwt_key_next(k)) {
+        buf_append_str(&out, k == r->api->token_key ? "" : ",");
+        code = jwt_key_public(k, &out, &why);
+    }
     buf_append_str(&out, "]}");
     r->cache.control = "public, max-age=3600";
     if (code != 0)

@@ -62,7 +62,9 @@ struct apiserver {
     struct pod_routes *pod_routes; /* NULL: pods are reached directly */
     struct reverse_tunnels *reverse_tunnels;
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
-    const char *advertise, *issuer, *client_ca;
+    const char *advertise, *client_ca;
+    const char *issuer, *audiences, *jwks_uri; /* as in apiserver_options */
+    const struct default_tolerations *tolerations;
     const char *component_metrics;                    /* apiserver/proxy/component_metrics.h */
     const char *archive_directory, *archive_key_file; /* NULL: writes record no author */
     uint64_t authors_until_ms;                        /* the rate limit of write/write_author.c */

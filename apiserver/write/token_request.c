@@ -9,13 +9,6 @@
 #define TOKEN_SECONDS_MIN 600
 #define TOKEN_SECONDS_MAX 4294967296
 
-static struct json *own_audience(struct api_request *r)
-{
-    struct json *list = json_new_array(r->doc);
-    json_append(list, json_new_string(r->doc, slice_str(r->api->issuer)));
-    return list;
-}
-
 static int token_invalid(struct api_request *r, const char *field, const struct json *bad, const char *text)
 {
     check_fail_at(&r->failure.check, field, CHECK_INVALID, bad, "%s", text);
@@ -78,10 +71,12 @@ static int claims_make(struct api_request *r, const struct json *o, const struct
         return token_invalid(r, "spec.expirationSeconds", json_at(o, "spec.expirationSeconds"),
                              "may not specify a duration larger than 2^32 seconds");
     random_uuid(&r->api->env->random, id);
-    json_set(d, claims, "aud", json_size(audiences) > 0 ? json_copy(d, audiences) : own_audience(r));
+    json_set(d, claims, "aud",
+             json_size(audiences) > 0 ? json_copy(d, audiences) : authn_common_audiences(r, NULL, NULL));
     json_set_int(d, claims, "exp", now + seconds);
     json_set_int(d, claims, "iat", now);
-    json_set_str(d, claims, "iss", r->api->issuer);
+    struct slice issuers = slice_str(r->api->issuer);
+    json_set_string(d, claims, "iss", slice_cut(&issuers, ','));
     json_set_str(d, claims, "jti", id);
     struct json *own = json_new_object(d);
     json_set_string(d, own, "namespace", r->route.namespace);
@@ -159,7 +154,7 @@ static void token_admit(struct api_request *r)
     json_set_string(r->doc, meta, "name", r->route.name);
     json_set_string(r->doc, meta, "namespace", r->route.namespace);
     if (json_size(json_get(spec, "audiences")) == 0)
-        json_set(r->doc, spec, "audiences", own_audience(r));
+        json_set(r->doc, spec, "audiences", authn_common_audiences(r, NULL, NULL));
     schema_default(r->doc, kind_tokenrequest.type, o);
     unstored_admit(r, token_admitted);
 }

@@ -340,6 +340,7 @@ void view_make(struct api_request *r)
     const struct admission_config *config = r->api->admission;
     r->write->view = (struct admission_view){.plugins = r->api->plugins,
                                              .security = config == NULL ? NULL : &config->security,
+                                             .tolerations = r->api->tolerations,
                                              .get = view_get,
                                              .list = view_list,
                                              .label = view_label,

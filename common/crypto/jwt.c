@@ -24,6 +24,7 @@ struct jwt_key {
     EVP_PKEY *key;
     bool is_rsa;
     struct buf id; /* base64url of the SHA-256 of the public key */
+    struct jwt_key *next; /* owned; see jwt_key_trust */
 };
 
 static int key_inspect(struct jwt_key *k, const char *file, struct err *reterr)
@@ -59,6 +60,72 @@ int jwt_key_load(const char *file, struct jwt_key **ret, struct err *reterr)
     *ret = k;
     return 0;
 }
+
+/* NULL: the block has no key. */
+static EVP_PKEY *key_of_block(const char *type, const unsigned char *der, long size)
+{
+    if (strcmp(type, PEM_STRING_PUBLIC) == 0)
+        return d2i_PUBKEY(NULL, &der, size);
+    if (strcmp(type, PEM_STRING_RSA_PUBLIC) == 0)
+        return d2i_PublicKey(EVP_PKEY_RSA, NULL, &der, size);
+    if (slice_has_suffix(slice_str(type), SLICE("PRIVATE KEY")))
+        return d2i_AutoPrivateKey(NULL, &der, size);
+
+    X509 *certificate = d2i_X509(NULL, &der, size);
+    EVP_PKEY *key = certificate == NULL ? NULL : X509_get_pubkey(certificate);
+    X509_free(certificate);
+    return key;
+}
+
+/* NULL at the end of the file. */
+static EVP_PKEY *next_key(FILE *f)
+{
+    EVP_PKEY *key = NULL;
+    char *type, *header;
+    unsigned char *der;
+    long size;
+
+    while (key == NULL && PEM_read(f, &type, &header, &der, &size) == 1) {
+        key = key_of_block(type, der, size);
+        OPENSSL_free(type);
+        OPENSSL_free(header);
+        OPENSSL_clear_free(der, (size_t)size);
+    }
+    ERR_clear_error();
+    return key;
+}
+
+/* Takes `key`. */
+static int key_append(struct jwt_key *k, EVP_PKEY *key, const char *file, struct err *reterr)
+{
+    while (EVP_PKEY_eq(k->key, key) != 1) {
+        if (k->next == NULL) {
+            k->next = NEW(struct jwt_key);
+            k->next->key = key;
+            return key_inspect(k->next, file, reterr);
+        }
+        k = k->next;
+    }
+    EVP_PKEY_free(key);
+    return 0;
+}
+
+int jwt_key_trust(struct jwt_key *k, const char *file, struct err *reterr)
+{
+    FILE *f = fopen(file, "re");
+    if (f == NULL)
+        return err_set_errno(reterr, errno, "cannot read %s", file);
+
+    EVP_PKEY *key = next_key(f);
+    int code = key == NULL ? err_set(reterr, ERR_TLS, "%s contains no PEM key or certificate", file) : 0;
+    while (key != NULL && (code = key_append(k, key, file, reterr)) == 0)
+        key = next_key(f);
+
+    (void)fclose(f); /* only read from */
+    return code;
+}
+
+const struct jwt_key *jwt_key_next(const struct jwt_key *k) { return k->next; }
 
 #define NUMBER_BYTES_MAX 1024 /* of an RSA key of 8192 bits */
 
@@ -149,6 +216,7 @@ void jwt_key_free(struct jwt_key *k)
 {
     if (k == NULL)
         return;
+    jwt_key_free(k->next);
     EVP_PKEY_free(k->key);
     buf_release(&k->id);
     mem_free(k);
@@ -275,7 +343,7 @@ static bool head_fits(const struct jwt_key *k, struct slice head)
     return good;
 }
 
-int jwt_verify(const struct jwt_key *k, struct slice token, struct buf *ret_claims, struct err *reterr)
+static int verify_with(const struct jwt_key *k, struct slice token, struct buf *ret_claims, struct err *reterr)
 {
     struct slice rest = token;
     struct slice head = slice_cut(&rest, '.'), claims = slice_cut(&rest, '.');
@@ -290,4 +358,14 @@ int jwt_verify(const struct jwt_key *k, struct slice token, struct buf *ret_clai
         code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the claims are malformed");
     buf_release(&signature);
     return code;
+}
+
+int jwt_verify(const struct jwt_key *k, struct slice token, struct buf *ret_claims, struct err *reterr)
+{
+    for (; k->next != NULL; k = k->next) {
+        if (verify_with(k, token, ret_claims, NULL) == 0)
+            return 0;
+        ERR_clear_error(); /* a TLS session of this thread would take it for its own */
+    }
+    return verify_with(k, token, ret_claims, reterr);
 }

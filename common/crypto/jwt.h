@@ -15,6 +15,10 @@ struct jwt_key;
 /* A private key in PEM. ERR_NOT_FOUND, ERR_PERMISSION, ERR_TLS (no key, or neither P-256 nor RSA); the message names
  * the file. */
 int jwt_key_load(const char *file, struct jwt_key **ret, struct err *reterr);
+/* From now on `k` also verifies the tokens of each key in this file: public keys, private keys and certificates in PEM.
+ * The errors are those of jwt_key_load. */
+int jwt_key_trust(struct jwt_key *k, const char *file, struct err *reterr);
+const struct jwt_key *jwt_key_next(const struct jwt_key *k); /* walks those keys; NULL after the last */
 /* A public key of somebody else's, which only checks: a JSON Web Key, RSA or P-256. ERR_BAD_REQUEST for any other, and for one that
  * is for another algorithm than RS256 and ES256, or not for signatures. */
 int jwt_key_read(const struct json *jwk, struct jwt_key **ret, struct err *reterr);

@@ -1,7 +1,9 @@
 #include "common/base.h"
 
 #include "common/hex.h"
+#include "common/crypto/tls_policy.h"
 #include "common/mem.h"
+#include "common/separated.h"
 #include "common/text_file.h"
 #include "common/crypto/tls.h"
 
@@ -39,6 +41,8 @@ struct tls {
     struct tls_options files;    /* owned copies */
     struct stamps loaded, tried; /* tried: that could not be used */
     struct tls *also;            /* tls_ask_also */
+    bool needs_tls13;            /* tls_restrict */
+    struct buf ciphers;          /* likewise, by OpenSSL's names; empty: its defaults */
 };
 
 /* The result of verifying a client's chain against one set of CAs. */
@@ -432,6 +436,7 @@ void tls_unref(struct tls *t)
     if (t == NULL || --t->references > 0)
         return;
     tls_unref(t->also);
+    buf_release(&t->ciphers);
     SSL_CTX_free(t->context);
     own_release(&t->own);
     mem_free((char *)(uintptr_t)t->files.certificate_file);
@@ -439,6 +444,42 @@ void tls_unref(struct tls *t)
     mem_free((char *)(uintptr_t)t->files.ca_file);
     mem_free((char *)(uintptr_t)t->files.authorities.data);
     mem_free(t);
+}
+
+/* Go also knows the ChaCha20 suites without the name of their hash. Older lists permit suites that stay off. */
+static int cipher_append(struct slice name, struct buf *out, struct err *reterr)
+{
+    char *standard = mem_printf("%.*s%s", SLICE_ARGS(name), slice_has_suffix(name, SLICE("_POLY1305")) ? "_SHA256" : "");
+    const char *own = OPENSSL_cipher_name(standard);
+    const bool is_obsolete = strstr(standard, "_3DES_") != NULL || strstr(standard, "_RC4_") != NULL;
+    mem_free(standard);
+    if (!is_obsolete && (strcmp(own, "(NONE)") == 0 || strstr(own, "NULL") != NULL))
+        return err_set(reterr, ERR_BAD_REQUEST, "--tls-cipher-suites: \"%.*s\" is not supported", SLICE_ARGS(name));
+
+    buf_printf(out, "%s:", is_obsolete ? "" : own);
+    return 0;
+}
+
+int tls_restrict(struct tls *t, const struct tls_policy *policy, struct err *reterr)
+{
+    const struct slice version = slice_str(policy->min_version);
+    t->needs_tls13 = slice_is(version, "VersionTLS13");
+    if (version.size > 0 && !t->needs_tls13 && !separated_has(SLICE("VersionTLS10 VersionTLS11 VersionTLS12"), ' ', version))
+        return err_set(reterr, ERR_BAD_REQUEST, "--tls-min-version must be VersionTLS12 or VersionTLS13");
+
+    int rv = 0;
+    for (struct slice rest = slice_str(policy->cipher_suites); rv == 0 && rest.size > 0;)
+        rv = cipher_append(slice_trim(slice_cut(&rest, ',')), &t->ciphers, reterr);
+    return rv;
+}
+
+/* For each session, because tls_refresh replaces the context. A list without a suite of TLS 1.2 leaves only 1.3. */
+static void apply_policy(const struct tls *t, SSL *ssl)
+{
+    if (t->needs_tls13 || (t->ciphers.size > 0 && SSL_set_cipher_list(ssl, t->ciphers.data) != 1)) {
+        SSL_set_min_proto_version(ssl, TLS1_3_VERSION);
+        ERR_clear_error();
+    }
 }
 
 const struct tls_options *tls_files(const struct tls *t) { return &t->files; }
@@ -521,6 +562,7 @@ struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const cha
     BIO_set_data(bio, s);
     BIO_set_init(bio, 1);
     SSL_set_bio(s->ssl, bio, bio);
+    apply_policy(t, s->ssl);
     int mode = SSL_VERIFY_PEER;
     if (side != TLS_CLIENT) {
         SSL_set_accept_state(s->ssl);

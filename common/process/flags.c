@@ -3,6 +3,7 @@
 #include "common/duration.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "common/separated.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -62,8 +63,8 @@ static int set_ms(const struct flag *f, const char *text)
 
 static int set_bool(const struct flag *f, const char *text)
 {
-    bool yes = strcmp(text, "true") == 0 || strcmp(text, "1") == 0;
-    if (!yes && strcmp(text, "false") != 0 && strcmp(text, "0") != 0)
+    bool yes = separated_has(SLICE("true True TRUE t T 1"), ' ', slice_str(text)); /* as in Go */
+    if (!yes && !separated_has(SLICE("false False FALSE f F 0"), ' ', slice_str(text)))
         return ERR_BAD_REQUEST;
     *(bool *)f->target = yes;
     return 0;

@@ -28,7 +28,13 @@ static bool covers(const struct search *s, struct slice text)
     if (ip_network_read(text, &network))
         return s->address.size > 0 && ip_range_has(&network, &s->address);
     text.size -= text.size > 0 && text.data[text.size - 1] == '.';
-    return text.size > 0 && text.size == s->name.size && strncasecmp(text.data, s->name.data, text.size) == 0;
+
+    struct slice name = s->name;
+    if (slice_has_prefix(text, SLICE("*."))) { /* it stands for one label */
+        text = slice_from(text, 2);
+        (void)slice_cut(&name, '.');
+    }
+    return text.size > 0 && text.size == name.size && strncasecmp(text.data, name.data, text.size) == 0;
 }
 
 /* --- names and addresses that no host has --- */

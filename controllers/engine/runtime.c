@@ -995,6 +995,8 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     r->env = env;
     r->client = o->client;
     r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .lags_behind = view_lags_behind, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
+    r->view.node_grace_ms = o->node_grace_ms;
+    r->view.node_startup_grace_ms = o->node_startup_grace_ms;
     r->timeline.clock = o->clock;
     r->jumps = o->clock.jumps;
     r->view.timeline = &r->timeline;

@@ -25,6 +25,7 @@ struct controller_runtime_options {
     const struct address_pool *pool;         /* NULL: no load balancer gets an address */
     const struct pod_networks *pod_networks; /* NULL: nodes bring the addresses of their pods */
     int64_t finished_pods;                   /* how many stay; 0: 12 500 */
+    unsigned node_grace_ms, node_startup_grace_ms; /* until a silent node is Unknown; 0: Kubernetes' defaults */
     struct steady_clock clock;               /* as the process has read it so far */
     bool stands_by;                          /* it only fills its caches, until controller_runtime_promote */
 };

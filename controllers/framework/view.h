@@ -28,14 +28,15 @@ struct view {
     bool discovering; /* `owning` is incomplete, because discovered resources are still loading */
     int64_t wall_us;  /* by the timeline's clock */
     struct timeline *timeline;
-    struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */
-    struct slice root_ca;                    /* PEM of the API servers' CA; empty: not given */
-    const struct signer *signer;             /* NULL: signing is disabled */
-    const struct address_pool *pool;         /* for load balancers; NULL: no addresses are assigned */
-    const struct pod_networks *pod_networks; /* for nodes' pod CIDRs; NULL: they are not allocated */
-    int64_t finished_pods;                   /* terminated pods to keep; 0: 12 500, as in Kubernetes */
-    const struct resources *resources;       /* NULL: only the built-in table */
-    const struct removed_kinds *removed;     /* NULL: none */
+    struct slice failures;                         /* errors of the last plan for this key, one a line; empty: none */
+    struct slice root_ca;                          /* PEM of the API servers' CA; empty: not given */
+    const struct signer *signer;                   /* NULL: signing is disabled */
+    const struct address_pool *pool;               /* for load balancers; NULL: no addresses are assigned */
+    const struct pod_networks *pod_networks;       /* for nodes' pod CIDRs; NULL: they are not allocated */
+    int64_t finished_pods;                         /* terminated pods to keep; 0: 12 500, as in Kubernetes */
+    unsigned node_grace_ms, node_startup_grace_ms; /* until a silent node is Unknown; 0: Kubernetes' defaults */
+    const struct resources *resources;             /* NULL: only the built-in table */
+    const struct removed_kinds *removed;           /* NULL: none */
     void *impl;
 };
 

@@ -29,17 +29,19 @@ static const struct controller_watch node_lifecycle_watches[] = {
     {0},
 };
 
+static int64_t grace_ms(const struct view *v) { return v->node_grace_ms > 0 ? v->node_grace_ms : NODE_GRACE_MS; }
+
 /* How long until the node counts as silent, in ms; 0: it does. */
 static uint64_t time_left(const struct view *v, const struct object *o, struct plan *plan)
 {
     struct object *lease = view_get(v, "leases.coordination.k8s.io",
                                   slice_str(arena_printf(&plan->arena, LEASES "/%.*s", SLICE_ARGS(o->name))));
-    int64_t since = 0, grace_us = NODE_GRACE_MS * 1000;
+    int64_t since = 0, grace_us = grace_ms(v) * 1000;
     if (lease != NULL) {
         /* A status that says Ready is news from the agent as well: one that comes back writes it before its Lease. */
         since = o->ready == OBJECT_READY ? MAX(view_seen_us(v, lease), view_seen_us(v, o)) : view_seen_us(v, lease);
     } else {
-        grace_us = NODE_STARTUP_GRACE_MS * 1000;
+        grace_us = (int64_t)(v->node_startup_grace_ms > 0 ? v->node_startup_grace_ms : NODE_STARTUP_GRACE_MS) * 1000;
         since = view_since_us(v, o, o->created_us);
     }
     int64_t left = since + grace_us - v->wall_us;
@@ -183,7 +185,7 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     struct json *status = json_copy(plan->doc, json_get(node, "status"));
     if (status == NULL)
         status = json_new_object(plan->doc);
-    plan->again_ms = MIN(time_left(v, o, plan), (uint64_t)NODE_GRACE_MS + 1); /* a first Lease shortens the time, and wakes nothing */
+    plan->again_ms = MIN(time_left(v, o, plan), (uint64_t)grace_ms(v) + 1); /* a first Lease shortens the time, and wakes nothing */
     if (plan->again_ms == 0)
         set_unknown(v, plan, status);
     /* A node that says itself that it is not ready also reports on its pods. */

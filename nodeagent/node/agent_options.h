@@ -17,7 +17,9 @@ struct nodeagent_options {
     struct tls *tls;        /* for the API servers; a reference is taken */
     struct tls *server_tls; /* credentials of the agent's port, for metrics; a reference is taken; may be NULL */
     const char *root;       /* absolute; created if it is missing */
-    unsigned pods_max;
+    unsigned pods_max, status_every_ms;
+    bool has_cloud_provider, seccomp_default;
+    const char *provider_id;
     bool requests_pod_cidr;      /* see report_facts */
     const char *labels, *taints; /* for a new Node, in the format of report_mark; NULL: none */
     const char *volumes_folder;  /* for local-path volumes; absolute; NULL: ROOT/volumes */

@@ -15,7 +15,6 @@
 #define LAPSE_MS (LEASE_SECONDS * 1000 - NODE_LEASE_RENEW_MS)
 #define STEP_MS 500 /* nodes that renew in one step share log entries and syncs of the store */
 #define RETRY_MS 1000
-#define RENEWALS_MAX 4 /* in flight; the oldest has then waited as long as the Lease lasts */
 
 struct node_lease {
     struct node_lease_options o;
@@ -60,7 +59,10 @@ struct json *node_lease_object(struct json_doc *d, const char *name, const char 
 }
 
 /* A node keeps its place in the period, so thousands do not renew at once. */
-unsigned node_lease_period_ms(struct clock *c) { return NODE_LEASE_RENEW_MS - STEP_MS + beat_delay_ms(c, STEP_MS, 0); }
+unsigned node_lease_period_ms(struct clock *c, unsigned every_ms)
+{
+    return (every_ms > 0 ? every_ms : NODE_LEASE_RENEW_MS) - STEP_MS + beat_delay_ms(c, STEP_MS, 0);
+}
 
 static void free_if_closed(struct node_lease *l)
 {
@@ -157,9 +159,9 @@ static void on_patched(struct kube_call *call, int status, struct slice body, co
 static void renew(struct timer *t)
 {
     struct node_lease *l = container_of(t, struct node_lease, timer);
-    loop_timer_start(&l->env->loop, t, node_lease_period_ms(&l->env->clock));
+    loop_timer_start(&l->env->loop, t, node_lease_period_ms(&l->env->clock, l->o.every_ms));
 
-    if (l->renewal_count >= RENEWALS_MAX) {
+    if (l->renewal_count * l->o.every_ms >= (size_t)LEASE_SECONDS * 1000) { /* the oldest has waited that long */
         log_warn(l->env->log, "the renewals of the node's Lease get no response", "name=%s", l->o.name);
         kube_cancel(l->o.client, &container_of(l->renewals.next, struct renewal, link)->call);
     }
@@ -181,6 +183,8 @@ struct node_lease *node_lease_new(const struct node_lease_options *o)
 {
     struct node_lease *l = NEW(struct node_lease);
     l->o = *o;
+    if (o->every_ms == 0 || o->every_ms > NODE_LEASE_RENEW_MS)
+        l->o.every_ms = NODE_LEASE_RENEW_MS;
     l->env = kube_client_env(o->client);
     l->node_uid = mem_strdup("");
     timer_init(&l->timer, renew);

@@ -14,6 +14,7 @@ struct node_lease_options {
     struct kube_client *client;
     const char *name;    /* borrowed */
     const char *as_node; /* see struct kube_call */
+    unsigned every_ms;   /* a shorter period, of at least a second; 0: none */
     /* The Node is gone or replaced, or the control plane may have marked it Unknown. No renewal undoes that. */
     void (*lapsed)(void *arg);
     void *arg;
@@ -21,7 +22,8 @@ struct node_lease_options {
 
 /* A fresh Lease in `d`, which its Node owns. `node_uid` "": it has no owner. */
 struct json *node_lease_object(struct json_doc *d, const char *name, const char *node_uid, int64_t now_ms);
-unsigned node_lease_period_ms(struct clock *c); /* from now until the next renewal, if one is sent now */
+/* From now until the next renewal, if one is sent now. `every_ms` 0: NODE_LEASE_RENEW_MS. */
+unsigned node_lease_period_ms(struct clock *c, unsigned every_ms);
 
 struct node_lease *node_lease_new(const struct node_lease_options *o);
 void node_lease_set_node(struct node_lease *l, struct slice uid); /* the renewals start with the first UID */

@@ -4,6 +4,7 @@
  *     ▲──(the Node may be gone, or LABEL failed)───┘ */
 #include "common/base.h"
 #include "nodeagent/host/addresses.h"
+#include "common/kube/node_cloud.h"
 #include "nodeagent/node/report.h"
 
 #include <stdio.h>
@@ -46,6 +47,7 @@ struct report {
     struct buf sending;
     uint64_t written_at_ms;
     struct closing close;
+    bool has_addresses; /* in the last response */
 };
 
 /* --- pure --- */
@@ -114,6 +116,10 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f)
         json_set(d, spec, "podCIDRs", cidrs);
     }
     ASSERT(report_mark(d, node, f->labels, f->taints, NULL) == 0); /* the command line was refused otherwise */
+    if (f->provider_id != NULL)
+        json_set_str(d, spec, "providerID", f->provider_id);
+    if (f->has_cloud_provider)
+        node_leave_to_cloud(d, node, f->node_ip);
     return node;
 }
 
@@ -370,6 +376,7 @@ static void node_seen(struct report *r, struct slice body)
     struct slice uid = json_parse(d, body, &node, NULL) == 0 ? json_string_at(node, "metadata.uid") : (struct slice){0};
     if (r->o.facts.requests_pod_cidr && uid.size > 0)
         cidr_seen(r, json_string_at(node, "spec.podCIDR"));
+    r->has_addresses = json_size(json_at(node, "status.addresses")) > 0;
     if (uid.size > 0)
         node_lease_set_node(r->lease, uid);
     if (!slice_is(uid, r->node_uid) || !r->is_labeled) /* later changes by users stay */
@@ -462,6 +469,8 @@ static struct json *status_body(struct report *r, struct json_doc *d)
         r->o.facts.trouble = r->cidr_trouble[0] != '\0' ? r->cidr_trouble : r->o.trouble(r->o.arg);
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
+    if (r->o.facts.has_cloud_provider && r->has_addresses)
+        (void)json_remove(json_get(body, "status"), "addresses"); /* it is there */
     (void)extended_follow(r, d, json_at(body, "status.allocatable"));
     (void)plugin_resources_put(r, d, json_get(body, "status"));
     struct json *handlers = r->o.handlers == NULL ? NULL : r->o.handlers(r->o.arg, d);
@@ -474,6 +483,13 @@ static struct json *status_body(struct report *r, struct json_doc *d)
     if (r->o.volumes_in_use != NULL)
         json_set(d, json_get(body, "status"), "volumesInUse", json_size(volumes) > 0 ? volumes : json_new_null(d));
     return body;
+}
+
+/* With a short grace period, the control plane gives a node up before its Lease lapses. */
+static bool is_marked_unknown(const struct report *r, struct json_doc *d)
+{
+    const struct json *node = r->o.node == NULL ? NULL : r->o.node(r->o.arg, d);
+    return slice_is(json_string_at(condition_find(json_get(node, "status"), "Ready"), "status"), "Unknown");
 }
 
 /* Has a condition's status changed since the last write? Heartbeat times alone do not count. */
@@ -489,7 +505,7 @@ static bool status_changed(struct report *r)
         const struct json *old = condition_find(json_get(before, "status"), type.data);
         changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
     }
-    changed = changed || extended_follow(r, d, json_new_object(d)) || plugin_resources_put(r, d, json_get(before, "status")) ||
+    changed = changed || is_marked_unknown(r, d) || extended_follow(r, d, json_new_object(d)) || plugin_resources_put(r, d, json_get(before, "status")) ||
               !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
               !json_equal(json_at(body, "status.runtimeHandlers"), json_at(before, "status.runtimeHandlers")) ||
               !json_same(json_at(body, "status.features"), json_at(before, "status.features")) ||
@@ -502,7 +518,7 @@ static unsigned rest_ms(const struct report *r)
 {
     if (r->stale)
         return 0;
-    return r->awaits_cidr ? REPORT_RETRY_MS : node_lease_period_ms(&r->o.env->clock);
+    return r->awaits_cidr ? REPORT_RETRY_MS : node_lease_period_ms(&r->o.env->clock, r->o.every_ms);
 }
 
 static void step(struct report *r)
@@ -558,7 +574,7 @@ struct report *report_new(const struct report_options *o)
     struct report *r = NEW(struct report);
     r->o = *o;
     r->lease = node_lease_new(&(struct node_lease_options){
-        .client = o->client, .name = o->facts.name, .as_node = o->as_node, .lapsed = on_lapsed, .arg = r});
+        .client = o->client, .name = o->facts.name, .as_node = o->as_node, .every_ms = o->every_ms, .lapsed = on_lapsed, .arg = r});
     r->state = REPORT_FIND;
     timer_init(&r->timer, on_timer);
     step(r);

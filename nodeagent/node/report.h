@@ -23,6 +23,8 @@ struct report_facts {
     const char *reverse_tunnel; /* the value of REVERSE_TUNNEL_ANNOTATION; NULL: none */
     bool requests_pod_cidr;     /* the controllers allocate pod CIDRs, and another node may have got this one */
     const char *labels, *taints; /* more of the new Node, as report_mark takes them; NULL: none */
+    bool has_cloud_provider; /* a cloud controller manager initializes the Node and owns its addresses */
+    const char *provider_id; /* NULL: none */
     unsigned pods_max; /* how many it takes; 0: REPORT_PODS_MAX */
     unsigned port; /* of the agent's own server */
     struct host_facts host;
@@ -56,6 +58,7 @@ struct report_options {
     struct env *env;
     struct kube_client *client;
     struct report_facts facts; /* texts borrowed */
+    unsigned every_ms; /* between checks of the status; 0: NODE_LEASE_RENEW_MS */
     const char *as_node; /* see struct kube_call; NULL: the client is the node */
     struct json *(*images)(void *arg, struct json_doc *d, size_t max);
     struct json *(*handlers)(void *arg, struct json_doc *d); /* status.runtimeHandlers; may be NULL */

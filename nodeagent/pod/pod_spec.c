@@ -376,6 +376,7 @@ static void parse_seccomp(struct pod *p, struct pod_container *c, const struct j
     const struct slice type = json_string(json_get(profile, "type"));
     if (json_bool(json_get(context, "privileged"), false))
         return;
+    c->seccomp_unset = type.size == 0;
     c->seccomp = slice_is(type, "RuntimeDefault");
     if (slice_is(type, "Localhost"))
         c->seccomp_file = text_or(p, json_get(profile, "localhostProfile"), "");

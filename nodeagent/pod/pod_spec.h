@@ -176,6 +176,7 @@ struct pod_container {
     bool has_stdin, stdin_once, tty;
     bool unmasked_proc;                                 /* procMount: Unmasked */
     bool seccomp;                                       /* the runtime's default profile */
+    bool seccomp_unset;                                 /* it leaves the profile to the node */
     const char *seccomp_file;                           /* one of the node's, below its folder of them; NULL: none */
     const char *apparmor;                               /* a profile that the kernel has, "": the runtime's own; NULL: none */
     bool apparmor_unconfined;                           /* it also refuses the profile that a runtime gives to all */

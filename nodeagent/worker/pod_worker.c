@@ -1481,6 +1481,8 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
     const struct pod *known = w->next != NULL ? w->next : w->pod;
     if (known != NULL)
         p = pod_order_like(p, known);
+    for (size_t i = 0; w->o->seccomp_default && i < p->container_count; i++)
+        p->containers[i].seccomp |= p->containers[i].seccomp_unset;
     bool fits = known == NULL || (known->own_count == p->own_count && known->container_count <= p->container_count);
     if (!fits) { /* the API forbids it */
         log_error(w->o->env->log, "the containers of a pod changed; ignoring the change", "uid=%s", w->uid);

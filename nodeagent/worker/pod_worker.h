@@ -22,6 +22,7 @@ struct pod_worker_options {
     struct events *events;
     struct csi *csi; /* NULL: no storage drivers */
     struct devices *devices;
+    bool seccomp_default; /* containers without a profile get RuntimeDefault */
     const struct credential_providers *providers; /* NULL: none */
     struct shared_objects *objects;
     struct map *services; /* see pod_data.h */

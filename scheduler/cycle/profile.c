@@ -3,6 +3,7 @@
 
 #include "common/duration.h"
 #include "common/encoding/json.h"
+#include "common/kube/flags/flag_table.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
 #include "scheduler/cycle/framework.h"
@@ -205,25 +206,10 @@ static int read_profile(struct scheduler_config *c, const struct json *json, str
  * percentageOfNodesToScore says. */
 static int check_members(const struct json *tree, struct err *reterr)
 {
-    static const char *const known[] = {"extenders",
-                                        "apiVersion",
-                                        "kind",
-                                        "profiles",
-                                        "podInitialBackoffSeconds",
-                                        "podMaxBackoffSeconds",
-                                        "parallelism",
-                                        "percentageOfNodesToScore",
-                                        "clientConnection",
-                                        "leaderElection",
-                                        "enableProfiling",
-                                        "enableContentionProfiling",
-                                        "delayCacheUntilActive"};
     struct json_iterator i = json_iterate(tree);
     while (json_next(&i)) {
-        bool is = false;
-        for (size_t n = 0; n < ARRAY_LEN(known); n++)
-            is |= slice_is(i.key, known[n]);
-        if (!is)
+        struct flag_row row;
+        if (!flag_table_field("kube-scheduler", i.key, &row))
             return err_set(reterr, ERR_INVALID, "%.*s is not supported", SLICE_ARGS(i.key));
     }
     return 0;

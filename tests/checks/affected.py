@@ -31,6 +31,8 @@ END_TO_END = {
     "jepsen/": "store/jepsen store/nemesis operations/chaos*",
     "tools/rsctl/": "store/rsctl* etcd/*",
     "tools/": "operations/*",
+    "common/kube/flags/": "operations/flag_table* operations/config_command api/kubernetes_flags",
+    "tests/settings/": "operations/flag_table*",
     "common/": "clients/*",
     "docs/": "clients/docs operations/manual",
     "README.md": "clients/docs operations/manual",

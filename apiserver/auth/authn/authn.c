@@ -6,6 +6,7 @@
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/crypto/jwt.h"
+#include "common/separated.h"
 
 #define TOKEN_SKEW_SECONDS 60 /* clocks of masters may differ so much */
 
@@ -16,14 +17,17 @@ static bool names_audience(const struct json *list, struct slice value)
 
 static bool is_for(const struct api_request *r, const struct json *own, struct slice audience)
 {
-    return own != NULL ? names_audience(own, audience) : slice_is(audience, r->api->issuer);
+    return own != NULL ? names_audience(own, audience) : separated_has(slice_str(r->api->audiences), ',', audience);
 }
 
 struct json *authn_common_audiences(struct api_request *r, const struct json *own, const struct json *wanted)
 {
     struct json *common = json_new_array(r->doc);
-    if (json_size(wanted) == 0 && is_for(r, own, slice_str(r->api->issuer)))
-        json_append(common, json_new_str(r->doc, r->api->issuer));
+    for (struct slice rest = slice_str(r->api->audiences); json_size(wanted) == 0 && rest.size > 0;) {
+        const struct slice audience = slice_cut(&rest, ',');
+        if (is_for(r, own, audience))
+            json_append(common, json_new_string(r->doc, audience));
+    }
     for (struct json_iterator i = json_iterate(wanted); json_next(&i);)
         if (is_for(r, own, json_string(i.value)))
             json_append(common, json_copy(r->doc, i.value));
@@ -69,7 +73,7 @@ static int check_claims(struct api_request *r, const struct json *claims, const 
                         struct err *reterr)
 {
     int64_t now = clock_wall_ms(&r->api->env->clock) / 1000;
-    if (!slice_is(json_string_at(claims, "iss"), r->api->issuer))
+    if (!separated_has(slice_str(r->api->issuer), ',', json_string_at(claims, "iss")))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is from another issuer");
     if (json_int_at(claims, "exp", 0) <= now - TOKEN_SKEW_SECONDS)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it has expired");

@@ -5,24 +5,30 @@
 #include "apiserver/auth/remote/webhook.h"
 #include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
+#include "common/separated.h"
 
-void token_review_make(const char *version, struct slice token, const char *audience, struct buf *out)
+void token_review_make(const char *version, struct slice token, const char *audiences, struct buf *out)
 {
     buf_printf(out,
                "{\"kind\":\"TokenReview\",\"apiVersion\":\"authentication.k8s.io/%s\",\"spec\":{\"token\":", version);
     json_print_string(token, out);
     buf_append_str(out, ",\"audiences\":[");
-    json_print_string(slice_str(audience), out);
+    for (struct slice rest = slice_str(audiences); rest.size > 0;) {
+        json_print_string(slice_cut(&rest, ','), out);
+        buf_append_str(out, rest.size > 0 ? "," : "");
+    }
     buf_append_str(out, "]}}");
 }
 
-static bool is_for(const struct json *audiences, const char *audience)
+static bool is_for(const struct json *returned, const char *audiences)
 {
-    /* Without audiences, the server is not audience-aware. */
-    return json_size(audiences) == 0 || json_has_slice(audiences, slice_str(audience));
+    for (struct json_iterator i = json_iterate(returned); json_next(&i);)
+        if (separated_has(slice_str(audiences), ',', json_string(i.value)))
+            return true;
+    return json_size(returned) == 0; /* the server is not audience-aware */
 }
 
-int token_review_read(struct slice answer, const char *audience, struct json_doc *d, struct user *ret,
+int token_review_read(struct slice answer, const char *audiences, struct json_doc *d, struct user *ret,
                       struct err *reterr)
 {
     struct json *review = NULL;
@@ -32,7 +38,7 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
     struct slice error = json_string_at(review, "status.error");
     if (!json_bool_at(review, "status.authenticated", false))
         return error.size == 0 ? ERR_NOT_FOUND : err_set(reterr, ERR_UNAUTHORIZED, "%.*s", SLICE_ARGS(error));
-    if (!is_for(json_at(review, "status.audiences"), audience))
+    if (!is_for(json_at(review, "status.audiences"), audiences))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
     struct user u = {.name = json_string_at(about, "username"),
                      .uid = json_string_at(about, "uid"),
@@ -49,16 +55,16 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
     return 0;
 }
 
-int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience,
+int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audiences,
                   struct pending_webhooks *asked, struct json_doc *d, struct user *ret, struct err *reterr)
 {
     struct buf review = {0};
-    token_review_make(version, token, audience, &review);
+    token_review_make(version, token, audiences, &review);
     const struct answer *answer = webhook_ask(w, buf_slice(&review), asked);
     buf_release(&review);
     if (answer == NULL)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook was not called");
     if (answer->text.size == 0)
         return err_set(reterr, ERR_UNAUTHORIZED, "%s", answer->why.data);
-    return token_review_read(buf_slice(&answer->text), audience, d, ret, reterr);
+    return token_review_read(buf_slice(&answer->text), audiences, d, ret, reterr);
 }

@@ -14,18 +14,9 @@
  * sixteenth of them within these bounds, as in Kubernetes. */
 #define ADDRESSES_ASKED_MIN 16u
 #define ADDRESSES_ASKED_MAX 256u
-#define NODE_PORTS "30000-32767"
-#define NODE_PORT_MIN 30000
-#define NODE_PORT_MAX 32767
-#define NODE_PORT_ASKED 86
-
-static const struct claim_range ports = {
-    .prefix = "servicenodeports/",
-    .word = "Port",
-    .shown = "Port ",
-    .outside = "the port range " NODE_PORTS,
-    .component = "portallocator-repair-controller",
-};
+#define PORTS_ASKED_MIN 16 /* of ports it is a thirty-second */
+#define PORTS_ASKED_MAX 128
+#define OUTSIDE_PORTS "provided port is not in the valid range. The range of valid ports is %d-%d"
 
 static bool wants_node_ports(const struct json *spec)
 {
@@ -44,7 +35,10 @@ bool service_needs_health_port(const struct json *spec)
            slice_is(json_string_at(spec, "externalTrafficPolicy"), "Local");
 }
 
-static bool port_is_in_range(int64_t port) { return port >= NODE_PORT_MIN && port <= NODE_PORT_MAX; }
+static bool port_is_in_range(const struct service_networks *n, int64_t port)
+{
+    return port >= n->ports.first && port <= n->ports.last;
+}
 
 /* clusterIP and the first of clusterIPs are one thing under two names. */
 static void agree_on_address(struct json_doc *d, struct json *spec)
@@ -167,7 +161,7 @@ static void address_key(const struct service_network *n, const char *address, ch
 
 static void port_key(int64_t port, char key[CLAIM_KEY_MAX])
 {
-    (void)snprintf(key, CLAIM_KEY_MAX, "%s%d", ports.prefix, (int)port); /* fits */
+    (void)snprintf(key, CLAIM_KEY_MAX, "%s%d", PORT_KEYS, (int)port); /* fits */
 }
 
 static struct claim *claim_add(struct claims *out, const struct claim_range *range, const char *key)
@@ -184,14 +178,14 @@ static struct claim *claim_add(struct claims *out, const struct claim_range *ran
     return claim;
 }
 
-static struct claim *claim_port(struct claims *out, int64_t port, const char *field)
+static struct claim *claim_port(const struct service_networks *n, struct claims *out, int64_t port, const char *field)
 {
     char key[CLAIM_KEY_MAX];
     port_key(port, key);
-    struct claim *claim = port == 0 ? NULL : claim_add(out, &ports, key);
+    struct claim *claim = port == 0 ? NULL : claim_add(out, &n->port_keys, key);
     if (claim == NULL)
         return NULL;
-    if (!port_is_in_range(port))
+    if (!port_is_in_range(n, port))
         claim->state = CLAIM_OUTSIDE;
     (void)snprintf(claim->field, sizeof claim->field, "%s", field); /* short by construction */
     (void)snprintf(claim->value, sizeof claim->value, "%d", (int)port);
@@ -238,9 +232,9 @@ void claim_service(const struct service_networks *n, const struct json *o, struc
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
         (void)snprintf(field, sizeof field, "spec.ports[%zu].nodePort", i.position - 1);
-        (void)claim_port(out, json_int_at(i.value, "nodePort", 0), field); /* NULL: has it already */
+        (void)claim_port(n, out, json_int_at(i.value, "nodePort", 0), field); /* NULL: has it already */
     }
-    struct claim *claim = service_needs_health_port(spec) ? claim_port(out, health, "") : NULL;
+    struct claim *claim = service_needs_health_port(spec) ? claim_port(n, out, health, "") : NULL;
     if (claim != NULL)
         (void)snprintf(claim->taken, sizeof claim->taken,
                        "failed to allocate requested HealthCheck NodePort %d: provided port is already allocated",
@@ -289,6 +283,9 @@ static bool in_use_here(const struct json *spec, int64_t port)
 
 static int64_t pick_port(const struct allocator *a, const struct json *spec, int64_t low, int64_t high)
 {
+    if (high < low)
+        return 0;
+
     int64_t size = high - low + 1, start = (int64_t)(a->seed % (uint64_t)size);
     for (int64_t i = 0; i < size; i++) {
         char key[CLAIM_KEY_MAX];
@@ -300,11 +297,26 @@ static int64_t pick_port(const struct allocator *a, const struct json *spec, int
     return 0;
 }
 
-/* 0: the range is full. */
+static int64_t first_dynamic_port(struct node_ports range)
+{
+    const int64_t size = range.last - range.first + 1;
+    return range.first + MIN(MAX(size / 32, MIN(size, (int64_t)PORTS_ASKED_MIN)), (int64_t)PORTS_ASKED_MAX);
+}
+
+/* 0: the range is full. Its overlap with the default range comes first: a random port of a wide range could be one on
+ * which the hosts listen, such as 6443. */
 static int64_t free_port(const struct allocator *a, const struct json *spec)
 {
-    int64_t port = pick_port(a, spec, NODE_PORT_MIN + NODE_PORT_ASKED, NODE_PORT_MAX);
-    return port != 0 ? port : pick_port(a, spec, NODE_PORT_MIN, NODE_PORT_MIN + NODE_PORT_ASKED - 1);
+    const struct node_ports range = a->networks->ports;
+    const int64_t dynamic = first_dynamic_port(range);
+    struct node_ports usual;
+    const bool is_valid = node_ports_read(SLICE(NODE_PORTS_DEFAULT), &usual);
+    ASSERT(is_valid);
+
+    int64_t port = pick_port(a, spec, MAX(dynamic, first_dynamic_port(usual)), MIN(range.last, usual.last));
+    if (port == 0)
+        port = pick_port(a, spec, dynamic, range.last);
+    return port != 0 ? port : pick_port(a, spec, range.first, dynamic - 1);
 }
 
 /* What was there before may be of a network that the cluster had then. */
@@ -373,11 +385,11 @@ static int give_node_ports(struct json_doc *d, struct json *spec, const struct j
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
         int64_t asked = json_int_at(i.value, "nodePort", 0), given = 0;
-        if (asked != 0 && !port_is_in_range(asked) && !node_port_is_used(json_get(was, "ports"), asked)) {
+        if (asked != 0 && !port_is_in_range(a->networks, asked) && !node_port_is_used(json_get(was, "ports"), asked)) {
             size_t mark = check_enter(c, "spec.ports");
             (void)check_enter_index(c, i.position - 1); /* left with `mark` */
             check_fail_at(c, "nodePort", CHECK_INVALID, json_get(i.value, "nodePort"),
-                          "provided port is not in the valid range. The range of valid ports is " NODE_PORTS);
+                          OUTSIDE_PORTS, (int)a->networks->ports.first, (int)a->networks->ports.last);
             check_leave(c, mark);
         }
         if (asked != 0 || !wants_node_ports(spec))
@@ -399,11 +411,10 @@ static int give_health_port(struct json_doc *d, struct json *spec, const struct 
     int64_t asked = json_int_at(spec, "healthCheckNodePort", 0);
     if (!service_needs_health_port(spec) || (was != NULL && service_needs_health_port(was)))
         return 0;
-    if (asked != 0 && !port_is_in_range(asked))
+    if (asked != 0 && !port_is_in_range(a->networks, asked))
         return err_set(reterr, ERR_INTERNAL,
-                       "failed to allocate requested HealthCheck NodePort %d: provided port is not in the valid range. "
-                       "The range of valid ports is " NODE_PORTS,
-                       (int)asked);
+                       "failed to allocate requested HealthCheck NodePort %d: " OUTSIDE_PORTS,
+                       (int)asked, (int)a->networks->ports.first, (int)a->networks->ports.last);
     if (asked == 0 && (asked = free_port(a, spec)) == 0)
         return err_set(reterr, ERR_INTERNAL, "failed to allocate a HealthCheck NodePort 0: range is full");
     json_set_int(d, spec, "healthCheckNodePort", asked);

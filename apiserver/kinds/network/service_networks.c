@@ -51,6 +51,18 @@ int service_networks_parse(const char *text, struct service_networks *ret, struc
         return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %s and %s are in the same IP family",
                        n.list[0].text, n.list[1].text);
     *ret = n;
+    return service_networks_set_ports(ret, NODE_PORTS_DEFAULT, reterr);
+}
+
+int service_networks_set_ports(struct service_networks *n, const char *range, struct err *reterr)
+{
+    if (!node_ports_read(slice_str(range), &n->ports))
+        return err_set(reterr, ERR_BAD_REQUEST, "--service-node-port-range " NODE_PORTS_RULE);
+
+    n->port_keys = (struct claim_range){
+        .prefix = PORT_KEYS, .word = "Port", .shown = "Port ", .component = "portallocator-repair-controller"};
+    (void)snprintf(n->port_keys.outside, sizeof n->port_keys.outside, "the port range %d-%d", (int)n->ports.first,
+                   (int)n->ports.last); /* it fits */
     return 0;
 }
 

@@ -1,5 +1,5 @@
 /* The CIDRs of cluster IPs. The flag gives one, or one for each IP family, and the first is the default for a Service.
- * ServiceCIDRs add more of those families. The allocation hooks use them. Pure. */
+ * ServiceCIDRs add more of those families. The range of node ports is kept with them. The allocation hooks use them. Pure. */
 #ifndef APISERVER_SERVICE_NETWORKS_H
 #define APISERVER_SERVICE_NETWORKS_H
 
@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/err.h"
 #include "common/ip.h"
+#include "common/kube/node_ports.h"
 
 #define SERVICE_NETWORKS "10.96.0.0/16" /* the default */
 
@@ -22,10 +23,13 @@ struct service_networks {
     size_t count;
     struct service_network *more; /* the ranges of ServiceCIDRs; owned */
     size_t more_count;
+    struct node_ports ports;
+    struct claim_range port_keys;
 };
 
 /* Parses "10.96.0.0/16,fd00:10:96::/112", in either order. ERR_BAD_REQUEST with the reason. */
 int service_networks_parse(const char *text, struct service_networks *ret, struct err *reterr);
+int service_networks_set_ports(struct service_networks *n, const char *range, struct err *reterr); /* ERR_BAD_REQUEST */
 
 /* Replaces `more` by the ranges of an array of ServiceCIDRs. NULL frees them. */
 void service_networks_extend(struct service_networks *n, const struct json *service_cidrs);
@@ -44,6 +48,7 @@ bool service_network_has(const struct service_network *n, const struct ip *addre
 #define IP_MANAGED_BY "ipaddress.kubernetes.io/managed-by"
 #define IP_ALLOCATOR "ipallocator.k8s.io"
 #define ADDRESS_KEYS "serviceips/"
+#define PORT_KEYS "servicenodeports/"
 
 struct service_address {
     struct slice address, namespace, name;

@@ -8,8 +8,9 @@
 /* The cluster as plugins see it: the replica's caches, or a test's objects. Trees and lists live as long as the
  * write. Other requests may share them, so they must not be changed. */
 struct admission_view {
-    uint64_t plugins;                         /* the enabled ones, from admission_plugins_parse */
-    const struct security_settings *security; /* configures PodSecurity; NULL: the defaults */
+    uint64_t plugins;                              /* the enabled ones, from admission_plugins_parse */
+    const struct security_settings *security;      /* configures PodSecurity; NULL: the defaults */
+    const struct default_tolerations *tolerations; /* NULL: the defaults */
     const struct json *(*get)(const struct admission_view *view, const struct kind *k, struct slice namespace,
                               struct slice name);
     /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any), and perhaps others. */

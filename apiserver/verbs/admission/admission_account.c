@@ -5,6 +5,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/verbs/admission/admission.h"
+#include "apiserver/verbs/admission/default_tolerations.h"
 #include "common/buf.h"
 
 #define TOKEN_MOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -13,7 +14,6 @@
     "\"path\":\"token\"}},{\"configMap\":{\"name\":\"kube-root-ca.crt\",\"items\":[{\"key\":\"ca.crt\","               \
     "\"path\":\"ca.crt\"}]}},{\"downwardAPI\":{\"items\":[{\"path\":\"namespace\",\"fieldRef\":"                       \
     "{\"apiVersion\":\"v1\",\"fieldPath\":\"metadata.namespace\"}}]}}],\"defaultMode\":420}}"
-#define TOLERATION_SECONDS 300
 #define MIRROR_ANNOTATION "kubernetes.io/config.mirror"
 
 struct slice admission_account_name(const struct json *pod)
@@ -82,9 +82,18 @@ static bool tolerates(const struct json *spec, const char *key)
     return false;
 }
 
+static struct default_tolerations tolerations_of(const struct admission_view *view)
+{
+    if (view == NULL || view->tolerations == NULL)
+        return (struct default_tolerations){TOLERATION_SECONDS, TOLERATION_SECONDS};
+    return *view->tolerations;
+}
+
 int admission_tolerations(const struct admission *a, struct failure *f)
 {
     static const char *const keys[] = {"node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"};
+    const struct default_tolerations given = tolerations_of(a->v->view);
+    const int64_t seconds[] = {given.not_ready_s, given.unreachable_s};
     struct json_doc *d = a->d;
     (void)f; /* it refuses nothing */
     if (a->v->kind != &kind_pod || a->v->subresource != NULL)
@@ -97,7 +106,7 @@ int admission_tolerations(const struct admission *a, struct failure *f)
         json_set_str(d, toleration, "key", keys[i]);
         json_set_str(d, toleration, "operator", "Exists");
         json_set_str(d, toleration, "effect", "NoExecute");
-        json_set_int(d, toleration, "tolerationSeconds", TOLERATION_SECONDS);
+        json_set_int(d, toleration, "tolerationSeconds", seconds[i]);
         member_append(d, spec, "tolerations", toleration);
     }
     return 0;

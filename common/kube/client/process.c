@@ -2,6 +2,7 @@
 
 #include "common/process/health.h"
 #include "common/kube/client/process.h"
+#include "common/kube/flags/kube_flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
@@ -21,6 +22,7 @@ struct running {
     unsigned health_count; /* with those that are closing */
     bool at_spare_port;
     struct tls_watch credentials;
+    struct kube_flags given;
     char identity[128];
     bool stopping;
 };
@@ -156,6 +158,22 @@ static void make_identity(struct running *r)
         r->process.identity = r->identity;
 }
 
+/* An operator who sets one of the three times expects Kubernetes' defaults for the others. */
+static int complete_election(struct kube_process *p, struct err *reterr)
+{
+    if (p->lease_ms == 0 && p->renew_ms == 0 && p->retry_ms == 0)
+        return 0;
+
+    p->lease_ms = p->lease_ms > 0 ? p->lease_ms : 15000;
+    p->renew_ms = p->renew_ms > 0 ? p->renew_ms : 10000;
+    p->retry_ms = p->retry_ms > 0 ? p->retry_ms : 2000;
+    if (p->lease_ms % 1000 != 0 || p->lease_ms <= p->renew_ms || p->renew_ms <= p->retry_ms)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--leader-elect-lease-duration (%ums) must be whole seconds and exceed --leader-elect-renew-deadline (%ums), "
+                       "which must exceed --leader-elect-retry-period (%ums)", p->lease_ms, p->renew_ms, p->retry_ms);
+    return 0;
+}
+
 static int start(struct running *r, struct err *reterr)
 {
     struct kube_process *p = &r->process;
@@ -167,7 +185,10 @@ static int start(struct running *r, struct err *reterr)
     uv_env_add_http(p->uv);
     p->env = uv_env_env(p->uv);
     make_identity(r);
-    int rv = connect(r, reterr);
+    kube_flags_warn(&r->given, p->env->log);
+    int rv = complete_election(p, reterr);
+    if (rv == 0)
+        rv = connect(r, reterr);
     if (rv != 0)
         return rv;
     rv = kube_process_move_health(p, false, reterr);
@@ -199,16 +220,23 @@ static int parse(struct running *r, int argc, char **argv)
         {"listen-http", FLAG_TEXT, &p->listen_http, "address on which to serve /healthz, /readyz and /metrics", 0, NULL},
         {"log-level", FLAG_TEXT, &p->log_level, "log level: debug, info, warn or error", 0, NULL},
     };
+    const struct flag election[] = {
+        {"leader-elect-lease-duration", FLAG_MS, &p->lease_ms, "how long a standby waits for a silent leader (default 5s; 15s if another --leader-elect time is set)", 0, NULL},
+        {"leader-elect-renew-deadline", FLAG_MS, &p->renew_ms, "how long a leader works without a renewal of its Lease (default 4.5s; 10s if another is set)", 0, NULL},
+        {"leader-elect-retry-period", FLAG_MS, &p->retry_ms, "interval between renewals of the Lease (default 1.5s; 2s if another is set)", 0, NULL},
+    };
     struct flag all[KUBE_PROCESS_FLAGS_MAX] = {{0}};
     size_t own = count_flags(r->spec->flags);
-    ASSERT(own + ARRAY_LEN(base) < KUBE_PROCESS_FLAGS_MAX);
+    ASSERT(own + ARRAY_LEN(base) + (r->spec->elects ? ARRAY_LEN(election) : 0) < KUBE_PROCESS_FLAGS_MAX);
     memcpy(all, base, sizeof base);
     if (own > 0)
         memcpy(all + ARRAY_LEN(base), r->spec->flags, own * sizeof all[0]);
+    if (r->spec->elects)
+        memcpy(all + ARRAY_LEN(base) + own, election, sizeof election);
     struct flags_result result = {0};
     struct err err;
     int rv = 0;
-    if (flags_parse(all, argc, argv, getenv, &result, &err) != 0) {
+    if (kube_flags_parse(&r->given, all, argc, argv, getenv, &result, &err) != 0) {
         fprintf(stderr, "%s: %s\n", r->spec->component, err.message);
         rv = 3;
     } else if (result.help) {
@@ -227,13 +255,15 @@ static int parse(struct running *r, int argc, char **argv)
 
 int kube_process_main(const struct kube_process_spec *spec, void *component, int argc, char **argv)
 {
-    struct running r = {.spec = spec, .component = component};
+    struct running r = {.spec = spec, .component = component, .given.program = spec->counterpart};
     struct err err;
     if (version_is_asked(spec->component, argc, argv))
         return 0;
     int rv = parse(&r, argc, argv);
-    if (rv != 0)
+    if (rv != 0) {
+        kube_flags_release(&r.given);
         return rv - 1;
+    }
     if (start(&r, &err) != 0) {
         fprintf(stderr, "%s: %s\n", spec->component, err.message);
         exit(1); /* nothing has been acted on yet: the process ends as it stands */
@@ -242,5 +272,6 @@ int kube_process_main(const struct kube_process_spec *spec, void *component, int
     uv_notify_start(r.process.uv, is_ready, &r);
     uv_env_run(r.process.uv, on_signal, &r);
     uv_env_free(r.process.uv);
+    kube_flags_release(&r.given);
     return 0;
 }

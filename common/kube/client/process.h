@@ -16,12 +16,15 @@ struct kube_process {
     struct kube_client *client;
     const char *identity; /* --identity, or the host's name and a random part */
     const char *apiservers, *ca, *certificate, *key, *listen_http, *log_level;
+    unsigned lease_ms, renew_ms, retry_ms; /* for struct leader_options */
 };
 
 #define KUBE_PROCESS_FLAGS_MAX 32
 
 struct kube_process_spec {
     const char *component;    /* "scheduler" */
+    const char *counterpart;  /* "kube-scheduler", whose flags it also takes; NULL: none */
+    bool elects;              /* it has the flags of leader election */
     const char *usage;        /* what it is, one line */
     const char *listen_http;  /* default address of the health endpoints */
     unsigned spare_port;      /* replaces the port of that address while another program has it; 0: none */

@@ -32,6 +32,23 @@ refused '"false" is neither a flag nor the value of one' 'arguments: {apiserver:
 refused 'is one argument: write --FLAG=VALUE' 'arguments: {apiserver: [--event-ttl 10m]}'
 refused 'is neither a flag' 'arguments: {store: [--]}'
 
+step "Kubernetes' flags"
+refused 'it is a flag of controllers' 'arguments: {apiserver: [--node-monitor-grace-period=20s]}'
+refused 'can only be none: the CPU manager is not supported' 'arguments: {nodeagent: [--cpu-manager-policy, static]}'
+refused '--name is reserved .* use the setting host' 'arguments: {nodeagent: [--hostname-override=other]}'
+refused '--listen is reserved' 'arguments: {apiserver: [--secure-port=443]}'
+refused '--listen-http is reserved' 'arguments: {scheduler: [--bind-address, 10.0.0.1]}'
+
+step "values"
+for name in https://a.example a.example:6443 10.0.0.256 'a.*.example'; do
+    refused 'must be a DNS name or an IP address' "certificateNames: ['$name']"
+done
+for range in 0-100 2-1 1-65536 80- 65535+1; do refused 'must be a range of ports' "nodePortRange: $range"; done
+refused 'from 15s' 'failover: {nodeGrace: 10s}'
+for text in 'audit:_None\nname: a' 'audit:_None' 'audit_: None' '__audit: None'; do
+    refused 'line 1 has a no-break space' "$(printf %b "${text//_/\\xc2\\xa0}")"
+done
+
 step "other commands"
 expect "a missing file" "missing.yaml" "$(config check "$work/missing.yaml")"
 expect "apply" "keelson init or keelson join" "$(config apply "$work/example.yaml")"

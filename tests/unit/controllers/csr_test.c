@@ -461,6 +461,7 @@ static void a_node_gets_no_name_of_another_party(void **state)
         {"n1", "fd00::2", false},
         {"n2.example.com", "10.0.0.1", false}, /* another node */
         {"api.example.com", "10.0.0.1", false},
+        {"a.lb.example.com", "10.0.0.1", false},
         {"localhost", "10.0.0.1", false},
         {"10.96.0.1", "10.0.0.1", false},
         {"kubernetes", "10.0.0.1", false},
@@ -488,7 +489,8 @@ static void a_node_gets_no_name_of_another_party(void **state)
                   "\"subsets\":[{\"addresses\":[{\"ip\":\"10.0.0.11\"}]}]}");
     fake_view_add(v, "configmaps",
                   "{\"metadata\":{\"name\":\"keelson-reserved-names\",\"namespace\":\"kube-system\"},"
-                  "\"data\":{\"master.b\":\"10.0.0.12 10.0.0.10 API.example.com 10.96.0.0/16 fd00:10:96::/112\"}}");
+                  "\"data\":{\"master.b\":\"10.0.0.12 10.0.0.10 API.example.com *.lb.example.com 10.96.0.0/16 "
+                  "fd00:10:96::/112\"}}");
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         char *user = mem_printf("system:node:%s", rows[i].name);
         fake_view_add(v, "nodes", NODE("%s", "%s"), rows[i].name, rows[i].name, rows[i].address);

@@ -79,6 +79,23 @@ static void invalid_values_are_refused(void **state)
     }
 }
 
+static void a_kubelets_flag_changes_its_part_of_an_address(void **state)
+{
+    (void)state;
+    static const char *const rows[][4] = {
+        {"--address=::", "--healthz-port=9", "[::]:10250", "127.0.0.1:9"},
+        {"--healthz-port=0", "--healthz-bind-address=::1", "0.0.0.0:10250", ""},
+        {"--port=7", "--healthz-bind-address=::1", "0.0.0.0:7", "[::1]:10248"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct options o;
+        assert_ok(parse(rows[i][0], rows[i][1], &o, NULL));
+        assert_string_equal(o.listen, rows[i][2]);
+        assert_string_equal(o.listen_http, rows[i][3]);
+        agent_options_release(&o);
+    }
+}
+
 static long long cgroup_value(const char *controller, const char *path, const char *v1_file, const char *v2_file)
 {
     struct buf text = {0};
@@ -142,12 +159,15 @@ static void a_kubelet_configuration_takes_effect(void **state)
         "LimitedSwap}\nfailSwapOn: true\n"
         "evictionHard: {memory.available: 1Gi, nodefs.available: 0%}\nsystemReserved: {cpu: 1, memory: "
         "1Gi}\nfeatureGates: {A: false}\n"
+        "seccompDefault: true\nnodeStatusUpdateFrequency: 4s\nnodeStatusReportFrequency: 5m0s\n"
         "registerWithTaints: [{key: k, effect: NoSchedule}]\nallowedUnsafeSysctls: [net.*, kernel.sem]\n"
         "shutdownGracePeriodByPodPriority: [{priority: 7, shutdownGracePeriodSeconds: 9}]\n",
         "--max-pods=30", &o, NULL));
     const struct nodeagent_options a = agent_options_component(&o, NULL, "self");
     assert_string_equal(o.ignored, "cgroupDriver, featureGates.A");
     assert_int_equal(a.pods_max, 30);
+    assert_int_equal(a.status_every_ms, 4000);
+    assert_true(a.seccomp_default);
     assert_int_equal(a.pod_pids_max, 99);
     assert_int_equal(a.manifests_every_ms, 20000);
     assert_int_equal(a.reserved.cpu_milli, 1000);
@@ -191,6 +211,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_kubelet_configuration_takes_effect),
         cmocka_unit_test(a_chosen_network_finds_its_own_plugins_first),
+        cmocka_unit_test(a_kubelets_flag_changes_its_part_of_an_address),
         cmocka_unit_test(invalid_values_are_refused),
         cmocka_unit_test(reservations_limit_all_pods_together),
     };

@@ -19,14 +19,14 @@
 /* NOLINTEND(bugprone-suspicious-include) */
 
 UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_settings_fetch,
-         cluster_settings_take_newer, complain, complain_usage, dns_service_print, documents_is_crd, host_output,
-         identities_obtain, ingress_objects_publish, install_publish_ca, install_start, member_end, member_start,
-         members_fetch, object_essence, object_is_derived, object_merge_patch, permissions_publish, pki_read,
-         plan_domain, plan_find, plan_processes, plan_ranges, plan_release, plan_routes_only, process_is_old,
-         process_state, reconfigure_host_serves, rotation_ca, rotation_follow, rotation_open, rotation_seal,
-         rotation_step_name, rotation_step_of, rotation_witness_clear, rotation_witness_get, rotation_witness_put,
-         service_drop_addresses, service_drop_node_ports, state_exists, state_read, state_remove, state_write,
-         undo_find_owner, undo_guard, undo_object_print_name, undo_step_is_held);
+         cluster_settings_are_newer, cluster_settings_take_newer, complain, complain_usage, dns_service_print,
+         documents_is_crd, host_output, identities_obtain, ingress_objects_publish, install_publish_ca, install_start,
+         member_end, member_start, members_fetch, object_essence, object_is_derived, object_merge_patch,
+         permissions_publish, pki_read, plan_domain, plan_find, plan_processes, plan_ranges, plan_release,
+         plan_routes_only, process_is_old, process_state, reconfigure_host_serves, rotation_ca, rotation_follow,
+         rotation_open, rotation_seal, rotation_step_name, rotation_step_of, rotation_witness_clear,
+         rotation_witness_get, rotation_witness_put, service_drop_addresses, service_drop_node_ports, state_exists,
+         state_read, state_remove, state_write, undo_find_owner, undo_guard, undo_object_print_name, undo_step_is_held);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
 #define MAP_KEY "/registry/configmaps/default/m"

@@ -104,9 +104,16 @@ enum cluster_settings_progress cluster_settings_progress_of(const struct cluster
     return CLUSTER_SETTINGS_FAILED;
 }
 
+bool cluster_settings_are_newer(const struct cluster_settings *s, const struct cluster *c)
+{
+    if (s->generation != c->generation)
+        return s->generation > c->generation;
+    return shared_settings_were_dropped(s->settings, c);
+}
+
 int cluster_settings_take_newer(const struct cluster_settings *s, struct cluster *c, struct err *reterr)
 {
-    return s->generation > c->generation ? shared_settings_take(s->settings, c, reterr) : 0;
+    return cluster_settings_are_newer(s, c) ? shared_settings_take(s->settings, c, reterr) : 0;
 }
 
 /* --- for nodes --- */

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/kube/flags/flag_table.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
@@ -145,6 +146,17 @@ static int check_flag(const char *program, const struct buf *item, struct slice 
     return rv == 0 ? 2 : rv;
 }
 
+/* The process logs the same, but the operator is here. */
+static void warn_of_flag(const struct setting *s, const char *argument)
+{
+    struct slice word = slice_str(argument + strspn(argument, "-"));
+    struct flag_row row;
+    if (flag_table_flag(flag_table_counterpart(s->restarts), slice_cut(&word, '='), &row) && row.reason.size > 0)
+        (void)fprintf(stderr, "keelson: warning: %s: --%.*s %s: %.*s\n", s->key, SLICE_ARGS(row.flag),
+                      row.support == SUPPORT_FULL ? "differs from Kubernetes" : "has no effect",
+                      SLICE_ARGS(row.reason));
+}
+
 static int check_arguments(const struct config *g, const struct setting *s, const struct cluster *c, struct err *reterr)
 {
     char *program = mem_printf("%s/%s", c->programs, s->restarts);
@@ -153,6 +165,8 @@ static int check_arguments(const struct config *g, const struct setting *s, cons
     for (struct slice rest = slice_str(setting_field(s, c)); count >= 0 && list_next(&rest, &item);) {
         index += count;
         count = check_flag(program, &item, &rest, reterr);
+        if (count > 0 && config_value(g, s) != NULL)
+            warn_of_flag(s, item.data);
     }
     char room[DECIMAL_TEXT_SIZE];
     buf_release(&item);

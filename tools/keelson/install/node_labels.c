@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/node_labels.h"
 
+#include "common/kube/node_cloud.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 
@@ -106,6 +107,16 @@ int node_labels_update(struct api *a, const struct cluster *before, const struct
     return api_result(status, reterr);
 }
 
+/* The agent's flags for a new Node, which it does not create on an installed host. */
+static void put_cloud(struct json_doc *d, struct json *node, const struct cluster *c)
+{
+    const struct slice id = list_flag_value(c->nodeagent_arguments, "provider-id");
+    if (id.size > 0)
+        json_set_string(d, json_ensure_object(d, node, "spec"), "providerID", id);
+    if (slice_is(list_flag_value(c->nodeagent_arguments, "cloud-provider"), "external"))
+        node_leave_to_cloud(d, node, c->members[0].address);
+}
+
 int node_labels_create_node(struct api *a, const struct cluster *c, const char *body, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -115,6 +126,7 @@ int node_labels_create_node(struct api *a, const struct cluster *c, const char *
         put_labels(d, node, c->labels, false);
         if (c->taints[0] != '\0')
             json_set(d, json_ensure_object(d, node, "spec"), "taints", taints_of(d, c->taints));
+        put_cloud(d, node, c);
         status = api_request(a, "POST", "/api/v1/nodes", node, d, &response, reterr);
     }
     json_doc_free(d);

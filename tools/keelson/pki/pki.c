@@ -11,9 +11,11 @@
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/pki_request.h"
+#include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "common/kube/host_names.h"
+#include "tools/keelson/settings/settings.h"
 
 #define PATH_SIZE 600
 
@@ -207,23 +209,55 @@ static int chain_append(const struct cluster *c, const char *ca_file, const char
     return rv;
 }
 
+/* The subject alternative names of a certificate. Both lists end with NULL. */
+struct alternatives {
+    const char *names[LIST_ITEMS_MAX + 16], *addresses[LIST_ITEMS_MAX + 16];
+    size_t name_count, address_count;
+    struct arena memory;
+};
+
+static void alternatives_add(struct alternatives *a, const char *list)
+{
+    struct buf item = {0};
+    struct ip address;
+    for (struct slice rest = slice_str(list); list_next(&rest, &item);) {
+        const char *host = arena_strdup(&a->memory, buf_slice(&item));
+        ASSERT(a->name_count + a->address_count + 1 < ARRAY_LEN(a->names));
+        if (ip_read(buf_slice(&item), &address))
+            a->addresses[a->address_count++] = host;
+        else
+            a->names[a->name_count++] = host;
+    }
+    buf_release(&item);
+}
+
+static void alternatives_of(const struct cluster *c, const struct leaf *l, struct alternatives *a)
+{
+    if (!l->server)
+        return;
+    if (!is_kubelet(l))
+        alternatives_add(a, "127.0.0.1");
+    alternatives_add(a, l->address);
+    if (!is_api(l))
+        return;
+
+    char service[IP_TEXT_MAX];
+    alternatives_add(a, plan_find(c, "balance")->address);
+    alternatives_add(a, plan_service_address(c, SERVICE_API, service));
+    alternatives_add(a, "kubernetes kubernetes.default kubernetes.default.svc");
+    alternatives_add(a, arena_printf(&a->memory, "kubernetes.default.svc.%s localhost", plan_domain(c)));
+
+    struct buf shared = {0};
+    api_names(c, &shared);
+    alternatives_add(a, shared.data);
+    buf_release(&shared);
+}
+
 int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr)
 {
-    const bool api = is_api(l);
-    const struct member *balance = plan_find(c, "balance");
-    char full_name[256], service[IP_TEXT_MAX];
-    (void)snprintf(full_name, sizeof full_name, "kubernetes.default.svc.%s", plan_domain(c));
-    const char *const names[] = {"kubernetes", "kubernetes.default", "kubernetes.default.svc",
-                                 full_name,    "localhost",          c->public_name[0] == '\0' ? NULL : c->public_name,
-                                 NULL};
     const char *const organizations[] = {l->organization, NULL};
-    const char *const own_address[] = {l->address, NULL};
-    const char *const addresses[] = {"127.0.0.1",
-                                     l->address,
-                                     api ? balance->address : NULL,
-                                     plan_service_address(c, SERVICE_API, service),
-                                     c->virtual_address[0] == '\0' ? NULL : c->virtual_address,
-                                     NULL};
+    struct alternatives hosts = {0};
+    alternatives_of(c, l, &hosts);
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE];
     path_of(c, l->ca_file, "crt", ca);
     path_of(c, l->ca_file, "key", ca_key);
@@ -234,10 +268,8 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
         .ca_key_file = ca_key,
         .common_name = l->common_name,
         .organizations = organizations,
-        .dns_names = api ? names : NULL,
-        .addresses = is_kubelet(l) ? own_address
-                     : l->server   ? addresses
-                                   : NULL,
+        .dns_names = hosts.names,
+        .addresses = hosts.addresses,
         .server = l->server,
         .client = l->client,
         .now_s = now_s(),
@@ -247,9 +279,27 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
         .key_file = key,
     };
     int rv = pki_issue(&r, reterr);
+    arena_clear(&hosts.memory);
     if (rv == 0)
         rv = chain_append(c, l->ca_file, certificate, reterr);
     return rv == 0 ? pair_install(c, l->file, reterr) : rv;
+}
+
+/* An older release omits `certificate_names`, and writes an address in `public_name` as a DNS name. */
+static bool has_api_names(const struct cluster *c, struct slice pem)
+{
+    struct buf all = {0}, item = {0};
+    struct ip address;
+    bool has = true;
+
+    api_names(c, &all);
+    for (struct slice rest = buf_slice(&all); has && list_next(&rest, &item);)
+        has = ip_read(buf_slice(&item), &address) ? pki_has_address(pem, item.data)
+                                                  : pki_certificate_covers(pem, item.data);
+
+    buf_release(&all);
+    buf_release(&item);
+    return has;
 }
 
 bool leaf_is_current(const struct cluster *c, const struct leaf *l)
@@ -260,7 +310,7 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l)
     bool is = text_file_read(path, &leaf, NULL) == 0;
     path_of(c, l->ca_file, "crt", path);
     is = is && text_file_read(path, &ca_file, NULL) == 0 && pki_is_signed_by(buf_slice(&leaf), buf_slice(&ca_file)) &&
-         (!is_api(l) || c->virtual_address[0] == '\0' || pki_has_address(buf_slice(&leaf), c->virtual_address)) &&
+         (!is_api(l) || has_api_names(c, buf_slice(&leaf))) &&
          (!is_kubelet(l) || !pki_has_address(buf_slice(&leaf), "127.0.0.1")); /* as older releases issued it */
     buf_release(&leaf);
     buf_release(&ca_file);

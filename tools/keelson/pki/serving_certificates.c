@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/crypto/pki_csr.h"
 #include "common/mem.h"
+#include "tools/keelson/settings/settings.h"
 
 #define REQUESTS                                                                                                       \
     "/apis/certificates.k8s.io/v1/certificatesigningrequests"                                                          \
@@ -28,16 +29,22 @@ static struct json_iterator list_requests(struct api *a, struct json_doc *d)
 static struct slice user_of(const struct json *csr) { return json_string_at(csr, "spec.username"); }
 static struct slice name_of(const struct json *csr) { return json_string_at(csr, "metadata.name"); }
 
-/* The master's name or address that the request's certificate is valid for; NULL: none. */
-static const char *conflict_of(const struct cluster *c, const struct json *csr)
+/* The master's name or address that the request's certificate is valid for, in `d`; NULL: none. */
+static const char *conflict_of(const struct cluster *c, const struct json *csr, struct json_doc *d)
 {
-    const char *const hosts[] = {c->members[0].address, c->virtual_address, c->public_name}, *found = NULL;
-    struct buf pem = {0};
+    const char *found = NULL;
+    struct buf pem = {0}, hosts = {0}, host = {0};
+    api_names(c, &hosts);
+    list_append(&hosts, slice_str(c->members[0].address));
+
     if (base64_decode(json_string_at(csr, "status.certificate"), &pem) == 0 && pem.size > 0)
-        for (size_t i = 0; found == NULL && i < ARRAY_LEN(hosts); i++)
-            if (hosts[i][0] != '\0' && pki_certificate_covers(buf_slice(&pem), hosts[i]))
-                found = hosts[i];
+        for (struct slice rest = buf_slice(&hosts); found == NULL && list_next(&rest, &host);)
+            if (pki_certificate_covers(buf_slice(&pem), host.data))
+                found = json_string(json_new_str(d, host.data)).data;
+
     buf_release(&pem);
+    buf_release(&hosts);
+    buf_release(&host);
     return found;
 }
 
@@ -45,7 +52,7 @@ void serving_certificates_warn(struct api *a, const struct cluster *c)
 {
     struct json_doc *d = json_doc_new();
     for (struct json_iterator i = list_requests(a, d); json_next(&i);) {
-        const char *host = conflict_of(c, i.value);
+        const char *host = conflict_of(c, i.value, d);
         if (host != NULL)
             (void)fprintf(stderr, "keelson: warning: " CONFLICT ": " CONFLICT_ADVICE "\n", SLICE_ARGS(user_of(i.value)),
                           SLICE_ARGS(name_of(i.value)), host);
@@ -72,7 +79,7 @@ void serving_certificates_check(struct api *a, const struct cluster *c,
             (void)map_put(&newest, user_of(i.value), i.value); /* the document owns both */
     }
     for (struct json_iterator i = all; json_next(&i);) {
-        const char *host = conflict_of(c, i.value);
+        const char *host = conflict_of(c, i.value, doc);
         if (host != NULL)
             report(arg, CONFLICT_ADVICE,
                    arena_printf(&texts, CONFLICT, SLICE_ARGS(user_of(i.value)), SLICE_ARGS(name_of(i.value)), host));

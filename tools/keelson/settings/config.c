@@ -8,6 +8,8 @@
 #include <stdlib.h>
 
 #include "common/encoding/yaml.h"
+#include "common/encoding/yaml_hint.h"
+#include "common/kube/flags/flag_table.h"
 #include "common/mem.h"
 #include "common/text_file.h"
 
@@ -216,6 +218,8 @@ int config_parse(struct config *g, struct err *reterr)
     }
     if (rv == 0)
         rv = read_group(g, "", all, reterr);
+    if (rv != 0 && all != NULL)
+        yaml_hint(buf_slice(&g->source), reterr);
     buf_release(&twice);
     json_doc_free(d);
     return rv;
@@ -295,16 +299,25 @@ static int check_ipv6(const struct config *g, const struct cluster *c, struct er
     return 0;
 }
 
-static bool has_flag(const char *arguments, const char *name)
+/* Appends our flags that these arguments set, by either name. keelson reaches a health port on 127.0.0.1, so the port
+ * may still be opened to all addresses. */
+static void own_flags(const char *process, const char *arguments, struct buf *out)
 {
     struct buf item = {0};
-    bool has = false;
-    for (struct slice rest = slice_str(arguments); !has && list_next(&rest, &item);) {
-        struct slice word = slice_from(buf_slice(&item), strspn(item.data, "-"));
-        has = item.data[0] == '-' && slice_is(slice_cut(&word, '='), name);
+    buf_printf(out, "%s", arguments);
+
+    for (struct slice rest = slice_str(arguments); list_next(&rest, &item);) {
+        struct slice value = slice_from(buf_slice(&item), strspn(item.data, "-")), following = rest;
+        struct flag_row row;
+        if (item.data[0] != '-' || !flag_table_flag(flag_table_counterpart(process), slice_cut(&value, '='), &row))
+            continue;
+
+        if (value.data == NULL)
+            value = slice_cut(&following, ' ');
+        if (!slice_is(row.ours, "listen-http") || !list_has("0.0.0.0 :: 127.0.0.1", value))
+            buf_printf(out, " --%.*s", SLICE_ARGS(row.ours));
     }
     buf_release(&item);
-    return has;
 }
 
 /* Other hosts and keelson's commands rely on the values that keelson gives these flags. */
@@ -321,17 +334,21 @@ static int check_reserved_flags(const struct config *g, const struct setting *s,
         {"register-with-taints", "node.taints"},
         {"pod-network", "podNetwork"},
         {"name node-name", "host"},
+        {"advertise-address", "address"},
         {"root data state", "dataDir"},
         {"listen listen-http listen-peer listen-client member-id cluster-id members join cleanup help", NULL},
     };
-    struct buf flag = {0};
+    struct buf flag = {0}, given = {0};
+    own_flags(s->restarts, config_value(g, s), &given);
     int rv = 0;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         for (struct slice rest = slice_str(rows[i].flags); rv == 0 && list_next(&rest, &flag);)
-            if (has_flag(config_value(g, s), flag.data))
-                rv = refuse(g, s->key, reterr, "--%s is reserved for keelson%s%s", flag.data,
+            if (list_has_flag(given.data, flag.data))
+                rv = refuse(g, s->key, reterr, "--%s is reserved for keelson%s%s%s", flag.data,
+                            list_has_flag(config_value(g, s), flag.data) ? "" : ", also under Kubernetes' names for it",
                             rows[i].key == NULL ? "" : ": use the setting ", rows[i].key == NULL ? "" : rows[i].key);
     buf_release(&flag);
+    buf_release(&given);
     return rv;
 }
 
@@ -345,11 +362,11 @@ static int check_apiserver(const struct config *g, const struct cluster *c, stru
     buf_release(&all);
     if (fits != 0)
         return refuse(g, "arguments.apiserver", reterr, "is too long together with the flags of encryption and audit");
-    if (c->has_encryption_key && has_flag(c->apiserver_arguments, "encryption-provider-config"))
+    if (c->has_encryption_key && list_has_flag(c->apiserver_arguments, "encryption-provider-config"))
         return refuse(g, "encryptSecrets", reterr,
                       "cannot be combined with --encryption-provider-config in arguments.apiserver, also after it was "
                       "turned off: stored Secrets may need the keys of either file");
-    if (audit_is_on(c) && has_flag(c->apiserver_arguments, "audit-policy-file"))
+    if (audit_is_on(c) && list_has_flag(c->apiserver_arguments, "audit-policy-file"))
         return refuse(g, "audit", reterr, "must be None with --audit-policy-file in arguments.apiserver");
     return 0;
 }
@@ -379,8 +396,8 @@ static int check_default_handler(const struct config *g, const struct cluster *c
         is_known = slice_is(slice_cut(&entry, '='), name);
     }
     buf_release(&item);
-    if (is_known || has_flag(c->nodeagent_arguments, "container-runtime-endpoint") ||
-        has_flag(c->nodeagent_arguments, "config") || agent_has_variable("KEELSON_CONTAINER_RUNTIME_ENDPOINT") ||
+    if (is_known || list_has_flag(c->nodeagent_arguments, "container-runtime-endpoint") ||
+        list_has_flag(c->nodeagent_arguments, "config") || agent_has_variable("KEELSON_CONTAINER_RUNTIME_ENDPOINT") ||
         agent_has_variable("KEELSON_KUBELET_CONFIG") || agent_has_variable("KEELSON_RUNTIME_HANDLERS"))
         return 0;
     return refuse(g, "node.defaultRuntimeHandler", reterr,
@@ -400,7 +417,7 @@ int config_check_together(const struct config *g, const struct cluster *c, struc
         if (s->is_arguments && config_value(g, s) != NULL)
             rv = check_reserved_flags(g, s, reterr);
     if (rv == 0 && (c->mirrors[0] != '\0' || c->insecure_registries[0] != '\0') &&
-        has_flag(c->nodeagent_arguments, "container-runtime-endpoint"))
+        list_has_flag(c->nodeagent_arguments, "container-runtime-endpoint"))
         return refuse(g, c->mirrors[0] != '\0' ? "registries.mirrors" : "registries.insecure", reterr,
                       "has no effect with --container-runtime-endpoint: set it in that runtime's configuration");
     return rv;

@@ -12,6 +12,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/duration.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -488,7 +489,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
         arg(p, "%s", who[i]);
     if (plan_has_family(c, IP_V6) || c->service_cidr[0] != '\0')
         flag_ranges(p, "service-cluster-ip-range", c, RANGE_SERVICES);
-    if (c->domain[0] != '\0')
+    if (c->domain[0] != '\0' && !list_has_flag(c->apiserver_arguments, "service-account-issuer"))
         arg(p, "--service-account-issuer=https://kubernetes.default.svc.%s", c->domain);
     if (c->installed) {
         arg(p, "--enable-bootstrap-token-auth");
@@ -505,7 +506,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
     /* These are no flags, because an older release would not start with them after a rollback. */
-    ASSERT(p->variable_count + 8 <= KEELSON_VARIABLES_MAX);
+    ASSERT(p->variable_count + 10 <= KEELSON_VARIABLES_MAX);
     p->variables[p->variable_count++] =
         mem_printf("KEELSON_COMPONENT_METRICS=store=127.0.0.1:%u,controllers=127.0.0.1:%u,scheduler=127.0.0.1:%u",
                    port_of(m, PORT_STORE_HTTP), port_of(m, PORT_CONTROLLERS), port_of(m, PORT_SCHEDULER));
@@ -521,6 +522,11 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
         p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_ISOLATED=true");
     if (c->strict_rules)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
+    if (c->node_ports[0] != '\0')
+        p->variables[p->variable_count++] = mem_printf("KEELSON_NODE_PORT_RANGE=%s", c->node_ports);
+    if (c->pod_toleration[0] != '\0')
+        p->variables[p->variable_count++] = mem_printf("KEELSON_POD_TOLERATION_SECONDS=%lld",
+                                                       (long long)duration_parse_s(c->pod_toleration, UINT32_MAX));
 }
 
 static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,
@@ -769,6 +775,8 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
         flag_ranges(&ret[n - 1], "cluster-cidr", c, RANGE_PODS);
     }
     extra_arguments(&ret[n - 1], m, c->controllers_arguments);
+    if (c->node_grace[0] != '\0') /* a variable, which an older release ignores after a rollback */
+        ret[n - 1].variables[ret[n - 1].variable_count++] = mem_printf("KEELSON_NODE_GRACE_PERIOD=%s", c->node_grace);
     if (c->trial && plan_has_address_pool(c))
         arg(&ret[n - 1], "--load-balancer-unannounced");
     plan_client(c, m, begin(c, ret, &n, "scheduler", "scheduler"), "scheduler", PORT_SCHEDULER);

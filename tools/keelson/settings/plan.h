@@ -14,7 +14,7 @@
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
-#define KEELSON_VARIABLES_MAX 16
+#define KEELSON_VARIABLES_MAX 24
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
@@ -79,6 +79,7 @@ struct cluster {
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
+    char certificate_names[2048], node_ports[16], node_grace[24], pod_toleration[24];
     char archive_keep[24], archive_every[24], archive_size[24];
     bool archive_copy;  /* the backup command also gets the archive's files */
     bool is_copy;       /* an ephemeral copy of another cluster, which it must not contact; not stored */

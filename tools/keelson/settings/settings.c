@@ -8,6 +8,7 @@
 #include "common/duration.h"
 #include "common/kube/names.h"
 #include "common/kube/node_labels.h"
+#include "common/kube/node_ports.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 
@@ -43,6 +44,24 @@ bool list_has(const char *list, struct slice item)
     buf_release(&one);
     return has;
 }
+
+struct slice list_flag_value(const char *arguments, const char *name)
+{
+    struct slice found = {0};
+    for (struct slice rest = slice_str(arguments); rest.size > 0;) {
+        const size_t dashes = strspn(rest.data, "-");
+        struct slice value = slice_from(slice_cut(&rest, ' '), dashes), following = rest;
+        if (dashes == 0 || !slice_is(slice_cut(&value, '='), name))
+            continue;
+
+        if (value.data == NULL)
+            value = slice_cut(&following, ' ');
+        found = value.data == NULL ? SLICE("") : value;
+    }
+    return found;
+}
+
+bool list_has_flag(const char *arguments, const char *name) { return list_flag_value(arguments, name).data != NULL; }
 
 void list_join(const char *list, const char *separator, struct buf *out)
 {
@@ -127,6 +146,20 @@ static bool is_virtual_address(struct slice text)
 }
 
 static bool is_host_name(struct slice text) { return text.size > 0 && is_dns_name(text); }
+
+static bool is_certificate_name(struct slice text)
+{
+    if (is_address(text))
+        return true;
+    if (consists_of(text, "0123456789.")) /* a mistyped address */
+        return false;
+    return is_host_name(slice_has_prefix(text, SLICE("*.")) ? slice_from(text, 2) : text);
+}
+
+static bool is_port_range(struct slice text)
+{
+    return text.size == 0 || node_ports_read(text, &(struct node_ports){0});
+}
 static bool is_path(struct slice text) { return text.size > 0; }
 static bool is_pod_network(struct slice text) { return list_has("auto routes vxlan wireguard none", text); }
 
@@ -155,6 +188,14 @@ static bool is_backup_time(struct slice text)
     const int64_t s = seconds_of(text);
     return s == 0 || (s >= BACKUP_S_MIN && s <= (int64_t)BACKUP_S_MAX);
 }
+
+/* Nodes report every ten seconds, so this leaves time for a retry. */
+static bool is_node_grace(struct slice text)
+{
+    return text.size == 0 || (seconds_of(text) >= 15 && seconds_of(text) <= 86400);
+}
+
+static bool is_duration(struct slice text) { return text.size == 0 || seconds_of(text) >= 0; }
 
 static bool is_backup_command(struct slice text)
 {
@@ -279,6 +320,30 @@ static void service_ranges(const struct cluster *c, struct buf *out)
     buf_append_str(out, plan_ranges(c, RANGE_SERVICES, text));
 }
 
+static void node_ports(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->node_ports, NODE_PORTS_DEFAULT));
+}
+
+static void node_grace(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->node_grace, "50s"));
+}
+
+static void pod_toleration(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->pod_toleration, "5m"));
+}
+
+void api_names(const struct cluster *c, struct buf *out)
+{
+    buf_printf(out, "%s", c->certificate_names);
+    if (c->virtual_address[0] != '\0')
+        list_append(out, slice_str(c->virtual_address));
+    if (c->public_name[0] != '\0')
+        list_append(out, slice_str(c->public_name));
+}
+
 bool audit_is_on(const struct cluster *c) { return c->audit[0] != '\0' && strcmp(c->audit, "None") != 0; }
 static void audit_level(const struct cluster *c, struct buf *out)
 {
@@ -396,6 +461,16 @@ const struct setting settings[] = {
      .is_valid = is_virtual_address,
      .rule = "must be an IP address",
      .help = "unused IP address in the masters' subnet, which one healthy master holds at a time"},
+    {.key = "certificateNames",
+     .flag = "tls-san",
+     .stored = "installed.certificateNames",
+     .type = SETTING_LIST,
+     .roles = ON_MASTER,
+     .is_recent = true,
+     FIELD(certificate_names),
+     .is_valid = is_certificate_name,
+     .rule = "must be a DNS name or an IP address, without a scheme or a port",
+     .help = "further DNS name or IP address in the API's certificate; may be repeated"},
     {.key = "certificatesValid",
      .flag = "certificates-valid",
      .stored = "installed.certificateSeconds",
@@ -443,6 +518,33 @@ const struct setting settings[] = {
      .is_valid = is_bool,
      .rule = "must be true or false",
      .help = "without an address pool, serve LoadBalancer Services on the nodes' own addresses; default: true"},
+    {.key = "nodePortRange",
+     .stored = "installed.nodePortRange",
+     .roles = ON_MASTER,
+     .is_recent = true,
+     .restarts = "apiserver",
+     FIELD(node_ports),
+     .is_valid = is_port_range,
+     .effective = node_ports,
+     .rule = NODE_PORTS_RULE},
+    {.key = "failover.nodeGrace",
+     .stored = "installed.nodeGrace",
+     .roles = ON_MASTER,
+     .is_recent = true,
+     .restarts = "controllers",
+     FIELD(node_grace),
+     .is_valid = is_node_grace,
+     .effective = node_grace,
+     .rule = "must be a duration from 15s to 1d"},
+    {.key = "failover.podToleration",
+     .stored = "installed.podToleration",
+     .roles = ON_MASTER,
+     .is_recent = true,
+     .restarts = "apiserver",
+     FIELD(pod_toleration),
+     .is_valid = is_duration,
+     .effective = pod_toleration,
+     .rule = "must be a duration such as 30s or 5m"},
     {.key = "ingress.nginx",
      .stored = "installed.ingressNginx",
      .type = SETTING_BOOL,
@@ -792,4 +894,13 @@ int shared_settings_take(const struct json *object, struct cluster *c, struct er
     c->trial = json_bool(json_get(json_get(object, "trial"), c->id), c->trial);
     c->generation = (unsigned)json_int_at(object, "generation", c->generation);
     return 0;
+}
+
+bool shared_settings_were_dropped(const struct json *object, const struct cluster *c)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->is_recent && *(const char *)setting_field(s, c) == '\0' &&
+            json_string(json_get(object, shared_name(s))).size > 0)
+            return true;
+    return false;
 }

@@ -22,7 +22,7 @@
 
 #define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
 
-#define SETTINGS_MAX 48
+#define SETTINGS_MAX 64
 #define LIST_ITEMS_MAX 150 /* leaves the rest of KEELSON_ARGS_MAX to keelson's own arguments */
 
 enum setting_type {
@@ -51,6 +51,7 @@ struct setting {
     unsigned roles;       /* the host roles on which it has an effect */
     bool fixed;           /* it cannot change after the installation */
     bool was_unchecked;   /* an older release stored any text, so an invalid stored one is only warned of */
+    bool is_recent;       /* a text that release 1.0 drops, although it confirms its generation */
     bool is_arguments;    /* a list for the command line of the process `restarts` */
     const char *restarts; /* the processes that a change restarts, as a list; NULL: none */
     size_t offset, size;  /* in struct cluster */
@@ -83,6 +84,7 @@ int setting_from_json(const struct setting *s, const struct json *value, struct 
 /* The cluster's settings as one object, for other masters and backups. An absent member leaves its setting. */
 void shared_settings_print(const struct cluster *c, struct json_doc *d, struct json *object);
 int shared_settings_take(const struct json *object, struct cluster *c, struct err *reterr); /* ERR_CORRUPT */
+bool shared_settings_were_dropped(const struct json *object, const struct cluster *c);      /* see `is_recent` */
 
 /* The effective settings of the archive. */
 struct archive_settings {
@@ -92,6 +94,8 @@ struct archive_settings {
 };
 struct archive_settings archive_settings_of(const struct cluster *c);
 
+/* Appends the names and addresses that stand for all masters, as a list. `out` is then terminated. */
+void api_names(const struct cluster *c, struct buf *out);
 bool audit_is_on(const struct cluster *c);
 struct slice mirror_location(struct slice url); /* without its scheme and final slash; empty if it is no HTTP URL */
 
@@ -100,6 +104,8 @@ struct slice mirror_location(struct slice url); /* without its scheme and final 
 bool list_next(struct slice *rest, struct buf *item); /* replaces the content of `item`; false after the last one */
 void list_append(struct buf *list, struct slice item);
 bool list_has(const char *list, struct slice item);
+bool list_has_flag(const char *arguments, const char *name);           /* the name has no dashes */
+struct slice list_flag_value(const char *arguments, const char *name); /* its last one; data NULL: it is not given */
 void list_join(const char *list, const char *separator, struct buf *out);
 
 /* --- plan.c --- */

@@ -162,7 +162,8 @@ static int restart(const struct cluster *from, const struct cluster *to, const s
 static bool names_differ(const struct cluster *a, const struct cluster *b)
 {
     return a->masters > 0 &&
-           (strcmp(a->public_name, b->public_name) != 0 || strcmp(a->virtual_address, b->virtual_address) != 0);
+           (strcmp(a->public_name, b->public_name) != 0 || strcmp(a->virtual_address, b->virtual_address) != 0 ||
+            strcmp(a->certificate_names, b->certificate_names) != 0);
 }
 
 static int issue_server_certificates(const struct cluster *c, struct err *reterr)

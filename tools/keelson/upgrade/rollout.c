@@ -108,7 +108,7 @@ static int follow(struct api *a, struct cluster *c, struct json_doc *d, struct e
     struct err why;
     int rv =
         cluster_settings_fetch(a, c, d, &published, reterr); /* again, because it may have changed before the Lease */
-    if (rv != 0 || published.generation <= c->generation)
+    if (rv != 0 || !cluster_settings_are_newer(&published, c))
         return rv;
     (void)printf("taking generation %u of the cluster's settings\n", published.generation);
     rv = cluster_settings_take_newer(&published, &wanted, reterr);
@@ -157,9 +157,9 @@ int rollout_follow(const struct cluster *c, struct err *reterr)
     } else {
         const enum cluster_settings_progress own =
             cluster_settings_progress_of(&published, c->members[0].store_id, reterr);
-        if (own == CLUSTER_SETTINGS_FAILED && published.generation > c->generation)
+        if (own == CLUSTER_SETTINGS_FAILED && cluster_settings_are_newer(&published, c))
             rv = err_wrap(reterr, ERR_INVALID, "this master needs another keelson config apply");
-        else if (published.generation > c->generation)
+        else if (cluster_settings_are_newer(&published, c))
             rv = follow_in_turn(a, c->directory, d, reterr);
         else if (published.generation == c->generation && own != CLUSTER_SETTINGS_TAKEN) /* it has joined with them */
             rv = cluster_settings_confirm(a, c, c->generation, NULL, reterr);
