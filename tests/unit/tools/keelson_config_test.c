@@ -18,6 +18,9 @@ static const char everything[] =
     "podNetwork: wireguard\n"
     "name: k8s.example.com\n"
     "virtualAddress: 10.0.0.10\n"
+    "certificateNames: [203.0.113.7, '*.example.com']\n"
+    "nodePortRange: 80-32767\n"
+    "failover: {nodeGrace: 20s, podToleration: 0s}\n"
     "certificatesValid: 90d\n"
     "encryptSecrets: true\n"
     "strictRules: true\n"
@@ -171,6 +174,18 @@ static void a_changed_command_line_is_restarted(void **state)
     buf_release(&name);
     buf_release(&before);
     buf_release(&after);
+}
+
+/* The first issuer signs, so keelson's must not precede the user's. */
+static void an_own_issuer_replaces_the_generated_one(void **state)
+{
+    (void)state;
+    struct cluster c;
+    struct buf command = {0};
+    plan_configured_host(&c, "clusterDomain: shop.internal\narguments: {apiserver: [--service-account-issuer, mine]}");
+    command_of(&c, "apiserver", &command);
+    assert_null(strstr(command.data, "svc.shop.internal"));
+    buf_release(&command);
 }
 
 static void every_form_keeps_the_settings(void **state)
@@ -370,6 +385,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(settings_reach_the_command_lines),
         cmocka_unit_test(a_changed_command_line_is_restarted),
+        cmocka_unit_test(an_own_issuer_replaces_the_generated_one),
         cmocka_unit_test(every_form_keeps_the_settings),
         cmocka_unit_test(files_of_other_editors_mean_the_same),
         cmocka_unit_test(mistakes_name_line_key_and_values),
