@@ -1,4 +1,4 @@
-/* See yaml_hint.h. YAML takes a no-break space for a letter, so its own error is often about a later line. */
+/* YAML takes a no-break space for a letter, so its own error is often about a later line. */
 #include "common/base.h"
 #include "common/encoding/yaml_hint.h"
 

@@ -90,7 +90,7 @@ int kube_flag_check(const struct kube_flag *given, struct err *reterr)
 struct conversion {
     struct arena *memory;
     const char *value;
-    const char *current;          /* of our flag */
+    const char *current;          /* our flag's value */
     struct slice default_address; /* only of a listener that can be disabled */
 };
 

@@ -29,6 +29,6 @@ void kube_flags_release(struct kube_flags *k);
 int kube_flag_check(const struct kube_flag *given, struct err *reterr);
 /* The values of a flag that may be repeated, with commas. NULL: it has none. */
 const char *kube_flags_joined(struct kube_flags *k, const char *name);
-void kube_flags_warn(const struct kube_flags *k, struct log *log); /* of each flag whose row has a reason */
+void kube_flags_warn(const struct kube_flags *k, struct log *log); /* logs the reasons of the given flags */
 
 #endif

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# The effects of kube-apiserver's flags for tokens, node ports, tolerations and TLS, and the default StorageClass after a
-# restart. With E2E_APISERVER=real, kube-apiserver must meet the same expectations.
+# The effects of kube-apiserver's flags for tokens, node ports, tolerations and TLS, and the default StorageClass
+# after a restart. With E2E_APISERVER=real, kube-apiserver must meet the same expectations.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/configured.bash
 core=/api/v1/namespaces/default own=https://kubernetes.default.svc

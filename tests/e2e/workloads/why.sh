@@ -73,7 +73,8 @@ kubectl create -f - >/dev/null <<'YAML' || fail "a class and a claim"
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
   spec: {storageClassName: kept, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
 YAML
-pod stores 1m '"tolerations":[{"operator":"Exists"}],"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"data"}}],'
+pod stores 1m '"tolerations":[{"operator":"Exists"}],
+    "volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"data"}}],'
 until_true 20 "the claim" says stores "claim data waits for a volume from the provisioner rancher.io/local-path"
 refuse_output "expired decisions" "No decision" keelson why stores
 
