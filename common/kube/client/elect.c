@@ -17,6 +17,7 @@
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
 #define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
 #define NEXT_SERVER_MS 100
+#define WRITE_ATTEMPTS 4
 /* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
 #define LOST_READS_PER_DOUBLING 6
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
@@ -52,6 +53,7 @@ struct elector {
     char sent_time[TIME_TEXT_MAX]; /* its renewTime */
     bool is_confirmed;    /* the watch has shown it before its response */
     uint64_t called_ms;   /* the start of the call in flight */
+    uint64_t wrote_ms;    /* the duration of the last write */
     uint64_t deadline_ms;
     struct patience reads, writes;
     unsigned lost_reads; /* in a row */
@@ -162,6 +164,14 @@ static struct kube_call new_call(struct elector *e, const struct patience *p,
     return (struct kube_call){.done = done, .data = e, .timeout_ms = patience_ms(p), .gives_up = true, .is_urgent = true};
 }
 
+/* An API server repeats a write when a guard has changed. So writes that stay rather slow get the first doubling early. */
+static uint64_t with_repetitions_ms(struct elector *e, uint64_t took_ms)
+{
+    const uint64_t repeated_ms = WRITE_ATTEMPTS * MIN(took_ms, e->wrote_ms);
+    e->wrote_ms = took_ms;
+    return MAX(took_ms, MIN(repeated_ms, (uint64_t)e->writes.base_ms));
+}
+
 static void call_ended(struct elector *e, struct patience *p, int status)
 {
     const uint64_t took_ms = clock_monotonic_ms(&e->env->clock) - e->called_ms;
@@ -169,7 +179,7 @@ static void call_ended(struct elector *e, struct patience *p, int status)
 
     if (status == 0) {
         e->lost_reads = 0;
-        patience_responded(p, took_ms);
+        patience_responded(p, p == &e->writes ? with_repetitions_ms(e, took_ms) : took_ms);
     } else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) { /* an earlier one is that of a connect */
         if (p == &e->writes || e->lost_reads++ % LOST_READS_PER_DOUBLING == 0)
             patience_expired(p, patience_factor(p));

@@ -249,6 +249,15 @@ static void a_leader_survives_a_sudden_slowdown(void **state)
     assert_true(elector_leads(w.electors[0]));
 }
 
+static void distant_masters_get_a_longer_lease(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.write_ms = 600;
+    run(10000);
+    assert_int_equal(lease_seconds(), 10);
+}
+
 static void a_slow_leader_stops_before_its_successor_starts(void **state)
 {
     (void)state;
@@ -626,6 +635,7 @@ int main(void)
         CASE(connects_get_more_time_until_one_is_quick),
         CASE(a_lease_follows_the_speed_of_writes),
         CASE(a_leader_survives_a_sudden_slowdown),
+        CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
