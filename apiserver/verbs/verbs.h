@@ -51,6 +51,7 @@ int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json
 struct delete_options {
     int64_t grace_seconds; /* -1: not said */
     struct slice uid, resource_version;
+    const struct json *owners; /* OWNER_PRECONDITION; NULL: none */
     bool evicts;   /* an Eviction asks for it: the pod gets the condition DisruptionTarget */
     bool cascades; /* orphanDependents was false: a deletion that is not over is answered 202 */
     enum { PROPAGATE_DEFAULT, PROPAGATE_BACKGROUND, PROPAGATE_FOREGROUND, PROPAGATE_ORPHAN } propagation;

@@ -6,6 +6,7 @@
 #include "common/env/clock.h"
 #include "common/kube/condition.h"
 #include "common/saturate.h"
+#include "common/kube/owner_precondition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -105,6 +106,8 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
     if (is_protected(v))
         return failure_forbidden(f, v->kind, v->name, "this %s may not be deleted", v->kind->singular);
     int code = delete_preconditions(v, old, old_revision, o, f);
+    if (code == 0 && o->owners != NULL && !json_equal(o->owners, owner_precondition_of(d, old)))
+        code = failure_set(f, ERR_CONFLICT, "the owners of %s \"%.*s\" do not match the precondition", v->kind->name, SLICE_ARGS(v->name));
     if (code != 0)
         return code;
     struct json *gone = json_share(d, old);

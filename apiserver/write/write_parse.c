@@ -9,6 +9,7 @@
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
 #include "common/encoding/yaml.h"
+#include "common/kube/owner_precondition.h"
 
 static const struct kind *body_kind(const struct api_request *r)
 {
@@ -178,6 +179,7 @@ static int parse_delete(struct api_request *r)
     w->options.grace_seconds = -1;
     if (request_http(r)->body.size > 0) {
         code = request_body_tree(r, &type_delete_options, &tree);
+        w->options.owners = json_copy(r->doc, json_get(json_get(tree, "preconditions"), OWNER_PRECONDITION));
         if (code == 0 && schema_decode(r->doc, &type_delete_options, tree, NULL, &options, &why) != 0)
             code = failure_from(&r->failure, &why);
     } else {

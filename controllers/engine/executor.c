@@ -13,6 +13,7 @@
 #include "common/crypto/pki_csr.h"
 #include "controllers/engine/executor.h"
 #include "controllers/framework/resource.h"
+#include "common/kube/owner_precondition.h"
 
 #include <stdlib.h>
 
@@ -398,8 +399,8 @@ static void read_grounds(struct action_call *c, const struct grounds *g, const c
     kube_get(c->execution->executor->client, &c->call, path);
 }
 
-/* An object may change faster than a request travels. So the last attempt names only the UID, as Kubernetes' garbage
- * collector does after its first conflict. */
+/* An object may change faster than a request travels. So the last attempt names no version, and a deletion then rests on
+ * the UID and the owners. */
 static void send_for_version(struct action_call *c, struct slice version)
 {
     const struct plan_action *a = action_of(c);
@@ -407,6 +408,8 @@ static void send_for_version(struct action_call *c, struct slice version)
     struct json *conditions = json_get(a->body, a->kind == PLAN_DELETE ? "preconditions" : "metadata");
 
     json_set_str(d, conditions, "uid", a->grounds.judged->uid);
+    if (a->kind == PLAN_DELETE)
+        json_set(d, conditions, OWNER_PRECONDITION, owner_precondition_of(d, object_tree(a->grounds.judged, d)));
     if (c->sent < CONFLICTS_MAX)
         json_set_string(d, conditions, "resourceVersion", version);
     else

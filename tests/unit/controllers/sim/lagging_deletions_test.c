@@ -226,6 +226,25 @@ static void an_object_that_changes_constantly_is_collected(void **state UNUSED)
     assert_kept(CORE "/pods/evicted", false);
 }
 
+static void a_release_counts_at_any_moment_of_constant_change(void **state UNUSED)
+{
+    unsigned released = 0, moments = 0;
+    for (; moments < 100 && released + 2 > moments; moments++) {
+        const char *path = create_owned(&dependents[1], TEXT("busy-%u", moments));
+        run_ms(200);
+        s.http.latency_ms = 40;
+        SEND("DELETE " OWNER, "{}");
+        for (unsigned i = 0; i < moments; i++)
+            (void)tell(&s, TEXT("PATCH %s", path), "{'metadata':{'labels':{'n':'%u'}}}", i);
+
+        const bool is_released = tell(&s, TEXT("PATCH %s", path), "{'metadata':{'ownerReferences':null}}") == 200;
+        run_ms(500);
+        assert_kept(path, is_released);
+        released += is_released;
+    }
+    assert_in_range(released, 1, moments - 1);
+}
+
 static void a_pod_that_left_its_set_stays(void **state UNUSED)
 {
     create_pod("debugged", "web", "");
@@ -469,6 +488,7 @@ int main(void)
         CASE(orphaning_outlasts_a_cache_that_does_not_load),
         CASE(orphaning_is_quick_without_a_lag),
         CASE(an_object_that_changes_constantly_is_collected),
+        CASE(a_release_counts_at_any_moment_of_constant_change),
         CASE(a_pod_that_left_its_set_stays),
         CASE(a_deleted_set_adopts_nothing),
         CASE(a_removed_taint_evicts_nothing),
