@@ -23,7 +23,7 @@ cross=""
 build="gcc g++ make pkg-config dpkg-dev patchelf"
 libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
-libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
+libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
@@ -42,7 +42,7 @@ want="$build $libraries $run"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
-xfsprogs btrfs-progs"
+xfsprogs btrfs-progs python3-h2"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then
@@ -71,6 +71,7 @@ clients() {
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&
+        { [ "$what" != long ] && [ "$what" != bench ] || "$here/deps_ingress.sh"; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         "$here/../tests/released/build.sh" >/dev/null
 }

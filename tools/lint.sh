@@ -59,6 +59,7 @@ home 'libnftnl/' 'common/nft/nft_(batch|rule)\.c'
 home 'libmnl/' '(common/uv/uv_(netfilter|route_changes)|common/nft/nft_batch|netproxy/services/conntrack)\.c'
 home 'nghttp2/' 'common/http/http2/[a-z0-9]+\.c|tests/.*'
 home 'ldns/' 'netproxy/dns/dns_wire\.c'
+home 'pcre2\.h' 'common/kube/ingress_nginx\.c'
 home 're2/' 'common/cel/regex\.cc'
 home 'uv\.h' 'common/uv/[a-z0-9_]+\.[ch]'
 

@@ -6,6 +6,10 @@
 #include "common/ip.h"
 
 #include <ctype.h>
+#include <stdio.h>
+
+#define PCRE2_CODE_UNIT_WIDTH 8
+#include <pcre2.h>
 
 #define VALUE_BYTES_MAX 65536
 #define NUMBER_MAX 1000000000
@@ -133,6 +137,22 @@ static bool begins_group(struct slice rest)
     return !slice_has_prefix(rest, SLICE("(?")) && !slice_has_prefix(rest, SLICE("(*"));
 }
 
+/* HAProxy has the same library. The router repeats the expression (pattern.lua), which doubles its compiled size. */
+static bool compiles(struct slice text)
+{
+    char wrapped[NGINX_REGEX_BYTES_MAX + 128];
+    PCRE2_SIZE offset;
+    int error;
+
+    (void)snprintf(wrapped, sizeof wrapped, "^(?:(?|(?(9)(*F))()()()()()()()()()|(?(9)|(*F))(?s:.*?)(?:%.*s)\\z){2}|)",
+                   SLICE_ARGS(text));
+    pcre2_code *code = pcre2_compile((PCRE2_SPTR)wrapped, PCRE2_ZERO_TERMINATED, PCRE2_CASELESS, &error, &offset, NULL);
+    const bool is_valid = code != NULL;
+
+    pcre2_code_free(code);
+    return is_valid;
+}
+
 bool nginx_is_regex(struct slice text)
 {
     int depth = 0;
@@ -148,7 +168,7 @@ bool nginx_is_regex(struct slice text)
             return false;
         depth += (c == '(') - (c == ')');
     }
-    return depth == 0;
+    return depth == 0 && compiles(text);
 }
 
 static bool is_number(struct slice value) { return nginx_number(value) >= 0; }
@@ -225,7 +245,7 @@ static bool are_failures(struct slice value)
 #define CODE .is_valid = is_redirect_code, .rule = "it must be 301, 302, 303, 307 or 308"
 #define ONLY(words) .choices = (words), .rule = "the supported values are: " words
 #define TUNES(words, why) .choices = (words), .otherwise = INGRESS_ANNOTATION_NEEDLESS, .rule = (why)
-#define STREAMS "HAProxy streams requests and responses"
+#define STREAMS "HAProxy streams responses"
 #define REUSES "HAProxy manages the connections itself"
 #define PATHS .otherwise = INGRESS_ANNOTATION_GUARDS_PATHS
 #define HOSTS .otherwise = INGRESS_ANNOTATION_GUARDS_HOSTS
@@ -277,7 +297,7 @@ static const struct row {
     {"canary-by-header-value", TEXT, PATHS},
     {"canary-weight", NUMBER, .needs = "canary"},
     {"canary-weight-total", NUMBER},
-    {"client-body-buffer-size", TUNES("", STREAMS)},
+    {"client-body-buffer-size", TUNES("", "the first 128 KiB of a buffered body stay in memory")},
     {"connection-proxy-header", TUNES("", REUSES)},
     {"cors-allow-credentials", BOOL},
     {"cors-allow-headers", TOKENS},
@@ -324,7 +344,7 @@ static const struct row {
     {"proxy-read-timeout", TIMEOUT},
     {"proxy-redirect-from", .is_valid = is_location, .rule = "it must be a URL or a regular expression"},
     {"proxy-redirect-to", TEMPLATE},
-    {"proxy-request-buffering", TUNES("off", STREAMS)},
+    {"proxy-request-buffering", ONLY("on off")},
     {"proxy-send-timeout", TIMEOUT},
     {"proxy-ssl-name", .is_valid = is_host, .rule = "it must be a host name", PATHS},
     {"proxy-ssl-secret", OBJECT, PATHS},

@@ -29,7 +29,7 @@ int64_t nginx_seconds(struct slice value); /* -1: it is invalid */
 bool nginx_is_token(struct slice text);    /* a name of a header or cookie */
 bool nginx_is_text(struct slice text);     /* it has no control characters */
 bool nginx_is_template(struct slice text); /* a text whose variables are all known */
-/* A regular expression that stays within a group that is put around it. PCRE2 may still refuse it. */
+/* A regular expression that PCRE2 compiles, and that stays within a group that is put around it. */
 bool nginx_is_regex(struct slice text);
 /* The next item of a comma-separated list, trimmed. It is empty at the end. */
 struct slice nginx_next_item(struct slice *rest);

@@ -32,6 +32,8 @@ static int allow(int ruleset, const struct confine_path *p, struct err *reterr)
         [CONFINE_READ] = ACCESS_READ | LANDLOCK_ACCESS_FS_EXECUTE,
         [CONFINE_DEVICE] = LANDLOCK_ACCESS_FS_READ_FILE | LANDLOCK_ACCESS_FS_WRITE_FILE,
         [CONFINE_SOCKETS] = ACCESS_READ | LANDLOCK_ACCESS_FS_REMOVE_FILE | LANDLOCK_ACCESS_FS_MAKE_SOCK,
+        [CONFINE_FILES] =
+            ACCESS_READ | LANDLOCK_ACCESS_FS_REMOVE_FILE | LANDLOCK_ACCESS_FS_MAKE_REG | LANDLOCK_ACCESS_FS_WRITE_FILE,
     };
     struct landlock_path_beneath_attr rule = {accesses[p->access], open(p->path, O_PATH | O_CLOEXEC)};
     struct stat st;

@@ -13,6 +13,7 @@ enum confine_access {
     CONFINE_READ,    /* read and execute */
     CONFINE_DEVICE,  /* read and write */
     CONFINE_SOCKETS, /* read, remove files, and create Unix sockets */
+    CONFINE_FILES,   /* create, read, write and remove regular files */
 };
 
 struct confine_path {

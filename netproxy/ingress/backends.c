@@ -5,6 +5,7 @@
 #include "common/duration.h"
 #include "common/ip.h"
 #include "netproxy/ingress/backends.h"
+#include "netproxy/ingress/rule_parts.h"
 
 #include <stdlib.h>
 
@@ -51,12 +52,17 @@ static void read_annotations(struct arena *arena, const struct json *service, st
     const struct json *annotations = json_at(service, "metadata.annotations");
     const struct slice protocol = json_string(json_get(annotations, "keelson.io/proxy-protocol"));
     const struct slice timeout = json_string(json_get(annotations, "keelson.io/response-timeout"));
+    const struct slice buffering = json_string(json_get(annotations, "keelson.io/request-buffering"));
     const int64_t seconds = timeout.size == 0 ? 0 : duration_parse_s(timeout.data, TIMEOUT_S_MAX);
     b->proxy_protocol = slice_is(protocol, "v1") ? 1 : slice_is(protocol, "v2") ? 2 : 0;
+    b->streams = slice_is(buffering, "false");
     b->timeout_s = seconds < 0 ? 0 : (unsigned)seconds;
     if (protocol.size > 0 && b->proxy_protocol == 0)
         b->wrong =
             arena_printf(arena, "keelson.io/proxy-protocol: '%.*s' is ignored: use v1 or v2", SLICE_ARGS(protocol));
+    if (buffering.size > 0 && !b->streams && !slice_is(buffering, "true"))
+        b->wrong = arena_printf(arena, "keelson.io/request-buffering: '%.*s' is ignored: use true or false",
+                                SLICE_ARGS(buffering));
     if (timeout.size > 0 && seconds <= 0)
         b->wrong = arena_printf(arena, "keelson.io/response-timeout: '%.*s' is ignored: use a duration from 1s to 24h",
                                 SLICE_ARGS(timeout));
@@ -171,9 +177,26 @@ const struct service_port *backends_find(struct backends *b, const struct view *
 
 /* --- backends --- */
 
+static enum backend_protocol protocol_for(const struct service_port *port, const struct backend_variant *v)
+{
+    return v->protocol != BACKEND_OF_SERVICE ? v->protocol : port->protocol;
+}
+
+static bool is_http2(const struct service_port *port, const struct backend_variant *v)
+{
+    return protocol_for(port, v) == BACKEND_HTTP2 || protocol_for(port, v) == BACKEND_HTTP2_TLS;
+}
+
+/* HAProxy adds streams to a server's open connection even after the server has got another pod's address. It compares
+ * the addresses only for a port that is an offset from the destination's. The PROXY protocol needs the real one. */
+static bool maps_ports(const struct service_port *port, const struct backend_variant *v)
+{
+    return is_http2(port, v) && port->proxy_protocol == 0;
+}
+
 static void put_server_options(const struct service_port *port, const struct backend_variant *v, struct buf *out)
 {
-    const enum backend_protocol protocol = v->protocol != BACKEND_OF_SERVICE ? v->protocol : port->protocol;
+    const enum backend_protocol protocol = protocol_for(port, v);
     const size_t before = out->size;
     buf_append_str(out, "    default-server");
     const size_t empty = out->size;
@@ -210,6 +233,8 @@ static const char *section_of(struct arena *arena, const struct service_port *po
         buf_printf(&out, "    cookie " BACKEND_COOKIE " insert indirect dynamic\n    dynamic-cookie-key %s\n",
                    port->name);
     put_server_options(port, v, &out);
+    if (maps_ports(port, v)) /* HAProxy then demands a port for health checks, although there are none */
+        buf_append_str(&out, "    http-request set-dst-port int(0)\n    default-server port 1\n");
     if (v->connect_ms > 0)
         buf_printf(&out, "    timeout connect %ums\n", v->connect_ms);
     if (response_ms > 0)
@@ -245,6 +270,9 @@ const char *backends_use(struct backends *b, const struct service_port *port, co
     const struct backend wanted = {.name = port->name,
                                    .section = section_of(b->arena, port, v),
                                    .is_tcp = v->protocol == BACKEND_TCP,
+                                   .is_http2 = is_http2(port, v),
+                                   .streams = port->streams || is_http2(port, v),
+                                   .maps_ports = maps_ports(port, v),
                                    .servers = to_cluster ? &port->cluster_server : port->servers,
                                    .server_count = to_cluster ? 1 : port->server_count};
     const bool is_plain =
@@ -263,6 +291,16 @@ const char *backends_use(struct backends *b, const struct service_port *port, co
     one->name = name;
     map_put(&b->by_name, slice_str(name), one);
     return name;
+}
+
+void backends_set_target(const struct backends *b, const char *name, struct json_doc *d, struct json *target)
+{
+    const struct backend *one = map_get(&b->by_name, slice_str(name));
+    ASSERT(one != NULL);
+
+    json_set_str(d, target, "backend", name);
+    rule_flag(d, target, "is_grpc", one->is_http2);
+    rule_flag(d, target, "streams", one->streams);
 }
 
 void backends_release(struct backends *b)

@@ -29,6 +29,7 @@ struct service_port {
     enum backend_protocol protocol;
     unsigned proxy_protocol; /* PROXY protocol version towards the pods; 0: none */
     bool sticky;             /* session affinity */
+    bool streams;            /* its pods get a body of unknown length as it arrives */
     unsigned timeout_s;      /* response timeout; 0: the default */
     const char *wrong;       /* the message about an invalid annotation, or NULL */
     const char **servers;    /* "10.244.1.2:8080" of ready pods; sorted and unique */
@@ -48,7 +49,8 @@ struct backend_variant {
 struct backend {
     const char *name;
     const char *section; /* its lines in the configuration, without the servers */
-    bool is_tcp;
+    bool is_tcp, is_http2, streams;
+    bool maps_ports; /* its servers' ports are written as offsets from 0 */
     const char *const *servers;
     size_t server_count;
 };
@@ -68,6 +70,8 @@ const struct service_port *backends_find(struct backends *b, const struct view *
  * has too many variants, and `*ret_why` says so. */
 const char *backends_use(struct backends *b, const struct service_port *port, const struct backend_variant *variant,
                          const struct json *user, const char **ret_why);
+/* Sets the backend of a router's target, and how that takes bodies. `name` is a result of backends_use. */
+void backends_set_target(const struct backends *b, const char *name, struct json_doc *d, struct json *target);
 void backends_release(struct backends *b);
 
 #endif

@@ -1,7 +1,13 @@
 /* Prints HAProxy's configuration; see config.h. Which backend gets a request is left to the router (router/).
  *
  *   client ──▶ [frontend tls ──▶ a TCP backend, or] frontend requests ──▶ backend
- *                router's own requests, and backend counted ──▶ frontend subrequests ──▶ backend */
+ *
+ * These reach their backend through the frontend `subrequests`:
+ *
+ *   the router's own requests
+ *   backend buffered ──▶ spool ──▶ paced   a body of unknown length, which gets one
+ *   backend counted                        such a body that is streamed, and has a limit
+ *   backend successor                      any other request of a process that a reload has replaced */
 #include "common/base.h"
 
 #include "common/crypto/tls.h"
@@ -12,18 +18,23 @@
 #include "netproxy/ingress/rule_parts.h"
 #include "netproxy/ingress/sites.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
 #define LINE_HOSTS_MAX 128 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB */
 #define HEADERS_MAX 1000
-#define HEADER_OVERHEAD 8  /* the bytes that HAProxy's buffer needs for a header besides its text */
-#define REWRITE_BYTES 4096 /* room for the headers that HAProxy and the rules add */
+#define HEADER_OVERHEAD 8 /* the bytes that HAProxy's buffer needs for a header besides its text */
 
 /* Any local process can see and reach an abstract socket, so only the second half of the secret proves anything. */
 #define SOCKET "abns@keelson-%.32s-"
 #define PROOF(o) ((o)->secret + 32)
+#define UNLIMITED "24d" /* BACKEND_TIMEOUT_MS_MAX */
 #define OWN_NETWORKS "127.0.0.0/8 0.0.0.0/8 169.254.0.0/16 ::1 :: fe80::/10"
 
+/* The part of a buffer that HAProxy reads into. */
+static unsigned read_bytes(const struct config_options *o) { return o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD; }
+
+/* The window and one read of HAProxy together do not fill a buffer (router/relay.lua). */
 static void put_environment(const struct config_options *o, struct buf *out)
 {
     char network[IP_NETWORK_TEXT_MAX];
@@ -31,15 +42,22 @@ static void put_environment(const struct config_options *o, struct buf *out)
                "    setenv KEELSON_HTTPS_PORT %u\n"
                "    setenv KEELSON_SUBREQUESTS " SOCKET "subrequests\n"
                "    setenv KEELSON_SECRET %s\n"
+               "    setenv KEELSON_SPOOL %s/" CONFIG_SPOOL "\n"
+               "    setenv KEELSON_SPOOL_BYTES %" PRIu64 "\n"
+               "    setenv KEELSON_PACED " SOCKET "paced\n"
+               "    setenv KEELSON_WINDOW_BYTES %u\n"
+               "    setenv KEELSON_READ_BYTES %u\n"
                "    setenv KEELSON_PROXIES ,",
-               o->https_port, o->secret, PROOF(o));
+               o->https_port, o->secret, PROOF(o), o->directory, o->buffered_bytes, o->secret, o->header_bytes - 1024,
+               read_bytes(o));
     for (struct slice rest = slice_str(o->proxies); rest.size > 0;)
         if (rule_network(slice_cut(&rest, ' '), network))
             buf_printf(out, "%s,", network);
     buf_printf(out, "\n    lua-load-per-thread %s/" ROUTER_SCRIPT_FILE "\n", o->directory);
 }
 
-/* After a reload, requests in flight, such as WebSockets, are closed after an hour at the latest. */
+/* After a reload, requests in flight, such as WebSockets, are closed after an hour at the latest. A body fills the
+ * buffer up to `maxrewrite`, which must therefore hold all headers that a login service may return. */
 static void put_global(const struct model *m, const struct config_options *o, struct buf *out)
 {
     buf_printf(out,
@@ -48,12 +66,13 @@ static void put_global(const struct model *m, const struct config_options *o, st
                "    hard-stop-after 1h\n"
                "    ssl-default-bind-options ssl-min-ver TLSv1.2\n"
                "    crt-base %s\n"
-               "    default-path origin %s\n" /* for the map and CA files: ca-base would also prefix @system-ca */
+               "    default-path origin %s\n"     /* for the map and CA files: ca-base would also prefix @system-ca */
+               "    tune.lua.service-timeout 0\n" /* it would limit the CPU time of a whole upload */
+               "    tune.h2.initial-window-size 1048576\n" /* an upload sends this much in one round trip */
                "    tune.bufsize %u\n"
-               "    tune.maxrewrite %d\n"
+               "    tune.maxrewrite %u\n"
                "    tune.http.maxhdr %d\n",
-               o->directory, o->directory, o->directory,
-               o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD + REWRITE_BYTES, REWRITE_BYTES, HEADERS_MAX);
+               o->directory, o->directory, o->directory, read_bytes(o) + o->header_bytes, o->header_bytes, HEADERS_MAX);
     put_environment(o, out);
     if (m->clients.size > 0) /* a session that one host's CA has verified could be resumed for another host */
         buf_append_str(out, "    tune.ssl.cachesize 0\n    ssl-default-bind-options no-tls-tickets\n");
@@ -101,12 +120,16 @@ static void put_headers(const struct config_options *o, struct buf *out)
     if (o->proxies[0] != '\0') {
         buf_printf(out, "    acl proxied src %s\n    http-request set-var(txn.proxied) bool(1) if proxied\n",
                    o->proxies);
+        buf_append_str(out, "    http-request del-header x-original-forwarded-host\n"
+                            "    http-request set-header x-original-forwarded-host %[req.fhdr(x-forwarded-host)] "
+                            "if proxied { req.hdr(x-forwarded-host) -m found }\n");
         unless = " unless proxied";
     }
 
     buf_printf(
         out,
-        "    http-request del-header '^(forwarded|x-forwarded-(proto|host|port)|x-original-forwarded-for)$' -m reg%s\n"
+        "    http-request del-header '^(forwarded|x-forwarded-(proto|host|port)|x-original-forwarded-(for|host))$' "
+        "-m reg%s\n"
         "    http-request set-header x-forwarded-for %%[src,regsub(^::ffff:,)]%s\n"
         "    http-request replace-header x-real-ip .* %%[req.hdr(x-forwarded-for)]%s\n",
         unless, unless, unless);
@@ -192,24 +215,57 @@ static const char limits[] = "    acl limited var(txn.limited) -m found\n"
                              "    http-request sc-set-gpt0(2) var(txn.empty_minute) if limited { sc_tracked(2) }\n"
                              "    http-request lua.admit if limited\n";
 
+/* What nginx does to every request and response, as far as no header of the router is involved. */
+static const char like_nginx[] =
+    "    acl nginx var(txn.is_nginx) -m found\n"
+    "    http-request wait-for-body time 60s at-least 1 if nginx { req.hdr(expect) -m found }\n"
+    "    http-request del-header '^(proxy|expect|keep-alive)$' -m reg if nginx\n"
+    "    http-request del-header te if nginx !{ var(txn.is_grpc) -m found }\n"
+    "    http-request del-header connection if nginx !{ req.hdr(upgrade) -m found }\n"
+    "    http-request set-uri %[pathq] if nginx !{ url_beg / } { fc_http_major 1 } { path_beg / }\n"
+    "    http-response del-header '^(server|keep-alive|x-pad|x-accel-(expires|limit-rate|buffering|charset))$' "
+    "-m reg if nginx\n"
+    "    http-after-response set-header date %[date,http_date] if nginx !{ res.hdr(date) -m found }\n"
+    "    http-after-response set-header strict-transport-security \"max-age=31536000; includeSubDomains\" "
+    "if nginx { ssl_fc }\n";
+
 /* In HTTP/2 no header announces a body. A POST is not awaited, because its client may wait for the response first. */
-static const char unsized_bodies[] =
-    "    acl unsized var(txn.body_max) -m found\n"
-    "    http-request wait-for-body time 60s at-least 1 if unsized { fc_http_major 2 } !{ method POST }\n"
-    "    use_backend counted if unsized { req.hdr(transfer-encoding) -m found } || unsized { req.body_len gt 0 } || "
-    "unsized { fc_http_major 2 } { method POST }\n";
+static const char detours[] =
+    "    acl http2 fc_http_major 2\n"
+    "    acl sized req.hdr(content-length) -m found\n"
+    "    acl chunked req.hdr(transfer-encoding) -m found\n"
+    "    acl streams var(txn.streams) -m found\n"
+    "    acl counts var(txn.body_max) -m found\n"
+    "    http-request wait-for-body time 60s at-least 1 if http2 !METH_POST !sized !streams || "
+    "http2 !METH_POST counts\n"
+    "    http-request set-var(txn.unsized) bool(1) if chunked || http2 !sized METH_POST || "
+    "http2 !sized { req.body_len gt 0 }\n"
+    "    use_backend buffered if { var(txn.unsized) -m found } !streams\n"
+    "    use_backend counted if { var(txn.unsized) -m found } counts\n"
+    "    use_backend successor if { var(txn.has_successor) -m found }\n";
 
 /* An internal socket may belong to a newer process, so only the last frontend looks for a spare (slots.h). */
 static const char use_backend[] = "    use_backend %[var(txn.backend),map(" ROUTE_MAP_FILE
                                   ")] if { var(txn.backend),map(" ROUTE_MAP_FILE ") -m found }\n"
                                   "    use_backend %[var(txn.backend)]\n";
 
+/* The router clears the variable when it has made all changes. */
 static const char responses[] =
     "    http-response lua.respond if { var(txn.responds) -m bool }\n"
+    "    http-response return status 502 content-type text/plain "
+    "string \"the response's headers do not fit into the proxy's buffer\" if { var(txn.responds) -m bool }\n"
     "    http-after-response replace-header set-cookie ^" BACKEND_COOKIE "=([^;]*).* "
-    "%[var(txn.cookie_name)]=\\1%[var(txn.cookie_rest)] if { var(txn.cookie_name) -m found }\n"
-    "    http-after-response set-header strict-transport-security \"max-age=31536000; includeSubDomains\" "
-    "if { var(txn.hsts) -m found }\n";
+    "%[var(txn.cookie_name)]=\\1%[var(txn.cookie_rest)] if { var(txn.cookie_name) -m found }\n";
+
+/* HAProxy's HTTP format, with the last backend of a detour. The host and the client behind proxies follow it. */
+static const char access_log[] =
+    "    log-format '%ci:%cp [%tr] %ft %[var(txn.server)] %TR/%Tw/%Tc/%Tr/%Ta %ST %B %CC %CS %tsc %ac/%fc/%bc/%sc/%rc "
+    "%sq/%bq %{+Q}r host=%{+Q,+E}[var(txn.host)] client=%[var(txn.client)]'\n"
+    "    http-request set-log-level silent if { var(txn.silent) -m found }\n"
+    "    http-request set-var-fmt(txn.server) %[var(txn.backend)]/<NOSRV>\n"
+    "    http-after-response set-var-fmt(txn.server) %b/%s unless { be_name buffered counted successor }\n"
+    "    http-after-response set-var(txn.server) res.fhdr(x-keelson-server) if { be_name buffered counted successor }\n"
+    "    http-after-response del-header x-keelson-server\n";
 
 /* A pod may read another name than HAProxy in a host such as "a:80,b". */
 static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
@@ -223,23 +279,31 @@ static void put_frontend(const struct model *m, const struct gateways *g, const 
                         "    http-request set-var(txn.port) dst_port if { var(txn.port) -m str 0 }\n"
                         "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
     put_headers(o, out);
+    if (o->access_log[0] != '\0')
+        buf_append_str(out, "    http-request set-var(txn.client) src,regsub(^::ffff:,)\n");
     buf_append_str(out, "    http-request lua.route\n");
     buf_append_str(out, limits);
     if (o->access_log[0] != '\0')
-        buf_append_str(out, "    http-request set-log-level silent if { var(txn.silent) -m found }\n");
+        buf_append_str(out, access_log);
     buf_append_str(out, "    http-request return status 500 unless { var(txn.backend) -m found }\n"
+                        "    http-request set-pathq %[var(txn.uri)] if { var(txn.uri) -m found }\n"
                         "    http-request wait-for-body time 60s if { var(txn.mirrors) -m found }\n"
                         "    http-request lua.mirror if { var(txn.mirrors) -m found }\n");
-    buf_append_str(out, unsized_bodies);
+    buf_append_str(out, like_nginx);
+    buf_append_str(out, detours);
     buf_append_str(out, use_backend);
     buf_append_str(out, responses);
 }
 
-/* For the processes that this one has replaced; see router/sites.lua. */
-static const char guard_lookups[] =
+/* For the processes that this one has replaced; see router/successor.lua. */
+static const char lookups[] =
     "    http-request return status 200 content-type text/plain string ok "
-    "hdr x-entry %[query,url_dec,map(" GUARD_MAP_FILE ",none)] if { var(txn.backend) -m str guards }\n";
+    "hdr x-entry %[query,url_dec,map(" GUARD_MAP_FILE ",none)] if { var(txn.backend) -m str guards }\n"
+    "    http-request return status 200 content-type text/plain string ok hdr x-entry found "
+    "if { var(txn.backend) -m str backends } { query,nbsrv ge 0 } || "
+    "{ var(txn.backend) -m str backends } { query,map(" ROUTE_MAP_FILE ") -m found }\n";
 
+/* The first frontend has the timeouts for the client. */
 static void put_subrequests(const struct config_options *o, struct buf *out)
 {
     buf_printf(out,
@@ -247,40 +311,91 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    bind " SOCKET "subrequests\n"
                "    bind " SOCKET "counted accept-proxy\n"
                "    no log\n"
+               "    option accept-invalid-http-request\n" /* a target from HTTP/2 may have any byte */
+               "    timeout client " UNLIMITED "\n"
                "    http-request deny unless { req.fhdr(x-keelson-to),field(1,|) -m str %s }\n"
                "    http-request set-var(txn.backend) req.fhdr(x-keelson-to),field(2,|)\n"
                "    http-request set-var(txn.to_host) req.fhdr(x-keelson-to),field(3,|)\n"
                "    http-request set-var(txn.to_port) req.fhdr(x-keelson-to),field(4,|)\n"
                "    http-request set-var(txn.hash) req.fhdr(x-keelson-to),field(5,|),b64dec\n"
+               "    http-request set-var(txn.to_timeout) req.fhdr(x-keelson-to),field(6,|)\n"
                "    http-request del-header x-keelson-to\n"
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
                "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
                o->secret, o->secret, PROOF(o));
-    buf_append_str(out, guard_lookups);
+    if (o->access_log[0] != '\0')
+        buf_append_str(out, "    http-after-response set-header x-keelson-server %b/%s\n");
+    buf_append_str(out, lookups);
     buf_append_str(out, use_backend);
 }
 
 /* --- backends --- */
 
-/* A filter slows every request of its backend, so only bodies of unknown length pass here. The rule's backend has
- * the timeouts. Over HTTP/2, HAProxy may end an aborted body as if it were complete. So only gRPC backends use that,
- * whose messages have their own lengths. */
-static void put_counted(const struct config_options *o, struct buf *out)
+/* The rule's backend has the timeouts. */
+static void put_detour(const struct config_options *o, const char *name, struct buf *out)
 {
-    buf_printf(
-        out,
-        "backend counted\n"
-        "    filter lua.count\n"
-        "    timeout server %ums\n"
-        "    retry-on conn-failure\n"
-        "    http-request set-header x-keelson-to "
-        "%s|%%[var(txn.backend)]|%%[var(txn.to_host)]|%%[var(txn.to_port)]|%%[var(txn.hash),base64]\n"
-        "    http-error status 400 content-type text/plain string \"the request's body is too large or invalid\"\n"
-        "    http-after-response set-status 413 if { var(txn.too_large) -m found }\n"
-        "    use-server grpc if { var(txn.is_grpc) -m found }\n"
-        "    server inner " SOCKET "counted send-proxy-v2\n"
-        "    server grpc " SOCKET "counted send-proxy-v2 proto h2 weight 0\n",
-        BACKEND_TIMEOUT_MS_MAX, PROOF(o), o->secret, o->secret);
+    buf_printf(out,
+               "backend %s\n"
+               "    timeout server " UNLIMITED "\n"
+               "    timeout tunnel " UNLIMITED "\n"
+               "    retry-on conn-failure\n"
+               "    http-request set-header x-keelson-to %s|%%[var(txn.backend)]|%%[var(txn.to_host)]|"
+               "%%[var(txn.to_port)]|%%[var(txn.hash),base64]|%%[var(txn.to_timeout)]|%%[var(txn.body_max)]\n",
+               name, PROOF(o));
+}
+
+/* Over HTTP/2, HAProxy may end an aborted body as if it were complete. So only gRPC backends use that, whose messages
+ * have their own lengths. No connection is reused, because the process at its end may have been replaced. */
+static void put_inner_servers(const struct config_options *o, struct buf *out)
+{
+    buf_printf(out,
+               "    use-server grpc if { var(txn.is_grpc) -m found }\n"
+               "    server inner " SOCKET "counted send-proxy-v2\n"
+               "    server grpc " SOCKET "counted send-proxy-v2 proto h2 weight 0 max-reuse 0\n"
+               "    option http-server-close\n",
+               o->secret, o->secret);
+}
+
+/* A filter slows every request of its proxy, so only bodies of unknown length pass one. */
+static void put_detours(const struct config_options *o, struct buf *out)
+{
+    put_detour(o, "successor", out);
+    put_inner_servers(o, out);
+
+    put_detour(o, "counted", out);
+    buf_append_str(
+        out, "    filter lua.count\n"
+             "    http-error status 400 content-type text/plain string \"the request's body is too large or invalid\"\n"
+             "    http-after-response set-status 413 if { var(txn.too_large) -m found }\n");
+    put_inner_servers(o, out);
+
+    put_detour(o, "buffered", out);
+    buf_printf(out,
+               "    option http-server-close\n"
+               "    http-request wait-for-body time 60s at-least 1 if { req.hdr(expect) -m found }\n"
+               "    http-request del-header upgrade\n" /* the service relays no tunnel */
+               "    server spool " SOCKET "spool send-proxy\n",
+               o->secret);
+}
+
+/* See router/buffering.lua and router/relay.lua. */
+static void put_spool(const struct config_options *o, struct buf *out)
+{
+    buf_printf(out,
+               "listen spool\n"
+               "    bind " SOCKET "spool\n"
+               "    timeout client " UNLIMITED "\n"
+               "    timeout server " UNLIMITED "\n"
+               "    filter lua.release\n"
+               "    tcp-request content use-service lua.buffer\n"
+               "listen paced\n"
+               "    bind " SOCKET "paced\n"
+               "    timeout client " UNLIMITED "\n"
+               "    timeout server " UNLIMITED "\n"
+               "    timeout server-fin 1s\n"
+               "    filter lua.pace\n"
+               "    server inner " SOCKET "counted\n",
+               o->secret, o->secret, o->secret);
 }
 
 /* The address is checked after the name is resolved, so no name can lead to this node's own services. */
@@ -299,6 +414,7 @@ static void put_outside(struct buf *out)
             "    http-request return status 502 if { var(txn.to_ip) -m ip " OWN_NETWORKS " }\n"
             "    http-request set-dst var(txn.to_ip)\n"
             "    http-request set-dst-port var(txn.to_port)\n"
+            "    http-request set-timeout server var(txn.to_timeout) if { var(txn.to_timeout) -m int gt 0 }\n"
             "    server any 0.0.0.0:0%s\n",
             backends[i][0], backends[i][1]);
 }
@@ -368,7 +484,7 @@ void config_main(const struct model *m, const struct gateways *g, const struct c
                    o->metrics);
     put_frontend(m, g, o, out);
     put_subrequests(o, out);
-    put_counted(o, out);
+    put_detours(o, out);
     buf_append_str(out, "backend unavailable\n"
                         "backend limits\n"
                         "    stick-table type string len 80 size 100k expire 1h store gpt0,conn_cur\n");
@@ -378,6 +494,7 @@ void config_main(const struct model *m, const struct gateways *g, const struct c
     if (slots != NULL)
         slots_print_spares(slots, out);
     put_passthrough(m, g, o, out);
+    put_spool(o, out);
     put_backends(m, slots, true, out);
 }
 
@@ -388,13 +505,26 @@ static const struct client_check *client_of(const struct model *m, const struct 
     return use->door != 0 || m->clients.size == 0 ? NULL : map_get(&m->clients, slice_str(host + (host[0] == '*')));
 }
 
+static const struct wildcard_exceptions *exceptions_of(const struct model *m, unsigned door, const char *host)
+{
+    return door != 0 ? NULL : map_get(&m->exceptions, slice_str(host + (host[0] == '*')));
+}
+
+static void put_exceptions(const struct wildcard_exceptions *list, struct buf *out)
+{
+    for (size_t i = 0; list != NULL && i < list->count; i++)
+        buf_printf(out, " !%s", list->hosts[i]);
+}
+
 static void put_use(const struct model *m, const struct certificate_use *use, struct map *covered, struct buf *out)
 {
     size_t in_line = 0;
     for (size_t i = 0; i < use->host_count; i++) {
         const char *host = use->hosts[i];
         const struct client_check *client = client_of(m, use, host);
-        if (client != NULL || in_line % LINE_HOSTS_MAX == 0) {
+        const struct wildcard_exceptions *exceptions = exceptions_of(m, use->door, host);
+        const bool is_alone = client != NULL || exceptions != NULL;
+        if (is_alone || in_line % LINE_HOSTS_MAX == 0) {
             buf_append_char(out, '\n');
             config_certificate_name(slice_str(use->secret), out);
         }
@@ -403,7 +533,8 @@ static void put_use(const struct model *m, const struct certificate_use *use, st
             map_put(covered, slice_str(host + (host[0] == '*')), out);
         }
         buf_printf(out, " %s", host);
-        in_line = client != NULL ? 0 : in_line + 1;
+        put_exceptions(exceptions, out);
+        in_line = is_alone ? 0 : in_line + 1;
     }
 }
 
@@ -424,9 +555,11 @@ static void put_certificates(const struct model *m, unsigned door, struct buf *o
         if (m->certificates[i].door == door)
             put_use(m, &m->certificates[i], &covered, out);
     for (size_t at = 0; door == 0 && (e = map_next(&m->clients, &at)) != NULL;)
-        if (map_get(&covered, map_key(e)) == NULL)
+        if (map_get(&covered, map_key(e)) == NULL) {
             buf_printf(out, "\n" CONFIG_DEFAULT_CERTIFICATE " [%s] %s%s",
                        ((const struct client_check *)e->value)->options, e->key[0] == '.' ? "*" : "", e->key);
+            put_exceptions(exceptions_of(m, door, e->key), out);
+        }
     buf_append_char(out, '\n');
     map_release(&covered);
 }

@@ -13,6 +13,7 @@ struct config_options {
     const char *address;   /* to listen on: "0.0.0.0" */
     unsigned http_port, https_port;
     unsigned header_bytes;      /* the limit for the headers of a request or response */
+    uint64_t buffered_bytes;    /* the limit for all bodies that wait for their end */
     const char *user;           /* the user that HAProxy switches to, or NULL */
     const char *chroot;         /* its root directory as that user; NULL: no chroot */
     const char *proxies;        /* "10.0.0.0/8 192.0.2.1": their X-Forwarded- headers are trusted; "": none */
@@ -24,6 +25,7 @@ struct config_options {
 
 #define CONFIG_MAIN "haproxy.cfg"
 #define CONFIG_SOCKET "admin.sock"
+#define CONFIG_SPOOL "spool" /* the directory in which a confined HAProxy may write files */
 #define CONFIG_DEFAULT_CERTIFICATE "default.pem"
 
 /* Appends the main file. Without `slots` it lacks the backends of Services, which can change without a reload. */

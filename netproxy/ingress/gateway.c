@@ -330,11 +330,10 @@ void gateways_make(const struct gateway_input *in, struct model *m, struct gatew
         listeners_add_class(&w, in->of[GATEWAY_CLASSES].all[i]);
     for (size_t i = 0; gateways[i] != NULL; i++)
         listeners_add(&w, gateways[i]);
-    if (routes->route != NULL)
-        add_by_age(&w, gateways, routes);
+    add_by_age(&w, gateways, routes);
     listeners_finish(&w);
     policies_finish(&w);
-    model_settle_certificates(m);
+    model_settle_tls(m);
     if (ret->match_count > 0)
         qsort(ret->matches, ret->match_count, sizeof *ret->matches, by_precedence);
     struct map *const maps[] = {&w.listeners, &w.grants, &w.policies, &w.doors};

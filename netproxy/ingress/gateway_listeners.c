@@ -89,8 +89,7 @@ static const char *use_certificate(struct gateway_work *w, const struct listener
         if (model_is_host(name))
             use.hosts[use.host_count++] = arena_strdup(&m->arena, name);
     }
-    m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);
-    m->certificates[m->certificate_count++] = use;
+    model_add_use(m, use);
     return NULL;
 }
 

@@ -78,7 +78,7 @@ static int read_targets(struct attached *a, const struct route_context *c, const
         const char *backend = backend_of(a, i.value, *v);
         struct json *target = backend == NULL ? failing_target(a) : json_new_object(c->d);
         if (backend != NULL)
-            json_set_str(c->d, target, "backend", backend);
+            backends_set_target(&a->work->model->backends, backend, c->d, target);
         rule_number(c->d, target, "weight", json_size(references) > 1 ? weight : 0);
         rv = route_filters(c, json_get(i.value, "filters"), target, &responds, reterr);
         json_append(targets, target);

@@ -3,9 +3,12 @@
 
 #include "netproxy/ingress/host_owners.h"
 
+#include "common/kube/ingress_nginx.h"
+
 #include <stdio.h>
 
 #define PATTERN_BYTES 256
+#define SHARES_BYTES_MAX 1024
 
 static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
 
@@ -30,20 +33,65 @@ static const struct host_owner *wider_owner(const struct host_owners *o, struct 
     return owner;
 }
 
+const struct host_owner *host_owners_find(const struct host_owners *o, struct slice pattern)
+{
+    const struct host_owner *equal = map_get(&o->by_pattern, pattern);
+    return equal != NULL ? equal : wider_owner(o, pattern);
+}
+
+/* Each host of the owner has a copy of the list, so a long one admits no namespace. */
+static struct slice shares_of(const struct host_owner *owner)
+{
+    const struct json *annotations = json_at(owner->object, "metadata.annotations");
+    const struct slice list = json_string(json_get(annotations, OWNER_SHARES_ANNOTATION));
+    return list.size == 0 || list.size > SHARES_BYTES_MAX ? SLICE("") : slice_trim(list);
+}
+
+bool host_owner_admits(const struct host_owner *owner, const struct json *object)
+{
+    if (same_namespace(owner->object, object))
+        return true;
+
+    struct slice rest = shares_of(owner);
+    if (slice_is(rest, "*"))
+        return true;
+    for (struct slice item; (item = nginx_next_item(&rest)).size > 0;)
+        if (slice_equal(item, namespace_of(object)))
+            return true;
+    return false;
+}
+
+const char *host_owner_tenants(const struct host_owner *owner, struct arena *arena)
+{
+    struct slice rest = shares_of(owner);
+    struct buf text = {0};
+    if (slice_is(rest, "*"))
+        return OWNER_NONE;
+
+    buf_printf(&text, OWNER_NAMESPACE, SLICE_ARGS(namespace_of(owner->object)));
+    for (struct slice item; (item = nginx_next_item(&rest)).size > 0;)
+        buf_printf(&text, "%.*s/", SLICE_ARGS(item));
+
+    const char *tenants = arena_strdup(arena, buf_slice(&text));
+    buf_release(&text);
+    return tenants;
+}
+
 /* Ingresses divide a host among themselves by paths, and a listener without routes serves no request. */
-static bool yields(const struct host_owner *claimant, const struct host_owner *owner)
+static bool yields(const struct host_owners *o, const struct host_owner *claimant, const struct host_owner *owner)
 {
     if (same_namespace(claimant->object, owner->object) || same_namespace(claimant->gateway, owner->gateway))
         return false;
+    if (o->is_exclusive && claimant->kind == OWNER_INGRESS && owner->kind == OWNER_INGRESS)
+        return !host_owner_admits(owner, claimant->object);
     return claimant->kind != OWNER_INGRESS || owner->kind == OWNER_ROUTE;
 }
 
 const struct host_owner *host_owners_check(const struct host_owners *o, struct slice pattern,
                                            struct host_owner claimant)
 {
-    const struct host_owner *equal = map_get(&o->by_pattern, pattern);
-    const struct host_owner *owner = equal != NULL ? equal : wider_owner(o, pattern);
-    return owner != NULL && yields(&claimant, owner) ? owner : NULL;
+    const struct host_owner *owner = host_owners_find(o, pattern);
+    return owner != NULL && yields(o, &claimant, owner) ? owner : NULL;
 }
 
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)

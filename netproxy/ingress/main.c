@@ -19,7 +19,7 @@ struct process {
         *proxies;
     const char *proxy_protocol, *access_log, *metrics_address;
     int64_t http_port, https_port;
-    uint64_t header_bytes;
+    uint64_t header_bytes, buffered_bytes;
     bool confine;
 };
 
@@ -118,6 +118,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
                        .http_port = (unsigned)me->http_port,
                        .https_port = (unsigned)me->https_port,
                        .header_bytes = (unsigned)me->header_bytes,
+                       .buffered_bytes = me->buffered_bytes,
                        .user = geteuid() == 0 && me->user[0] != '\0' ? me->user : NULL,
                        .chroot = me->chroot[0] != '\0' ? me->chroot : NULL,
                        .proxies = proxies,
@@ -151,6 +152,7 @@ int main(int argc, char **argv)
                          .metrics_address = "",
                          .http_port = 80,
                          .https_port = 443,
+                         .buffered_bytes = UINT64_C(8) << 30,
                          .header_bytes = 32768};
     const struct flag flags[] = {
         {"node-name", FLAG_TEXT, &me.node_name, "name of this node", 0, NULL},
@@ -158,6 +160,8 @@ int main(int argc, char **argv)
         {"address", FLAG_TEXT, &me.address, "IP address on which HAProxy listens", 0, NULL},
         {"http-port", FLAG_INT, &me.http_port, "port on which HAProxy serves HTTP", 0, NULL},
         {"https-port", FLAG_INT, &me.https_port, "port on which HAProxy serves HTTPS", 0, NULL},
+        {"max-buffered-bytes", FLAG_SIZE, &me.buffered_bytes,
+         "disk space for uploads without Content-Length; one namespace may use half of it", 0, NULL},
         {"max-header-bytes", FLAG_SIZE, &me.header_bytes, "limit for the headers of one request or response", 0, NULL},
         {"default-certificate", FLAG_TEXT, &me.certificate,
          "NAMESPACE/NAME of the TLS Secret for hosts without their own; if empty, a self-signed certificate is used", 0,

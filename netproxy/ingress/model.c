@@ -140,6 +140,37 @@ const char *model_name_of(struct work *w, const struct json *object)
                         SLICE_ARGS(json_string_at(object, "metadata.name")));
 }
 
+struct slice model_tenant_key(struct model *m, struct slice host, const struct json *object)
+{
+    const struct slice namespace = json_string_at(object, "metadata.namespace");
+    return slice_str(arena_printf(&m->arena, "%.*s %.*s", SLICE_ARGS(host), SLICE_ARGS(namespace)));
+}
+
+/* All namespaces share the rules without a host. */
+const struct host_owner *model_barred_by(const struct model *m, const char *host, const struct json *ingress)
+{
+    if (m->claims == NULL || host[0] == '\0')
+        return NULL;
+
+    const struct host_owner *owner = host_owners_find(m->claims, slice_str(host));
+    return owner == NULL || host_owner_admits(owner, ingress) ? NULL : owner;
+}
+
+void model_report_barred(struct work *w, const struct annotated *a, const char *host)
+{
+    struct model *m = w->out;
+    const struct host_owner *owner = model_barred_by(m, host, a->ingress);
+    if (owner == NULL)
+        return;
+
+    model_problem(
+        m, a->ingress, "Taken",
+        arena_printf(&m->arena,
+                     "%s%s is not served: it belongs to the older %s, whose annotation " OWNER_SHARES_ANNOTATION
+                     " does not list this namespace",
+                     host[0] == '.' ? "*" : "", host, host_owner_name(owner, &m->arena)));
+}
+
 static struct slice note_key(enum host_note note, const char *host, const struct json *within, struct buf *out)
 {
     buf_append_char(out, (char)('0' + note));
@@ -157,7 +188,7 @@ const struct annotated *model_noted(struct work *w, enum host_note note, const c
 
 void model_note(struct work *w, enum host_note note, const char *host, const struct annotated *a)
 {
-    if (model_noted(w, note, host, NULL) == NULL)
+    if (model_barred_by(w->out, host, a->ingress) == NULL && model_noted(w, note, host, NULL) == NULL)
         map_put(&w->notes, buf_slice(&w->key), (void *)(uintptr_t)a);
     if (note != NOTE_USED && model_noted(w, note, host, a->ingress) == NULL)
         map_put(&w->notes, buf_slice(&w->key), (void *)(uintptr_t)a);
@@ -266,6 +297,9 @@ static void add_ingresses(struct work *w)
             model_add_certificates(w, all[i].ingress);
     }
     for (size_t i = 0; i < count; i++)
+        if (!all[i].is_omitted)
+            model_add_implied_certificates(w, &all[i]);
+    for (size_t i = 0; i < count; i++)
         if (all[i].is_canary && !all[i].is_omitted)
             nginx_add_canary(w, &all[i]);
     nginx_add_hosts(w, all, count);
@@ -274,7 +308,7 @@ static void add_ingresses(struct work *w)
 
 static void work_release(struct work *w)
 {
-    struct map *const maps[] = {&w->taken, &w->mains, &w->secrets, &w->secure, &w->notes, &w->patterns};
+    struct map *const maps[] = {&w->taken, &w->mains, &w->secrets, &w->notes, &w->patterns};
     for (size_t i = 0; i < ARRAY_LEN(maps); i++)
         map_release(maps[i]);
     MAP_RELEASE_WITH(&w->hashing_us.claims, fair_leave);
@@ -326,7 +360,7 @@ static struct annotated read_for_orphans(struct work *w, struct work *trial, con
     return a;
 }
 
-static void keep_orphan(struct model *m, const struct route *r)
+void model_keep_orphan(struct model *m, const struct route *r)
 {
     m->orphans = model_grown(m->orphans, m->orphan_count, sizeof *m->orphans);
     m->orphans[m->orphan_count++] = (struct route){.sort = r->sort,
@@ -361,7 +395,7 @@ static void add_orphans_of(struct work *w, struct tenant *t)
     nginx_add_hosts(&trial, all, count);
 
     for (size_t i = 0; i < scratch.route_count; i++)
-        keep_orphan(w->out, &scratch.routes[i]);
+        model_keep_orphan(w->out, &scratch.routes[i]);
     work_release(&trial);
     model_release(&scratch);
 }
@@ -400,23 +434,93 @@ static void add_orphans(struct work *w)
 
 /* --- all --- */
 
+static void begin(struct work *w)
+{
+    const struct model_input *in = w->in;
+    struct model *m = w->out;
+
+    *m = (struct model){.doc = json_doc_new(), .claims = in->claims};
+    m->backends.arena = m->owners.arena = &m->arena;
+
+    for (size_t i = 0; i < in->ingress_count; i++)
+        if (is_our_class(find_class(w, in->ingresses[i])) &&
+            json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
+            m->served = model_grown(m->served, m->served_count, sizeof *m->served);
+            m->served[m->served_count++] = in->ingresses[i];
+        }
+    if (m->served_count > 0)
+        qsort(m->served, m->served_count, sizeof *m->served, model_by_age);
+}
+
+static bool isolates_hosts(const struct model_input *in)
+{
+    for (size_t i = 0; i < in->class_count; i++) {
+        const struct json *value =
+            json_get(json_at(in->classes[i], "metadata.annotations"), INGRESS_ISOLATES_ANNOTATION);
+        if (is_our_class(in->classes[i]) && slice_is(json_string(value), "true"))
+            return true;
+    }
+    return false;
+}
+
+static void add_claim(struct work *w, const struct json *ingress, struct slice host)
+{
+    struct model *m = w->out;
+    if (!model_is_host(host))
+        return;
+
+    m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
+    m->routes[m->route_count++] = (struct route){.host = model_host_pattern(w, host), .ingress = ingress};
+}
+
+static void add_claims(struct work *w, const struct json *ingress)
+{
+    const struct annotated a = {.ingress = ingress, .values = nginx_values(w->out->doc, ingress)};
+    struct slice aliases = annotation(&a, "server-alias");
+
+    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);) {
+        const struct slice host = json_string_at(rule.value, "host");
+        add_claim(w, ingress, host);
+        if (host.size > 0 && annotation_is_on(&a, "from-to-www-redirect", false))
+            add_claim(w, ingress, nginx_www_twin(&w->out->arena, host));
+    }
+    for (struct slice alias; (alias = nginx_next_item(&aliases)).size > 0;)
+        add_claim(w, ingress, json_string(rule_lower(w->out->doc, alias)));
+}
+
+bool model_make_claims(const struct model_input *in, struct model *ret)
+{
+    struct work w = {.in = in, .out = ret};
+    *ret = (struct model){.doc = NULL};
+    if (!isolates_hosts(in))
+        return false;
+
+    begin(&w);
+    ret->owners.is_exclusive = true;
+    for (size_t i = 0; i < ret->served_count; i++)
+        add_claims(&w, ret->served[i]);
+    return true;
+}
+
+/* An Ingress keeps its host even if none of its paths is served. */
+static void adopt_claims(struct model *m)
+{
+    struct map_entry *e;
+    for (size_t at = 0; m->claims != NULL && (e = map_next(&m->claims->by_pattern, &at)) != NULL;)
+        if (map_key(e).size > 0)
+            map_put(&m->owners.by_pattern, map_key(e), e->value);
+}
+
 void model_make(const struct model_input *in, struct model *ret)
 {
     struct work w = {.in = in, .out = ret, .hashing_us.pool.capacity = HASHING_US_MAX};
-    *ret = (struct model){.doc = json_doc_new()};
-    ret->backends.arena = ret->owners.arena = &ret->arena;
+
+    begin(&w);
     for (size_t i = 0; i < in->class_count; i++)
         if (is_our_class(in->classes[i]) && json_at(in->classes[i], "spec.parameters") != NULL)
             model_problem(ret, in->classes[i], "NotSupported",
                           "spec.parameters has no effect: this controller takes no parameters");
-    for (size_t i = 0; i < in->ingress_count; i++)
-        if (is_our_class(find_class(&w, in->ingresses[i])) &&
-            json_at(in->ingresses[i], "metadata.deletionTimestamp") == NULL) {
-            ret->served = model_grown(ret->served, ret->served_count, sizeof *ret->served);
-            ret->served[ret->served_count++] = in->ingresses[i];
-        }
-    if (ret->served_count > 0)
-        qsort(ret->served, ret->served_count, sizeof *ret->served, model_by_age);
+    adopt_claims(ret);
     add_ingresses(&w);
     add_orphans(&w);
     work_release(&w);
@@ -427,13 +531,16 @@ void model_release(struct model *m)
     mem_free(m->routes);
     mem_free(m->orphans);
     mem_free(m->certificates);
-    mem_free(m->secure);
     mem_free(m->served);
     mem_free(m->problems);
     backends_release(&m->backends);
     route_map_release(&m->table);
     route_map_release(&m->guards);
     json_doc_free(m->doc);
+    map_release(&m->tls_hosts);
+    map_release(&m->secure);
+    map_release(&m->plain);
+    map_release(&m->exceptions);
     map_release(&m->clients);
     map_release(&m->files);
     map_release(&m->passwords);

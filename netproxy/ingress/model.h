@@ -9,10 +9,13 @@
 #include "common/fair_share.h"
 #include "common/mem.h"
 #include "netproxy/ingress/backends.h"
+#include "netproxy/ingress/certificates.h"
 #include "netproxy/ingress/host_owners.h"
 #include "netproxy/ingress/route_map.h"
 
 #define INGRESS_CONTROLLER "keelson.io/ingress" /* spec.controller of our IngressClasses */
+/* With this annotation set to "true" on one of them, each host belongs to one namespace. */
+#define INGRESS_ISOLATES_ANNOTATION "keelson.io/isolate-hosts"
 #define INGRESS_PATH_BYTES_MAX 8192
 #define INGRESS_PATTERNS_MAX 1000 /* regular expressions of one namespace for one host */
 
@@ -67,6 +70,13 @@ struct certificate_use {
     bool is_default;           /* it is the default at that door */
 };
 
+/* The hosts of a domain that do not get its wildcard's certificate. */
+struct wildcard_exceptions {
+    const char **hosts;
+    size_t count, capacity, bytes;
+    bool is_full;
+};
+
 struct problem {
     const struct json *object; /* an Ingress, an IngressClass, a Gateway or a route */
     const char *reason, *message;
@@ -79,7 +89,9 @@ struct model_input {
     /* UID → reason, for the objects to omit; may be NULL. Their guarded paths are closed. An empty reason omits those
      * too, for a configuration that is only checked. */
     const struct map *excluded;
-    const struct json *addresses; /* this controller writes them into the status of Ingresses; may be NULL */
+    const struct json *addresses;            /* this controller writes them into the status of Ingresses; may be NULL */
+    const struct certificates *certificates; /* for their names; may be NULL */
+    const struct host_owners *claims;        /* see model_make_claims; NULL: namespaces share hosts */
 };
 
 struct model {
@@ -87,18 +99,21 @@ struct model {
     struct json_doc *doc;           /* holds the actions */
     struct route_map table, guards; /* sites_make completes them */
     struct backends backends;
-    struct host_owners owners; /* gateways_make fills it */
-    struct route *routes;      /* unique by sort, host and path, except those that are taken */
-    struct route *orphans;     /* the guarded paths of Ingresses that have lost their class */
+    struct host_owners owners;        /* gateways_make fills it */
+    const struct host_owners *claims; /* those of the input */
+    struct route *routes;             /* unique by sort, host and path, except those that are taken */
+    struct route *orphans; /* the guarded paths of Ingresses that have lost their class, or lack their host */
     struct certificate_use *certificates;
-    const char **secure;        /* hosts, as in routes, that redirect HTTP to HTTPS */
     const struct json **served; /* the Ingresses of this controller */
     struct problem *problems;
-    size_t route_count, orphan_count, certificate_count, secure_count, served_count, problem_count;
-    struct map clients;   /* host, as in routes → const struct client_check * */
-    struct map files;     /* name → const char *: CAs, and certificates for backends */
-    struct map passwords; /* user name in HAProxy's list → const char *, a hash of crypt(3) */
-    bool reaches_outside; /* a rule has a name or an address that is not a Service's */
+    size_t route_count, orphan_count, certificate_count, served_count, problem_count;
+    struct map tls_hosts;     /* "host namespace" → the oldest Ingress that asks for a redirect to HTTPS */
+    struct map secure, plain; /* hosts, as in routes, that have that redirect; those that lack their wildcard's */
+    struct map exceptions;    /* ".example.com" → struct wildcard_exceptions * */
+    struct map clients;       /* host, as in routes → const struct client_check * */
+    struct map files;         /* name → const char *: CAs, and certificates for backends */
+    struct map passwords;     /* user name in HAProxy's list → const char *, a hash of crypt(3) */
+    bool reaches_outside;     /* a rule has a name or an address that is not a Service's */
 };
 
 /* A limited resource, of which a namespace may have as much as is still free. Zeroed but for the pool's capacity. */
@@ -109,10 +124,14 @@ struct shares {
 
 /* `*ret` borrows from the input's objects. Release it. */
 void model_make(const struct model_input *in, struct model *ret);
+/* False: no class isolates hosts. Otherwise `*ret` has an empty route for each host that an Ingress names. After
+ * gateways_make, its owners are the `claims` for model_make. Release it in both cases. */
+bool model_make_claims(const struct model_input *in, struct model *ret);
 void model_release(struct model *m);
 
-/* Removes each certificate's hosts for which an older object of another namespace has one. */
-void model_settle_certificates(struct model *m);
+void model_add_use(struct model *m, struct certificate_use use);
+/* Gives each host the certificate and the redirect of one namespace. The owners must be complete. */
+void model_settle_tls(struct model *m);
 /* The path, namespace and guard of a route, as the router reads them in a rule and in the table of guards. */
 struct json *model_rule_of(struct model *m, const struct route *r);
 void model_problem(struct model *m, const struct json *object, const char *reason, const char *message);

@@ -28,10 +28,9 @@ enum host_note { NOTE_USED, NOTE_REFUSED, NOTE_GUARDED, NOTE_PATTERNS, NOTE_CLIE
 struct work {
     const struct model_input *in;
     struct model *out;
-    struct map taken;   /* "sort host path" → size_t *, its index in the routes */
-    struct map mains;   /* "namespace host type path" → struct main_route *, for canaries */
-    struct map secrets; /* host of a certificate → "namespace/name" of its Secret */
-    struct map secure;
+    struct map taken;    /* "sort host path" → size_t *, its index in the routes */
+    struct map mains;    /* "namespace host type path" → struct main_route *, for canaries */
+    struct map secrets;  /* "host namespace" → "namespace/name" of its Secret */
     struct map notes;    /* "note host" and "note host namespace" → the oldest struct annotated * */
     struct map patterns; /* "host namespace" → their count */
     struct buf key;      /* the last one of `notes` */
@@ -58,6 +57,11 @@ static inline bool annotation_is_on(const struct annotated *a, const char *name,
 bool model_same_namespace(const struct json *a, const struct json *b);
 const char *model_name_of(struct work *w, const struct json *object); /* "shop/web" */
 const char *model_host_pattern(struct work *w, struct slice host);    /* "*.example.com" → ".example.com" */
+struct slice model_tenant_key(struct model *m, struct slice host, const struct json *object); /* "host namespace" */
+/* The owner that keeps the Ingress from the host, or NULL. */
+const struct host_owner *model_barred_by(const struct model *m, const char *host, const struct json *ingress);
+void model_report_barred(struct work *w, const struct annotated *a, const char *host); /* if it is */
+void model_keep_orphan(struct model *m, const struct route *r);
 bool model_host_is_usable(struct work *w, const struct json *ingress, struct slice host);
 /* The oldest Ingress that has set the note for the host: in the namespace of `within`, or in any if that is NULL. */
 const struct annotated *model_noted(struct work *w, enum host_note note, const char *host, const struct json *within);
@@ -71,6 +75,8 @@ struct slice model_main_key(struct work *w, const struct json *ingress, const ch
 
 /* model_tls.c */
 void model_add_certificates(struct work *w, const struct json *ingress);
+void model_add_implied_certificates(struct work *w, const struct annotated *a); /* after those of all Ingresses */
+struct certificate_use model_use_for(struct model *m, const struct json *object, const char *secret, struct slice host);
 void model_add_alias_certificate(struct work *w, const struct json *ingress, struct slice host, struct slice alias);
 void model_settle_clients(struct work *w);
 
@@ -96,5 +102,6 @@ const struct service_port *nginx_cluster_port(struct work *w, struct slice host,
 /* nginx_hosts.c: these run when all other Ingresses have their routes. */
 void nginx_add_canary(struct work *w, const struct annotated *a);
 void nginx_add_hosts(struct work *w, const struct annotated *all, size_t count);
+struct slice nginx_www_twin(struct arena *arena, struct slice host); /* the host with or without "www." */
 
 #endif

@@ -15,6 +15,13 @@ struct place {
     bool has_patterns; /* another Ingress makes them regular expressions */
 };
 
+/* Whether another namespace had the host first. */
+static bool is_guest(struct work *w, const struct place *at)
+{
+    const struct annotated *first = model_noted(w, NOTE_USED, at->host, NULL);
+    return first == NULL || !model_same_namespace(first->ingress, at->of->ingress);
+}
+
 static bool place_is_guarded(const struct place *at)
 {
     return at->of->access != NULL || at->client != NULL || at->closed_status != 0;
@@ -32,7 +39,8 @@ struct json *model_rule_of(struct model *m, const struct route *r)
     else if (r->sort != ROUTE_DEFAULT)
         json_set_str(d, rule, r->sort == ROUTE_EXACT ? "exact" : "prefix",
                      r->sort == ROUTE_PASSTHROUGH ? "/" : r->path);
-    rule_number(d, rule, "rank", (int64_t)r->rank);
+    if (r->rank > 0 || r->sort == ROUTE_PATTERN)
+        json_set_int(d, rule, "rank", (int64_t)r->rank);
     rule_flag(d, rule, "needs_slash", r->needs_slash);
 
     rule_text(d, rule, "namespace", json_string_at(r->ingress, "metadata.namespace"));
@@ -95,6 +103,12 @@ static void lose_to_other_namespace(struct work *w, const struct json *owner, st
 void model_add_route(struct work *w, struct route r)
 {
     struct model *m = w->out;
+    if (model_barred_by(m, r.host, r.ingress) != NULL) {
+        if (route_is_guarded(&r)) /* a route of its namespace may share the host through a Gateway */
+            model_keep_orphan(m, &r);
+        return;
+    }
+
     const struct slice key = key_of(w, &r);
     const size_t *index = map_get(&w->taken, key);
     if (index == NULL) {
@@ -235,17 +249,22 @@ static void omit_path(struct work *w, const struct place *at, const struct json 
         add_closed(w, at, ROUTE_PREFIX, path.data, path.size);
 }
 
+/* A guest's expression that names no path, such as "/.*", gets only the requests that no other rule matches. */
+static size_t rank_of_pattern(struct work *w, const struct place *at, struct slice path)
+{
+    return strspn(path.data, "/.*+?()[]{},:|^$") == path.size && is_guest(w, at) ? 0 : path.size;
+}
+
 static void add_pattern(struct work *w, const struct place *at, const struct json *rule, struct slice path)
 {
-    const struct slice key = slice_str(arena_printf(&w->out->arena, "%s %.*s", at->host,
-                                                    SLICE_ARGS(json_string_at(at->of->ingress, "metadata.namespace"))));
+    const struct slice key = model_tenant_key(w->out, slice_str(at->host), at->of->ingress);
     map_count(&w->patterns, key, true);
     if (!nginx_is_regex(path))
         omit_path(w, at, rule, "is not a supported regular expression");
     else if (map_counted(&w->patterns, key) > INGRESS_PATTERNS_MAX)
         omit_path(w, at, rule, "is beyond the limit of 1000 regular expressions for a host");
     else
-        add_served(w, at, (struct route){ROUTE_PATTERN, .path = path.data, .rank = path.size}, rule,
+        add_served(w, at, (struct route){ROUTE_PATTERN, .path = path.data, .rank = rank_of_pattern(w, at, path)}, rule,
                    json_get(rule, "backend"));
 }
 
@@ -338,7 +357,7 @@ static const char *hinders_passthrough(struct work *w, const struct place *at)
     const struct annotated *a = at->of, *guarded = model_noted(w, NOTE_GUARDED, at->host, a->ingress);
     if (at->host[0] == '\0')
         return "it needs a host name";
-    if (!model_same_namespace(model_noted(w, NOTE_USED, at->host, NULL)->ingress, a->ingress))
+    if (is_guest(w, at))
         return "an older Ingress of another namespace has the host";
     if (guarded != NULL || at->client != NULL)
         return "the host has access restrictions that need its requests";
@@ -375,6 +394,7 @@ void model_add_rules(struct work *w, const struct annotated *a)
             continue;
         const struct place at = place_of(w, a, model_host_pattern(w, json_string_at(rule.value, "host")));
         const struct json *paths = json_at(rule.value, "http.paths");
+        model_report_barred(w, a, at.host);
         if (a->is_omitted && at.closed_status == 0)
             continue;
         if (at.closed_status == 0 && annotation(a, "app-root").size > 0)

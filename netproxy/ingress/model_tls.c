@@ -5,21 +5,48 @@
 
 /* --- certificates --- */
 
-static void add_secure(struct work *w, struct slice host)
+static struct slice key_of(struct work *w, const struct json *ingress, struct slice host)
 {
-    struct model *m = w->out;
-    const char *pattern = model_host_pattern(w, host);
-    if (host.size == 0 || map_put(&w->secure, slice_str(pattern), w) != NULL)
-        return;
-    m->secure = model_grown(m->secure, m->secure_count, sizeof *m->secure);
-    m->secure[m->secure_count++] = pattern;
+    return model_tenant_key(w->out, slice_str(model_host_pattern(w, host)), ingress);
+}
+
+static void add_secure(struct work *w, const struct json *ingress, struct slice host)
+{
+    const struct slice key = key_of(w, ingress, host);
+    if (host.size > 0 && map_get(&w->out->tls_hosts, key) == NULL)
+        map_put(&w->out->tls_hosts, key, (void *)(uintptr_t)ingress);
+}
+
+static bool wants_redirect(const struct json *ingress)
+{
+    const struct json *annotations = json_at(ingress, "metadata.annotations");
+    return !slice_is(json_string(json_get(annotations, "keelson.io/ssl-redirect")), "false");
+}
+
+static const char *secret_of(struct work *w, const struct json *ingress, const struct json *tls)
+{
+    return arena_printf(&w->out->arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
+                        SLICE_ARGS(json_string_at(tls, "secretName")));
+}
+
+void model_add_use(struct model *m, struct certificate_use use)
+{
+    m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);
+    m->certificates[m->certificate_count++] = use;
+}
+
+struct certificate_use model_use_for(struct model *m, const struct json *object, const char *secret, struct slice host)
+{
+    const char *name = arena_strdup(&m->arena, host);
+    return (struct certificate_use){secret, arena_dup(&m->arena, &name, sizeof name), 1, .object = object};
 }
 
 static void add_host(struct work *w, const struct json *ingress, struct certificate_use *use, struct slice host)
 {
-    const char *owner = map_get(&w->secrets, host);
+    const struct slice key = key_of(w, ingress, host);
+    const char *owner = map_get(&w->secrets, key);
     if (owner == NULL) {
-        map_put(&w->secrets, host, (void *)use->secret);
+        map_put(&w->secrets, key, (void *)use->secret);
         use->hosts[use->host_count++] = arena_strdup(&w->out->arena, host);
     } else if (strcmp(owner, use->secret) != 0) {
         model_problem(w->out, ingress, "Taken",
@@ -32,16 +59,13 @@ static void add_host(struct work *w, const struct json *ingress, struct certific
 static void add_certificate(struct work *w, const struct json *ingress, const struct json *tls)
 {
     struct model *m = w->out;
-    const struct json *annotations = json_at(ingress, "metadata.annotations"), *hosts = json_get(tls, "hosts");
+    const struct json *hosts = json_get(tls, "hosts");
     const bool from_rules = json_size(hosts) == 0;
-    const bool redirects = !slice_is(json_string(json_get(annotations, "keelson.io/ssl-redirect")), "false");
+    const bool redirects = wants_redirect(ingress);
     const struct slice secret = json_string_at(tls, "secretName");
     struct err why;
     bool usable = secret.size > 0, has_host = false;
-    struct certificate_use use = {.object = ingress,
-                                  .secret = arena_printf(&m->arena, "%.*s/%.*s",
-                                                         SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
-                                                         SLICE_ARGS(secret))};
+    struct certificate_use use = {.object = ingress, .secret = secret_of(w, ingress, tls)};
     if (usable && w->in->view.certificate(w->in->view.arg, slice_str(use.secret), &why) != 0) {
         usable = false;
         model_problem(w->out, ingress, "NoCertificate",
@@ -57,16 +81,14 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
         if (usable && host.size > 0)
             add_host(w, ingress, &use, host);
         if (redirects)
-            add_secure(w, host);
+            add_secure(w, ingress, host);
     }
     if (usable && !has_host)
         model_problem(
             w->out, ingress, "NoCertificate",
             arena_printf(&m->arena, "Secret %s is not used: name its hosts in spec.tls or in the rules", use.secret));
-    if (use.host_count == 0)
-        return;
-    m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);
-    m->certificates[m->certificate_count++] = use;
+    if (use.host_count > 0)
+        model_add_use(m, use);
 }
 
 void model_add_certificates(struct work *w, const struct json *ingress)
@@ -75,58 +97,78 @@ void model_add_certificates(struct work *w, const struct json *ingress)
         add_certificate(w, ingress, tls.value);
 }
 
+/* --- hosts that spec.tls does not list --- */
+
+/* False: there is no Secret, or the host has one already. */
+static bool add_unlisted(struct work *w, const struct json *ingress, const char *secret, struct slice host)
+{
+    const struct slice key = key_of(w, ingress, host);
+    if (secret == NULL || map_get(&w->secrets, key) != NULL)
+        return false;
+
+    map_put(&w->secrets, key, (void *)(uintptr_t)secret);
+    model_add_use(w->out, model_use_for(w->out, ingress, secret, host));
+    return true;
+}
+
+static void index_name(struct work *w, struct slice name, const char *secret, struct map *index)
+{
+    const struct slice pattern = slice_str(model_host_pattern(w, name));
+    if (name.size > 0 && map_get(index, pattern) == NULL)
+        map_put(index, pattern, (void *)(uintptr_t)secret);
+}
+
+/* Host, as in routes → the first usable Secret of the Ingress whose entry or certificate has that name. */
+static struct map index_names(struct work *w, const struct json *ingress)
+{
+    struct map index = {0}, seen = {0};
+    struct err why; /* add_certificate has reported it */
+
+    for (struct json_iterator tls = json_iterate(json_at(ingress, "spec.tls")); json_next(&tls);) {
+        const char *secret = secret_of(w, ingress, tls.value);
+        if (json_string_at(tls.value, "secretName").size == 0 ||
+            w->in->view.certificate(w->in->view.arg, slice_str(secret), &why) != 0)
+            continue;
+
+        for (struct json_iterator host = json_iterate(json_get(tls.value, "hosts")); json_next(&host);)
+            index_name(w, json_string(host.value), secret, &index);
+        if (w->in->certificates == NULL || map_put(&seen, slice_str(secret), w) != NULL)
+            continue;
+        for (struct slice names = certificates_names(w->in->certificates, slice_str(secret)); names.size > 0;)
+            index_name(w, slice_cut(&names, '\n'), secret, &index);
+    }
+
+    map_release(&seen);
+    return index;
+}
+
+/* As in ingress-nginx, a rule's host gets a certificate of its Ingress that covers it. Only that class also redirects. */
+void model_add_implied_certificates(struct work *w, const struct annotated *a)
+{
+    struct map index = index_names(w, a->ingress);
+    const bool redirects = a->is_nginx && wants_redirect(a->ingress);
+
+    for (struct json_iterator i = json_iterate(json_at(a->ingress, "spec.rules")); index.size > 0 && json_next(&i);) {
+        const struct slice host = json_string_at(i.value, "host");
+        if (!model_is_host(host))
+            continue;
+
+        const char *secret = map_get(&index, host);
+        if (secret == NULL)
+            secret = map_get(&index, slice_from(host, slice_find(host, '.')));
+        if (add_unlisted(w, a->ingress, secret, host) && redirects)
+            add_secure(w, a->ingress, host);
+    }
+    map_release(&index);
+}
+
 void model_add_alias_certificate(struct work *w, const struct json *ingress, struct slice host, struct slice alias)
 {
-    struct model *m = w->out;
-    struct certificate_use use = {.object = ingress, .secret = host.size == 0 ? NULL : map_get(&w->secrets, host)};
-    struct slice secret = slice_str(use.secret == NULL ? "" : use.secret);
-    if (host.size > 0 && map_get(&w->secure, slice_str(model_host_pattern(w, host))) != NULL)
-        add_secure(w, alias);
-    if (!slice_equal(slice_cut(&secret, '/'), json_string_at(ingress, "metadata.namespace")) || use.secret == NULL ||
-        map_get(&w->secrets, alias) != NULL)
-        return;
-    use.hosts = arena_alloc(&m->arena, sizeof *use.hosts);
-    add_host(w, ingress, &use, alias);
-    m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);
-    m->certificates[m->certificate_count++] = use;
-}
+    const struct slice key = key_of(w, ingress, host);
 
-static void drop_taken_hosts(struct model *m, const struct map *oldest, struct certificate_use *use)
-{
-    size_t kept = 0;
-    for (size_t i = 0; i < use->host_count; i++) {
-        const struct certificate_use *owner = map_get(oldest, slice_str(use->hosts[i]));
-        if (model_same_namespace(owner->object, use->object))
-            use->hosts[kept++] = use->hosts[i];
-        else if (kept == i) /* one Event for a Secret */
-            model_problem(m, use->object, "Taken",
-                          arena_printf(&m->arena, "the certificate of %s is already set by Secret %s", use->hosts[i],
-                                       owner->secret));
-    }
-    use->host_count = kept;
-}
-
-void model_settle_certificates(struct model *m)
-{
-    struct map oldest = {0}; /* host → struct certificate_use * */
-    size_t kept = 0;
-    for (size_t i = 0; i < m->certificate_count; i++) {
-        struct certificate_use *use = &m->certificates[i];
-        for (size_t k = 0; use->door == 0 && k < use->host_count; k++) {
-            const struct certificate_use *other = map_get(&oldest, slice_str(use->hosts[k]));
-            if (other == NULL || model_is_older(use->object, other->object))
-                map_put(&oldest, slice_str(use->hosts[k]), use);
-        }
-    }
-    for (size_t i = 0; i < m->certificate_count; i++)
-        if (m->certificates[i].door == 0)
-            drop_taken_hosts(m, &oldest, &m->certificates[i]);
-    for (size_t i = 0; i < m->certificate_count; i++)
-        if (m->certificates[i].host_count > 0 ||
-            m->certificates[i].is_default) /* else HAProxy would use it for all of its names */
-            m->certificates[kept++] = m->certificates[i];
-    m->certificate_count = kept;
-    map_release(&oldest);
+    if (map_get(&w->out->tls_hosts, key) != NULL)
+        add_secure(w, ingress, alias);
+    (void)add_unlisted(w, ingress, map_get(&w->secrets, key), alias); /* the alias may have its own */
 }
 
 /* --- client certificates --- */

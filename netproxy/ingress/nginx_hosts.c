@@ -80,12 +80,6 @@ struct host_routes {
     size_t count, capacity, guard_count;
 };
 
-static struct slice key_of(struct work *w, const struct json *ingress, const char *host)
-{
-    return slice_str(
-        arena_printf(&w->out->arena, "%s %.*s", host, SLICE_ARGS(json_string_at(ingress, "metadata.namespace"))));
-}
-
 static bool holds_guard(const struct route *r) { return route_is_guarded(r) && !r->is_taken; }
 
 static struct host_routes *routes_of(struct model *m, struct map *index, struct slice key)
@@ -108,7 +102,7 @@ static void index_routes(struct work *w, struct map *ret)
     struct model *m = w->out;
     for (size_t i = 0; i < m->route_count; i++) {
         const struct route *r = &m->routes[i];
-        index_route(m, routes_of(m, ret, key_of(w, r->ingress, r->host)), i);
+        index_route(m, routes_of(m, ret, model_tenant_key(m, slice_str(r->host), r->ingress)), i);
         if (holds_guard(r))
             index_route(m, routes_of(m, ret, slice_str(r->host)), i);
     }
@@ -120,6 +114,7 @@ static const char *claim(struct work *w, const struct annotated *a, struct slice
     const char *host = model_host_pattern(w, name);
     if (!model_is_host(name) || model_noted(w, NOTE_USED, host, NULL) != NULL)
         return NULL;
+    model_report_barred(w, a, host);
     model_note(w, NOTE_USED, host, a);
     return host;
 }
@@ -143,7 +138,7 @@ static void add_aliases(struct work *w, const struct annotated *a, struct slice 
 {
     struct model *m = w->out;
     const char *pattern = model_host_pattern(w, host);
-    const struct host_routes *own = routes_of(m, index, key_of(w, a->ingress, pattern));
+    const struct host_routes *own = routes_of(m, index, model_tenant_key(m, slice_str(pattern), a->ingress));
     const struct host_routes *guarded = routes_of(m, index, slice_str(pattern));
     const size_t count = own->count + guarded->count - own->guard_count;
     struct slice rest = annotation(a, "server-alias");
@@ -169,12 +164,17 @@ static void add_aliases(struct work *w, const struct annotated *a, struct slice 
     }
 }
 
+struct slice nginx_www_twin(struct arena *arena, struct slice host)
+{
+    if (slice_has_prefix(host, SLICE("www.")))
+        return slice_from(host, strlen("www."));
+    return slice_str(arena_printf(arena, "www.%.*s", SLICE_ARGS(host)));
+}
+
 static void add_www(struct work *w, const struct annotated *a, struct slice host)
 {
     struct json_doc *d = w->out->doc;
-    const struct slice name = slice_has_prefix(host, SLICE("www."))
-                                  ? slice_from(host, strlen("www."))
-                                  : slice_str(arena_printf(&w->out->arena, "www.%.*s", SLICE_ARGS(host)));
+    const struct slice name = nginx_www_twin(&w->out->arena, host);
     const char *other = claim(w, a, name);
     if (other == NULL)
         return;

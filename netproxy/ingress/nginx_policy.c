@@ -51,13 +51,28 @@ static bool names_missing_service(struct work *w, struct slice host)
     return w->in->view.service(w->in->view.arg, slice_str(key)) == NULL;
 }
 
+/* The name that a Service of type ExternalName stands for. Any other host stays as it is. */
+static struct slice follow_external_name(struct work *w, struct slice host)
+{
+    struct slice rest = host;
+    const struct slice name = slice_cut(&rest, '.'), namespace = slice_cut(&rest, '.');
+    if (!slice_is(slice_cut(&rest, '.'), "svc"))
+        return host;
+
+    const char *key = arena_printf(&w->out->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    const struct json *service = w->in->view.service(w->in->view.arg, slice_str(key));
+    struct slice external = json_string_at(service, "spec.externalName");
+    external.size -= slice_has_suffix(external, SLICE("."));
+    return slice_is(json_string_at(service, "spec.type"), "ExternalName") && model_is_host(external) ? external : host;
+}
+
 /* A node does not resolve the names of Services. */
 void nginx_set_url(struct work *w, const struct annotated *a, struct json *object, struct slice url)
 {
     const bool is_tls = slice_has_prefix(url, SLICE("https:"));
     struct slice rest = slice_from(url, slice_find(url, '/') + 2);
     struct slice port = slice_of(rest.data, strcspn(rest.data, "/?#$"));
-    const struct slice host = slice_cut(&port, ':');
+    const struct slice named = slice_cut(&port, ':'), host = follow_external_name(w, named);
     const struct service_port *service = nginx_cluster_port(w, host,
                                                             port.size > 0 ? nginx_number(port)
                                                             : is_tls      ? 443
@@ -74,6 +89,8 @@ void nginx_set_url(struct work *w, const struct annotated *a, struct json *objec
     json_set_string(w->out->doc, object, "url", url);
     if (backend != NULL)
         json_set_str(w->out->doc, object, "service", backend);
+    else if (!slice_equal(host, named))
+        json_set_string(w->out->doc, object, "external_name", host);
     w->out->reaches_outside |= backend == NULL;
 }
 
@@ -260,9 +277,13 @@ void nginx_read_policy(struct work *w, struct annotated *a)
         return;
     struct json *policy = json_new_object(d);
     const struct slice body = annotation(a, "proxy-body-size");
+    const struct slice underscores =
+        json_string(json_get(json_at(a->ingress, "metadata.annotations"), "keelson.io/underscores-in-headers"));
     for (struct json_iterator i = json_iterate(a->values); json_next(&i);)
         a->has_variables |= slice_find(json_string(i.value), '$') < json_string(i.value).size;
     rule_flag(d, policy, "is_nginx", a->is_nginx);
+    rule_flag(d, policy, "keeps_underscores", a->is_nginx && slice_is(underscores, "true"));
+    rule_flag(d, policy, "streams", slice_is(annotation(a, "proxy-request-buffering"), "off"));
     rule_flag(d, policy, "trims_slash", a->is_nginx && !annotation_is_on(a, "preserve-trailing-slash", false));
     rule_flag(d, policy, "is_silent", !annotation_is_on(a, "enable-access-log", true));
     rule_number(d, policy, "body_max", body.size > 0 ? nginx_size(body) : a->is_nginx ? BODY_BYTES_DEFAULT : 0);

@@ -42,7 +42,7 @@ static int64_t external_port(const struct json *service, const struct json *want
     return number;
 }
 
-/* The shared backends for other hosts have no settings. NULL: the rule needs one that protects the pods' traffic. */
+/* The shared backends for other hosts take only a timeout. NULL: the rule needs a setting that protects the pods' traffic. */
 static struct json *outside_target(struct work *w, const struct backend_variant *v, struct slice host, int64_t port)
 {
     struct json_doc *d = w->out->doc;
@@ -54,6 +54,7 @@ static struct json *outside_target(struct work *w, const struct backend_variant 
     json_set_str(d, target, "backend", v->protocol == BACKEND_HTTPS ? "outside-tls" : "outside");
     json_set_string(d, target, "host", host);
     json_set_int(d, target, "port", port);
+    rule_number(d, target, "timeout_ms", v->response_ms);
     return target;
 }
 
@@ -95,8 +96,7 @@ static struct json *pod_target(struct work *w, const struct annotated *a, const 
     const char *backend = backends_use(&w->out->backends, port, &v, a->ingress, ret_why);
     if (backend == NULL)
         return NULL;
-    json_set_str(d, target, "backend", backend);
-    rule_flag(d, target, "is_grpc", v.protocol == BACKEND_HTTP2 || v.protocol == BACKEND_HTTP2_TLS);
+    backends_set_target(&w->out->backends, backend, d, target);
     if (v.has_cookie)
         add_cookie(w, a, port, path, target);
     if (v.is_hashed)
@@ -125,7 +125,7 @@ static struct json *spare_target(struct work *w, const struct annotated *a)
     if (port == NULL || port->server_count == 0)
         return NULL;
     struct json *target = json_new_object(d), *step = rule_step(d, target, "steps", "request_headers");
-    json_set_str(d, target, "backend", backends_use(&w->out->backends, port, NULL, a->ingress, &why));
+    backends_set_target(&w->out->backends, backends_use(&w->out->backends, port, NULL, a->ingress, &why), d, target);
     rule_flag(d, step, "expands", true);
     rule_header(d, step, "set", SLICE("x-code"), SLICE("503"));
     rule_header(d, step, "set", SLICE("x-format"), SLICE("$http_accept"));

@@ -100,7 +100,7 @@ static const struct json **trees_of(const struct map *objects, struct json_doc *
     return list;
 }
 
-static void add_gateways(struct pass *p, const struct view *view)
+static void add_gateways(struct pass *p, const struct view *view, struct model *m, struct gateways *ret)
 {
     struct gateway_input in = {.addresses = p->addresses,
                                .nodes = p->nodes,
@@ -112,9 +112,21 @@ static void add_gateways(struct pass *p, const struct view *view)
                                .excluded = &p->excluded};
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         in.of[k].all = trees_of(&p->snapshot.objects[pass_gateway_kinds[k]], p->doc, &in.of[k].count);
-    gateways_make(&in, &p->model, &p->gateways);
+    gateways_make(&in, m, ret);
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         mem_free((void *)(uintptr_t)in.of[k].all);
+}
+
+/* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
+static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in)
+{
+    struct gateways trial;
+    if (!model_make_claims(in, &p->claims))
+        return NULL;
+
+    add_gateways(p, &in->view, &p->claims, &trial);
+    gateways_release(&trial);
+    return &p->claims.owners;
 }
 
 static void make_files(struct pass *p)
@@ -146,8 +158,10 @@ void pass_run(struct pass *p)
     index_slices(p);
     in.ingresses = trees_of(&p->snapshot.objects[INPUT_INGRESSES], p->doc, &in.ingress_count);
     in.classes = trees_of(&p->snapshot.objects[INPUT_INGRESS_CLASSES], p->doc, &in.class_count);
+    in.certificates = &p->snapshot.certificates;
+    in.claims = settle_claims(p, &in);
     model_make(&in, &p->model);
-    add_gateways(p, &in.view);
+    add_gateways(p, &in.view, &p->model, &p->gateways);
     sites_make(&p->model, &p->gateways);
     make_files(p);
     mem_free((void *)in.ingresses);
@@ -158,6 +172,7 @@ void pass_run(struct pass *p)
 void pass_release(struct pass *p)
 {
     model_release(&p->model);
+    model_release(&p->claims);
     gateways_release(&p->gateways);
     files_release(&p->files);
     buf_release(&p->frame);

@@ -26,7 +26,9 @@ struct pass {
     struct buf frame;      /* the main file without the backends of Services */
     struct map files;      /* the other files, except the route table */
 
-    struct map slices; /* private */
+    /* These are private. */
+    struct map slices;
+    struct model claims;
 };
 
 extern const enum input_kind pass_gateway_kinds[GATEWAY_KINDS];

@@ -3,11 +3,11 @@
 
 #include "netproxy/ingress/router_script.h"
 
-#define MODULES(X)                                                                                                     \
-    X(access)                                                                                                          \
-    X(body)                                                                                                            \
-    X(filters)                                                                                                         \
-    X(guards) X(main) X(matching) X(meter) X(passwords) X(pattern) X(request) X(sites) X(subrequest) X(targets)
+/* clang-format off */
+#define MODULES(X) \
+    X(access) X(body) X(buffering) X(filters) X(guards) X(main) X(matching) X(meter) X(passwords) X(pattern) \
+    X(relay) X(request) X(sites) X(spool) X(subrequest) X(successor) X(targets)
+/* clang-format on */
 
 /* The Makefile names the files as this object's sources. */
 #define EMBED(name)                                                                                                    \

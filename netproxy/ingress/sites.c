@@ -58,6 +58,15 @@ static void add_owners(struct sites *s, bool is_passthrough)
                      host_owner_text(map_key(e), e->value, &s->m->arena));
 }
 
+static void add_tenants(struct sites *s)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&s->m->claims->by_pattern, &at)) != NULL;)
+        if (map_key(e).size > 0)
+            json_set_str(s->m->doc, site_of(s, 0, false, map_key(e)), "tenants",
+                         host_owner_tenants(e->value, &s->m->arena));
+}
+
 void sites_make(struct model *m, const struct gateways *g)
 {
     struct sites s = {.m = m};
@@ -66,8 +75,10 @@ void sites_make(struct model *m, const struct gateways *g)
     for (size_t i = 0; i < m->route_count; i++)
         if (!m->routes[i].is_taken)
             add_route(&s, &m->routes[i]);
-    for (size_t i = 0; i < m->secure_count; i++)
-        rule_flag(m->doc, site_of(&s, 0, false, slice_str(m->secure[i])), "is_secure", true);
+    for (size_t at = 0; (e = map_next(&m->secure, &at)) != NULL;)
+        json_set_bool(m->doc, site_of(&s, 0, false, map_key(e)), "is_secure", true);
+    for (size_t at = 0; (e = map_next(&m->plain, &at)) != NULL;)
+        json_set_bool(m->doc, site_of(&s, 0, false, map_key(e)), "is_secure", false);
     for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;)
         json_set_str(m->doc, site_of(&s, 0, false, map_key(e)), "client_ca",
                      ((const struct client_check *)e->value)->ca);
@@ -77,7 +88,10 @@ void sites_make(struct model *m, const struct gateways *g)
         json_append(rule_list(m->doc, site, one->fallback ? "fallbacks" : "routes"), one->rule);
         rule_flag(m->doc, site, "has_rejected", json_get(one->rule, "is_rejected") != NULL);
     }
-    add_owners(&s, false);
+    if (g->match_count > 0)
+        add_owners(&s, false);
+    if (m->claims != NULL)
+        add_tenants(&s);
     if (gateways_pass_through(g, m))
         add_owners(&s, true);
     for (size_t at = 0; (e = map_next(&s.by_key, &at)) != NULL;)

@@ -11,6 +11,7 @@
 
 struct slots_row {
     size_t count;
+    const char *sign;     /* before each port */
     char *name, *section; /* the name is that of a spare backend, if the row began as one */
     char *addresses[];    /* "10.244.1.2:8080"; NULL: free */
 };
@@ -42,11 +43,14 @@ void slots_release(struct slots *s)
 /* A rolling update temporarily adds a quarter more pods. */
 static size_t capacity_for(size_t servers) { return (servers + MAX(servers / 4, (size_t)SPARE_MIN) + 3) / 4 * 4; }
 
+static const char *sign_for(const struct backend *b) { return b->maps_ports ? "+" : ""; }
+
 static struct slots_row *add_row(struct map *rows, const char *name, const char *section, size_t servers)
 {
     const size_t count = capacity_for(servers);
     struct slots_row *r = mem_zalloc(sizeof *r + count * sizeof r->addresses[0]);
     r->count = count;
+    r->sign = "";
     r->name = mem_strdup(name);
     r->section = mem_strdup(section);
     map_put(rows, slice_str(name), r);
@@ -83,6 +87,7 @@ void slots_lay(struct slots *s, const struct backends *b)
     for (size_t at = 0; (e = map_next(&b->by_name, &at)) != NULL;) {
         const struct backend *one = e->value;
         struct slots_row *r = add_row(&s->rows, one->name, one->section, one->server_count);
+        r->sign = sign_for(one);
         for (size_t i = 0; i < one->server_count; i++)
             r->addresses[i] = mem_strdup(one->servers[i]);
     }
@@ -132,8 +137,8 @@ static bool change_row(struct slots_row *r, const struct backend *b, struct buf 
         } else {
             address = slice_cut(&port, ':');
         }
-        char *text = mem_printf("set server %s/%zu addr %.*s port %.*s;set server %s/%zu state ready", r->name,
-                                next + 1, SLICE_ARGS(address), SLICE_ARGS(port), r->name, next + 1);
+        char *text = mem_printf("set server %s/%zu addr %.*s port %s%.*s;set server %s/%zu state ready", r->name,
+                                next + 1, SLICE_ARGS(address), r->sign, SLICE_ARGS(port), r->name, next + 1);
         slots_command(out, text);
         mem_free(text);
     }
@@ -160,6 +165,7 @@ static struct slots_row *take_spare(struct slots *s, const struct backend *b, st
         if (strcmp(r->section, b->section) != 0)
             continue;
         (void)map_remove(&s->spares, slice_str(r->name));
+        r->sign = sign_for(b);
         map_put(&s->rows, slice_str(b->name), r);
         route_map_alias(b->name, r->name, commands);
         return r;
@@ -183,9 +189,16 @@ bool slots_change(struct slots *s, const struct backends *b, struct buf *command
 
 static void print_row(const struct slots_row *r, struct buf *out)
 {
-    for (size_t i = 0; r != NULL && i < r->count; i++)
-        buf_printf(out, r->addresses[i] != NULL ? "    server %zu %s\n" : "    server %zu 0.0.0.0:1 disabled\n", i + 1,
-                   r->addresses[i]);
+    for (size_t i = 0; r != NULL && i < r->count; i++) {
+        const char *address = r->addresses[i];
+        if (address == NULL) {
+            buf_printf(out, "    server %zu 0.0.0.0:1 disabled\n", i + 1);
+            continue;
+        }
+
+        const char *port = strrchr(address, ':') + 1;
+        buf_printf(out, "    server %zu %.*s%s%s\n", i + 1, (int)(port - address), address, r->sign, port);
+    }
 }
 
 void slots_print(const struct slots *s, struct slice backend, struct buf *out)

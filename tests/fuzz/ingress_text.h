@@ -106,7 +106,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     ASSERT(rv == 0);
     const struct json *classes[] = {class};
     const struct view view = {objects_service, objects_slice, objects_certificate, &objects, objects_reference};
-    model_make(&(struct model_input){of[0], classes, counts[0], 1, view, NULL, NULL}, &m);
+    model_make(&(struct model_input){of[0], classes, counts[0], 1, .view = view}, &m);
     struct gateway_input in = {{{classes, 1}}, .http_port = 80, .https_port = 443, .view = view};
     for (size_t k = 1; k < GATEWAY_KINDS; k++)
         in.of[k] = (struct gateway_objects){of[k], counts[k]};
@@ -149,6 +149,7 @@ static const char *const main_lines[] = {
     "    cookie keelson.server insert indirect dynamic",
     "    dynamic-cookie-key $",
     "    default-server *",
+    "    http-request set-dst-port int(0)",
     "    timeout $ $",
     "    retries $",
     "    retry-on *",
@@ -179,7 +180,7 @@ static bool line_matches(struct slice line, const char *pattern)
 {
     for (; *pattern != '\0'; pattern++) {
         const size_t n = *pattern == '$'   ? run_of(line, NAME_BYTES)
-                         : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]")
+                         : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]+")
                          : *pattern == '*' ? run_of(line, NAME_BYTES " ()@")
                          : *pattern == '^' ? run_of(line, NAME_BYTES "/$=")
                                            : line.size > 0 && line.data[0] == *pattern;
@@ -211,7 +212,7 @@ static bool are_server_options(struct slice line)
     for (struct slice word; (word = slice_cut(&line, ' ')).size > 0 || line.size > 0;) {
         char *padded = mem_printf(" %.*s ", SLICE_ARGS(word));
         const bool is_known = strstr("  default-server ssl verify none required ca-file @system-ca sni var(txn.host) "
-                                     "crt alpn h2 proto send-proxy send-proxy-v2 ",
+                                     "crt alpn h2 proto send-proxy send-proxy-v2 port 1 ",
                                      padded) != NULL;
         mem_free(padded);
         if (!is_known && !line_matches(word, "str($)") && !(word.size == 68 && slice_has_suffix(word, SLICE(".pem"))))
@@ -253,7 +254,7 @@ static bool is_main_line(struct slice line, const struct map *fixed)
 
 static bool is_list_line(struct slice line)
 {
-    return line.size < HAPROXY_LIST_LINE_MAX && run_of(line, NAME_BYTES " *[]") == line.size &&
+    return line.size < HAPROXY_LIST_LINE_MAX && run_of(line, NAME_BYTES " *[]!") == line.size &&
            count_words(line) < 2048 && slice_has_suffix(slice_of(line.data, slice_find(line, ' ')), SLICE(".pem"));
 }
 

@@ -18,26 +18,11 @@ import sys
 import time
 
 import grpc
-from fixture import POD, PREFIX, WORK, apply, certificate, client_context, get, read, received, run, secret, serve
-from fixture import service, thing, until
+from fixture import POD, WORK, apply, certificate, client_context, get, read, received, run, secret, serve
+from fixture import ingress, service, thing, until
 
 AUTH = "http://login.default.svc.cluster.local/auth"
 failures = []
-
-
-def ingress(name, paths="/=one", host=None, tls=False, kind="nginx", namespace="default", **annotations):
-    """`paths` has words of the form [TYPE:]PATH=SERVICE."""
-    host = host or f"{name}.test"
-    types, rules = {"E": "Exact", "P": "Prefix", None: "ImplementationSpecific"}, []
-    for word in paths.split():
-        letter, path, to = re.fullmatch(r"(?:(.):)?(.*)=(\w+)", word).groups()
-        rules.append(
-            {"path": path, "pathType": types[letter], "backend": {"service": {"name": to, "port": {"number": 80}}}}
-        )
-    spec = {"ingressClassName": kind, "rules": [{"host": host, "http": {"paths": rules}}]}
-    spec["tls"] = [{"hosts": [host], "secretName": "site"}] if tls else []
-    named = {PREFIX + key.replace("_", "-"): str(value) for key, value in annotations.items()}
-    return thing("networking.k8s.io/v1", "Ingress", name, namespace, named, spec=spec)
 
 
 def check(response, status=200, sent=None, **seen):
@@ -104,7 +89,10 @@ def objects():
         name,
         spec={"type": "ExternalName", "externalName": host, "ports": [{"port": 80, "targetPort": 8004}]},
     )
+    lenient = ingress("lenient", auth_url=AUTH, auth_response_headers="X-User")
+    lenient["metadata"]["annotations"]["keelson.io/underscores-in-headers"] = "true"
     return [
+        lenient,
         thing("v1", "Namespace", "tenant"),
         *service("one", 8001),
         *service("two", 8002),
@@ -167,6 +155,9 @@ def objects():
         ),
         ingress("through", "/=secure", ssl_passthrough="true", denylist_source_range="127.0.0.2"),
         ingress("timeout", proxy_read_timeout=1, proxy_body_size="2k"),
+        ingress("streamed", proxy_request_buffering="off"),
+        ingress("outside-slow", "/=far", proxy_read_timeout=1),
+        ingress("to-external", auth_url="http://far.default.svc.cluster.local:8004/auth"),
         ingress("unlimited", proxy_body_size=0),
         ingress("grpc", "/=calls", backend_protocol="GRPC", proxy_body_size="2k"),
         ingress("spare", "/=empty", default_backend="two"),
@@ -369,11 +360,11 @@ def forged_headers():
 
 
 def forwarding():
-    for host in ["external.test", "underscore.test"]:
+    for host, api_key in [("external.test", None), ("underscore.test", "1"), ("lenient.test", "1")]:
         names = ["X-User", "X_User", "X-Real-IP", "X-Forwarded-For", "X-Original-Forwarded-For", "Forwarded"]
         sent = {"X-Auth": "status=200", "api_key": "1", **dict.fromkeys(names, "forged")}
         seen = check(get(f"{host}/", sent), x_forwarded_for="127.0.0.1").seen
-        that("forged" not in str(seen) and seen.get("api_key") == "1", f"{host}: the pod got {seen}")
+        that("forged" not in str(seen) and seen.get("api_key") == api_key, f"{host}: the pod got {seen}")
 
     chain = "10.0.0.1, ::ffff:c633:6402"
     for body in [b"x", iter([b"x"])]:
@@ -391,9 +382,8 @@ def large_login_headers():
     token = "t" * 5000
     check(get("external.test/", {"X-Auth": f"h-x-user={token}"}), x_user=token)
 
-    with contextlib.suppress(ConnectionError):  # a client that is still sending may get a reset instead of 500
-        get("external.test/upload", {"X-Auth": f"delay=0.1&h-x-user={token}"}, "POST", b"x" * 200000)
-    that(all("x-user" in seen for seen in received if seen["uri"] == "/upload"), "an upload has lost its login")
+    wishes = {"X-Auth": f"delay=0.1&h-x-user={token}&h-set-cookie={token}"}
+    check(get("external.test/", wishes, "POST", b"x" * 200000), 200, {"set-cookie": token}, x_user=token, body=200000)
 
 
 def limits():
@@ -423,7 +413,7 @@ def limits():
 
 # curl drops a response if the stream's reset follows it while curl is sending. Node.js reports it.
 HTTP2_UPLOAD = """
-const headers = { ':method': process.argv[1], ':authority': 'paths.test' };
+const headers = { ':method': process.argv[1], ':authority': process.argv[2] };
 const stream = require('http2').connect('http://127.0.0.1').request(headers, { endStream: false });
 stream.on('response', response => process.stdout.write(`${response[':status']}`, () => process.exit()));
 process.stdin.pipe(stream);
@@ -431,15 +421,17 @@ process.stdin.pipe(stream);
 
 
 def unsized_bodies():
-    for method, size in itertools.product(["POST", "GET"], [2**20, 2**20 + 1]):
-        curl = f"curl -s -X {method} -T - -H Host:paths.test -H Expect: -o /dev/null -w %{{http_code}} 127.0.0.1/"
-        for command in curl.split(), ["node", "-e", HTTP2_UPLOAD, method]:
+    for host, method, size in itertools.product(
+        ["paths.test", "streamed.test"], ["POST", "GET"], [2**20, 2**20 + 1]
+    ):
+        curl = f"curl -s -X {method} -T - -H Host:{host} -H Expect: -o /dev/null -w %{{http_code}} 127.0.0.1/"
+        for command in curl.split(), ["node", "-e", HTTP2_UPLOAD, method, host]:
             before = len(received)
             got = run(*command, text="x" * size), [seen["body"] for seen in received[before:]]
             wanted = ("200", [size]) if size == 2**20 else ("413", [])
-            that(got == wanted, f"{command[0]}, {method} of {size} bytes: {got}")
+            that(got == wanted, f"{host}, {command[0]}, {method} of {size} bytes: {got}")
     plain, counted = (
-        get("paths.test/", method="POST", body=body, source="127.0.0.2").seen for body in [b"x", iter([b"x"])]
+        get("streamed.test/", method="POST", body=body, source="127.0.0.2").seen for body in [b"x", iter([b"x"])]
     )
     differing = {name for name in {*plain, *counted} if plain.get(name) != counted.get(name)}
     that(differing == {"content-length", "transfer-encoding", "x-request-id"}, f"{plain} differs from {counted}")
@@ -454,7 +446,7 @@ def cut_bodies():
         yield b"x" * 101
 
     for _ in range(60):
-        check(get("paths.test/?cut", {"Content-Type": "application/grpc"}, method="POST", body=chunks()), 413)
+        check(get("streamed.test/?cut", {"Content-Type": "application/grpc"}, method="POST", body=chunks()), 413)
     that(all(seen["uri"] != "/?cut" for seen in received), "a pod has taken a cut body for a complete one")
 
 
@@ -549,6 +541,8 @@ def backends():
     check(get("spare.test/"), pod="two", x_code="503")
     check(get("outside.test/far"), pod="login")
     check(get("outside.test/near"), 502)
+    check(get("outside-slow.test/?delay=20"), 504)
+    check(get("to-external.test/", {"X-Auth": "status=200"}))
     check(get("mirror.test/copied?a", method="POST", body=b"123"), pod="one")
     until(
         "the mirror",

@@ -5,6 +5,7 @@ import http.client
 import http.server
 import json
 import os
+import re
 import socket
 import ssl
 import subprocess
@@ -125,6 +126,21 @@ def service(name, port, addresses=(POD,), namespace="default", ports=(("http", 8
     part["ports"] = [{"name": own, "port": port} for own, _ in ports]
     spec = {"clusterIP": "None", "ports": [{"name": own, "port": number} for own, number in ports]}
     return [thing("v1", "Service", name, namespace, spec=spec), part]
+
+
+def ingress(name, paths="/=one", host=None, tls=False, kind="nginx", namespace="default", **annotations):
+    """`paths` has words of the form [TYPE:]PATH=SERVICE."""
+    host = host or f"{name}.test"
+    types, rules = {"E": "Exact", "P": "Prefix", None: "ImplementationSpecific"}, []
+    for word in paths.split():
+        letter, path, to = re.fullmatch(r"(?:(.):)?(.*)=(\w+)", word).groups()
+        rules.append(
+            {"path": path, "pathType": types[letter], "backend": {"service": {"name": to, "port": {"number": 80}}}}
+        )
+    spec = {"ingressClassName": kind, "rules": [{"host": host, "http": {"paths": rules}}]}
+    spec["tls"] = [{"hosts": [host], "secretName": "site"}] if tls else []
+    named = {PREFIX + key.replace("_", "-"): str(value) for key, value in annotations.items()}
+    return thing("networking.k8s.io/v1", "Ingress", name, namespace, named, spec=spec)
 
 
 def apply(objects, verb="create"):

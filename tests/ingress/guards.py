@@ -410,6 +410,19 @@ def old_connections(history):
     delete(reloader, guarded)
 
 
+def confined_upload(history):
+    """Its body needs a file in the one directory that HAProxy may write to."""
+    history.add(Rule("ingress", HOST, "/"))
+    history.await_rules()
+    spool = pathlib.Path(WORK, "state/spool")
+    os.utime(spool, (0, 0))
+
+    with connect() as client:
+        client.sendall(f"POST / HTTP/1.1\r\nHost: {HOST}\r\nTransfer-Encoding: chunked\r\n\r\n100000\r\n".encode())
+        client.sendall(b"x" * 2**19)
+        until("a file without a name", lambda: spool.stat().st_mtime > 0 and not os.listdir(spool), PATIENCE_S)
+
+
 def filtered_route(name, host, path, kind, **settings):
     made = route(name, host, path, "mark")
     made["spec"]["rules"][0]["filters"] = [{"type": kind, **settings}]
@@ -543,6 +556,7 @@ CASES = [
     passthrough,
     odd_requests,
     old_connections,
+    confined_upload,
     rejected_route,
     deleted_class,
     other_controllers,

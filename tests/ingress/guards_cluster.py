@@ -117,11 +117,15 @@ class Controller:
         return read("ingress.log").count("cannot update HAProxy")
 
     @staticmethod
-    def haproxy_pid():
+    def ask(command):
         with socket.socket(socket.AF_UNIX) as commands:
             commands.connect(f"{WORK}/state/admin.sock")
-            commands.sendall(b"show info\n")
-            return int(re.search(r"(?m)^Pid: (\d+)", commands.makefile().read())[1])
+            commands.sendall(f"{command}\n".encode())
+            return commands.makefile().read()
+
+    @classmethod
+    def haproxy_pid(cls):
+        return int(re.search(r"(?m)^Pid: (\d+)", cls.ask("show info"))[1])
 
     def kill_haproxy(self):
         process = os.pidfd_open(self.haproxy_pid())

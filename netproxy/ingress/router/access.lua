@@ -161,7 +161,7 @@ local function check_password(r, access, is_challenge)
 end
 
 local function ask(r, external)
-    local to, authority, uri = subrequest.parse_url(request.expand(r, external.url), external.service)
+    local to, authority, uri = subrequest.parse_url(r, external)
     if not to then
         return nil, {}
     end

@@ -1,5 +1,5 @@
--- Limits the size of a request's body. One of unknown length is counted while it passes, by a filter of the backend
--- "counted". Its pod may then have received the beginning of the request, but never its end.
+-- Limits the size of a request's body. A streamed one of unknown length is counted while it passes, by a filter of the
+-- backend "counted". Its pod may then have received the beginning of the request, but never its end.
 local request = require("request")
 
 local M = {}

@@ -21,17 +21,43 @@ function M.edit_response(r, verb, name, value)
     r.edits[#r.edits + 1] = { verb, name, value }
 end
 
---- An empty value removes the header. HAProxy reports no error if its buffer has no space for one.
+--- HAProxy reports no error if its buffer has no space for a header.
+local function expect_headers(r, name, count)
+    if r.txn.f:req_fhdr_cnt(name) ~= count then
+        request.stop(500, "the header " .. name .. " does not fit into the proxy's buffer")
+    end
+end
+
+---@param name string
+---@param value string
+function M.add_header(r, name, value)
+    local before = r.txn.f:req_fhdr_cnt(name)
+    r.txn.http:req_add_header(name, value)
+    expect_headers(r, name, before + 1)
+end
+
+--- An empty value removes the header.
 ---@param name string
 ---@param value string?
 function M.set_header(r, name, value)
     if value and value ~= "" then
         r.txn.http:req_set_header(name, value)
-        if r.txn.f:req_fhdr_cnt(name) == 0 then
-            request.stop(500, "the header " .. name .. " does not fit into the proxy's buffer")
-        end
+        expect_headers(r, name, 1)
     else
         r.txn.http:req_del_header(name)
+    end
+end
+
+--- nginx ignores a header whose name has other characters than letters, digits and hyphens.
+---@param keeps_underscores boolean?
+function M.remove_unusual_names(r, keeps_underscores)
+    for _, names in pairs(r.spellings) do
+        for i = 2, #names do
+            if not keeps_underscores or names[i]:find("[^%w_-]") then
+                r.txn.http:req_del_header(names[i])
+                r.headers[names[i]] = nil
+            end
+        end
     end
 end
 
@@ -66,7 +92,7 @@ function steps.request_headers(r, step)
         M.set_header(r, header.name, text_of(r, step, header.value))
     end
     for _, header in ipairs(step.add or {}) do
-        r.txn.http:req_add_header(header.name, header.value)
+        M.add_header(r, header.name, header.value)
     end
     for _, header in ipairs(step.remove or {}) do
         r.txn.http:req_del_header(header.name)
@@ -128,6 +154,11 @@ local function expand_target(r, target)
     return path, query
 end
 
+--- The configuration makes the change. Lua's functions would give a request of HTTP/2 an absolute target.
+local function set_uri(r, path, query)
+    r.txn:set_var("txn.uri", with_query(path, query))
+end
+
 function steps.rewrite(r, step)
     if step.host then
         M.set_header(r, "host", text_of(r, step, step.host))
@@ -140,13 +171,9 @@ function steps.rewrite(r, step)
         if step.target:find("^https?://") or step.target:find("^%$scheme") then
             request.stop(302, nil, { { "location", with_query(path, query) } })
         end
-        r.txn.http:req_set_path(path:sub(1, 1) == "/" and path or "/" .. path)
-        if query ~= r.query then
-            local origin = r.txn.f:url():match("^https?://[^/]*") or ""
-            r.txn.http:req_set_uri(origin .. with_query(r.txn.f:path(), query))
-        end
+        set_uri(r, path:sub(1, 1) == "/" and path or "/" .. path, query)
     elseif step.path or step.prefix then
-        r.txn.http:req_set_path(new_path(r, step))
+        set_uri(r, new_path(r, step), r.query)
     end
 end
 
@@ -215,7 +242,7 @@ function M.send_mirrors(r)
     for _, step in ipairs(r.mirrors) do
         local to, host, uri = step.to, nil, r.txn.f:pathq()
         if step.url then
-            to, host, uri = subrequest.parse_url(request.expand(r, step.url), step.service)
+            to, host, uri = subrequest.parse_url(r, step)
         end
         r.sockets[#r.sockets + 1] = to
                 and (is_whole or step.omits_body)

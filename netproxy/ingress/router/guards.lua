@@ -69,7 +69,8 @@ function M.allow_route(r, route)
         return true
     end
     local function is_binding(entry)
-        return binds(entry, route)
+        local is_own = entry.rule.namespace == route.rule.namespace
+        return binds(entry, route) and (is_own or sites.admits(r.chain, entry.rule))
     end
     if is_ambiguous(r) then
         return not has_entry(r.guard_chain, is_binding)
@@ -141,11 +142,13 @@ end
 
 local function refuse_ambiguous(r)
     local widest = matching.catch_all_level(r) or sites.ANY
-    for i, site in ipairs(r.guard_chain) do
-        local level = r.guard_chain.levels[i]
-        if (site.paths or site.defaults) and level <= widest and is_strict(r, level, site.has_closed) then
-            request.stop(403, "this host refuses paths with dot segments or invalid escapes")
-        end
+    local function refuses(entry)
+        local is_closed = entry.rule.guard.status and not entry.rule.is_taken
+        return entry.level <= widest and is_strict(r, entry.level, is_closed) and sites.admits(r.chain, entry.rule)
+    end
+
+    if has_entry(r.guard_chain, refuses) then
+        request.stop(403, "this host refuses paths with dot segments or invalid escapes")
     end
 end
 
@@ -179,6 +182,7 @@ local function look_up(r, list)
     for _, path in ipairs(spellings(r)) do
         local function covers(entry)
             return is_reached(r, entry.level)
+                and sites.admits(r.chain, entry.rule)
                 and (path == r.normal_path or is_strict(r, entry.level, entry.rule.guard.status))
                 and (#found == 0 or matching.precedes(r, entry, found[1]))
                 and not is_exception(r, match, entry)
@@ -256,7 +260,7 @@ function M.refuse_orphaned(r, match, is_route)
         is_closed = is_closed or matching.guard(r, path, covers, orphans) ~= nil
     end
     if is_closed then
-        request.stop(403, "the IngressClass of the Ingress that guards this path does not exist")
+        request.stop(403, "the Ingress that guards this path lacks its IngressClass or this host")
     end
 end
 

@@ -12,6 +12,8 @@ local request = require("request")
 local sites = require("sites")
 local targets = require("targets")
 
+require("buffering")
+
 local HTTPS_PORT = tonumber(os.getenv("KEELSON_HTTPS_PORT"))
 local NO_RULE = { action = { targets = { { status = 404, text = "no rule has this host and path" } } } }
 local NO_MATCH = { rule = NO_RULE }
@@ -65,6 +67,7 @@ end
 --- The client has written all addresses before its own, so a pod gets only that one, as with ingress-nginx.
 local function forward_client(r)
     local claimed, client = r.forwarded_for, r.client
+    r.txn:set_var("txn.client", client)
     filters.set_header(r, "x-forwarded-for", client)
     filters.set_header(r, "x-original-forwarded-for", claimed)
     if claimed ~= "" and r.headers["x-real-ip"] then
@@ -73,12 +76,10 @@ local function forward_client(r)
 end
 
 local function add_nginx_headers(r)
-    local http = r.txn.http
-    http:req_set_header("x-request-id", r.id)
-    http:req_set_header("x-real-ip", r.client)
-    http:req_set_header("x-forwarded-scheme", r.scheme)
-    http:req_set_header("x-scheme", r.scheme)
-    http:req_del_header("proxy")
+    filters.set_header(r, "x-request-id", r.id)
+    filters.set_header(r, "x-real-ip", r.client)
+    filters.set_header(r, "x-forwarded-scheme", r.scheme)
+    filters.set_header(r, "x-scheme", r.scheme)
 end
 
 local function admit(r)
@@ -137,8 +138,9 @@ local function route(r)
     local action = rule.action
     local policy = action.policy or NO_POLICY
     r.rule, r.action, r.policy = rule, action, policy
-    if policy.is_nginx and r.is_tls then
-        r.txn:set_var("txn.hsts", true)
+    if policy.is_nginx then
+        r.txn:set_var("txn.is_nginx", true)
+        filters.remove_unusual_names(r, policy.keeps_underscores)
     end
     if policy.is_silent then
         r.txn:set_var("txn.silent", true)
@@ -182,6 +184,13 @@ core.register_action("mirror", { "http-req" }, function(txn)
     filters.send_mirrors(resume(txn))
 end)
 
+--- HAProxy reports no error if its buffer has no space for a header.
+local function add_to_response(r, name, value)
+    local before = r.txn.f:res_fhdr_cnt(name)
+    r.txn.http:res_add_header(name, value)
+    assert(r.txn.f:res_fhdr_cnt(name) > before, "a header does not fit into the buffer")
+end
+
 local function edit_response(r, verb, name, value)
     local http = r.txn.http
     local old = verb == "replace" and http:res_get_headers()[name]
@@ -189,10 +198,10 @@ local function edit_response(r, verb, name, value)
         http:res_del_header(name)
     end
     for i = 0, old and #old or -1 do
-        http:res_add_header(name, (value(old[i])))
+        add_to_response(r, name, (value(old[i])))
     end
     if verb == "set" or verb == "add" or (verb == "add_if_good" and is_good[r.txn.f:status()]) then
-        http:res_add_header(name, value)
+        add_to_response(r, name, value)
     end
 end
 
@@ -205,6 +214,7 @@ core.register_action("respond", { "http-res" }, function(txn)
     for _, edit in ipairs(r.edits or {}) do
         edit_response(r, table.unpack(edit))
     end
+    txn:set_var("txn.responds", false)
 end)
 
 --- Passes a TLS connection through by its server name. Without a rule, HAProxy ends the TLS itself if it can.

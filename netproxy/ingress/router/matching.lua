@@ -1,6 +1,7 @@
 -- Finds the rule for a request. Ingresses, routes and the entries of guards have one format.
 local pattern = require("pattern")
 local request = require("request")
+local sites = require("sites")
 
 local M = {}
 
@@ -90,6 +91,10 @@ local function applies(r, rule)
         and (rule.method == nil or rule.method == r.method)
         and (rule.owners == nil or may_take_host(r, rule))
         and (not (rule.headers or rule.parameters) or has_pairs(r, rule))
+end
+
+local function is_admitted(r, rule)
+    return sites.admits(r.chain, rule)
 end
 
 local function first(r, bucket, accepts)
@@ -182,11 +187,13 @@ function M.ingress(r, path)
     local default
     for i, site in ipairs(r.chain) do
         local own_path = path or (site.is_nginx and (r.normal_path or request.stop(400))) or r.path
-        local rule, captures = find(r, site.rules, own_path, applies)
+        local rule, captures = find(r, site.rules, own_path, is_admitted)
         if rule then
             return { rule = rule, level = r.chain.levels[i], captures = captures }
         end
-        default = default or (site.default and { rule = site.default, level = r.chain.levels[i] })
+        if not default and site.default and is_admitted(r, site.default) then
+            default = { rule = site.default, level = r.chain.levels[i] }
+        end
         if site.is_nginx then
             break
         end
@@ -197,7 +204,7 @@ end
 --- The level of the first site that leaves no path to a wider one.
 function M.catch_all_level(r)
     for i, site in ipairs(r.chain) do
-        if site.is_nginx or find(r, site.rules, "/..", applies) then
+        if site.is_nginx or find(r, site.rules, "/..", is_admitted) then
             return r.chain.levels[i]
         end
     end

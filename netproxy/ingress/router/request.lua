@@ -193,6 +193,10 @@ function facts.scheme(r)
     return r.txn.f:req_hdr("x-forwarded-proto") == "http" and "http" or "https"
 end
 
+function facts.is_replaced(r)
+    return M.is_true(r.txn.f:stopping())
+end
+
 function facts.port(r)
     return tonumber(r.txn:get_var("txn.port"))
 end

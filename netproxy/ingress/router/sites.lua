@@ -1,7 +1,7 @@
 -- Reads the maps of routes and guards, which the controller changes while HAProxy runs; route_map.h has their format.
 -- A site holds the entries for one host pattern at one door. Each thread parses only the sites that it is asked for.
 local request = require("request")
-local subrequest = require("subrequest")
+local successor = require("successor")
 
 local M = {}
 
@@ -45,6 +45,22 @@ local function level_of(pattern)
     return pattern:find("^[.*]") and M.WILDCARD or M.EXACT
 end
 
+--- Whether a rule or guard of an Ingress may apply to the chain's host. Only isolated hosts have tenants.
+function M.admits(chain, rule)
+    local tenants = chain.tenants
+    return not tenants or tenants == "*" or tenants:find("/" .. rule.namespace .. "/", 1, true) ~= nil
+end
+
+--- The settings of a wider site count only with one of its rules.
+local function is_foreign(chain, site)
+    for _, rule in ipairs(site.rules or {}) do
+        if M.admits(chain, rule) then
+            return false
+        end
+    end
+    return chain.tenants ~= nil and not (site.default and M.admits(chain, site.default))
+end
+
 local function read_chain(map, door, host)
     local patterns, chain = { host, host:match("%..*") }, { levels = {} }
     for dot in host:sub(1, 255):gmatch("()%.") do
@@ -55,13 +71,19 @@ local function read_chain(map, door, host)
     for _, pattern in ipairs(patterns) do
         local text = map.entries:lookup(door .. ":" .. pattern)
         local site = text and parse(map, text)
+        if site and is_foreign(chain, site) then
+            site = setmetatable({ rules = false, is_nginx = false, client_ca = false }, { __index = site })
+        end
         if site then
             chain[#chain + 1] = site
             chain.levels[#chain] = level_of(pattern)
             chain.nginx_level = chain.nginx_level or (site.is_nginx and level_of(pattern))
             chain.owner = chain.owner or site.owner
             chain.client_ca = chain.client_ca or site.client_ca
-            chain.is_secure = chain.is_secure or site.is_secure
+            chain.tenants = chain.tenants or site.tenants
+            if chain.is_secure == nil then
+                chain.is_secure = site.is_secure
+            end
             chain.has_routes = chain.has_routes or site.routes ~= nil or site.fallbacks ~= nil
             chain.has_rejected = chain.has_rejected or site.has_rejected
         end
@@ -104,23 +126,12 @@ function M.chain(map, listener, host)
     error(map.file .. " keeps changing")
 end
 
---- Looks up a key among the guards of the newest process, which has taken over the internal socket.
 local function ask_successor(_, key)
     if #key > KEY_BYTES_MAX then
         return nil
     end
-    local socket = subrequest.send({ headers = {} }, {
-        to = { backend = "guards" },
-        method = "GET",
-        uri = "/?" .. request.encode_component(key),
-        headers = {},
-        set = { host = "guards" },
-        body = "",
-    })
-
-    local status, headers = subrequest.receive(socket or error(NO_SUCCESSOR))
-    local entry = status == 200 and headers["x-entry"] or error(NO_SUCCESSOR)
-    return entry[1] ~= "none" and entry[1] or nil
+    local entry = successor.look_up("guards", key) or error(NO_SUCCESSOR)
+    return entry ~= "none" and entry or nil
 end
 
 local successors_guards = open("guards.map", { lookup = ask_successor })
@@ -130,10 +141,9 @@ local function newest_chain(listener, host)
     return M.chain(is_current and M.GUARDS or successors_guards, listener, host)
 end
 
---- The chain of guards. A process that a reload has replaced gets no more updates, but still has open connections. It
---- uses its own table only if its successor has exited, or is of a release without that table.
+--- The chain of guards. A replaced process uses its own table only if no successor has one.
 function M.guard_chain(r, listener)
-    if request.is_true(r.txn.f:stopping()) then
+    if r.is_replaced then
         local is_read, chain = pcall(newest_chain, listener, r.host)
         if is_read then
             return chain

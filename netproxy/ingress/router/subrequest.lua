@@ -21,10 +21,9 @@ local not_copied = {
 }
 
 --- Returns the destination, the authority and the URI. `service` is the backend of a name within the cluster.
----@param url string
----@param service string?
-function M.parse_url(url, service)
-    local scheme, authority, uri = url:match("^(https?)://([^/?#]+)([^#]*)")
+---@param of {url: string, service: string?, external_name: string?}
+function M.parse_url(r, of)
+    local scheme, authority, uri = request.expand(r, of.url):match("^(https?)://([^/?#]+)([^#]*)")
     local host, port = (authority or ""):match("^([%w._-]+):?(%d*)$")
     if not host then
         host, port = (authority or ""):match("^%[([%x:.]+)%]:?(%d*)$")
@@ -34,8 +33,8 @@ function M.parse_url(url, service)
     end
     local is_tls = scheme == "https"
     return {
-        backend = service or (is_tls and "outside-tls" or "outside"),
-        host = host,
+        backend = of.service or (is_tls and "outside-tls" or "outside"),
+        host = of.external_name or host,
         port = port ~= "" and port or is_tls and 443 or 80,
     },
         authority,

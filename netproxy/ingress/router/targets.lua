@@ -1,6 +1,8 @@
 -- Chooses the backend of a rule: by weight, by a canary's conditions, or by a session's cookie.
+local filters = require("filters")
 local pattern = require("pattern")
 local request = require("request")
+local successor = require("successor")
 
 local M = {}
 
@@ -61,7 +63,7 @@ local function keep_session(r, target)
     local expires = cookie.expires_s and os.date("!; Expires=%a, %d-%b-%y %H:%M:%S GMT", os.time() + cookie.expires_s)
     local secure = cookie.is_secure_with_tls and r.is_tls and "; Secure" or ""
     if server then
-        r.txn.http:req_add_header("cookie", "keelson.server=" .. server)
+        filters.add_header(r, "cookie", "keelson.server=" .. server)
     end
     r.txn:set_var("txn.cookie_name", cookie.name)
     r.txn:set_var("txn.cookie_rest", "|" .. cookie.tag .. (expires or "") .. cookie.attributes .. secure)
@@ -79,11 +81,20 @@ function M.use(r, target)
     if target.is_grpc then
         r.txn:set_var("txn.is_grpc", true)
     end
+    if target.streams or r.policy.streams then
+        r.txn:set_var("txn.streams", true)
+    end
     if target.host then
         r.txn:set_var("txn.to_host", target.host)
         r.txn:set_var("txn.to_port", target.port)
+        r.txn:set_var("txn.to_timeout", target.timeout_ms or 0)
     end
-    r.txn:set_var("txn.backend", target.tls_backend and r.is_tls and target.tls_backend or target.backend)
+
+    local backend = target.tls_backend and r.is_tls and target.tls_backend or target.backend
+    if r.is_replaced and successor.look_up("backends", backend) then -- only that process knows the current pods
+        r.txn:set_var("txn.has_successor", true)
+    end
+    r.txn:set_var("txn.backend", backend)
 end
 
 return M

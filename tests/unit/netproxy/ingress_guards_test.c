@@ -67,7 +67,9 @@ static void patterns_stay_in_their_group(UNUSED void **state)
 {
     for (struct slice rest = SLICE("/a(/|$)(.*) /(?!x)(?<n>[)]) /[]a][[:alpha:])]\\) /(?i)a{1,2}"); rest.size > 0;)
         assert_true(nginx_is_regex(slice_cut(&rest, ' ')));
-    for (struct slice rest = SLICE("/a)(b /(a /[a /a\\ /\\Q) /(*ACCEPT) /(?#)) /(?x)a /(?R) /(?|a) /[[:a:] /\\c( *a");
+    for (struct slice rest =
+             SLICE("/a)(b /(a /[a /a\\ /\\Q) /(*ACCEPT) /(?#)) /(?x)a /(?R) /(?|a) /[[:a:] /\\c( *a "
+                   "/static/** /[z-a] /a{2,1} /(+) /(?<=a+)b /\\y /[[:none:]] /\\p{None} /(a{999}b){9999}");
          rest.size > 0;) {
         const struct slice pattern = slice_cut(&rest, ' ');
         if (nginx_is_regex(pattern))

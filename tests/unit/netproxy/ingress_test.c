@@ -290,7 +290,7 @@ static void without_a_class(void **state)
         assert_ok(json_parse(d, slice_str(text), &class, NULL));
         assert_ok(json_parse(d, SLICE("{\"metadata\":{\"name\":\"i\"},\"spec\":{\"rules\":[]}}"), &ingress, NULL));
         const struct json *classes[] = {class}, *ingresses[] = {ingress};
-        model_make(&(struct model_input){ingresses, classes, 1, 1, {0}, NULL, NULL}, &m);
+        model_make(&(struct model_input){ingresses, classes, 1, .class_count = 1}, &m);
         assert_int_equal(m.served_count, i);
         model_release(&m);
         mem_free(text);

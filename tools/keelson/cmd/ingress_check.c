@@ -22,6 +22,20 @@ struct tally {
     size_t of[OUTCOMES], unreadable, global_guards;
 };
 
+/* tests/ingress/differential.py accepts only these topics. */
+static const char common_differences[] =
+    "All Ingresses differ from ingress-nginx in:\n"
+    "  header names: pods and clients get them in lower case\n"
+    "  header sizes: all headers of a message share --max-header-bytes, so larger ones pass\n"
+    "  unencoded targets: over HTTP/1, a non-ASCII byte in a path or query gives 400\n"
+    "  forwarded headers: only --proxies may send Forwarded, and X-Forwarded-Host does not replace Host\n"
+    "  HTTP/1.0: the pod gets that version too, and GET, HEAD or DELETE with a body gives 413\n"
+    "  cut responses: over HTTP/2, HAProxy 2.6 may end a chunked response that breaks off as if it were complete\n"
+    "  uploads: one with Content-Length reaches the pod as it arrives, and may break off; an empty one may stay "
+    "chunked\n"
+    "  X-Accel-Redirect: it reaches the client, and is not followed\n"
+    "  shared hosts: in a new cluster, a host's oldest Ingress must list other namespaces in keelson.io/share-hosts\n";
+
 /* --- one Ingress --- */
 
 static enum outcome judge_annotations(const struct json *ingress, struct buf *works, struct buf *lines)
@@ -239,6 +253,8 @@ int ingress_check(const struct ingress_check_options *o)
         check_path(o->path, &t);
     else if (check_cluster(o, &t, &err) != 0)
         return complain(&err);
+    if (t.of[WORKS] + t.of[DIFFERS] > 0)
+        (void)fputs(common_differences, stdout);
     (void)printf("Ingresses that work: %zu; that differ: %zu; that are refused: %zu\n", t.of[WORKS], t.of[DIFFERS],
                  t.of[REFUSED]);
     if (t.unreadable > 0)

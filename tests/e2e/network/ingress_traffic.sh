@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# On the real HAProxy: chunked uploads get a length, open connections follow their pods (tests/ingress/traffic.py), and
+# no namespace changes a response for another's host (tests/ingress/tenants.py). Needs root.
+#   SEED=n   begins with that history          SEEDS=n   runs that many          HAPROXY_PROGRAM=PATH   another HAProxy
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/ingress.bash
+
+ingress_cluster
+kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
+    kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
+start_ingress "$(api_url)" --address 127.0.0.1 --proxies 127.0.0.9 --max-buffered-bytes 8m --access-log 127.0.0.1:5140
+
+step "uploads and open connections"
+API=$(api_url) ingress_python traffic.py || fail "the cases"
+
+step "namespaces"
+API=$(api_url) ingress_python tenants.py || fail "the histories"

@@ -1,0 +1,145 @@
+"""Nothing that one namespace writes changes a response for another's host; ingress_traffic.sh runs this.
+
+Each seed has a domain, in which "owner" gets random Ingresses and routes first. "stranger" then adds its own, also with
+wildcards and without hosts. Every response of the owner's hosts must stay the same, with its certificate.
+"""
+
+import itertools
+import os
+import random
+import ssl
+
+from fixture import certificate, get, ingress, read, run, secret, serve, service, thing, until
+from guards_cluster import GATEWAY_API, delete, put, route
+
+PATHS = ["/", "/a", "/a/b", "/.*", "/a(/|$)(.*)", "/static/**"]
+SETTINGS = [
+    {"use_regex": "true"},
+    {"rewrite_target": "/new"},
+    {"whitelist_source_range": "192.0.2.1"},
+    {"auth_tls_secret": "site"},
+    {"force_ssl_redirect": "true"},
+    {"app_root": "/start"},
+    {"server_snippet": "deny all;"},
+    {"canary": "true", "canary_weight": 100},
+]
+numbers = itertools.count(1000)
+
+
+def publish(*objects: dict) -> None:
+    """Returns when HAProxy has them. Each kind has its own watch, and thus its own mark."""
+    host = f"{next(numbers)}.mark"
+    put(*objects, ingress("mark", host=host), route("mark", f"route.{host}", "/", "one"))
+    until("the marks", lambda: all(get(f"{name}/").seen.get("pod") == "default" for name in [host, f"route.{host}"]))
+
+
+def isolate(is_on: bool) -> None:
+    annotations = {"keelson.io/isolate-hosts": str(is_on).lower()}
+    spec = {"controller": "keelson.io/ingress"}
+    put(thing("networking.k8s.io/v1", "IngressClass", "keelson", "", annotations, spec=spec))
+
+
+def named(namespace: str, host: str, path: str = "/", tls: str = "", **settings: object) -> dict:
+    made = ingress(f"i{next(numbers)}", f"{path}=one", namespace=namespace, **settings)
+    made["spec"]["rules"][0]["host"] = host
+    made["spec"]["tls"] = [{"hosts": [tls], "secretName": "site"}] if tls else []
+    return made
+
+
+def shows(host: str, namespace: str) -> bool:
+    return get(f"https://{host}/").certificate == ssl.PEM_cert_to_DER_cert(read(f"{namespace}.crt"))
+
+
+def prepare() -> None:
+    """HAProxy prefers the stranger's type of key."""
+    run(*"openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=*.names.test -keyout owner.key -out owner.crt".split())
+    certificate("stranger")
+    certificate("default")
+
+    for port, name in enumerate(["default", "owner", "stranger"], 8101):
+        serve(name, port)
+        data = {"tls.crt": read(f"{name}.crt"), "ca.crt": read(f"{name}.crt"), "tls.key": read(f"{name}.key")}
+        gateway = {"gatewayClassName": "keelson", "listeners": [{"name": "http", "port": 80, "protocol": "HTTP"}]}
+        put(thing("v1", "Namespace", name, ""), *service("one", port, namespace=name))
+        put(secret("site", data, name, type="kubernetes.io/tls"))
+        put(thing(GATEWAY_API, "Gateway", "main", name, spec=gateway))
+
+
+def shared_hosts() -> None:
+    """What holds even while namespaces divide hosts by paths."""
+    publish(
+        named("owner", "shop.ex.test", tls="shop.ex.test"),
+        named("owner", "plain.ex.test"),
+        named("owner", "a.names.test", tls="other.test"),
+        named("owner", "a.m.test", tls="*.m.test", auth_tls_secret="site"),
+        named("stranger", "blog.ex.test", tls="*.ex.test"),
+        *(named("stranger", "plain.ex.test", path, use_regex="true") for path in ["/static/**", "/.*", "/api"]),
+    )
+    assert all(shows(host, "owner") for host in ["shop.ex.test", "a.names.test", "a.m.test"])
+    assert shows("blog.ex.test", "stranger") and not shows("plain.ex.test", "stranger")
+    assert get("blog.ex.test/").status == 308
+    assert [get(f"plain.ex.test/{path}").seen.get("pod") for path in ["", "api"]] == ["owner", "stranger"]
+
+
+def consent() -> None:
+    first = named("owner", "both.test")
+    publish(first, named("stranger", "both.test", "/api"))
+    isolate(True)
+    until("the isolation", lambda: get("both.test/api").seen.get("pod") == "owner")
+
+    first["metadata"]["annotations"]["keelson.io/share-hosts"] = "other, stranger"
+    publish(first)
+    assert get("both.test/api").seen.get("pod") == "stranger"
+
+
+def random_ingress(dice: random.Random, namespace: str, host: str, names: list[str], settings: list[dict]) -> dict:
+    chosen = {key: value for one in settings if dice.random() < 0.15 for key, value in one.items()}
+    tls = dice.choice(["", dice.choice(names)])
+    made = named(namespace, host, dice.choice(PATHS), tls, kind=dice.choice(["nginx", "keelson"]), **chosen)
+    if dice.random() < 0.2:
+        made["spec"]["defaultBackend"] = {"service": {"name": "one", "port": {"number": 80}}}
+    return made
+
+
+def random_route(dice: random.Random, namespace: str, host: str) -> dict:
+    made = route(f"r{next(numbers)}", host, dice.choice(PATHS[:3]), "one")
+    made["metadata"]["namespace"] = namespace
+    made["spec"]["hostnames"] = [host] if host else []
+    return made
+
+
+def observe(hosts: list[str]) -> dict[str, tuple]:
+    seen = {}
+    for scheme, host, path in itertools.product(["", "https://"], hosts, ["", "a", "A/b", "x/../a", "%zz"]):
+        got = get(f"{scheme}{host}/{path}")
+        headers = sorted(item for item in got.headers.items() if item[0] != "date")
+        seen[got.url] = got.status, got.seen.get("pod"), got.seen.get("uri"), hash(got.certificate), headers
+    return seen
+
+
+def seeded(seed: int) -> None:
+    dice, domain = random.Random(seed), f"d{seed}.test"
+    hosts = [f"{label}.{domain}" for label in ["a", "b", "www"]]
+    owned = [random_ingress(dice, "owner", host, [host, f"*.{domain}"], SETTINGS) for host in hosts + hosts[:1]]
+    owned.append(random_route(dice, "owner", dice.choice(hosts)))
+    publish(*owned)
+    before = observe(hosts)
+
+    names = [*hosts, domain, f"own.{domain}", f"*.{domain}", f"*.{domain}"]
+    more = [{"server_alias": dice.choice(names)}, {"from_to_www_redirect": "true"}, {"ssl_passthrough": "true"}]
+    added = [random_ingress(dice, "stranger", dice.choice([*names, ""]), names, SETTINGS + more) for _ in range(10)]
+    added += [random_route(dice, "stranger", dice.choice([*names, ""])) for _ in range(2)]
+    publish(*added)
+
+    for url, after in observe(hosts).items():
+        assert after == before[url], f"SEED={seed}: {url} was {before[url]}, and is {after}"
+    delete(*added, *owned)
+
+
+prepare()
+shared_hosts()
+consent()
+start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
+for one in range(start, start + int(os.environ.get("SEEDS", 2))):
+    seeded(one)
+    print(f"  SEED={one}", flush=True)
