@@ -19,7 +19,7 @@ local function element(der, at)
 end
 
 --- Counts the certificates that a client has sent besides its own, without those that a CA has issued to itself.
-local function count_intermediates(chain)
+function M.count_intermediates(chain)
     local count, at = 0, 1
     while at <= #chain do
         local content, after = element(chain, at)
@@ -42,7 +42,7 @@ local function verdict_of(r, client)
         return "FAILED:resumed session"
     elseif f:ssl_c_verify() ~= 0 or f:ssl_c_err() ~= 0 or f:ssl_c_ca_err() ~= 0 then
         return "FAILED:certificate verify failed"
-    elseif count_intermediates(f:ssl_c_chain_der() or "") > client.depth then
+    elseif M.count_intermediates(f:ssl_c_chain_der() or "") > client.depth then
         return "FAILED:certificate chain too long"
     end
     return "SUCCESS"
