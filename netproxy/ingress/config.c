@@ -218,7 +218,7 @@ static const char limits[] = "    acl limited var(txn.limited) -m found\n"
 /* What nginx does to every request and response, as far as no header of the router is involved. */
 static const char like_nginx[] =
     "    acl nginx var(txn.is_nginx) -m found\n"
-    "    http-request wait-for-body time 60s at-least 1 if nginx { req.hdr(expect) -m found }\n"
+    "    http-request wait-for-body time 60s at-least 1 if nginx { req.hdr(expect) -m found } { fc_http_major 1 }\n"
     "    http-request del-header '^(proxy|expect|keep-alive)$' -m reg if nginx\n"
     "    http-request del-header te if nginx !{ var(txn.is_grpc) -m found }\n"
     "    http-request del-header connection if nginx !{ req.hdr(upgrade) -m found }\n"
