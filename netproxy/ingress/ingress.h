@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
-#include "netproxy/ingress/config.h"
+#include "netproxy/ingress/haproxy/config.h"
 
 struct ingress;
 

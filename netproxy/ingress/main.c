@@ -7,7 +7,7 @@
 #include "common/uv/uv_confine.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
-#include "netproxy/ingress/confined.h"
+#include "netproxy/ingress/haproxy/confined.h"
 #include "netproxy/ingress/ingress.h"
 
 #include <malloc.h>

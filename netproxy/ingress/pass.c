@@ -3,8 +3,8 @@
 
 #include "netproxy/ingress/pass.h"
 
-#include "netproxy/ingress/last_good.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/haproxy/last_good.h"
+#include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
 

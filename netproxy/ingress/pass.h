@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/kube/object.h"
-#include "netproxy/ingress/config.h"
+#include "netproxy/ingress/haproxy/config.h"
 #include "netproxy/ingress/input.h"
 #include "netproxy/ingress/references.h"
 

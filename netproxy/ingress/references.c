@@ -9,7 +9,7 @@
 #include "common/fair_share.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/path.h"
-#include "netproxy/ingress/model.h"
+#include "netproxy/ingress/model/model.h"
 
 #define PATIENCE_MS 2000
 

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/kube/client/client.h"
 #include "netproxy/ingress/certificates.h"
-#include "netproxy/ingress/view.h"
+#include "netproxy/ingress/model/view.h"
 
 #define REFERENCES_MAX 2048 /* a namespace may have as many as are still free */
 

@@ -6,8 +6,8 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/map.h"
-#include "netproxy/ingress/gateway.h"
-#include "netproxy/ingress/model.h"
+#include "netproxy/ingress/gateway/gateway.h"
+#include "netproxy/ingress/model/model.h"
 #include "netproxy/ingress/status_writer.h"
 
 #define INGRESS_CLASSES "/apis/networking.k8s.io/v1/ingressclasses"

@@ -6,9 +6,9 @@
 
 #include "common/base.h"
 #include "common/kube/ingress_nginx.h"
-#include "netproxy/ingress/config.h"
-#include "netproxy/ingress/last_good.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/haproxy/config.h"
+#include "netproxy/ingress/haproxy/last_good.h"
+#include "netproxy/ingress/tables/sites.h"
 
 #define HAPROXY_MAP_LINE_MAX 16000
 #define HAPROXY_LIST_LINE_MAX 65000

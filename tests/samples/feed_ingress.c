@@ -3,9 +3,9 @@
 
 #include "tests/samples/samples.h"
 
-#include "netproxy/ingress/config.h"
-#include "netproxy/ingress/last_good.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/haproxy/config.h"
+#include "netproxy/ingress/haproxy/last_good.h"
+#include "netproxy/ingress/tables/sites.h"
 
 /* Samples are in one namespace. */
 static bool names(struct slice key, struct slice name)

@@ -3,8 +3,8 @@
 
 #include "common/encoding/yaml.h"
 #include "common/kube/ingress_nginx.h"
-#include "netproxy/ingress/redact.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/haproxy/redact.h"
+#include "netproxy/ingress/tables/sites.h"
 
 /* `list` has words of the form KEY or KEY=VALUE. */
 static void assert_class(const char *prefix, const char *list, enum ingress_annotation expected)

@@ -4,7 +4,7 @@
 
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
-#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/haproxy/last_good.h"
 
 #include <stdio.h>
 #include <stdlib.h>
