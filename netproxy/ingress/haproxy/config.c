@@ -225,6 +225,7 @@ static const char like_nginx[] =
     "    http-request set-uri %[pathq] if nginx !{ url_beg / } { fc_http_major 1 } { path_beg / }\n"
     "    http-response del-header '^(server|keep-alive|x-pad|x-accel-(expires|limit-rate|buffering|charset))$' "
     "-m reg if nginx\n"
+    "    http-response del-header content-type if nginx { status 204 } { fc_http_major 2 }\n"
     "    http-after-response set-header date %[date,http_date] if nginx !{ res.hdr(date) -m found }\n"
     "    http-after-response set-header strict-transport-security \"max-age=31536000; includeSubDomains\" "
     "if nginx { ssl_fc }\n";
