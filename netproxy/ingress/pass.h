@@ -5,7 +5,7 @@
 
 #include "common/base.h"
 #include "common/kube/object.h"
-#include "netproxy/ingress/config.h"
+#include "netproxy/ingress/haproxy/config.h"
 #include "netproxy/ingress/input.h"
 #include "netproxy/ingress/references.h"
 
@@ -26,7 +26,9 @@ struct pass {
     struct buf frame;      /* the main file without the backends of Services */
     struct map files;      /* the other files, except the route table */
 
-    struct map slices; /* private */
+    /* These are private. */
+    struct map slices;
+    struct model claims;
 };
 
 extern const enum input_kind pass_gateway_kinds[GATEWAY_KINDS];

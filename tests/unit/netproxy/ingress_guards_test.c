@@ -3,8 +3,8 @@
 
 #include "common/encoding/yaml.h"
 #include "common/kube/ingress_nginx.h"
-#include "netproxy/ingress/redact.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/haproxy/redact.h"
+#include "netproxy/ingress/tables/sites.h"
 
 /* `list` has words of the form KEY or KEY=VALUE. */
 static void assert_class(const char *prefix, const char *list, enum ingress_annotation expected)
@@ -67,7 +67,9 @@ static void patterns_stay_in_their_group(UNUSED void **state)
 {
     for (struct slice rest = SLICE("/a(/|$)(.*) /(?!x)(?<n>[)]) /[]a][[:alpha:])]\\) /(?i)a{1,2}"); rest.size > 0;)
         assert_true(nginx_is_regex(slice_cut(&rest, ' ')));
-    for (struct slice rest = SLICE("/a)(b /(a /[a /a\\ /\\Q) /(*ACCEPT) /(?#)) /(?x)a /(?R) /(?|a) /[[:a:] /\\c( *a");
+    for (struct slice rest =
+             SLICE("/a)(b /(a /[a /a\\ /\\Q) /(*ACCEPT) /(?#)) /(?x)a /(?R) /(?|a) /[[:a:] /\\c( *a "
+                   "/static/** /[z-a] /a{2,1} /(+) /(?<=a+)b /\\y /[[:none:]] /\\p{None} /(a{999}b){9999}");
          rest.size > 0;) {
         const struct slice pattern = slice_cut(&rest, ' ');
         if (nginx_is_regex(pattern))

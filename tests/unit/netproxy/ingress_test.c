@@ -7,14 +7,14 @@
 #include "common/crypto/pki.h"
 #include "common/text_file.h"
 #include "common/encoding/yaml.h"
-#include "netproxy/ingress/certificate_lists.h"
+#include "netproxy/ingress/haproxy/certificate_lists.h"
 #include "netproxy/ingress/certificates.h"
-#include "netproxy/ingress/config.h"
-#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/haproxy/config.h"
+#include "netproxy/ingress/haproxy/last_good.h"
 #include "netproxy/ingress/nodes.h"
 #include "netproxy/ingress/quarantine.h"
 #include "netproxy/ingress/router_script.h"
-#include "netproxy/ingress/sites.h"
+#include "netproxy/ingress/tables/sites.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -290,7 +290,7 @@ static void without_a_class(void **state)
         assert_ok(json_parse(d, slice_str(text), &class, NULL));
         assert_ok(json_parse(d, SLICE("{\"metadata\":{\"name\":\"i\"},\"spec\":{\"rules\":[]}}"), &ingress, NULL));
         const struct json *classes[] = {class}, *ingresses[] = {ingress};
-        model_make(&(struct model_input){ingresses, classes, 1, 1, {0}, NULL, NULL}, &m);
+        model_make(&(struct model_input){ingresses, classes, 1, .class_count = 1}, &m);
         assert_int_equal(m.served_count, i);
         model_release(&m);
         mem_free(text);
