@@ -195,6 +195,11 @@ part_ingress() {
     tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance
     tested waits 15 "public Ingresses" tests/checks/commands given KEELSON_INGRESSES tests/ingress/public
     tested waits 30 "guards with new seeds" env SEEDS=30 bash tests/e2e/network/ingress_guards.sh
+
+    local newer
+    newer=HAPROXY_PROGRAM=$(tools/deps_ingress.sh folder)/haproxy
+    tested waits 15 "nginx beside HAProxy 3.0" env "$newer" bash tests/e2e/network/ingress_differential.sh
+    tested waits 15 "namespaces with new seeds" env "$newer" SEEDS=30 bash tests/e2e/network/ingress_traffic.sh
 }
 
 part_suite() {
