@@ -84,7 +84,7 @@ int device_records_set(struct device_records *r, const char *uid, const char *me
     const bool is_empty = json_size(one->tree) == 0;
     int rv = is_empty ? host_remove_empty(path, reterr) : host_mkdirs(r->directory, 0700, reterr);
     if (rv == 0 && !is_empty)
-        rv = host_json_replace(path, one->tree, 0600, HOST_WRITE_SOON, reterr);
+        rv = host_json_replace(path, one->tree, 0600, FILE_WRITE_SOON, reterr);
     if (rv == 0)
         record_free(is_empty ? map_remove(&r->all, slice_str(uid)) : map_put(&r->all, slice_str(uid), one));
     if (rv < 0 || is_empty)

@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
+#include "common/file_replace.h"
 
 /* Puts this process into a mount namespace of its own, in which a cgroup2 hierarchy beside cgroup v1 ("hybrid") is
  * covered, because crun refuses to run where it sees both. Mounts made inside never reach the machine; they end with the
@@ -41,15 +42,9 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with pa
 /* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */
 int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr);
 void host_secret_file_close(int fd); /* -1 is fine */
-/* What a power cut may do to a file that was just written. */
-enum host_durability {
-    HOST_VOLATILE,   /* for about 30 seconds it may leave the file empty */
-    HOST_WRITE_SOON, /* the same for a moment: the write to the disk starts at once, and the caller does not wait */
-    HOST_DURABLE,    /* nothing. The caller waits for the disk, so it must not be on the event loop */
-};
-/* Other processes see the whole file or the earlier one. */
-int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability, struct err *reterr);
-int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* HOST_VOLATILE */
+/* file_replace, which a simulated node replaces. */
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum file_durability durability, struct err *reterr);
+int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* FILE_VOLATILE */
 int host_sync_directory(const char *path, struct err *reterr); /* its names; waits for the disk */
 int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr); /* appends */
 /* Appends a regular file that a container controls. Links are resolved as if `root` were "/", so none leads out.
@@ -186,7 +181,7 @@ struct json_doc;
 int host_list_read(const char *folder, const char *name, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
 /* host_read_file and host_write_file for one JSON value. ERR_BAD_REQUEST: the file is not JSON. */
 int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
-int host_json_replace(const char *path, const struct json *value, unsigned mode, enum host_durability durability, struct err *reterr);
+int host_json_replace(const char *path, const struct json *value, unsigned mode, enum file_durability durability, struct err *reterr);
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr);
 
 /* Volumes that are images, for the shim of a sandbox: FOLDER/images.json lists them as {"name", "path", "image", "layers"}. */

@@ -92,45 +92,16 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
     return 0;
 }
 
-/* A name that is short, and that no key of a ConfigMap or Secret can have. */
-static char *temporary_beside(const char *path)
-{
-    const char *slash = strrchr(path, '/');
-    return mem_printf("%.*s..%016llx.new", slash == NULL ? 0 : (int)(slash + 1 - path), path,
-                      (unsigned long long)hash_bytes(slice_str(path)));
-}
+int host_sync_directory(const char *path, struct err *reterr) { return file_sync(path, reterr); }
 
-int host_sync_directory(const char *path, struct err *reterr)
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum file_durability durability, struct err *reterr)
 {
-    int fd SCOPED_FD = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    return fd >= 0 && fsync(fd) == 0 ? 0 : err_set_errno(reterr, errno, "sync %s", path);
-}
-
-int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability, struct err *reterr)
-{
-    char *temporary SCOPED_TEXT = temporary_beside(path);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
-    if (fd < 0)
-        return err_set_errno(reterr, errno, "create %s", temporary);
-    int failure = fchmod(fd, (mode_t)mode) == 0 ? fd_write_all(fd, content) : errno;
-    if (failure == 0 && durability == HOST_WRITE_SOON)
-        (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE); /* otherwise the kernel writes it later */
-    if (failure == 0 && durability == HOST_DURABLE && fsync(fd) != 0)
-        failure = errno;
-    if (close(fd) != 0 && failure == 0)
-        failure = errno;
-    if (failure == 0 && rename(temporary, path) != 0)
-        failure = errno;
-    if (failure != 0) {
-        (void)unlink(temporary); /* best effort: the error that matters is the first one */
-        return err_set_errno(reterr, failure, "write %s", path);
-    }
-    return durability == HOST_DURABLE ? host_sync_directory(dirname(temporary), reterr) : 0;
+    return file_replace(path, content, mode, durability, reterr);
 }
 
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)
 {
-    return host_replace_file(path, content, mode, HOST_VOLATILE, reterr);
+    return host_replace_file(path, content, mode, FILE_VOLATILE, reterr);
 }
 
 int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struct err *reterr)
@@ -175,10 +146,10 @@ int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struc
 
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr)
 {
-    return host_json_replace(path, value, mode, HOST_VOLATILE, reterr);
+    return host_json_replace(path, value, mode, FILE_VOLATILE, reterr);
 }
 
-int host_json_replace(const char *path, const struct json *value, unsigned mode, enum host_durability durability, struct err *reterr)
+int host_json_replace(const char *path, const struct json *value, unsigned mode, enum file_durability durability, struct err *reterr)
 {
     struct buf text = {0};
     json_print(value, &text);
@@ -203,7 +174,7 @@ int host_list_read(const char *folder, const char *name, size_t bytes_max, struc
 
 int host_symlink(const char *to, const char *path, struct err *reterr)
 {
-    char *temporary SCOPED_TEXT = temporary_beside(path);
+    char *temporary SCOPED_TEXT = file_temporary_name(path);
     (void)unlink(temporary); /* of an interrupted one */
     if (symlink(to, temporary) != 0 || rename(temporary, path) != 0)
         return err_set_errno(reterr, errno, "link %s to %s", path, to);

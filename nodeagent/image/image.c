@@ -581,7 +581,7 @@ static int pull_store(struct job *j)
     struct json *index = NULL;
     struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
                                       .source = p->digest,
-                                      .durability = HOST_WRITE_SOON,
+                                      .durability = FILE_WRITE_SOON,
                                       .now_ms = image_layout_later_ms(s->imported, &j->ref, clock_wall_ms(&s->env->clock))};
     int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
     a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);

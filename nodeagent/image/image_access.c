@@ -85,7 +85,7 @@ int image_access_record(const char *root, struct slice id, const struct image_re
         record = json_new_object(d);
     int rv = 0;
     if (record_add(d, record, ref->repository, proofs) && (rv = host_mkdirs(directory, 0700, reterr)) == 0)
-        rv = host_json_replace(path, record, 0600, HOST_WRITE_SOON, reterr);
+        rv = host_json_replace(path, record, 0600, FILE_WRITE_SOON, reterr);
     mem_free(directory);
     mem_free(path);
     json_doc_free(d);

@@ -200,7 +200,7 @@ int64_t image_layout_later_ms(const char *layout, const struct image_ref *ref, i
     return added_ms < now_ms || added_ms == INT64_MAX ? now_ms : added_ms + 1;
 }
 
-static int index_write(const char *layout, const struct json *index, enum host_durability durability,
+static int index_write(const char *layout, const struct json *index, enum file_durability durability,
                        struct err *reterr)
 {
     char *path = mem_printf("%s/index.json", layout);
@@ -212,7 +212,7 @@ static int index_write(const char *layout, const struct json *index, enum host_d
 /* Removes the entries that match `is_gone`, and appends `added` unless it is NULL. Creates the index if it is
  * missing or damaged. */
 static int index_change(const char *layout, bool (*is_gone)(const struct json *entry, const void *what),
-                        const void *what, const struct json *added, enum host_durability durability, struct err *reterr)
+                        const void *what, const struct json *added, enum file_durability durability, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *index = NULL, *kept = json_new_array(d);
@@ -274,10 +274,10 @@ int image_layout_add(const char *layout, const struct image_layout_addition *a, 
 
 int image_layout_drop(const char *layout, struct slice digest, struct err *reterr)
 {
-    return index_change(layout, has_digest, &digest, NULL, HOST_WRITE_SOON, reterr);
+    return index_change(layout, has_digest, &digest, NULL, FILE_WRITE_SOON, reterr);
 }
 
-int image_layout_untag(const char *layout, const struct image_ref *ref, enum host_durability durability,
+int image_layout_untag(const char *layout, const struct image_ref *ref, enum file_durability durability,
                        struct err *reterr)
 {
     return index_change(layout, is_match, ref, NULL, durability, reterr);

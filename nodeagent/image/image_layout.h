@@ -58,11 +58,11 @@ struct image_layout_addition {
     const char *name;         /* replaces entries with an equivalent name */
     const char *source;       /* "": not known */
     int64_t now_ms;
-    enum host_durability durability;
+    enum file_durability durability;
 };
 int image_layout_add(const char *layout, const struct image_layout_addition *a, struct err *reterr);
 int image_layout_drop(const char *layout, struct slice digest, struct err *reterr); /* every name of that manifest */
-int image_layout_untag(const char *layout, const struct image_ref *ref, enum host_durability durability,
+int image_layout_untag(const char *layout, const struct image_ref *ref, enum file_durability durability,
                        struct err *reterr); /* the entries that match */
 
 #endif

@@ -398,7 +398,7 @@ int static_pods_post(struct static_pods *s, struct slice manifest, struct err *r
         rv = host_mkdirs(s->places[SENT], 0700, reterr);
     if (rv == 0) {
         char *path = file_of(s, slice_of(key, strlen(key) - 1)); /* strips the '-' before the empty node name */
-        rv = host_replace_file(path, manifest, 0600, HOST_WRITE_SOON, reterr);
+        rv = host_replace_file(path, manifest, 0600, FILE_WRITE_SOON, reterr);
         mem_free(path);
     }
     mem_free(key);

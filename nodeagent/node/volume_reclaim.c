@@ -297,7 +297,7 @@ static void record_early_removal(struct volume_reclaim *r)
     struct buf content = {0};
     (void)text_file_read(r->removals, &content, NULL); /* missing before the first removal */
     early_removals_add(&content, clock_wall_ms(&r->env->clock) / 1000, r->unrecorded);
-    if (host_replace_file(r->removals, buf_slice(&content), 0644, HOST_WRITE_SOON, NULL) == 0) {
+    if (host_replace_file(r->removals, buf_slice(&content), 0644, FILE_WRITE_SOON, NULL) == 0) {
         mem_free(r->unrecorded);
         r->unrecorded = NULL;
     }

@@ -15,7 +15,7 @@ int runtime_oci_upgrade_note(struct runtime_oci *rt, struct err *reterr)
     int rv = 0;
     if (host_stat(path, &st) == ERR_NOT_FOUND) {
         const int64_t now_ms = host_stat(rt->state, &st) == 0 ? clock_wall_ms(&rt->env->clock) : 0;
-        rv = host_replace_file(path, decimal_text(now_ms, room), 0640, HOST_WRITE_SOON, reterr);
+        rv = host_replace_file(path, decimal_text(now_ms, room), 0640, FILE_WRITE_SOON, reterr);
     }
     rt->upgraded_ms = recovery_number(rt->place.root, UPGRADED_FILE);
     mem_free(path);

@@ -308,7 +308,7 @@ int image_node_add(struct image_node *n, const char *layout, const struct json *
         struct json *entry = json_copy(d, at.value);
         struct image_ref ref;
         struct image_layout_addition a = {entry, image_layout_name(at.value).data,
-                                          json_string_at(at.value, "source").data, now_ms, HOST_DURABLE};
+                                          json_string_at(at.value, "source").data, now_ms, FILE_DURABLE};
         (void)json_remove(entry, "source");
         if (image_ref_parse(a.name, &ref, NULL) == 0) {
             replaces |= image_layout_find(index, &ref, d) != NULL;
@@ -376,8 +376,8 @@ int image_node_remove(struct image_node *n, const struct image_ref *ref, struct 
     /* The agent's loop takes the lock of the first, so no sync may hold that. */
     static const struct {
         const char *name;
-        enum host_durability durability;
-    } layouts[] = {{"images", HOST_WRITE_SOON}, {IMAGE_IMPORTED, HOST_DURABLE}, {IMAGE_PINNED, HOST_DURABLE}};
+        enum file_durability durability;
+    } layouts[] = {{"images", FILE_WRITE_SOON}, {IMAGE_IMPORTED, FILE_DURABLE}, {IMAGE_PINNED, FILE_DURABLE}};
     int rv = n->endpoint == NULL ? 0 : ctr_remove(n, ref, reterr);
     for (size_t i = 0; i < ARRAY_LEN(layouts) && rv == 0; i++)
         if (image_layout_find(path_of(n, layouts[i].name), ref, n->doc) != NULL)

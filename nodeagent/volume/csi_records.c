@@ -110,7 +110,7 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     if (rv == 0)
         rv = host_mkdirs(directory, 0750, reterr);
     if (rv == 0)
-        rv = host_json_replace(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, HOST_WRITE_SOON, reterr);
+        rv = host_json_replace(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, FILE_WRITE_SOON, reterr);
     if (rv == 0)
         keep(r, texts);
     json_doc_free(d);

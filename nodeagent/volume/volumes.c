@@ -82,7 +82,7 @@ void volumes_id_make(const char *root, struct random *random, char ret[17])
     char *directory = mem_printf("%s/" VOLUMES_MADE, root), *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
     (void)snprintf(ret, 17, "%016llx", (unsigned long long)random_u64(random));
     if (host_mkdirs(directory, 0700, &ignored) != 0 ||
-        host_replace_file(path, slice_str(ret), 0600, HOST_DURABLE, &ignored) != 0) /* the loop does not run yet */
+        host_replace_file(path, slice_str(ret), 0600, FILE_DURABLE, &ignored) != 0) /* the loop does not run yet */
         ret[0] = '\0';
     mem_free(directory);
     mem_free(path);

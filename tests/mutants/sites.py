@@ -33,11 +33,11 @@ API_CLIENTS = "(?!apiserver/(?!cluster/)|nodeagent/(cri/|node/manifest|worker/ev
 PATTERNS = {
     "sync": [
         Pattern(call("fsync|fdatasync|syncfs"), "0", "(?!tools/keelson/doctor/)"),  # which only measures a disk
-        Pattern(call("(file|directory|blob_names)_sync|sync_parent|host_sync_(directory|filesystem)"), "0"),
+        Pattern(call("(file|directory|blob_names)_sync|file_sync_parent|host_sync_(directory|filesystem)"), "0"),
         Pattern(call("settle"), "0", "common/uv/uv_disk"),
         Pattern(r"\b(?P<site>file_write_durably)\b", "file_write"),
         Pattern(r"\b(?P<site>O_DSYNC)\b", "0"),
-        Pattern(r", (?P<site>HOST_DURABLE)(,|\)|};)", "HOST_WRITE_SOON"),
+        Pattern(r", (?P<site>FILE_DURABLE)(,|\)|};)", "FILE_WRITE_SOON"),
         Pattern(rf"(\.|job->)sync = {VALUE}", "false"),
     ],
     "precondition": [

@@ -84,7 +84,6 @@ int rsctl_completion(struct rsctl *r);
 int rsctl_recover(struct rsctl *r);
 int rsctl_import(struct rsctl *r);
 int rsctl_export(struct rsctl *r);
-int rsctl_rename(const char *from, const char *to); /* and syncs the directory of `to`; -1 and errno */
 int rsctl_remove_folder(const char *folder); /* that we wrote: files, and no folder below; 0 too when it is not there */
 int rsctl_tree(struct rsctl *r);
 int rsctl_diff(struct rsctl *r);

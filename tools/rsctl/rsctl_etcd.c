@@ -1,6 +1,7 @@
 /* Requests to etcd, and reading of its files; see rsctl_etcd.h. */
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/base.h"
+#include "common/file_replace.h"
 #include "common/http/grpc.h"
 #include "common/uv/uv_env.h"
 #include "common/encoding/wire/protobuf_flat.h"
@@ -238,8 +239,8 @@ static int receive(struct call *c, const char *part)
             return err_set_errno(&c->why, errno, "cannot write %s", part);
         c->progress.count = 0;
         (void)run(c, c->r->endpoints[i]);
-        if (c->status == 0 && fsync(c->file) != 0)
-            c->status = err_set_errno(&c->why, errno, "cannot write %s", part);
+        if (c->status == 0)
+            c->status = file_sync(part, &c->why);
         close(c->file);
         if (may_fail_over(c))
             continue;
@@ -260,8 +261,8 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     rsctl_progress_end(&c.progress);
     if (status == 0)
         status = check_path(part, &c.why);
-    if (status == 0 && rsctl_rename(part, path) != 0)
-        status = err_set_errno(&c.why, errno, "cannot rename %s to %s", part, path);
+    if (status == 0)
+        status = file_rename(part, path, &c.why);
     if (status != 0)
         (void)unlink(part); /* it may not exist */
     *ret_bytes = c.progress.count;

@@ -6,6 +6,7 @@
  *
  * Until the directories are written, only the snapshot is on disk, so an interrupted import must be run again. */
 #include "common/base.h"
+#include "common/file_replace.h"
 #include "common/http/grpc.h"
 #include "common/encoding/json.h"
 #include "common/uv/uv_env.h"
@@ -354,10 +355,8 @@ static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
                    : rsctl_complain(ERR_IO, "cannot remove the files of an interrupted import");
     if (code == RSCTL_OK)
         code = rsctl_write_folder(b, part, &m->options, 0, false);
-    if (code == RSCTL_OK && rsctl_rename(part, directory) != 0) {
-        err_set_errno(&m->why, errno, "cannot rename %s to %s", part, directory);
+    if (code == RSCTL_OK && file_rename(part, directory, &m->why) != 0)
         code = rsctl_complain(ERR_IO, m->why.message);
-    }
     mem_free(part);
     mem_free(directory);
     return code;

@@ -11,6 +11,7 @@
 #include "tools/rsctl/rsctl.h"
 
 #include "common/encoding/json.h"
+#include "common/file_replace.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "raftstore/log/snapfile.h"
@@ -195,26 +196,12 @@ static int write_folder(struct recovery *y)
     return status == 0 ? RSCTL_OK : rsctl_complain(status, y->why.message);
 }
 
-int rsctl_rename(const char *from, const char *to)
-{
-    char *parent = mem_strdup(to);
-    char *slash = strrchr(parent, '/');
-    const char *folder = slash == NULL ? "." : slash == parent ? "/" : (*slash = '\0', parent);
-    int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int rv = fd < 0 || rename(from, to) != 0 || fsync(fd) != 0 ? -1 : 0;
-    const int cause = errno;
-    if (fd >= 0)
-        close(fd);
-    mem_free(parent);
-    errno = cause;
-    return rv;
-}
-
 static int move(struct recovery *y, const char *from, const char *to)
 {
-    if (rsctl_rename(from, to) == 0)
+    struct err why;
+    if (file_rename(from, to, &why) == 0)
         return RSCTL_OK;
-    err_set(&y->why, ERR_IO, "cannot rename %s to %s: %s; rename it manually, or run the command again", from, to, strerror(errno));
+    err_set(&y->why, ERR_IO, "%s; rename it manually, or run the command again", why.message);
     return rsctl_complain(ERR_IO, y->why.message);
 }
 

@@ -72,7 +72,7 @@ int host_cgroup_write(const char *controller, const char *path, const char *file
     return 0;
 }
 
-int host_replace_file(const char *path, struct slice content, unsigned mode, enum host_durability durability,
+int host_replace_file(const char *path, struct slice content, unsigned mode, enum file_durability durability,
                       struct err *reterr)
 {
     return 0;

@@ -61,7 +61,7 @@ static void a_layer_without_a_mark_exists_only_if_it_is_synced(UNUSED void **sta
 
     lacks_attributes = true;
     assert_ok(
-        host_replace_file("./layer.tar", slice_of(empty_archive, sizeof empty_archive), 0600, HOST_DURABLE, NULL));
+        host_replace_file("./layer.tar", slice_of(empty_archive, sizeof empty_archive), 0600, FILE_DURABLE, NULL));
 
     sync_fails = true;
     assert_int_equal(host_unpack_main(ARRAY_LEN(arguments), arguments), 1);
@@ -77,7 +77,7 @@ static void an_imported_blob_is_synced(UNUSED void **state)
     assert_ok(host_mkdirs(arena_printf(&synced.memory, "%s/store/blobs/sha256", synced.directory), 0700, NULL));
     for (int may_link = 0; may_link <= 1; may_link++) {
         struct host_blob blob;
-        assert_ok(host_replace_file("./blob", slice_str(may_link ? "linked" : "copy"), 0644, HOST_WRITE_SOON, NULL));
+        assert_ok(host_replace_file("./blob", slice_str(may_link ? "linked" : "copy"), 0644, FILE_WRITE_SOON, NULL));
         assert_ok(host_blob_store(".", "blob", may_link, "./store", &blob, NULL));
         assert_content_synced(arena_printf(&synced.memory, "store/blobs/sha256/%s", blob.digest + strlen("sha256:")));
     }

@@ -11,7 +11,7 @@ static void a_private_image_is_not_for_a_pod_without_credentials(UNUSED void **s
     assert_non_null(mkdtemp(root));
 
     char *logins = mem_printf("%s/config.json", root); /* the node has none */
-    assert_ok(host_replace_file(logins, SLICE("{}"), 0600, HOST_WRITE_SOON, NULL));
+    assert_ok(host_replace_file(logins, SLICE("{}"), 0600, FILE_WRITE_SOON, NULL));
     mem_free(logins);
 
     struct runtime_cri rt = {.place.root = root};

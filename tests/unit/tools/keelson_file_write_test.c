@@ -23,7 +23,8 @@ static int record_sync(int fd)
 }
 
 #define fsync record_sync
-#include "tools/keelson/cluster/file_write.c" /* NOLINT(bugprone-suspicious-include) */
+#include "tools/keelson/cluster/files.h"
+#include "common/file_replace.c" /* NOLINT(bugprone-suspicious-include) */
 
 static void a_new_path_is_synced(void **state)
 {
@@ -42,7 +43,7 @@ static void a_new_path_is_synced(void **state)
     sync_fails = false;
     buf_reset(&synced);
     assert_ok(file_write_durably("old/a/b/key", SLICE("secret"), 0600, NULL));
-    assert_string_equal(synced.data, "/key.new/b");
+    assert_string_equal(synced.data, "/..key.new/b");
 
     const char *const made[] = {"old/a/b/key", "old/a/b", "old/a", "old", root};
     for (size_t i = 0; i < ARRAY_LEN(made); i++)

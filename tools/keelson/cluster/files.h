@@ -3,6 +3,7 @@
 #ifndef TOOLS_KEELSON_CLUSTER_FILES_H
 #define TOOLS_KEELSON_CLUSTER_FILES_H
 
+#include "common/file_replace.h"
 #include "common/text_file.h"
 #include "tools/keelson/settings/plan.h"
 
@@ -10,13 +11,11 @@ struct tls;
 
 /* --- any file --- */
 
-/* Replaces the file atomically. Does not sync it, so it is only for what a restart writes again. */
+/* file_replace with FILE_VOLATILE, so only for what a restart writes again. */
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr);
-/* The same, but it syncs the file and its directory. */
+/* The same with FILE_DURABLE. */
 int file_write_durably(const char *path, struct slice content, unsigned mode, struct err *reterr);
 int directories_make_for(const char *path, unsigned mode, struct err *reterr); /* a file's missing parents, durably */
-int file_sync(const char *path, struct err *reterr);
-int file_rename(const char *from, const char *to, struct err *reterr); /* durably, within a directory */
 int directory_sync(const char *path, struct err *reterr);              /* itself, its entries and its parent */
 int directory_make(const char *path, unsigned mode, struct err *reterr);
 /* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */
