@@ -60,6 +60,17 @@ leftovers() {
     ! cmp -s "$work/own.key" "$pki/ca.key" || fail "the new cluster has the CA of another one"
     succeeds 2 down
 }
+# A join writes its keys before cluster.json. The cluster would still accept those of a killed node join.
+killed_node_join() {
+    place
+    succeeds 2 "${node[@]}" --host former
+    cp -r "$pki" "$work/of-node" && succeeds 2 down
+    place && cp "$work"/of-node/* "$pki" && printf join >"$work/2/unfinished" || fail "the files of the killed join"
+
+    succeeds 2 "${master[@]}" --host h2
+    refuse_output "the node's keys" '^(node|kubelet-node|ingress)\.' ls "$pki"
+    succeeds 2 down
+}
 unreadable_encryption_keys() {
     local keys=$work/1/pki/encryption.json
     mv "$keys" "$work/keys" && cp -P "$work/dangling" "$keys" || fail "no encryption keys"
@@ -84,7 +95,8 @@ echo '{encryptSecrets: true}' >"$work/config"
 succeeds 1 init --host h1 --config "$work/config"
 take_lines "$out"
 succeeds 1 snapshot save "$work/saved"
-for scenario in ${SCENARIOS:-used unusable foreign leftovers unreadable_encryption_keys unreadable_volumes}; do
+all="used unusable foreign leftovers unreadable_encryption_keys killed_node_join unreadable_volumes"
+for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"
 done

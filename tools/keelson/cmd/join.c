@@ -127,28 +127,10 @@ static void remove_pki(const struct cluster *c, const char *name, const char *en
     mem_free(path);
 }
 
-/* A host that has not become a master must not keep the keys of a master's certificates. */
-static void remove_master_keys(const struct cluster *c)
-{
-    static const char *const names[] = {"admin",
-                                        "controller-manager",
-                                        "scheduler",
-                                        "kube-proxy",
-                                        "apiserver-kubelet-client",
-                                        "apiserver-master",
-                                        "store-client",
-                                        "store-master",
-                                        "store-witness",
-                                        "front-proxy-client"};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++)
-        remove_pki(c, names[i], "key");
-}
-
 static int join_node(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
     int64_t since_s = 0;
-    remove_master_keys(j->c); /* left by an interrupted join --master */
     token_print(&j->token, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("requesting this node's certificates\n");
@@ -365,11 +347,8 @@ static int refuse_keys_on_node(const struct cluster *c, struct err *reterr)
 /* If a key cannot be removed, the record of the command stays for keelson down. */
 static void abandon(const struct cluster *c, bool owns_leaves)
 {
-    if (owns_leaves) {
-        remove_master_keys(c);
-        remove_pki(c, "node", "key");
-    }
-    if (keys_remove_provisional(c, NULL) == 0)
+    const int rv = owns_leaves ? keys_remove_issued(c, NULL) : 0;
+    if (keys_remove_provisional(c, NULL) == 0 && rv == 0)
         unfinished_end(c);
 }
 
@@ -387,6 +366,8 @@ static int with_token(struct joining *j, bool is_installed, struct err *reterr)
     if (rv == 0)
         rv = save_ca(j, reterr);
     const bool owns_leaves = rv == 0 || !has_placed_keys;
+    if (rv == 0 && !is_installed) /* an interrupted join may have had another role */
+        rv = keys_remove_issued(c, reterr);
     if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
         rv = rejoin_stop(c, reterr);
     if (rv == 0)

@@ -13,6 +13,7 @@
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/unfinished.h"
 #include "tools/keelson/pki/certificates.h"
 
 #define MARK ".provisional"
@@ -120,10 +121,41 @@ int keys_remove_provisional(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+int keys_remove_issued(const struct cluster *c, struct err *reterr)
+{
+    static const char *const names[] = {"admin",
+                                        "controller-manager",
+                                        "scheduler",
+                                        "kube-proxy",
+                                        "apiserver-kubelet-client",
+                                        "apiserver-master",
+                                        "store-client",
+                                        "store-master",
+                                        "store-witness",
+                                        "front-proxy-client",
+                                        "node",
+                                        "kubelet-node",
+                                        "netproxy",
+                                        "ingress",
+                                        "balance"};
+    static const char *const endings[] = {".key", ".key.next", ".previous.key", ".crt", ".crt.next", ".previous.crt"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        for (size_t k = 0; k < ARRAY_LEN(endings); k++) {
+            const struct pki_path path = pki_path(c, names[i], endings[k]);
+            if (!path_is_absent(path.text) && unlink(path.text) != 0)
+                return err_set_errno(reterr, errno, "remove %s", path.text);
+        }
+    }
+    return 0;
+}
+
 int keys_prepare(const struct cluster *c, struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
     int rv = subdirectories_make(c, reterr);
+    if (rv == 0 && is_new_host(c) && unfinished_is(c, "join") && !lacks(c, "ca.crt", MARK))
+        rv = keys_remove_issued(c, reterr);
     if (rv == 0)
         rv = keys_remove_provisional(c, reterr);
     if (rv == 0 && chmod(pki_path(c, "", "").text, 0700) != 0) /* the user may have created it */

@@ -19,6 +19,8 @@ int keys_ensure_front_proxy(const struct cluster *c, struct err *reterr);
 /* Writes pki/NAME from a token or a backup. ERR_EXISTS: the user has placed a different file on this new host. */
 int keys_receive(const struct cluster *c, const char *name, struct slice text, unsigned mode, struct err *reterr);
 int keys_remove_provisional(const struct cluster *c, struct err *reterr);
+/* For a host without cluster.json: removes the certificates of all roles, with their keys. */
+int keys_remove_issued(const struct cluster *c, struct err *reterr);
 void keys_commit(const struct cluster *c);              /* once cluster.json exists */
 const char *keys_find_private(const struct cluster *c); /* the name of a private key that may exist, or NULL */
 
