@@ -14,6 +14,7 @@
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
+#include "common/uv/uv_power.h"
 #include "common/uv/uv_seed.h"
 #include "common/process/version.h"
 #include "nodeagent/hollow/hollow.h"
@@ -48,6 +49,13 @@ static void on_signal(void *arg)
     }
     p->closing = true;
     tls_watch_stop(&p->credentials);
+}
+
+static void on_power(void *arg)
+{
+    struct process *p = arg;
+    if (!p->closing)
+        nodeagent_stop_pods(p->agent, on_signal, p);
 }
 
 static bool is_ready(void *arg)
@@ -150,6 +158,7 @@ int main(int argc, char **argv)
         exit(rv == ERR_BAD_REQUEST ? 2 : 1); /* the end of the process releases what is open */
     }
     uv_notify_start(p.uv, is_ready, &p);
+    uv_power_watch(p.uv, on_power, &p);
     uv_env_run(p.uv, on_signal, &p);
     uv_env_free(p.uv);
     agent_options_release(&o);

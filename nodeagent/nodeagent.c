@@ -102,7 +102,7 @@ static void on_pod_ended(void *arg)
 }
 
 static struct json *node_of(void *arg, struct json_doc *d) { return pod_admission_node_object(((struct nodeagent *)arg)->admission, d); }
-static bool machine_ends(void *arg) { return shutdown_is_near(((struct nodeagent *)arg)->shutdown); }
+static bool machine_ends(void *arg) { return shutdown_is_reported(((struct nodeagent *)arg)->shutdown); }
 
 static void on_ended(void *arg, const char *uid, const char *container, unsigned attempt, const struct runtime_exit *exit)
 {
@@ -342,6 +342,12 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
         return rv; /* the process ends with this: the client's connections are not waited for */
     *ret = a;
     return 0;
+}
+
+void nodeagent_stop_pods(struct nodeagent *a, void (*stopped)(void *arg), void *arg)
+{
+    ASSERT(!a->close.begun);
+    shutdown_now(a->shutdown, stopped, arg);
 }
 
 /* --- closing --- */

@@ -11,6 +11,8 @@ struct nodeagent;
 
 /* Texts are copied. ERR_PERMISSION, ERR_NOT_FOUND, ERR_CORRUPT, ERR_IO: about root or images; the message names it. */
 int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nodeagent **ret, struct err *reterr);
+/* For a shutdown of the host. `stopped` runs later, unless the agent closes first. */
+void nodeagent_stop_pods(struct nodeagent *a, void (*stopped)(void *arg), void *arg);
 /* Stops reporting and looking; containers run on. */
 void nodeagent_close(struct nodeagent *a, void (*closed)(void *arg), void *arg);
 

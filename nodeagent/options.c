@@ -286,7 +286,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "system-reserved", .type = FLAG_TEXT, .target = &ret->system_reserved, .help = "resources reserved for the system, such as cpu=500m,memory=1Gi,ephemeral-storage=1Gi"},
         {.name = "kube-reserved", .type = FLAG_TEXT, .target = &ret->kube_reserved, .help = "resources reserved for keelson's components, in addition to --system-reserved"},
         {.name = "shutdown-grace-period", .type = FLAG_MS, .target = &ret->shutdown_ms, .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD",
-         .help = "how long a shutdown of the host waits for pods to terminate; 0 disables graceful node shutdown"},
+         .help = "how long a shutdown of the host waits for pods to terminate and fail; with 0, their containers stop and restart after the boot"},
         {.name = "shutdown-grace-period-critical-pods", .type = FLAG_MS, .target = &ret->shutdown_critical_ms,
          .environment = "KEELSON_SHUTDOWN_GRACE_PERIOD_CRITICAL_PODS", .help = "final part of --shutdown-grace-period that is reserved for critical pods"},
         {.name = "shutdown-grace-period-by-pod-priority", .type = FLAG_TEXT, .target = &ret->shutdown_by_priority,

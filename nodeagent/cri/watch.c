@@ -339,6 +339,7 @@ int runtime_cri_recover(void *impl, void (*found)(void *arg, const struct runtim
     struct runtime_cri *rt = impl;
     const struct recovery_options o = {.env = rt->env,
                                        .root = rt->place.root,
+                                       .boot_id = rt->place.facts.boot_id,
                                        .program = "containerd",
                                        .adopt = adopt,
                                        .adopt_arg = rt,

@@ -106,7 +106,7 @@ void device_names_write(const char *root, const char *file, const struct json *n
 {
     struct err err;
     char *directory = mem_printf("%s/devices", root), *path = mem_printf("%s/%s", directory, file);
-    if (host_mkdirs(directory, 0700, &err) < 0 || host_json_write(path, names, 0600, &err) < 0)
+    if (host_mkdirs(directory, 0700, &err) < 0 || host_json_replace(path, names, 0600, FILE_WRITE_SOON, &err) < 0)
         log_warn(log, "cannot record the plugins of this node for the next start of the agent", "why=%s", err.message);
     mem_free(directory);
     mem_free(path);

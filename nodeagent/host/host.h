@@ -35,8 +35,8 @@ bool host_mount_is_shared(const char *path); /* the mount that it is on has peer
 /* The path of an administrator's file, such as "config.json": in `root`/kubelet, else in the machine's HOST_KUBELET. The caller's. */
 char *host_kubelet_file(const char *root, const char *name);
 
-/* Takes away what is mounted at `path` and below it, among this process's mounts. */
-int host_unmount_below(const char *path, struct err *reterr);
+/* Takes away what is mounted at the `given` path and below it, among this process's mounts. */
+int host_unmount_below(const char *given, struct err *reterr);
 
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with parents; existing is fine */
 /* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */

@@ -119,10 +119,23 @@ static void staged_copies_detach(struct slice table, const char *path)
     }
 }
 
+/* mountinfo has no symbolic links, but the node's directory may be behind one. The caller frees the result. */
+static char *with_real_parent(const char *path)
+{
+    char real[PATH_MAX];
+    const char *name = strrchr(path, '/');
+    char *parent = mem_slice_dup(slice_of(path, name == NULL ? 0 : (size_t)(name - path)));
+    char *result = realpath(parent, real) == NULL ? mem_strdup(path) : mem_printf("%s%s", real, name);
+
+    mem_free(parent);
+    return result;
+}
+
 /* Unmounts in reverse order. */
-int host_unmount_below(const char *path, struct err *reterr)
+int host_unmount_below(const char *given, struct err *reterr)
 {
     struct buf text = {0};
+    char *path = with_real_parent(given);
     int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
     staged_copies_detach(buf_slice(&text), path);
     while (rv == 0 && text.size > 0) {
@@ -135,6 +148,7 @@ int host_unmount_below(const char *path, struct err *reterr)
         mem_free(target);
         text.size = begin;
     }
+    mem_free(path);
     buf_release(&text);
     return rv;
 }

@@ -10,8 +10,8 @@
 #define SLICES_TIMEOUT_MS 60000
 #define RETRY_MS 10000
 
-enum group { GROUP_ALL, GROUP_BEST_EFFORT, GROUP_BURSTABLE, GROUP_COUNT };
-static const char *const names[GROUP_COUNT] = {"kubepods", "kubepods/besteffort", "kubepods/burstable"};
+enum group { GROUP_ROOT, GROUP_ALL, GROUP_BEST_EFFORT, GROUP_BURSTABLE, GROUP_COUNT };
+static const char *const names[GROUP_COUNT] = {"", "kubepods", "kubepods/besteffort", "kubepods/burstable"};
 
 /* The helper that tells systemd the limits. It may outlive the cgroup_node. */
 struct slices_run {
@@ -93,6 +93,14 @@ static int64_t burstable_milli(const struct nodeagent *a)
     return milli;
 }
 
+/* A weight counts only among siblings. A kubelet's `kubepods` is beside system.slice, and here the root is. A root
+ * that the administrator has chosen keeps its weight. */
+static enum group top_group(const char *root)
+{
+    const bool is_own = slice_has_prefix(slice_str(root), SLICE("keelson")) && strchr(root, '/') == NULL;
+    return is_own ? GROUP_ROOT : GROUP_ALL;
+}
+
 static void on_changed(struct deferred *d)
 {
     struct cgroup_node *n = container_of(d, struct cgroup_node, deferred);
@@ -101,7 +109,7 @@ static void on_changed(struct deferred *d)
     if (n->slices != NULL || timer_armed(&n->retry) ||
         (root == n->root && milli == n->limits[GROUP_BURSTABLE].cpu_request_milli))
         return;
-    const enum group first = root == n->root ? GROUP_BURSTABLE : GROUP_ALL;
+    const enum group first = root == n->root ? GROUP_BURSTABLE : top_group(root);
     n->root = root;
     n->limits[GROUP_BURSTABLE].cpu_request_milli = milli;
     if (host_is_slice(root))
@@ -123,6 +131,7 @@ struct cgroup_node *cgroup_node_new(struct nodeagent *a)
     n->limits[GROUP_ALL] =
         (struct cgroup_limits){(int64_t)node_allocatable(&facts->host, &facts->reserved).cpu_milli, -1,
                                reserved_bytes < memory_bytes ? (int64_t)(memory_bytes - reserved_bytes) : -1};
+    n->limits[GROUP_ROOT] = (struct cgroup_limits){n->limits[GROUP_ALL].cpu_request_milli, -1, -1};
     n->limits[GROUP_BEST_EFFORT] = n->limits[GROUP_BURSTABLE] = (struct cgroup_limits){0, -1, -1};
     deferred_init(&n->deferred, on_changed);
     timer_init(&n->retry, on_retry);

@@ -88,6 +88,19 @@ int eviction_parse(const char *hard, const char *soft, const char *soft_grace, s
     return rv == 0 ? parse_grace(soft_grace, ret, reterr) : rv;
 }
 
+void eviction_add_allocatable(struct eviction *e)
+{
+    for (size_t i = 0; i < e->count && e->count < EVICTION_THRESHOLDS_MAX; i++) {
+        struct eviction_threshold t = e->list[i];
+        if (t.resource != EVICTION_MEMORY || t.soft)
+            continue;
+
+        t.signal = "allocatableMemory.available";
+        t.resource = EVICTION_POD_MEMORY;
+        e->list[e->count++] = t;
+    }
+}
+
 uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity)
 {
     return t->percent > 0 ? capacity / 100 * t->percent : t->amount;
@@ -107,7 +120,7 @@ eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTI
         t->crossed_ms = t->crossed_ms == 0 ? now_ms : t->crossed_ms;
         if (now_ms - t->crossed_ms < t->grace_ms)
             continue;
-        e->seen_ms[t->resource] = now_ms;
+        e->seen_ms[t->resource == EVICTION_POD_MEMORY ? EVICTION_MEMORY : t->resource] = now_ms;
         if (due == NULL || (due->soft && !t->soft))
             due = t;
     }

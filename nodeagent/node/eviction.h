@@ -10,7 +10,14 @@
 #define EVICTION_THRESHOLDS_MAX 16
 #define EVICTION_HARD_DEFAULT "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%"
 
-enum eviction_resource { EVICTION_MEMORY, EVICTION_DISK, EVICTION_INODES, EVICTION_PIDS, EVICTION_RESOURCES };
+enum eviction_resource {
+    EVICTION_MEMORY,
+    EVICTION_DISK,
+    EVICTION_INODES,
+    EVICTION_PIDS,
+    EVICTION_POD_MEMORY, /* in the cgroup of all pods; its pressure is that of EVICTION_MEMORY */
+    EVICTION_RESOURCES
+};
 
 struct eviction_reading {
     uint64_t available, capacity; /* capacity 0: not known */
@@ -37,6 +44,9 @@ struct eviction {
  * "memory.available=1m30s". */
 int eviction_parse(const char *hard, const char *soft, const char *soft_grace, struct eviction *ret,
                    struct err *reterr);
+
+/* Applies the hard threshold of memory to the cgroup of all pods too. */
+void eviction_add_allocatable(struct eviction *e);
 
 /* Returns the threshold to act on now, or NULL. `now_ms` must not be 0. */
 const struct eviction_threshold *

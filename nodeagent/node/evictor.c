@@ -48,7 +48,7 @@ struct evictor {
 };
 
 static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
-static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids"};
+static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids", "memory"};
 
 static bool is_candidate(const struct pod_worker *w)
 {
@@ -77,7 +77,7 @@ static void evict(struct evictor *e, const char *uid, const char *signal, const 
 static void print_amount(uint64_t amount, enum eviction_resource r, struct buf *out)
 {
     struct quantity q = {(__int128)amount * 1000000000,
-                         r == EVICTION_MEMORY || r == EVICTION_DISK ? QUANTITY_BINARY : QUANTITY_DECIMAL};
+                         r == EVICTION_INODES || r == EVICTION_PIDS ? QUANTITY_DECIMAL : QUANTITY_BINARY};
     if (q.format == QUANTITY_BINARY)
         q.nano -= q.nano % ((__int128)1024 * 1000000000);
     quantity_print(q, out);
@@ -332,9 +332,19 @@ static void count_files(struct evictor *e, const struct eviction_threshold *due)
 
 /* --- the periodic check --- */
 
+static struct eviction_reading read_pod_memory(const struct evictor *e)
+{
+    struct usage_reading r = {0};
+    if (!stats_read_pods_memory(e->a, &r))
+        return (struct eviction_reading){0};
+
+    return (struct eviction_reading){r.limit_bytes - MIN(r.memory_bytes, r.limit_bytes), r.limit_bytes};
+}
+
 static void read_all(struct evictor *e)
 {
     struct host_usage u;
+    e->readings[EVICTION_POD_MEMORY] = read_pod_memory(e);
     if (host_usage(e->a->root, &u, NULL) != 0)
         return; /* unchanged */
     e->readings[EVICTION_MEMORY] =
@@ -398,6 +408,7 @@ struct evictor *evictor_new(const struct evictor_options *o)
     struct evictor *e = NEW(struct evictor);
     e->a = o->agent;
     e->rules = o->rules;
+    eviction_add_allocatable(&e->rules);
     e->soft_grace_ms = o->soft_grace_ms;
     e->self = mem_strdup(o->self);
     for (size_t i = 0; i < e->rules.count; i++) /* rate() sees the first eviction only if a 0 precedes it */

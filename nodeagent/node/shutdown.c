@@ -13,15 +13,21 @@
 #define KILL_MS 1000U
 #define TERMINATED "Pod was terminated in response to imminent node shutdown."
 #define LINES_MAX 4096
+#define SETTLE_MS 5000 /* for the sandboxes and statuses of halted pods, because the API may be gone */
+
+static const struct shutdown_plan default_plan = {{{0, 300000}, {SHUTDOWN_CRITICAL, 60000}}, 2};
 
 enum shutdown_state { SHUTDOWN_WATCHING, SHUTDOWN_ENDING, SHUTDOWN_OVER };
 
 struct shutdown {
     struct nodeagent *a;
     struct shutdown_plan plan;
+    bool halts; /* the plan is the default one */
     enum shutdown_state state;
+    void (*over)(void *arg); /* the callback of shutdown_now, or NULL */
+    void *over_arg;
     size_t group;       /* in ENDING, the group of pods that is terminating */
-    struct timer timer; /* in ENDING, the group's deadline; without a helper, its restart */
+    struct timer timer; /* in ENDING, the group's deadline; otherwise `over`, or the restart of the helper */
     struct proc_session session;
     bool runs, warned; /* the helper runs; the lack of logind was logged */
     char *self, period[32];
@@ -32,17 +38,26 @@ struct shutdown {
 
 /* --- pods --- */
 
-static bool group_runs(const struct shutdown *s)
+static bool any_pod(const struct shutdown *s, bool (*is)(const struct pod_worker *w))
 {
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;)
-        if (pod_worker_is_ending(e->value))
+        if (is(e->value))
             return true;
     return false;
 }
 
 /* The end of the period is reserved for killing the pods that remain. */
 static int64_t grace_of(const struct shutdown_group *g) { return g->grace_ms - MIN(g->grace_ms / 10, KILL_MS); }
+
+static void stop_pod(const struct shutdown *s, struct pod_worker *w)
+{
+    const int64_t grace_ms = grace_of(&s->plan.groups[shutdown_group_of(&s->plan, pod_worker_pod(w))]);
+    if (s->halts)
+        pod_worker_halt(w, grace_ms);
+    else if (!pod_worker_is_over(w))
+        pod_worker_end(w, "Terminated", TERMINATED, grace_ms);
+}
 
 static void group_begin(struct shutdown *s)
 {
@@ -51,10 +66,11 @@ static void group_begin(struct shutdown *s)
     size_t count = 0;
     for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;) {
         const struct pod *p = pod_worker_pod(e->value);
-        if (p == NULL || pod_worker_is_over(e->value) || shutdown_group_of(&s->plan, p) != s->group)
+        if (p == NULL || shutdown_group_of(&s->plan, p) != s->group)
             continue;
-        pod_worker_end(e->value, "Terminated", TERMINATED, grace_of(g));
-        count++;
+
+        count += !pod_worker_is_over(e->value);
+        stop_pod(s, e->value);
     }
     log_info(s->a->env->log, "the host is shutting down: terminating pods", "priority=%lld pods=%zu grace_ms=%u",
              (long long)g->priority, count, g->grace_ms);
@@ -73,22 +89,29 @@ static void groups_go_on(struct shutdown *s)
     log_info(s->a->env->log, "pods are terminated: the host's shutdown may continue", "%s", "");
     if (s->runs)
         proc_session_write(&s->a->env->proc, &s->session, SLICE(HOST_INHIBIT_GO));
+    if (s->over != NULL)
+        loop_timer_start(&s->a->env->loop, &s->timer, 0);
 }
 
 void shutdown_pod_ended(struct shutdown *s)
 {
-    if (s != NULL && s->state == SHUTDOWN_ENDING && !group_runs(s))
+    if (s == NULL || s->state != SHUTDOWN_ENDING || s->close.begun)
+        return;
+
+    const uint64_t settled_ms = clock_monotonic_ms(&s->a->env->clock) + SETTLE_MS;
+    if (!any_pod(s, pod_worker_is_ending))
         groups_go_on(s);
+    else if (s->halts && !any_pod(s, pod_worker_is_halting) && s->timer.deadline_ms > settled_ms)
+        loop_timer_start(&s->a->env->loop, &s->timer, SETTLE_MS);
 }
 
 /* The pod may be running already, if this agent started during the shutdown. */
 void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
 {
-    if (!shutdown_is_near(s) || pod_worker_is_over(w))
+    if (s == NULL || s->state == SHUTDOWN_WATCHING || pod_worker_is_over(w))
         return;
-    if (pod_worker_has_sandbox(w))
-        pod_worker_end(w, "Terminated", TERMINATED,
-                       grace_of(&s->plan.groups[shutdown_group_of(&s->plan, pod_worker_pod(w))]));
+    if (s->halts || pod_worker_has_sandbox(w))
+        stop_pod(s, w);
     else
         pod_worker_end(w, "NodeShutdown", "Pod was rejected as the node is shutting down.", 0);
 }
@@ -107,7 +130,7 @@ static void begin(struct shutdown *s)
 
 static void cancel(struct shutdown *s)
 {
-    if (s->state == SHUTDOWN_WATCHING)
+    if (s->state == SHUTDOWN_WATCHING || s->over != NULL)
         return;
     s->state = SHUTDOWN_WATCHING;
     loop_timer_stop(&s->a->env->loop, &s->timer);
@@ -116,7 +139,20 @@ static void cancel(struct shutdown *s)
         report_changed(s->a->report);
 }
 
-bool shutdown_is_near(const struct shutdown *s) { return s != NULL && s->state != SHUTDOWN_WATCHING; }
+void shutdown_now(struct shutdown *s, void (*over)(void *arg), void *arg)
+{
+    s->over = over;
+    s->over_arg = arg;
+
+    if (s->state == SHUTDOWN_OVER)
+        loop_timer_start(&s->a->env->loop, &s->timer, 0);
+    else
+        begin(s);
+}
+
+/* A Node that is not ready gets a taint. If the whole cluster is then off for five minutes, that taint evicts the
+ * halted pods at the next boot. */
+bool shutdown_is_reported(const struct shutdown *s) { return s != NULL && !s->halts && s->state != SHUTDOWN_WATCHING; }
 
 /* --- the helper --- */
 
@@ -174,7 +210,7 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
                  SLICE_ARGS(why));
     s->warned = true;
     buf_reset(&s->errors);
-    if (s->state != SHUTDOWN_ENDING) /* in that state the timer is the group's deadline */
+    if (s->state != SHUTDOWN_ENDING && s->over == NULL) /* otherwise the timer is in use */
         loop_timer_start(&s->a->env->loop, &s->timer, RETRY_MS);
 }
 
@@ -193,6 +229,8 @@ static void on_timer(struct timer *timer)
         log_warn(s->a->env->log, "pods did not terminate within their grace period; continuing with the next priority",
                  "priority=%lld", (long long)s->plan.groups[s->group].priority);
         groups_go_on(s);
+    } else if (s->over != NULL) {
+        s->over(s->over_arg);
     } else if (!s->runs) {
         helper_start(s);
     }
@@ -202,27 +240,23 @@ static void on_timer(struct timer *timer)
 
 struct shutdown *shutdown_new(const struct shutdown_options *o)
 {
-    if (o->plan.count == 0)
-        return NULL;
     struct shutdown *s = NEW(struct shutdown);
     s->a = o->agent;
-    s->plan = o->plan;
+    s->halts = o->plan.count == 0;
+    s->plan = s->halts ? default_plan : o->plan;
     s->self = mem_strdup(o->self);
     (void)snprintf(s->period, sizeof s->period, "%llu", (unsigned long long)shutdown_plan_ms(&s->plan)); /* fits */
     s->argv[0] = s->self;
     s->argv[1] = "inhibit";
     s->argv[2] = s->period;
     timer_init(&s->timer, on_timer);
-    helper_start(s);
+    if (!s->halts)
+        helper_start(s);
     return s;
 }
 
 void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg)
 {
-    if (s == NULL) {
-        closed(arg);
-        return;
-    }
     closing_begin(&s->close, closed, arg);
     loop_timer_stop(&s->a->env->loop, &s->timer);
     if (s->runs)

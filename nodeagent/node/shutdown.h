@@ -1,5 +1,8 @@
-/* Graceful node shutdown; nodeagent.c owns it. logind announces the host's shutdown and waits while pods terminate
- * in order of priority. A helper process talks to logind (host_linux_logind.c).
+/* Stops the pods in order of priority when the host shuts down; nodeagent.c owns it.
+ *
+ * By default SIGPWR announces that, and the pods are halted: their containers start again after the boot. With a plan
+ * from the flags, the pods fail as under a kubelet. logind then announces the shutdown earlier, and waits. A helper
+ * process talks to it (host_linux_logind.c).
  *
  *   WATCHING ──"shutdown"──▶ ENDING group 0 ─▶ ENDING group 1 ─▶ … ─▶ OVER: logind may continue
  *      ▲                        │                                      │
@@ -19,11 +22,12 @@ struct shutdown_options {
     const char *self; /* the agent's executable, for helpers (host.h); copied */
 };
 
-struct shutdown *shutdown_new(const struct shutdown_options *o); /* NULL: the plan is empty */
-bool shutdown_is_near(const struct shutdown *s);                 /* no pods may start any more; false for NULL */
+struct shutdown *shutdown_new(const struct shutdown_options *o);
+/* The shutdown cannot be canceled any more. `over` runs later, when the pods have stopped. */
+void shutdown_now(struct shutdown *s, void (*over)(void *arg), void *arg);
+bool shutdown_is_reported(const struct shutdown *s); /* the Node is not ready because of it; false for NULL */
 void shutdown_pod_came(struct shutdown *s, struct pod_worker *w);
 void shutdown_pod_ended(struct shutdown *s); /* or has reported its status; NULL is fine */
-void shutdown_close(struct shutdown *s, void (*closed)(void *arg),
-                    void *arg); /* frees it; for NULL, `closed` runs immediately */
+void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg); /* frees it */
 
 #endif

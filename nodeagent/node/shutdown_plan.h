@@ -15,7 +15,7 @@ struct shutdown_plan {
         int64_t priority; /* the lowest priority in the group */
         unsigned grace_ms;
     } groups[SHUTDOWN_GROUPS_MAX]; /* in the order of termination */
-    size_t count;                  /* 0: graceful shutdown is disabled */
+    size_t count;                  /* 0: no flag is set */
 };
 
 /* Either `grace_ms` is the total, of which the last `critical_ms` are for critical pods, or `by_priority` lists the

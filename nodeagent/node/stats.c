@@ -189,6 +189,17 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
     mem_free(path);
 }
 
+bool stats_read_pods_memory(const struct nodeagent *a, struct usage_reading *ret)
+{
+    struct buf text = {0};
+    char *path = cgroup_below(agent_runtime_cgroup_root(a), "kubepods");
+    const bool read = read_memory(path, &text, ret);
+
+    mem_free(path);
+    buf_release(&text);
+    return read;
+}
+
 void stats_report(struct stats *s, struct usage_report *ret)
 {
     struct map_entry *e;

@@ -426,6 +426,7 @@ static void on_address_returned(struct netns_call *net, int status, const struct
     c->w.argv[n++] = "--cgroup";
     c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
     mem_free(cgroup);
+    c->w.argv[n++] = arena_printf(&c->w.arena, "%s/%s", c->rt->state, c->id); /* a shim that was killed has left it */
     runtime_work_help(&c->w, n, runtime_work_finish);
 }
 
@@ -433,7 +434,8 @@ static void sandbox_stopped(struct call *c)
 {
     loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     c->net = (struct netns_call){.done = on_address_returned, .data = c};
-    netns_remove(c->rt->env, &c->rt->network, c->id, c->netns != NULL && host_netns_is_mounted(c->netns) ? c->netns : "", &c->net);
+    netns_remove(c->rt->env, &c->rt->network, c->id, c->netns != NULL && host_netns_is_mounted(c->netns) ? c->netns : "",
+                 c->w.request->pod, &c->net);
 }
 
 void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid)

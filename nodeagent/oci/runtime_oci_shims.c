@@ -239,6 +239,7 @@ int runtime_oci_recover(void *impl, void (*found)(void *arg, const struct runtim
     struct runtime_oci *rt = impl;
     const struct recovery_options o = {.env = rt->env,
                                            .root = rt->place.root,
+                                           .boot_id = rt->place.facts.boot_id,
                                            .program = rt->program,
                                            .adopt = adopt,
                                            .adopt_arg = rt,

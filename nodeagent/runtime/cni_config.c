@@ -176,7 +176,7 @@ static int stale_record(const struct netns_options *o, const char *directory, bo
     if (rv == 0 && skips_stale && stale_read(o, d) == NULL) {
         struct json *files = files_of(directory, d);
         (void)json_remove(files, CNI_CONFIG_FILE); /* usually absent */
-        rv = host_json_write(path, files, 0644, reterr);
+        rv = host_json_replace(path, files, 0644, FILE_WRITE_SOON, reterr);
     }
     mem_free(path);
     mem_free(parent);

@@ -60,14 +60,19 @@ static struct json *record_read(struct netns_call *c, const char *what)
     return record;
 }
 
+/* Also those that could not be read. */
 static int record_remove(struct netns_call *c)
 {
-    char *file = record_file(c, c->own ? "ports" : "network"), *limits = record_file(c, "bandwidth");
-    int rv = host_remove_tree(file, &c->err);
-    if (rv == 0)
-        rv = host_remove_tree(limits, &c->err);
-    mem_free(file);
-    mem_free(limits);
+    static const char *const kinds[] = {"ports", "network", "bandwidth"};
+    int rv = 0;
+
+    for (size_t i = 0; i < ARRAY_LEN(kinds) && rv == 0; i++) {
+        char *file = record_file(c, kinds[i]), *temporary = file_temporary_name(file);
+        (void)host_remove_empty(temporary, NULL); /* only an interrupted write leaves it */
+        rv = host_remove_empty(file, &c->err);
+        mem_free(file);
+        mem_free(temporary);
+    }
     return rv;
 }
 
@@ -128,7 +133,7 @@ static void finish(struct netns_call *c, int status)
 {
     if (status == 0 && !c->portmap_only && c->adding && !c->own)
         status = record_write(c);
-    else if (status == 0 && !c->portmap_only && !c->adding && has_record(c))
+    else if (status == 0 && !c->portmap_only && !c->adding)
         status = record_remove(c);
     json_doc_free(c->doc);
     mem_free(c->id);
@@ -286,12 +291,17 @@ static void begin(struct env *env, const struct netns_options *o, const char *id
     c->namespace = mem_strdup(namespace);
 }
 
+static char *args_of(const struct pod *p, const char *id)
+{
+    return mem_printf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
+                      p->namespace, p->name, id, p->uid);
+}
+
 void netns_add(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c)
 {
     begin(env, o, id, namespace, c);
     c->adding = true;
-    c->args = mem_printf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
-                         p->namespace, p->name, id, p->uid);
+    c->args = args_of(p, id);
     if (p->port_count > 0)
         c->ports = ports_of(p, c->doc);
     const struct json *annotations = json_at(p->tree, "metadata.annotations");
@@ -309,10 +319,28 @@ void netns_add(struct env *env, const struct netns_options *o, const char *id, c
         finish(c, rv);
 }
 
-void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c)
+/* NULL: the built-in network. If a power cut has emptied the record, the present network is the best guess. */
+static struct json *network_recall(struct netns_call *c, const struct pod *p)
+{
+    struct host_stat st;
+    struct json *record = record_read(c, "network"), *network = NULL;
+    char *file = record_file(c, "network"), *args = args_of(p, c->id);
+
+    if (record == NULL && host_stat(file, &st) == 0 && cni_config_load(c->o, c->doc, &network, NULL) == 0) {
+        record = json_new_object(c->doc);
+        json_set(c->doc, record, "network", network);
+        json_set_str(c->doc, record, "args", args);
+    }
+
+    mem_free(file);
+    mem_free(args);
+    return record;
+}
+
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c)
 {
     begin(env, o, id, namespace, c);
-    struct json *record = record_read(c, "network");
+    struct json *record = network_recall(c, p);
     c->adding = false;
     c->own = record == NULL;
     c->args = mem_slice_dup(json_string_at(record, "args"));

@@ -49,7 +49,7 @@ void netns_add(struct env *env, const struct netns_options *o, const char *id, c
 /* The pod's addresses in a result of any CNI version. False: it has none. */
 bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX]);
 /* Gives address and ports back. Harmless when there are none. `namespace` is "" if it no longer exists. */
-void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c);
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c);
 
 /* The pods that have host ports, from the agent's records: an array of {id, file, network, ports, result}. `file` exists
  * until the pod is removed. */

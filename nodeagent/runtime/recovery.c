@@ -8,10 +8,12 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/runtime/leases.h"
 #include "nodeagent/runtime/log_links.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/runtime_work.h"
 
+#define UID_DIGITS 32
 #define MESSAGE_LOG_LINES 80
 #define MESSAGE_LOG_BYTES 2048
 #define MESSAGE_LOG_READ (64 * 1024)
@@ -151,19 +153,29 @@ int recovery_exit_write(const char *directory, const struct runtime_exit *exit, 
 struct search {
     const struct recovery_options *o;
     struct runtime_found pod;
+    struct arena arena;        /* for one pod */
+    struct slice sandbox_boot; /* the boot ID at the start of its sandbox; empty: not known */
     const char *containers_directory;
     unsigned attempts[64];
     size_t attempt_count;
 };
 
+/* The name counts, because a power cut can leave the file empty. */
+static bool has_started(struct search *s, const char *directory)
+{
+    struct host_stat st;
+    return host_stat(arena_printf(&s->arena, "%s/started", directory), &st) == 0;
+}
+
 static void find_one(struct search *s, struct runtime_found *f, const char *directory, const char *id)
 {
+    const bool was_started = has_started(s, directory); /* first, because a shim may be starting it right now */
     f->started_ms = recovery_number(directory, "started");
     recovery_user(directory, f->user);
     f->running = s->o->adopt(s->o->adopt_arg, f, id, directory);
     if (!f->running && !recovery_exit(directory, &f->exit))
         f->exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&s->o->env->clock)};
-    if (f->running || f->started_ms > 0 || f->container == NULL)
+    if (f->running || was_started || f->started_ms > 0 || f->container == NULL)
         s->o->found(s->o->found_arg, f);
 }
 
@@ -172,7 +184,7 @@ static void on_attempt(void *arg, const char *name)
     struct search *s = arg;
     char *end;
     unsigned long n = strtoul(name, &end, 10);
-    if (*name != '\0' && *end == '\0' && n < 1000000 && s->attempt_count < ARRAY_LEN(s->attempts))
+    if (*name != '\0' && *end == '\0' && n < RUNTIME_ATTEMPTS_MAX && s->attempt_count < ARRAY_LEN(s->attempts))
         s->attempts[s->attempt_count++] = (unsigned)n;
 }
 
@@ -182,41 +194,46 @@ static int order_attempts(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-static struct json *object_read(struct json_doc *d, const char *directory, const char *name, struct buf *text)
+/* NULL: it is missing or damaged. */
+static struct json *object_read(struct json_doc *d, const char *directory, const char *name)
 {
     struct json *object = NULL;
-    char *path = mem_printf("%s/%s", directory, name);
-    if (host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, text, NULL) < 0 ||
-        json_parse(d, buf_slice(text), &object, NULL) < 0)
-        object = NULL;
-    mem_free(path);
-    return object;
+    return host_list_read(directory, name, RUNTIME_STATE_BYTES_MAX, d, &object, NULL) == 0 ? object : NULL;
+}
+
+static const char *text_at(const struct json *object, const char *key, const char *fallback)
+{
+    const struct slice text = json_string_at(object, key);
+    return text.size == 0 ? fallback : text.data;
+}
+
+/* Each record has its own boot ID, so that no failed write and no rollback can make a running pod look old. Older
+ * releases recorded only the sandbox's. */
+static bool is_of_earlier_boot(const struct search *s, const struct json *meta)
+{
+    const struct slice own = json_string_at(meta, "boot"), boot = own.size > 0 ? own : s->sandbox_boot;
+    return meta == NULL || (boot.size > 0 && !slice_is(boot, s->o->boot_id));
 }
 
 static void find_attempt(struct search *s, const char *container, unsigned attempt, const char *directory)
 {
-    struct buf text = {0};
     struct json_doc *d = json_doc_new();
-    struct json *meta = object_read(d, directory, "meta.json", &text);
-    struct slice id = json_string_at(meta, "id"), image = json_string_at(meta, "image"),
-                 runtime = json_string_at(meta, "runtime");
-    if (meta != NULL) {
-        struct runtime_found f = s->pod;
-        char *container_id =
-            mem_printf("%s://%s", runtime.size == 0 ? s->o->program : runtime.data, id.data == NULL ? "" : id.data);
-        f.container = container;
-        f.container_id = container_id;
-        f.image_id = image.data == NULL ? "" : image.data;
-        f.image_ref = json_string_at(meta, "imageRef").data;
-        f.image = json_string_at(meta, "name").data;
-        f.attempt = attempt;
-        find_one(s, &f, directory, id.data == NULL ? "" : id.data);
-        const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};
-        if (f.namespace != NULL && f.name != NULL && id.size > 0)
-            (void)log_links_add(&link, id.data, NULL); /* older agents created none; fails if the logs are gone */
-        mem_free(container_id);
-    }
-    buf_release(&text);
+    const struct json *meta = object_read(d, directory, "meta");
+    const char *id = text_at(meta, "id", ""), *runtime = text_at(meta, "runtime", s->o->program);
+
+    struct runtime_found f = s->pod;
+    f.container = container;
+    f.container_id = *id == '\0' ? "" : arena_printf(&s->arena, "%s://%s", runtime, id);
+    f.image_id = text_at(meta, "image", "");
+    f.image_ref = text_at(meta, "imageRef", NULL);
+    f.image = text_at(meta, "name", NULL);
+    f.attempt = attempt;
+    f.of_earlier_boot = is_of_earlier_boot(s, meta);
+    find_one(s, &f, directory, id);
+
+    const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};
+    if (*id != '\0')
+        (void)log_links_add(&link, id, NULL); /* older agents created none; fails if the logs are gone */
     json_doc_free(d);
 }
 
@@ -235,34 +252,61 @@ static void on_container(void *arg, const char *name)
     mem_free(directory);
 }
 
+/* `entry` is NAMESPACE_NAME_UID. */
+static void on_log_directory(void *arg, const char *entry)
+{
+    struct search *s = arg;
+    struct slice rest = slice_str(entry);
+    const struct slice namespace = slice_cut(&rest, '_'), name = slice_cut(&rest, '_');
+    if (!slice_is(rest, s->pod.uid))
+        return;
+
+    s->pod.namespace = arena_strdup(&s->arena, namespace);
+    s->pod.name = arena_strdup(&s->arena, name);
+}
+
+/* False: the directory may not be a pod's. A pod whose record is lost is still found, so that its files and its
+ * address are released. Only the removal of its logs needs its name. */
+static bool describe_pod(struct search *s, struct json_doc *d, const char *directory, const char *uid)
+{
+    struct json *pod = NULL;
+    const char *path = arena_printf(&s->arena, "%s/pod.json", directory);
+    const int rv = host_json_read(path, RUNTIME_STATE_BYTES_MAX, d, &pod, NULL);
+    const int64_t qos = json_int_at(pod, "qos", POD_QOS_BEST_EFFORT);
+
+    s->pod = (struct runtime_found){
+        .namespace = text_at(pod, "namespace", "default"),
+        .name = text_at(pod, "name", uid),
+        .uid = uid,
+        .qos = qos >= 0 && qos <= POD_QOS_BEST_EFFORT ? (enum pod_qos)qos : POD_QOS_BEST_EFFORT,
+        .address = text_at(pod, "address", NULL),
+    };
+    if (rv != ERR_NOT_FOUND && rv != ERR_BAD_REQUEST)
+        return slice_is(json_string_at(pod, "uid"), uid);
+
+    (void)host_list(arena_printf(&s->arena, "%s/logs/pods", s->o->root), on_log_directory, s,
+                    NULL); /* it may have none */
+    return strlen(uid) >= UID_DIGITS && strspn(uid, "0123456789abcdef-") == strlen(uid);
+}
+
 static void on_pod(void *arg, const char *uid)
 {
     struct search *s = arg;
-    struct buf text = {0};
     struct json_doc *d = json_doc_new();
-    char *directory = mem_printf("%s/run/%s", s->o->root, uid);
-    char *sandbox = mem_printf("%s/sandbox", directory), *containers = mem_printf("%s/containers", directory);
-    struct json *pod = object_read(d, directory, "pod.json", &text);
-    if (pod != NULL && slice_is(json_string_at(pod, "uid"), uid)) {
-        int64_t qos = json_int_at(pod, "qos", POD_QOS_BEST_EFFORT);
-        s->pod = (struct runtime_found){
-            .namespace = json_string_at(pod, "namespace").data,
-            .name = json_string_at(pod, "name").data,
-            .uid = uid,
-            .qos = qos >= 0 && qos <= POD_QOS_BEST_EFFORT ? (enum pod_qos)qos : POD_QOS_BEST_EFFORT,
-            .address = json_string_at(pod, "address").data,
-        };
-        s->containers_directory = containers;
+    const char *directory = arena_printf(&s->arena, "%s/run/%s", s->o->root, uid);
+
+    if (describe_pod(s, d, directory, uid)) {
         struct runtime_found f = s->pod;
-        find_one(s, &f, sandbox, uid);
-        (void)host_list(containers, on_container, s, NULL); /* none started yet */
+        find_one(s, &f, arena_printf(&s->arena, "%s/sandbox", directory), uid);
+
+        s->sandbox_boot = json_string_at(object_read(d, directory, "active"), "boot");
+        s->containers_directory = arena_printf(&s->arena, "%s/containers", directory);
+        (void)host_list(s->containers_directory, on_container, s, NULL); /* none started yet */
     } else {
         log_warn(s->o->env->log, "ignoring a leftover directory that belongs to no pod", "folder=%s", directory);
     }
-    mem_free(directory);
-    mem_free(sandbox);
-    mem_free(containers);
-    buf_release(&text);
+
+    arena_clear(&s->arena);
     json_doc_free(d);
 }
 
@@ -271,6 +315,7 @@ int recovery_find(const struct recovery_options *o, struct err *reterr)
     struct search s = {.o = o};
     char *directory = mem_printf("%s/run", o->root);
     log_links_sweep(o->root);
+    leases_sweep(o->root, o->env->log);
     int rv = host_mkdirs(directory, 0700, reterr);
     if (rv == 0)
         rv = host_list(directory, on_pod, &s, reterr);

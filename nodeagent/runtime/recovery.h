@@ -22,7 +22,7 @@ int recovery_shim(const char *directory);
 
 struct recovery_options {
     struct env *env;
-    const char *root;
+    const char *root, *boot_id;
     const char *program; /* the runtime's name, the prefix of container IDs */
     /* Returns whether the container is running, and watches it if so. `f` has no exit status yet. Its `container` is
      * NULL for the sandbox. */

@@ -14,6 +14,7 @@
 #include "common/metrics.h"
 
 #define RUNTIME_UNSTARTED_CODE 128
+#define RUNTIME_ATTEMPTS_MAX 1000000
 /* A container's user is reported as its status has it, {"uid", "gid", "supplementalGroups"}; "": unknown, or longer than this. */
 #define RUNTIME_USER_MAX 256
 #define RUNTIME_MESSAGE_MAX 4096 /* bytes of a container's last words that are kept */
@@ -107,6 +108,7 @@ struct runtime_found {
     char user[RUNTIME_USER_MAX];
     unsigned attempt;
     bool running;
+    bool of_earlier_boot; /* of a container: it was started before the host's last boot */
     int64_t started_ms;
     struct runtime_exit exit; /* when not running */
 };

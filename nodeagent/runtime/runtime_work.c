@@ -557,6 +557,7 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
     struct json_doc *d = json_doc_new();
     struct json *object = json_new_object(d);
     json_set_str(d, object, "id", a->id);
+    json_set_str(d, object, "boot", w->place->facts.boot_id);
     json_set_str(d, object, "image", a->image_id);
     if (w->request->image_ref[0] != '\0')
         json_set_str(d, object, "imageRef", w->request->image_ref);

@@ -180,13 +180,24 @@ static bool record_read(struct reading *r, struct json_doc *d, const char *path,
     return true;
 }
 
+/* A power cut has emptied the record, and has ended the mount. A mount point that is in use cannot be removed. */
+static bool discard_if_emptied(struct reading *r, const char *directory, const char *path)
+{
+    struct host_stat st;
+    if (host_stat(path, &st) != 0 || st.size_bytes > 0)
+        return false;
+
+    return host_remove_empty(arena_printf(&r->arena, "%s/mount", directory), NULL) == 0 &&
+           host_remove_empty(path, NULL) == 0 && host_remove_empty(directory, NULL) == 0;
+}
+
 static void read_volume(void *arg, const char *name)
 {
     struct reading *r = arg;
     struct json_doc *d = json_doc_new();
-    const char *path =
-        arena_printf(&r->arena, "%s/" RECORD_FILE, directory_of(&r->arena, r->records->directory, r->uid, name));
-    if (!record_read(r, d, path, name))
+    const char *directory = directory_of(&r->arena, r->records->directory, r->uid, name);
+    const char *path = arena_printf(&r->arena, "%s/" RECORD_FILE, directory);
+    if (!record_read(r, d, path, name) && !discard_if_emptied(r, directory, path))
         r->odd(r->arg, path);
     json_doc_free(d);
 }

@@ -106,7 +106,7 @@ static bool is_ready(const struct builder *b, size_t index)
         return false; /* nobody asks it */
     if (b->pod->containers[index].init && !b->pod->containers[index].sidecar)
         return c->state == POD_CONTAINER_ENDED && c->exit->code == 0;
-    return c->state == POD_CONTAINER_RUNNING && c->started && c->ready && !c->post_starting;
+    return c->state == POD_CONTAINER_RUNNING && c->started && c->ready && !c->post_starting && !b->observed->halted;
 }
 
 /* What was told last of a container. */

@@ -371,6 +371,19 @@ static struct pod_action terminate(const struct pod *p, bool gone, const struct 
     return act(gone ? POD_FORGET : POD_CONFIRM, 0);
 }
 
+/* Volumes and devices stay the pod's, for the next boot. */
+static struct pod_action halt(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
+{
+    bool running;
+    const struct pod_action stopping = stop_all(p, o, (uint64_t)MIN(p->grace_ms, o->halt_grace_ms), now_ms, &running);
+    if (running)
+        return stopping;
+
+    if (o->sandbox == POD_SANDBOX_NONE || now_ms < o->sandbox_backoff.retry_at_ms)
+        return wait_for(POD_NEVER);
+    return act(POD_STOP_SANDBOX, 0);
+}
+
 /* What a container that should run needs next; POD_WAIT with POD_NEVER when it needs nothing. */
 static struct pod_action advance(const struct pod *p, size_t i, const struct pod_observed *o, uint64_t now_ms)
 {
@@ -474,6 +487,8 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
 {
     if (gone || p->deleting)
         return terminate(p, gone, o, now_ms);
+    if (o->halted && !o->expired)
+        return halt(p, o, now_ms);
     if (o->expired || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o))) { /* sidecars have outlived the others */
         bool running;
         const int64_t grace_ms = o->evicted[0] == '\0' ? p->grace_ms : MIN(p->grace_ms, o->expired_grace_ms);

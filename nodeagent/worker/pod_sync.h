@@ -51,6 +51,7 @@ struct pod_observed_container {
     enum pod_container_state state;
     unsigned attempts; /* started so far; the current or last one is attempts - 1 */
     bool image_ready, fetched, term_sent, kill_sent; /* fetched: what its environment needs */
+    bool of_earlier_boot;                    /* as in runtime_found; only pod_recall reads it */
     bool post_starting;                      /* its postStart hook runs */
     bool initialized;                        /* of a sidecar: it has started once in this sandbox, those behind it may start */
     bool started, ready;                     /* as far as its probes say; both hold where it has none */
@@ -94,6 +95,8 @@ struct pod_observed {
     char *resize_error;               /* why it could not be carried out; NULL: no failure. The worker frees it */
     bool restarting_all;              /* a rule with RestartAllContainers has matched, and containers are being killed */
     uint64_t resize_retry_at_ms;      /* after a failure */
+    bool halted;                      /* the host goes down: its containers stop, and none starts before the next boot */
+    int64_t halt_grace_ms;
     bool expired;  /* the node ends it: activeDeadlineSeconds are over, or `evicted` says why */
     char evicted[ERR_MESSAGE_MAX]; /* why the node does not keep it; "": it does */
     const char *evicted_reason;    /* of its status: "Evicted", "Terminated", "NodeShutdown" */

@@ -25,6 +25,7 @@
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/pod_age.h"
 #include "nodeagent/worker/pod_metrics.h"
+#include "nodeagent/worker/pod_recall.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/probes.h"
 #include "nodeagent/volume/local_resize.h"
@@ -184,9 +185,11 @@ static void check_closed(struct pod_worker *w)
     closed(w->closed_arg);
 }
 
+static bool is_stopped_by_node(const struct pod_worker *w) { return w->observed.evicted[0] != '\0' || w->observed.halted; }
+
 static void told_or_ended(struct pod_worker *w)
 {
-    if (w->observed.evicted[0] != '\0' && !w->closing)
+    if (is_stopped_by_node(w) && !w->closing)
         w->o->ended(w->o->arg);
 }
 
@@ -1231,7 +1234,7 @@ static void step(struct pod_worker *w)
     pod_observe_initialized(w->pod, &w->observed);
     probes_sync(w->probes, w->pod, &w->observed);
     w->action = pod_sync(w->pod, w->gone, &w->observed, now_ms(w));
-    uint64_t shown_ms = MIN(expires_ms, w->gone ? POD_NEVER : show_backoff(w));
+    uint64_t shown_ms = MIN(expires_ms, w->gone || w->observed.halted ? POD_NEVER : show_backoff(w));
     status_write(w);
     switch (w->action.kind) {
     case POD_WAIT:
@@ -1345,6 +1348,7 @@ void pod_worker_found(struct pod_worker *w, const struct runtime_found *f)
     struct pod_observed_container *c = &found->as;
     c->state = f->running ? POD_CONTAINER_RUNNING : POD_CONTAINER_ENDED;
     c->attempts = f->attempt + 1;
+    c->of_earlier_boot = f->of_earlier_boot;
     c->started_ms = f->started_ms;
     c->image_hash = f->image == NULL ? 0 : hash_bytes(slice_str(f->image));
     if (!f->running)
@@ -1452,6 +1456,7 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     struct slice phase = json_string_at(p->tree, "status.phase");
     adopt_resize(w);
     adopt_found(w);
+    pod_recall(p, &w->observed, w->accepted_ms);
     adopt_restart(w);
     w->observed.refresh_due = w->observed.sandbox == POD_SANDBOX_READY; /* older agents left /var/lib/kubelet/pods empty */
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
@@ -1472,7 +1477,7 @@ static void wait_cancel(struct pod_worker *w)
         local_resize_cancel(w->resize);
     else if (mounting && w->asking_drivers)
         csi_cancel(&w->csi);
-    else if (mounting || w->action.kind == POD_GET_IMAGE)
+    else if (mounting || (w->action.kind == POD_GET_IMAGE && !w->fetching))
         runtime_cancel(w->o->runtime, &w->call);
 }
 
@@ -1546,6 +1551,16 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
     wake(w);
 }
 
+void pod_worker_halt(struct pod_worker *w, int64_t grace_ms)
+{
+    ASSERT(w->pod != NULL);
+    w->observed.halted = true;
+    w->observed.halt_grace_ms = grace_ms;
+
+    wait_cancel(w);
+    wake(w);
+}
+
 void pod_worker_retry(struct pod_worker *w)
 {
     w->observed.sandbox_backoff = (struct pod_backoff){0};
@@ -1614,8 +1629,11 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
     } else {
         struct pod_observed_container *c = observed_named(w, container);
         if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1) {
+            const struct pod_container *spec = &w->pod->containers[c - w->observed.containers];
             pod_observe_end(c, exit, now_ms(w));
-            pod_metrics_container_ended(w->o->metrics, &w->pod->containers[c - w->observed.containers], exit);
+            pod_metrics_container_ended(w->o->metrics, spec, exit);
+            if (w->observed.halted)
+                pod_doubt_success(spec, c);
         }
         for (size_t i = 0; i < w->found_count; i++)
             if (strcmp(w->found[i].container, container) == 0 && w->found[i].as.attempts == attempt + 1) {
@@ -1624,6 +1642,8 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
             }
     }
     wake(w);
+    if (w->observed.halted)
+        told_or_ended(w);
 }
 
 /* --- life --- */
@@ -1703,7 +1723,18 @@ const char *pod_worker_addresses(const struct pod_worker *w) { return w->observe
 
 bool pod_worker_is_ending(const struct pod_worker *w)
 {
-    return w->observed.evicted[0] != '\0' && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing || w->devices.impl != NULL);
+    return is_stopped_by_node(w) && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing || w->devices.impl != NULL);
+}
+
+bool pod_worker_is_halting(const struct pod_worker *w)
+{
+    if (!w->observed.halted)
+        return false;
+
+    for (size_t i = 0; i < w->pod->container_count; i++)
+        if (w->observed.containers[i].state == POD_CONTAINER_RUNNING)
+            return true;
+    return w->state == WORKER_ACTING && w->action.kind == POD_START_CONTAINER;
 }
 
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container)

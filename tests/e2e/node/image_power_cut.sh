@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A node's disk, ext4 on a loop device, loses power just after a pull and an import. The pulled image is pulled again
-# without help, and the imported one is still there. Needs root.
+# without help, and the imported one is still there. A pod that must not restart has failed, and its address is free.
+# Needs root.
 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
@@ -13,8 +14,8 @@ unmount() { # on any exit
     return "$status"
 }
 trap 'unmount; cleanup' EXIT
-runs() { # name, image, pull policy
-    kubectl run "$1" --image="$2" --image-pull-policy="$3" >/dev/null || fail "run $1"
+runs() { # name, image, pull policy, more flags
+    kubectl run "$1" --image="$2" --image-pull-policy="$3" "${@:4}" >/dev/null || fail "run $1"
     until_output 30 "the pod $1 runs" ' 1/1 +Running' kubectl get pod "$1"
 }
 
@@ -30,6 +31,8 @@ until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
 
 step "a pull, an import, and a power cut"
 runs before "$registry/pulled:1" IfNotPresent
+runs once keelson/demo:1 Never --restart=Never
+address=$(kubectl get pod once -o 'jsonpath={.status.podIP}') || fail "the address"
 out=$(keelson image import "$work/layout" --name example.test/imported:1 2>&1) || fail "import: $out"
 "${bin%/bin}/faults/powercut" "$node" || fail "cut the power"
 keelson kill node-1 >/dev/null || fail "kill"
@@ -43,3 +46,8 @@ echo "  empty files in the image store: $(find "$node/images" -type f -empty | w
 keelson start node-1 >/dev/null || fail "start"
 runs pulled "$registry/pulled:1" IfNotPresent
 runs imported example.test/imported:1 Never
+until_output 30 "the pod that ran has failed" ' ContainerStatusUnknown +0 ' kubectl get pod once
+
+# Another pod may have the address by now.
+is_released() { [ ! -e "$1" ] || grep -v "$(kubectl get pod once -o 'jsonpath={.metadata.uid}')" "$1" | grep -e -; }
+until_true 30 "its address is released" is_released "$node/cni/keelson/$address"

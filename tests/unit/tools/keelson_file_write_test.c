@@ -23,8 +23,8 @@ static int record_sync(int fd)
 }
 
 #define fsync record_sync
-#include "tools/keelson/cluster/files.h"
-#include "common/file_replace.c" /* NOLINT(bugprone-suspicious-include) */
+#include "tools/keelson/cluster/file_write.c" /* NOLINT(bugprone-suspicious-include) */
+#include "common/file_replace.c"              /* NOLINT(bugprone-suspicious-include) */
 
 static void a_new_path_is_synced(void **state)
 {

@@ -1,0 +1,150 @@
+/* Joins a pod's records with its status; see pod_recall.h. */
+#include "common/base.h"
+#include "nodeagent/worker/pod_recall.h"
+
+#include <stdio.h>
+
+#include "common/env/clock.h"
+#include "common/kube/fields.h"
+
+#define UNKNOWN_CODE 137 /* a kubelet's, for a container that it cannot find */
+#define LOST "The node has lost its record of this container"
+#define DOUBTED "The container exited with code 0 as the node went down, so its work may be unfinished"
+
+void pod_doubt_success(const struct pod_container *spec, struct pod_observed_container *c)
+{
+    ASSERT(c->state == POD_CONTAINER_ENDED);
+    if (c->exit->code != 0 || spec->sidecar || spec->restart == POD_RESTART_ALWAYS)
+        return;
+
+    *c->exit = (struct runtime_exit){
+        .code = UNKNOWN_CODE, .unknown = true, .finished_ms = c->exit->finished_ms, .message = DOUBTED};
+}
+
+/* --- the status of one container --- */
+
+static const struct json *status_of(const struct pod *p, const struct pod_container *spec)
+{
+    const char *list = "status.containerStatuses";
+    if (spec->init)
+        list = "status.initContainerStatuses";
+    if (spec->ephemeral)
+        list = "status.ephemeralContainerStatuses";
+
+    return json_find(json_at(p->tree, list), "name", slice_str(spec->name));
+}
+
+/* The state of the newest attempt that has started; NULL: none has. */
+static const struct json *newest_attempt(const struct json *status)
+{
+    static const char *const states[] = {"state.running", "state.terminated", "lastState.terminated"};
+    if (json_string_at(status, "containerID").size == 0)
+        return NULL;
+
+    for (size_t i = 0; i < ARRAY_LEN(states); i++)
+        if (json_at(status, states[i]) != NULL)
+            return json_at(status, states[i]);
+    return NULL;
+}
+
+static unsigned reported_attempts(const struct json *status)
+{
+    const int64_t restarts = json_int_at(status, "restartCount", 0);
+    if (newest_attempt(status) == NULL || restarts < 0 || restarts >= RUNTIME_ATTEMPTS_MAX / 2)
+        return 0;
+
+    return (unsigned)restarts + 1;
+}
+
+static int64_t time_at(const struct json *state, const char *key)
+{
+    int64_t us;
+    return time_parse(json_string_at(state, key), &us) == 0 ? us / 1000 : 0;
+}
+
+static void copy_text(const struct json *object, const char *key, char *to, size_t size)
+{
+    const struct slice text = json_string_at(object, key);
+    (void)snprintf(to, size, "%s", text.size > 0 && text.size < size ? text.data : "");
+}
+
+static void take_exit(struct pod_observed_container *c, const struct json *terminated)
+{
+    const struct slice reason = json_string_at(terminated, "reason");
+    struct runtime_exit exit = {
+        .code = (int)json_int_at(terminated, "exitCode", 0),
+        .oom_killed = slice_is(reason, "OOMKilled"),
+        .unknown = slice_is(reason, "ContainerStatusUnknown"),
+        .unstarted = slice_is(reason, "StartError"),
+        .finished_ms = time_at(terminated, "finishedAt"),
+    };
+
+    copy_text(terminated, "message", exit.message, sizeof exit.message);
+    pod_observe_exit(c, &exit);
+}
+
+static void take_attempt(struct pod_observed_container *c, const struct json *status)
+{
+    const struct json *attempt = newest_attempt(status);
+    ASSERT(attempt != NULL);
+
+    c->started_ms = time_at(attempt, "startedAt");
+    copy_text(status, "containerID", c->container_id, sizeof c->container_id);
+    copy_text(status, "imageID", c->image_id, sizeof c->image_id);
+
+    if (json_at(status, "state.running") == NULL)
+        take_exit(c, attempt);
+}
+
+/* --- joining --- */
+
+static void add_lost_attempt(struct pod_observed_container *c, unsigned attempts, int64_t wall_ms)
+{
+    const struct runtime_exit lost = {.code = UNKNOWN_CODE, .unknown = true, .finished_ms = wall_ms, .message = LOST};
+    pod_observe_last(c, c);
+    pod_observe_exit(c, &lost);
+
+    c->state = POD_CONTAINER_ENDED;
+    c->attempts = attempts;
+    c->of_earlier_boot = true;
+}
+
+static void recall_container(const struct pod_container *spec, const struct json *status,
+                             struct pod_observed_container *c, int64_t wall_ms)
+{
+    const unsigned reported = reported_attempts(status);
+    if (c->state == POD_CONTAINER_RUNNING)
+        return;
+
+    if (c->attempts < reported)
+        add_lost_attempt(c, reported, wall_ms);
+    if (!c->of_earlier_boot)
+        return;
+
+    if (c->attempts == reported)
+        take_attempt(c, status);
+    if (c->attempts > reported || json_at(status, "state.terminated") == NULL)
+        pod_doubt_success(spec, c);
+}
+
+static void recall_initialization(const struct pod *p, struct pod_observed *o, size_t index)
+{
+    struct pod_observed_container *c = &o->containers[index];
+    const bool has_successor = o->containers[index + 1].attempts > 0;
+    ASSERT(index < p->init_count);
+
+    /* Otherwise a pod that is over would get a new sandbox, only for its sidecars. */
+    if (o->sandbox != POD_SANDBOX_READY)
+        c->initialized = p->containers[index].sidecar && has_successor;
+    else if (c->of_earlier_boot && c->state == POD_CONTAINER_ENDED) /* it has not run in this sandbox */
+        c->state = POD_CONTAINER_NEW;
+}
+
+void pod_recall(const struct pod *p, struct pod_observed *o, int64_t wall_ms)
+{
+    for (size_t i = 0; i < p->container_count && !p->is_static; i++) /* a manifest has no status */
+        recall_container(&p->containers[i], status_of(p, &p->containers[i]), &o->containers[i], wall_ms);
+
+    for (size_t i = 0; i < p->init_count && i + 1 < p->own_count; i++)
+        recall_initialization(p, o, i);
+}

@@ -1,0 +1,19 @@
+/* Joins what an agent has found of a pod with the pod's status in the API. Pure. pod_worker.c calls it.
+ *
+ * The node's records are not synced, so a power cut can lose any of them. A shutdown can make a container exit with 0
+ * before its work is done. Therefore:
+ * - A container that was reported as started has started, even if the node has no record of it.
+ * - A success of an earlier boot counts only if it was reported. */
+#ifndef NODEAGENT_WORKER_POD_RECALL_H
+#define NODEAGENT_WORKER_POD_RECALL_H
+
+#include "common/base.h"
+#include "nodeagent/worker/pod_sync.h"
+
+/* `o` has the node's records. `wall_ms` becomes the end of a container that is lost. */
+void pod_recall(const struct pod *p, struct pod_observed *o, int64_t wall_ms);
+
+/* For a container that may have ended because the host went down: its exit code 0 no longer completes it. */
+void pod_doubt_success(const struct pod_container *spec, struct pod_observed_container *c);
+
+#endif
