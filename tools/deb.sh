@@ -64,11 +64,20 @@ CONTROL
 cat >"$root/DEBIAN/postinst" <<'SCRIPT'
 #!/bin/sh
 ! command -v systemd-sysusers >/dev/null || systemd-sysusers keelson.conf || exit
-[ ! -d /run/systemd/system ] || systemctl daemon-reload
+[ -d /run/systemd/system ] || exit 0
+systemctl daemon-reload || exit
+# A removal of the package has stopped the enabled units.
+[ ! -x /usr/sbin/policy-rc.d ] || /usr/sbin/policy-rc.d keelson start || [ $? = 104 ] || exit 0
+for link in /etc/systemd/system/multi-user.target.wants/keelson-*.service; do
+    [ ! -e "$link" ] || systemctl --no-block start "${link##*/}" || true # it may be masked
+done
 SCRIPT
 cat >"$root/DEBIAN/prerm" <<'SCRIPT'
 #!/bin/sh
-[ "$1" != remove ] || [ ! -d /run/systemd/system ] || systemctl stop 'keelson-*.service'
+[ "$1" = remove ] || exit 0
+[ ! -e /var/lib/keelson/data/node/run ] ||
+    echo "keelson: containers and HAProxy keep running; to remove them, install keelson again and run keelson down" >&2
+[ ! -d /run/systemd/system ] || systemctl stop 'keelson-*.service'
 SCRIPT
 cat >"$root/DEBIAN/postrm" <<'SCRIPT'
 #!/bin/sh

@@ -45,6 +45,13 @@ install_files() {
     done <"$list"
 }
 
+# An uninstallation has stopped them.
+start_enabled_units() {
+    for link in /etc/systemd/system/multi-user.target.wants/keelson-*.service; do
+        [ ! -e "$link" ] || systemctl --no-block start "${link##*/}" || true # it may be masked
+    done
+}
+
 install_all() {
     cd "$(dirname "$0")"
     [ -f "$list" ] || die "$PWD is not an unpacked archive of keelson: run the install.sh at the archive's top"
@@ -58,6 +65,7 @@ install_all() {
     [ -z "$obsolete" ] || echo "$obsolete" | remove_files
     systemd-sysusers "$prefix/lib/sysusers.d/keelson.conf"
     ! is_booted || systemctl daemon-reload
+    ! is_booted || start_enabled_units
     echo "keelson @VERSION@ is installed in $prefix"
     [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" != 1 ] || echo "SELinux is enforcing, and keelson has no policy for it: see keelson doctor"
     if [ -e /var/lib/keelson/cluster.json ]; then
@@ -69,6 +77,8 @@ install_all() {
 
 uninstall() {
     [ -f "$prefix/$list" ] || die "no archive of keelson is installed in $prefix"
+    [ ! -e /var/lib/keelson/data/node/run ] ||
+        echo "containers and HAProxy keep running; to remove them, install keelson again and run keelson down" >&2
     ! is_booted || systemctl stop 'keelson-*.service'
     # These two go last, so that an interrupted run can be repeated.
     grep -vxF -e "$list" -e lib/keelson/install.sh "$prefix/$list" | remove_files

@@ -3,7 +3,7 @@
 #   PREFIX/lib/keelson                        all programs, and images/
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
 #   PREFIX/lib/keelson/jepsen                 the scripts and fault libraries of keelson chaos
-#   PREFIX/lib/keelson/tools                  the script of keelson upgrade --all
+#   PREFIX/lib/keelson/tools                  the scripts of keelson upgrade --all and keelson-pods.service
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
 #   PREFIX/lib/sysusers.d                     their users
@@ -44,7 +44,7 @@ install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 (cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
 install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{disk.so,clock.so,powercut,packets}
 chmod -R a+rX,go-w "$lib/jepsen"
-install -D -t "$lib/tools" "$here/upgrade_hosts"
+install -D -t "$lib/tools" "$here/upgrade_hosts" "$here/stop_pods"
 
 # The index comes last, because running node agents read it.
 cp -R "$images/blobs" "$images/oci-layout" "$lib/images/"
@@ -56,7 +56,7 @@ for unit in "$here"/systemd/*.service; do
     sed "s|@BIN@|$prefix/bin|" "$unit" >"$units/$(basename "$unit")"
 done
 install -m 644 "$here/systemd/keelson-.service.d/keelson.conf" "$units/keelson-.service.d/"
-for drop_in in keeper netproxy ingress; do
+for drop_in in keeper pods; do
     install -D -m 644 "$here/systemd/keelson-$drop_in.service.d/$drop_in.conf" "$units/keelson-$drop_in.service.d/$drop_in.conf"
 done
 install -D -m 644 "$here/systemd/keelson.sysusers" "$root/lib/sysusers.d/keelson.conf"

@@ -109,8 +109,8 @@ kubectl delete pod guarded unknown --now
 echo "its limit: $(find /sys/fs/cgroup/keelson -name memory.max -exec cat {} + | grep -x 67108864 | head -n 1)"
 echo "units: $(systemctl is-active keelson-{raftstore,apiserver,controllers,scheduler,balance,nodeagent} | sort | uniq -c | xargs)"
 echo "started again: $(systemctl show -p NRestarts --value keelson-{raftstore,apiserver,controllers,scheduler,balance,nodeagent} | sort -u | xargs)"
-echo "a proxy may start for $(systemctl show -p TimeoutStartUSec --value keelson-netproxy)"
-# systemd restarts the proxy every minute. Doctor must find it running.
+echo "the boot waits for a proxy for $(systemctl show -p JobRunningTimeoutUSec --value keelson-netproxy)"
+# Doctor must find the proxy running.
 systemctl stop keelson-netproxy && systemctl start --no-block keelson-netproxy
 for ((i = 0; i < 100 && $(systemctl show -p MainPID --value keelson-netproxy) == 0; i++)); do sleep 0.2; done
 keelson doctor 2>&1 | sed 's/^/its doctor: /'
@@ -165,7 +165,7 @@ expect "what it refuses" "its profile: .*mount: .*Permission denied"
 expect "an AppArmor profile that the node has not loaded" "Failed.*apparmor"
 expect "units" "units: 6 active"
 expect "units" "started again: 0.?$"
-expect "a proxy that never gets ready" "a proxy may start for 1min.?$"
+expect "a proxy that never gets ready" "the boot waits for a proxy for 1min 35s.?$"
 expect "keelson doctor" "its doctor: netproxy of host-1 is not ready.*: "
 expect "the module for Services" "bridge filtering: 1"
 echo "a pod runs under systemd and cgroup v2"

@@ -29,6 +29,10 @@ if command -v systemd-analyze >/dev/null; then
 fi
 for unit in "$root"/usr/lib/systemd/system/*.service; do
     name=$(basename "$unit" .service)
+    if [ "$name" = keelson-pods ]; then # it has no process
+        [ -f "$root$(sed -n 's/^ExecStop=//p' "$unit")" ] || fail "the script of $unit is missing"
+        continue
+    fi
     grep -qx "ExecStart=/usr/bin/keelson run ${name#keelson-}" "$unit" || fail "$unit does not run its process"
 done
 

@@ -218,7 +218,9 @@ build_next_package() { # version
 
 marks() { # of the programs that the units run
     local pid
-    for pid in $(on systemctl show --value -p MainPID 'keelson-*'); do on tail -c 4 "/proc/$pid/exe"; done | cat -v
+    for pid in $(on systemctl show --value -p MainPID 'keelson-*' | grep -vx 0); do
+        on tail -c 4 "/proc/$pid/exe"
+    done | cat -v
 }
 
 stage_upgrade() {

@@ -16,7 +16,7 @@ int file_write(const char *path, struct slice content, unsigned mode, struct err
 /* The same with FILE_DURABLE. */
 int file_write_durably(const char *path, struct slice content, unsigned mode, struct err *reterr);
 int directories_make_for(const char *path, unsigned mode, struct err *reterr); /* a file's missing parents, durably */
-int directory_sync(const char *path, struct err *reterr);              /* itself, its entries and its parent */
+int directory_sync(const char *path, struct err *reterr);                      /* itself, its entries and its parent */
 int directory_make(const char *path, unsigned mode, struct err *reterr);
 /* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */
 void directory_remove(const char *path);

@@ -67,6 +67,7 @@ int units_link(const struct cluster *c, struct err *reterr);
 void units_unlink(const struct cluster *c); /* the link stays while the directory has volumes or backups */
 enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts); /* outputs may be NULL */
 int unit_start(const char *process, struct err *reterr);
+int unit_stop(const char *process, struct err *reterr); /* unlike unit_end, only until the next boot */
 int unit_end(const char *process, bool kill, struct err *reterr);
 void unit_log(const char *process, unsigned lines, struct buf *out);
 

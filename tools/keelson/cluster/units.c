@@ -175,15 +175,24 @@ int unit_start(const char *process, struct err *reterr)
     return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
 }
 
+int unit_stop(const char *process, struct err *reterr)
+{
+    char unit[UNIT_SIZE];
+    unit_name(process, unit);
+
+    const int rv = host_run(reterr, "systemctl", "stop", unit, NULL);
+    if (rv == 0)
+        sandbox_remove(process);
+    return rv;
+}
+
 int unit_end(const char *process, bool kill, struct err *reterr)
 {
     char unit[UNIT_SIZE];
     unit_name(process, unit);
     if (kill) /* it may not be running */
         (void)host_run(NULL, "systemctl", "kill", "--kill-who=main", "--signal=KILL", unit, NULL);
-    int rv = host_run(reterr, "systemctl", "stop", unit, NULL);
-    if (rv == 0)
-        sandbox_remove(process);
+    int rv = unit_stop(process, reterr);
     if (kill) /* otherwise it stays in the list of failed units */
         (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
     return rv == 0 ? set_enabled(unit, false, reterr) : rv;

@@ -111,14 +111,29 @@ static void last_files_remove(const struct cluster *c)
     (void)rmdir(c->directory);
 }
 
+/* The target of a link may hold other files too, so only the volumes are removed there. */
+static void linked_node_remove(const struct cluster *c, const char *volumes)
+{
+    char *node = mem_printf("%s/data/node", c->directory), *real = realpath(node, NULL);
+    if (real != NULL && strcmp(real, node) != 0) {
+        directory_remove(volumes);
+        (void)printf("the node's images and logs are kept in %s, because it is behind a symbolic link\n", real);
+    }
+
+    mem_free(node);
+    free(real);
+}
+
 /* Removes the files that keelson created, and the directory itself only if it is then empty. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
     char *data = mem_printf("%s/data", c->directory), *volumes = mem_printf("%s/" VOLUMES, c->directory);
-    if (keep_volumes)
+    if (keep_volumes) {
         remove_except(data, volumes);
-    else
+    } else {
+        linked_node_remove(c, volumes);
         directory_remove(data);
+    }
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
@@ -215,8 +230,10 @@ int keelson_down(struct keelson_args a)
         buf_release(&left);
         return 1;
     }
-    if (c.units)
+    if (c.units) {
+        (void)unit_stop("pods", NULL); /* it has no process */
         sandboxes_uninstall();
+    }
 
     const struct kept_volumes volumes = delete_volumes ? (struct kept_volumes){0} : volumes_find(&c);
     archive_leave(&c, c.installed && break_quorum);

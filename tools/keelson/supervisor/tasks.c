@@ -25,6 +25,7 @@
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/trial.h"
+#include "tools/keelson/upgrade/upgrade.h"
 #include "tools/keelson/cluster/cli.h"
 
 #define RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
@@ -58,6 +59,7 @@ static const struct task {
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
     {"undo", rollout_undo_due_s, rollout_undo_run, .inputs = 0},
     {"trial", trial_due_s, trial_run, .inputs = 0},
+    {"upgrade", upgrade_conclude_due_s, upgrade_conclude, .inputs = 0},
     {"manifests", manifests_due_s, manifests_run, .inputs = CHANGE_FILES},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };

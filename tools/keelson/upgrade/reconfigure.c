@@ -148,7 +148,13 @@ static int restart(const struct cluster *from, const struct cluster *to, const s
     const bool was_unready = old != NULL && probe(from, p, &why) == 503;
     (void)printf("%s %s\n", m == NULL ? "stopping" : old == NULL ? "starting" : "restarting", p->name);
     (void)fflush(stdout);
-    int rv = old == NULL ? 0 : process_end(from, old, p->name, reterr);
+
+    int rv = 0;
+    if (old != NULL && m != NULL && from->units) /* it stays enabled, in case the power fails before its start */
+        rv = unit_stop(p->name, reterr);
+    else if (old != NULL)
+        rv = process_end(from, old, p->name, reterr);
+
     if (rv == 0 && m != NULL)
         rv = process_start(to, m, &plan, reterr);
     if (rv == 0 && m != NULL)

@@ -29,6 +29,7 @@
 #define SEEN_FILE "pids/upgrade-lease" /* "MONOTONIC-MS VERSION" */
 #define RELEASE_TRIES 3
 #define LAG_MAX 1000
+#define CONCLUDE_LOOK_S 3
 
 /* --- old processes --- */
 
@@ -48,6 +49,18 @@ unsigned count_old(const struct cluster *c, const struct member *m, bool names)
         plan_release(&plans[i]);
     }
     return old;
+}
+
+static bool runs_completely(const struct cluster *c, const struct member *m)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    bool runs = true;
+
+    for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
+        runs = runs && process_state(c, m, plans[i].name, NULL) == PROCESS_RUNNING;
+        plan_release(&plans[i]);
+    }
+    return runs;
 }
 
 /* --- the upgrade Lease --- */
@@ -205,6 +218,20 @@ void apiserver_end(const struct cluster *c, const struct member *m)
         sleep_ms(50);
 }
 
+/* They stay enabled, in case the power fails before their start. */
+static int stop_units(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    struct process_plan plans[KEELSON_PROCESSES_MAX];
+    int rv = 0;
+
+    for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
+        if (rv == 0)
+            rv = unit_stop(plans[i].name, reterr);
+        plan_release(&plans[i]);
+    }
+    return rv;
+}
+
 static int restart(struct cluster *c, const struct member *m, struct err *reterr)
 {
     (void)printf("restarting the processes of this %s\n", m->name);
@@ -215,7 +242,7 @@ static int restart(struct cluster *c, const struct member *m, struct err *reterr
     if (rv != 0)
         return rv;
     apiserver_end(c, m);
-    rv = member_end(c, m, SIGTERM, false, reterr);
+    rv = c->units ? stop_units(c, m, reterr) : member_end(c, m, SIGTERM, false, reterr);
     return rv == 0 ? install_start(c, reterr) : rv;
 }
 
@@ -254,22 +281,29 @@ static bool lacks_netproxy(const struct cluster *c)
            process_state(c, m, "netproxy", NULL) != PROCESS_RUNNING;
 }
 
+static void release_own_lease(const struct cluster *c)
+{
+    struct tls *tls = NULL;
+    struct api *a = c->masters > 0 ? cluster_admin(c, &tls, NULL) : NULL;
+    if (a != NULL)
+        upgrade_lease_release(a, c);
+
+    api_close(a);
+    tls_unref(tls);
+}
+
 /* A master that serves is restarted only in its turn. Other processes may still be exiting, so they are stopped first. */
 static int resume(struct cluster *c, struct err *reterr)
 {
     struct buf record = {0};
-    struct tls *tls = NULL;
     const char *name = state_read(c, UNFINISHED_UPGRADE, &record) ? strchr(record.data, '\n') : NULL;
     const struct member *m = name == NULL ? NULL : plan_find(c, name + 1);
     buf_release(&record);
     (void)printf("resuming an interrupted upgrade\n");
     const int rv = m == NULL || (m == &c->members[0] && reconfigure_host_serves(c)) ? install_start(c, reterr)
                                                                                     : restart(c, m, reterr);
-    struct api *a = rv == 0 && c->masters > 0 ? cluster_admin(c, &tls, NULL) : NULL;
-    if (a != NULL)
-        upgrade_lease_release(a, c);
-    api_close(a);
-    tls_unref(tls);
+    if (rv == 0)
+        release_own_lease(c);
     return rv;
 }
 
@@ -300,8 +334,42 @@ int upgrade_host(struct cluster *c, struct err *reterr)
     }
     if (rv == 0)
         state_remove(c, UNFINISHED_UPGRADE);
+    for (const struct member *m = c->members; rv == 0 && !any && m < c->members + c->member_count; m++)
+        if (!runs_completely(c, m))
+            (void)printf("not all processes of this %s run: keelson start %s starts them\n", m->name, m->name);
     if (rv == 0)
         (void)printf(any ? "this host runs the installed release\n"
                          : "this host runs the installed release: nothing to do\n");
     return rv;
+}
+
+/* --- after a boot --- */
+
+int64_t upgrade_conclude_due_s(const struct cluster *c)
+{
+    return c->units && state_exists(c, UNFINISHED_UPGRADE) ? time(NULL) + CONCLUDE_LOOK_S : 0;
+}
+
+static bool runs_installed_release(const struct cluster *c)
+{
+    for (const struct member *m = c->members; m < c->members + c->member_count; m++)
+        if (!runs_completely(c, m) || count_old(c, m, false) > 0)
+            return false;
+
+    return c->masters == 0 || reconfigure_host_serves(c);
+}
+
+int upgrade_conclude(const struct cluster *c, UNUSED struct err *reterr)
+{
+    const int lock = runs_installed_release(c) ? cluster_try_lock(c->directory) : -1;
+    if (lock < 0)
+        return 0;
+
+    if (state_exists(c, UNFINISHED_UPGRADE)) {
+        release_own_lease(c);
+        state_remove(c, UNFINISHED_UPGRADE);
+        (void)fprintf(stderr, "an interrupted upgrade is complete: this host runs the installed release\n");
+    }
+    (void)close(lock);
+    return 0;
 }

@@ -11,6 +11,10 @@
 /* --- upgrade.c --- */
 /* Upgrades an installed host, or resumes its upgrade. The caller holds the lock of the host's directory. */
 int upgrade_host(struct cluster *c, struct err *reterr);
+/* The supervisor's task. A boot starts all units with the installed release, which completes an interrupted upgrade.
+ * This removes its record and releases its Lease. */
+int64_t upgrade_conclude_due_s(const struct cluster *c);
+int upgrade_conclude(const struct cluster *c, struct err *reterr);
 /* The Lease that a master holds while it restarts processes. `a` is an administrator. */
 int upgrade_lease_acquire(struct api *a, const struct cluster *c, unsigned wait_s, struct err *reterr);
 void upgrade_lease_release(struct api *a, const struct cluster *c); /* if this host holds it */
