@@ -1,17 +1,6 @@
 # Part of package.sh: a host of the release 15142c97 under systemd is upgraded to units with their own users, and rolled back.
 # `upgrade_and_roll_back` needs a booted host without a cluster, with haproxy and both packages in its /root.
 
-# The current package with the programs and units of the older release. tests/released/build.sh builds no ingress.
-make_older_package() { # directory of its programs; the current package; the file to write
-    local tree=$work/older unit
-    dpkg-deb -R "$2" "$tree" && cp "$1"/* "$tree/usr/lib/keelson/" && rm -r "$tree/usr/lib/sysusers.d" &&
-        sed -i 's/^Version: .*/Version: 0.0.0/' "$tree/DEBIAN/control" && sed -i /sysusers/d "$tree/DEBIAN/postinst" || return
-    for unit in $(git ls-tree -r --name-only 15142c97:tools/systemd); do
-        git show "15142c97:tools/systemd/$unit" | sed 's|@BIN@|/usr/bin|' >"$tree/usr/lib/systemd/system/$unit" || return
-    done
-    dpkg-deb --root-owner-group -Znone --build "$tree" "$3" >/dev/null
-}
-
 pid_of() { on systemctl show -p MainPID --value "keelson-$1"; }
 user_of() { on ps -o user:32= -p "$(pid_of "$1")"; }
 can_read() { # process, file: with the user and the mounts of its unit

@@ -9,8 +9,8 @@ v2=$([ "$(stat -f -c %T /sys/fs/cgroup)" = cgroup2fs ] && echo yes)
 groups() { if [ "$v2" = yes ]; then echo /sys/fs/cgroup; else find /sys/fs/cgroup -mindepth 1 -maxdepth 1 -type d; fi; }
 processes() { groups | while read -r group; do find "$group/$1" -name cgroup.procs -exec cat {} + 2>/dev/null; done; }
 is_off() { [ ! -e "/proc/$1" ] && [ -z "$(processes "$2")" ]; }
-halt() {         # its first process, name
-    kill -9 "$1" # and with it all others of its namespace
+halt() {                                # its first process, name
+    [ ! -e "/proc/$1" ] || kill -9 "$1" # and with it all others of its namespace
     until_true 20 "the host is off" is_off "$1" "$2"
     groups | while read -r group; do find "$group/$2" -depth -type d -exec rmdir {} + 2>/dev/null; done
 }
