@@ -84,7 +84,7 @@ int device_records_set(struct device_records *r, const char *uid, const char *me
     const bool is_empty = json_size(one->tree) == 0;
     int rv = is_empty ? host_remove_empty(path, reterr) : host_mkdirs(r->directory, 0700, reterr);
     if (rv == 0 && !is_empty)
-        rv = host_json_replace(path, one->tree, 0600, HOST_WRITE_SOON, reterr);
+        rv = host_json_replace(path, one->tree, 0600, FILE_WRITE_SOON, reterr);
     if (rv == 0)
         record_free(is_empty ? map_remove(&r->all, slice_str(uid)) : map_put(&r->all, slice_str(uid), one));
     if (rv < 0 || is_empty)
@@ -106,7 +106,7 @@ void device_names_write(const char *root, const char *file, const struct json *n
 {
     struct err err;
     char *directory = mem_printf("%s/devices", root), *path = mem_printf("%s/%s", directory, file);
-    if (host_mkdirs(directory, 0700, &err) < 0 || host_json_write(path, names, 0600, &err) < 0)
+    if (host_mkdirs(directory, 0700, &err) < 0 || host_json_replace(path, names, 0600, FILE_WRITE_SOON, &err) < 0)
         log_warn(log, "cannot record the plugins of this node for the next start of the agent", "why=%s", err.message);
     mem_free(directory);
     mem_free(path);
