@@ -12,7 +12,7 @@ release_parts=(test sanitizers conformance jepsen api controllers kubelet networ
 
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
-    ACTIONS MINUTES ROUNDS)
+    ACTIONS ACTIVITIES CUTS MINUTES ROUNDS)
 
 declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
     [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
