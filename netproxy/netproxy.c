@@ -610,6 +610,11 @@ static void inspect_rules(struct netproxy *n)
     n->inspects_again = rv != 0;
 }
 
+static bool can_probe_dns(const struct netproxy *n)
+{
+    return n->dns_probe != NULL && n->dns != NULL && dns_process_serves(n->dns);
+}
+
 static void inspect_host(struct netproxy *n)
 {
     const bool links_changed = route_changes_take(n->links);
@@ -626,7 +631,7 @@ static void inspect_host(struct netproxy *n)
     if (host_settings_are_due(n->settings))
         host_settings_apply(n->settings);
 
-    if (n->dns_probe != NULL && n->dns != NULL && dns_process_serves(n->dns))
+    if (can_probe_dns(n))
         dns_probe_send(n->dns_probe, n->dns_listen);
     if (iptables_unload_if_draining(n->iptables))
         start_update(n);
@@ -644,6 +649,8 @@ static void inspect(struct timer *t)
     inspect_rules(n);
     if (clock_monotonic_ms(&n->env->clock) - n->inspected_ms >= ROUTES_INSPECT_MS)
         inspect_host(n);
+    else if (can_probe_dns(n) && !dns_probe_has_begun(n->dns_probe))
+        dns_probe_send(n->dns_probe, n->dns_listen);
     loop_timer_start(&n->env->loop, t, n->inspects_again ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
 }
 

@@ -16,7 +16,7 @@ struct dns_probe {
     char source[NET_ADDRESS_MAX];
     struct buf query;
     struct net_datagram socket;
-    bool is_open;
+    bool is_open, has_worked;
     unsigned unanswered;
     struct deferred end;
     struct closing close;
@@ -36,8 +36,11 @@ static void print_query(const char *domain, struct buf *out)
 static void on_receive(struct net_datagram *socket, const char *from UNUSED, struct slice bytes)
 {
     struct dns_probe *p = socket->data;
-    if (bytes.size >= HEADER_BYTES && be16_at(bytes.data + ANSWER_COUNT_AT) > 0)
-        p->unanswered = 0;
+    if (bytes.size < HEADER_BYTES || be16_at(bytes.data + ANSWER_COUNT_AT) == 0)
+        return;
+
+    p->unanswered = 0;
+    p->has_worked = true;
 }
 
 static void end(struct deferred *d)
@@ -67,6 +70,10 @@ struct dns_probe *dns_probe_new(struct env *env, const char *address, const char
 
 void dns_probe_send(struct dns_probe *p, const char *server)
 {
+    if (!p->has_worked && p->unanswered == UNANSWERED_MAX)
+        log_warn(p->env->log, "the host's own queries do not reach the cluster DNS: check the host's firewall",
+                 "server=%s", server);
+
     struct err why; /* the address is missing, so the query counts as lost */
     p->unanswered++;
     p->is_open = p->is_open || net_datagram_open(&p->env->net, &p->socket, p->source, &why) == 0;
@@ -74,7 +81,9 @@ void dns_probe_send(struct dns_probe *p, const char *server)
         net_datagram_send(&p->env->net, &p->socket, server, buf_slice(&p->query));
 }
 
-bool dns_probe_fails(const struct dns_probe *p) { return p->unanswered > UNANSWERED_MAX; }
+bool dns_probe_has_begun(const struct dns_probe *p) { return p->has_worked || p->unanswered > 0; }
+
+bool dns_probe_fails(const struct dns_probe *p) { return p->has_worked && p->unanswered > UNANSWERED_MAX; }
 
 void dns_probe_close(struct dns_probe *p, void (*closed)(void *arg), void *arg)
 {

@@ -4,6 +4,7 @@
 
 #include "common/uv/uv_env.h"
 #include "netproxy/dns/dns.h"
+#include "netproxy/dns/dns_probe.h"
 #include "netproxy/dns/dns_wire.h"
 
 #include <stdio.h>
@@ -15,6 +16,7 @@ struct fixture {
     struct uv_env *uv;
     struct env *env;
     struct dns *dns;
+    struct dns_probe *probe;
     struct dns_zone zone;
     struct net_datagram client, outside;
     struct timer wait;
@@ -270,12 +272,51 @@ static void late_responses_count(void **state)
     dns_zone_release(&f.zone);
 }
 
+static void lose_query(struct timer *t)
+{
+    struct fixture *f = container_of(t, struct fixture, delay);
+    assert_true(timer_armed(&f->wait));
+
+    dns_probe_send(f->probe, f->silent_address);
+    if (!dns_probe_fails(f->probe)) {
+        loop_timer_start(&f->env->loop, t, 1);
+        return;
+    }
+
+    dns_probe_close(f->probe, dns_ended, f);
+    finish(f);
+}
+
+static void a_probe_fails_only_after_it_has_worked(void **state)
+{
+    (void)state;
+    struct fixture f = {0};
+    begin(&f, false, answered, asked_outside);
+    f.probe = dns_probe_new(f.env, "127.0.0.1", "cluster.local");
+
+    for (int i = 0; i < 5; i++)
+        dns_probe_send(f.probe, f.silent_address);
+    assert_false(dns_probe_fails(f.probe));
+
+    dns_probe_send(f.probe, f.listen);
+    timer_init(&f.delay, lose_query);
+    loop_timer_start(&f.env->loop, &f.delay, 0);
+    uv_env_run(f.uv, NULL, NULL);
+
+    uv_env_free(f.uv);
+    dns_zone_release(&f.zone);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(alias_without_servers),    cmocka_unit_test(alias_that_fails_outside),
-        cmocka_unit_test(alias_to_no_name),         cmocka_unit_test(nothing_is_remembered),
-        cmocka_unit_test(servers_of_both_families), cmocka_unit_test(late_responses_count),
+        cmocka_unit_test(alias_without_servers),
+        cmocka_unit_test(alias_that_fails_outside),
+        cmocka_unit_test(alias_to_no_name),
+        cmocka_unit_test(nothing_is_remembered),
+        cmocka_unit_test(servers_of_both_families),
+        cmocka_unit_test(late_responses_count),
+        cmocka_unit_test(a_probe_fails_only_after_it_has_worked),
     };
     return RUN_TESTS(tests);
 }
