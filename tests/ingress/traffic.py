@@ -28,6 +28,14 @@ def read_until(connection: socket.socket, wanted: bytes) -> None:
         text += piece
 
 
+def is_broken(connection: socket.socket) -> bool:
+    try:
+        connection.send(b"x")
+        return False
+    except ConnectionError:
+        return True
+
+
 def lengths() -> None:
     for host in ["web.test", "own.test"]:
         for size in [0, 5000, 3 * MIB]:
@@ -65,6 +73,8 @@ def responses() -> None:
             read_until(pod, b"xxx")
             pod.sendall(b"HTTP/1.1 200 OK\r\n\r\nfirst event")
             read_until(client, b"first event")
+            client.close()
+            until("the pod learns that its client has left", lambda: is_broken(pod), 20)
 
         with begin_upload("raw.test", 4 * MIB, b"0\r\n\r\n") as client, listener.accept()[0] as pod:
             read_until(pod, b"xxx")
@@ -74,6 +84,21 @@ def responses() -> None:
     until("only the command's own stream is left", lambda: Controller.ask("show sess").count("proto=") == 1, 30)
 
 
+def end_with_large_response(upload: socket.socket) -> None:
+    with socket.create_server((POD, 8003)) as listener:
+        listener.settimeout(20)
+        upload.sendall(b"0\r\n\r\n")
+        pod = listener.accept()[0]
+
+    with pod, http.client.HTTPResponse(upload) as response:
+        read_until(pod, b"xxx")
+        text = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (2 * MIB, b"y" * 2 * MIB)
+        threading.Thread(target=pod.sendall, args=[text], daemon=True).start()
+
+        response.begin()
+        assert len(response.read()) == 2 * MIB
+
+
 def replaced_process() -> None:
     def ask() -> bytes:
         connection.request("GET", "/", headers={"Host": "web.test"})
@@ -81,12 +106,17 @@ def replaced_process() -> None:
 
     connection, before = http.client.HTTPConnection("127.0.0.1", timeout=20), Controller.haproxy_pid()
     assert b'"old"' in ask()
+    upload = begin_upload("raw.test", 3)
+    until("the upload is being buffered", lambda: "fe=spool" in Controller.ask("show sess"))
     put(ingress("reloader", "/=web", proxy_read_timeout=778))
     until("the reload", lambda: Controller.haproxy_pid() != before)
 
     put(*service("web", 8002))
     until("the new pod", lambda: get("web.test/").seen.get("pod") == "new")
     assert b'"new"' in ask(), "an open connection reaches a removed pod"
+
+    with upload:
+        end_with_large_response(upload)
 
 
 def grpc_pod(port: int, ending: threading.Event) -> grpc.Server:

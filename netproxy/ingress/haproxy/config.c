@@ -298,6 +298,9 @@ static void put_frontend(const struct model *m, const struct gateways *g, const 
 
 /* For the processes that this one has replaced; see router/successor.lua. */
 static const char lookups[] =
+    "    http-request lua.exchange_counts if { var(txn.backend) -m str relays }\n"
+    "    http-request return status 200 content-type text/plain string ok "
+    "hdr x-entry %[var(txn.offered)] if { var(txn.backend) -m str relays }\n"
     "    http-request return status 200 content-type text/plain string ok "
     "hdr x-entry %[query,url_dec,map(" GUARD_MAP_FILE ",none)] if { var(txn.backend) -m str guards }\n"
     "    http-request return status 200 content-type text/plain string ok hdr x-entry found "

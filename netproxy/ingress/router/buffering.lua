@@ -82,6 +82,15 @@ local function forward(applet, id, body, head)
     relay.finish(to_pod)
 end
 
+local function release_all(txn, id)
+    local body = open[id]
+    if body then
+        open[id] = nil
+        spool.close(body, txn)
+        relay.forget(txn, id)
+    end
+end
+
 core.register_service("buffer", "tcp", function(applet)
     local head, chunked_count = (read_lines(applet) or ""):gsub("\r\ntransfer%-encoding:[^\r]*", "")
     local secret, namespace, max = head:match("\r\nx%-keelson%-to: (%x+)|([^_|]*)[^\r]*|(%d*)\r\n")
@@ -102,6 +111,7 @@ core.register_service("buffer", "tcp", function(applet)
     else
         forward(applet, id, body, head)
     end
+    release_all(applet, id)
 end)
 
 --- HAProxy drops the service of a broken connection without notice, but calls its filters.
@@ -125,12 +135,10 @@ function Release.tcp_payload(_, _, channel)
     end
 end
 
+--- The response has no data filter, so its analysis ends before the service begins.
 function Release.end_analyze(_, txn, channel)
-    local id = txn:get_var("txn.id")
-    if channel:is_resp() and open[id] then
-        spool.close(open[id], txn)
-        relay.forget(txn, id)
-        open[id] = nil
+    if not channel:is_resp() then
+        release_all(txn, txn:get_var("txn.id"))
     end
 end
 

@@ -3,6 +3,11 @@
 -- A socket of HAProxy's Lua cannot do that alone. It waits for as many bytes as it is asked for, and it never reads
 -- again once its buffer has been full. So the connection passes a filter, which may run on another thread. Two process
 -- variables count the response's bytes that the filter has offered, and those that the socket has taken.
+--
+-- After a reload the filter runs in the successor, and the socket exchanges the two counts with that process.
+local request = require("request")
+local successor = require("successor")
+
 local M = {}
 
 local ADDRESS = os.getenv("KEELSON_PACED")
@@ -13,12 +18,16 @@ local ID_BYTES = 32
 local NEVER_S = 24 * 86400 -- the rule's backend has the real timeout
 local PAUSE_MS_MAX = 50
 
+local function begin_counts(txn, id)
+    txn:set_var(OFFERED .. id, 0)
+    txn:set_var(TAKEN .. id, 0)
+end
+
 -- The socket ------------------------------------------------------------------------------------------------------
 
 ---@param id string of ID_BYTES letters and digits
 function M.open(applet, id)
-    applet:set_var(OFFERED .. id, 0)
-    applet:set_var(TAKEN .. id, 0)
+    begin_counts(applet, id)
 
     local socket = core.tcp()
     socket:settimeout(NEVER_S)
@@ -27,8 +36,14 @@ function M.open(applet, id)
     return { applet = applet, id = id, socket = socket, taken = 0 }
 end
 
+--- Bytes that were not offered here come from another process. Once that has no count, they are read one by one.
 local function available(relay)
-    return relay.applet:get_var(OFFERED .. relay.id) - relay.taken
+    local offered = relay.applet:get_var(OFFERED .. relay.id)
+    if offered < relay.taken and not relay.is_uncounted then
+        offered = tonumber(successor.look_up("relays", relay.id .. relay.taken) or "")
+        relay.is_uncounted = not offered
+    end
+    return (offered or 0) - relay.taken
 end
 
 --- Waits for at least one byte. False: the response has ended.
@@ -68,6 +83,14 @@ end
 
 -- The filter ------------------------------------------------------------------------------------------------------
 
+core.register_action("exchange_counts", { "http-req" }, function(txn)
+    local query = txn.f:query()
+    local id, taken = query:sub(1, ID_BYTES), tonumber(query:sub(ID_BYTES + 1))
+
+    txn:set_var(TAKEN .. id, taken, true) -- only if it still exists
+    txn:set_var("txn.offered", txn:get_var(OFFERED .. id) or "none")
+end)
+
 local Pace = { id = "pace", flags = 0 }
 Pace.__index = Pace
 
@@ -79,12 +102,17 @@ function Pace:start_analyze(_, channel)
     filter.register_data_filter(self, channel)
 end
 
-local function read_id(self, channel)
+local function read_id(self, txn, channel)
     if self.connection == "" and channel:input() < ID_BYTES then
         return 0
     elseif self.connection == "" then
         self.connection = channel:data(0, ID_BYTES)
         channel:remove(0, ID_BYTES)
+
+        self.is_remote = not txn:get_var(TAKEN .. self.connection)
+        if self.is_remote then
+            begin_counts(txn, self.connection)
+        end
     end
     return channel:input()
 end
@@ -97,8 +125,13 @@ end
 --- Nothing reports that the socket has taken bytes, so a timer polls while the filter holds any. It cannot be stopped.
 local function offer(self, txn, channel)
     local taken, held = txn:get_var(TAKEN .. self.connection), channel:input()
+    if not taken then -- the client has left, and HAProxy 3.0 would discard the response without telling the pod
+        error("abandoned", 0)
+    end
+
     local size = held
-    if taken and not is_closed(channel) then
+    local is_unreachable = self.is_remote and request.is_true(txn.f:stopping())
+    if not is_unreachable and not is_closed(channel) then
         size = math.min(held, taken + WINDOW_BYTES - self.offered)
     end
 
@@ -112,12 +145,15 @@ end
 
 function Pace:tcp_payload(txn, channel)
     if channel:is_resp() then
-        return offer(self, txn, channel)
+        return self.connection == "" and 0 or offer(self, txn, channel)
     end
-    return read_id(self, channel)
+    return read_id(self, txn, channel)
 end
 
-function Pace.end_analyze()
+function Pace:end_analyze(txn, channel)
+    if self.is_remote and channel:is_resp() then
+        M.forget(txn, self.connection)
+    end
     filter.wake_time(NEVER_S * 1000)
 end
 

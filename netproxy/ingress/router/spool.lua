@@ -74,6 +74,8 @@ end
 --- Returns false if the namespace's share or the disk is full.
 ---@param text string
 function M.write(spool, txn, text)
+    assert(spool.pieces, "the spool is closed")
+
     spool.size = spool.size + #text
     while spool.size > spool.allowed do
         if not grow(spool, txn) then
