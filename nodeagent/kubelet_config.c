@@ -40,6 +40,8 @@ static const struct setting {
     {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", LIST, NULL},
     {"clusterDNS", "cluster-dns", FIRST, NULL},
     {"clusterDomain", "cluster-domain", SCALAR, NULL},
+    {"containerLogMaxFiles", "container-log-max-files", SCALAR, NULL},
+    {"containerLogMaxSize", "container-log-max-size", SCALAR, NULL},
     {"containerRuntimeEndpoint", "container-runtime-endpoint", SCALAR, NULL},
     {"enableSystemLogHandler", "enable-system-log-handler", EXACT, NULL},
     {"evictionHard", "eviction-hard", THRESHOLDS, NULL},

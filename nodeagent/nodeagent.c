@@ -27,14 +27,14 @@
 
 /* --- pods --- */
 
-static bool claim_used(void *arg, const struct pod *p, const char *claim)
+static const struct pod *claim_user(void *arg, const struct pod *p, const struct pod_volume *volume)
 {
     struct nodeagent *a = arg;
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
-        if (strcmp(pod_worker_uid(e->value), p->uid) != 0 && pod_worker_uses(e->value, p->namespace, claim))
-            return true;
-    return false;
+        if (strcmp(pod_worker_uid(e->value), p->uid) != 0 && pod_worker_uses(e->value, p, volume))
+            return pod_worker_pod(e->value);
+    return NULL;
 }
 
 /* Pods that ask for more than they have, of what the others leave. */
@@ -220,7 +220,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
-                                                    .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+                                                    .forgotten = agent_worker_forgotten, .claim_user = claim_user, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     a->worker_options.seccomp_default = o->seccomp_default;
     a->objects.client = a->client;
     a->worker_options.objects = &a->objects;

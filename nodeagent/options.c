@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/carried.h"
+#include "common/kube/quantity.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
 #include "common/ip.h"
@@ -15,6 +16,7 @@
 #include "common/mem.h"
 #include "common/text_file.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/logs.h"
 #include "nodeagent/host/slices.h"
 #include "nodeagent/kubelet_config.h"
 #include "nodeagent/node/node_lease.h"
@@ -106,6 +108,18 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--image-pull-credentials-verification-policy %s must be " VERIFICATION_DEFAULT " or NeverVerify",
                        o->image_verification);
     return pod_sysctls_allowlist_check(o->unsafe_sysctls, reterr);
+}
+
+static int log_limits_take(struct options *o, struct err *reterr)
+{
+    struct quantity size;
+    if (quantity_parse(slice_str(o->log_size), &size, NULL) < 0 || quantity_value(size) == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--container-log-max-size %s must be a size such as 10Mi", o->log_size);
+    if (o->log_files < 2 || o->log_files > LOGS_FILES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--container-log-max-files %lld: 2 to %d", (long long)o->log_files, LOGS_FILES_MAX);
+
+    o->log_bytes_max = quantity_value(size) < 0 ? INT64_MAX : quantity_value(size);
+    return 0;
 }
 
 /* "unix:///run/containerd/containerd.sock", or the path alone. */
@@ -208,6 +222,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .manifests_every_ms = 20000, .manifest_url_every_ms = 20000, .runtime_request_ms = 120000,
                             .eviction_hard = EVICTION_HARD_DEFAULT, .eviction_soft = "", .eviction_soft_grace = "", .eviction_transition_ms = 300000,
                             .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true,
+                            .log_size = "10Mi", .log_files = LOGS_FILES_DEFAULT,
                             .swap_behavior = "NoSwap", .reverse_tunnel = REVERSE_TUNNEL_FALLBACK, .image_verification = VERIFICATION_DEFAULT};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
@@ -237,6 +252,10 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
          .help = "with `external`, a cloud controller manager initializes a new Node and sets its addresses"},
         {.name = "provider-id", .type = FLAG_TEXT, .target = &ret->provider_id, .help = "spec.providerID of a new Node"},
         {.name = "seccomp-default", .type = FLAG_BOOL, .target = &ret->seccomp_default, .help = "give containers without a seccomp profile the profile RuntimeDefault"},
+        {.name = "apparmor-default", .type = FLAG_BOOL, .target = &ret->apparmor_default, .environment = "KEELSON_APPARMOR_DEFAULT",
+         .help = "give containers without an AppArmor profile the profile RuntimeDefault, if the host has AppArmor and apparmor_parser"},
+        {.name = "container-log-max-size", .type = FLAG_TEXT, .target = &ret->log_size, .help = "size at which a container's log file is rotated; a negative size disables rotation"},
+        {.name = "container-log-max-files", .type = FLAG_INT, .target = &ret->log_files, .help = "number of log files to keep for each container, from 2 to 500"},
         {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "data directory for pod state, images and logs"},
         {.name = "volumes-folder", .type = FLAG_TEXT, .target = &ret->volumes_folder, .help = "directory for local-path volumes; if unset, `volumes` in --root"},
         {.name = "pod-cidr", .type = FLAG_TEXT, .target = &ret->pod_cidr, .help = "CIDR of this node's pods; for dual-stack, two comma-separated CIDRs"},
@@ -332,6 +351,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
     if (rv == 0)
         rv = marks_check(ret, reterr);
     if (rv == 0)
+        rv = log_limits_take(ret, reterr);
+    if (rv == 0)
         rv = eviction_parse(ret->eviction_hard, ret->eviction_soft, ret->eviction_soft_grace, &ret->eviction, reterr);
     ret->eviction.transition_ms = ret->eviction_transition_ms;
     if (rv == 0)
@@ -392,7 +413,8 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .eviction = o->eviction,
         .shutdown = o->shutdown,
         .reserved = o->reserved,
-        .policy = {.limited_swap = strcmp(o->swap_behavior, "LimitedSwap") == 0, .shares_images = strcmp(o->image_verification, "NeverVerify") == 0},
+        .policy = {.limited_swap = strcmp(o->swap_behavior, "LimitedSwap") == 0, .shares_images = strcmp(o->image_verification, "NeverVerify") == 0,
+                   .apparmor_default = o->apparmor_default, .log_bytes_max = o->log_bytes_max, .log_files = (int)o->log_files},
         .fails_with_swap = o->fails_with_swap,
         .unsafe_sysctls = o->unsafe_sysctls,
         .configz = o->configz.data,

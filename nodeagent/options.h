@@ -48,7 +48,9 @@ struct options {
     struct tls_policy tls_policy;
     const char *cloud_provider, *provider_id;
     unsigned status_every_ms;
-    bool seccomp_default;
+    bool seccomp_default, apparmor_default;
+    const char *log_size;
+    int64_t log_bytes_max, log_files;
 };
 
 /* 0, 1 when help was asked for and printed, ERR_BAD_REQUEST naming the flag. */

@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/recovery.h"
 
 #define SOON_MS 20
@@ -156,8 +155,8 @@ static bool log_rotate(struct cri_watch *w)
     struct json_doc *d = json_doc_new();
     char *link = mem_printf("%s/log", w->directory);
     const bool is_long = w->container != NULL && host_read_link(link, &path) == 0 && host_stat(path.data, &st) == 0 &&
-                         st.size_bytes > LOGS_FILE_MAX;
-    for (int i = LOGS_FILES_MAX - 1; i >= 1 && is_long; i--) {
+                         st.size_bytes > (uint64_t)w->rt->place.log_bytes_max;
+    for (int i = w->rt->place.log_files - 1; i >= 1 && is_long; i--) {
         char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
         char *to = mem_printf("%s.%d", path.data, i);
         (void)host_rename(from, to, NULL); /* missing before the first rotation */

@@ -133,6 +133,7 @@ struct host_facts {
     uint64_t memory_bytes, swap_bytes, disk_bytes, open_files_max;
     bool selinux;          /* is on: containers need labels */
     bool apparmor;         /* is on */
+    bool apparmor_default; /* containers without a profile get ours: the agent sets this from --apparmor-default */
     bool cgroup_v2;
     bool swap_accounting;  /* cgroups can limit swap */
     bool limited_swap;     /* pods may use swap: the agent sets this from --swap-behavior */
@@ -236,7 +237,7 @@ int host_shim_main(int argc, char **argv);
 
 /* What this program does in processes of its own, by its first argument; they end with 0, or say on standard error what is wrong:
  *   shim …                        as above
- *   remove [--cgroup PATH] [--netns PATH] [--withdraw ROOT UID] [--kubelet-pod ROOT UID] [--unmount PATH] PATH…
+ *   remove [--cgroup PATH] [--netns PATH] [--withdraw ROOT UID] [--kubelet-pod ROOT UID] [--unmount PATH] [--log PATH] PATH…
  *                                 host_cgroup_remove, host_netns_remove, host_expose_withdraw, host_expose_remove,
  *                                 host_unmount_below, host_remove_tree
  *   expose POD_DIRECTORY PID      see host_expose.h
@@ -252,6 +253,7 @@ int host_shim_main(int argc, char **argv);
  *   sync-layers FOLDER…           syncs unpacked layers, and records that for host_layer_state
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does
+ *   exec MODE PROGRAM …           see host_linux_exec.c
  *   system-log DIRECTORY PATH     see host_linux_system_log.c
  *   reclaim FOLDER NAME           host_volume_remove
  *   own GID always|once PATH      a volume for a pod's fsGroup, with all that is in it; once: not if the volume itself is so already
@@ -291,6 +293,8 @@ int host_mount_prepare(int sandbox, const char *target, struct err *reterr);
 bool host_is_mount_point(const char *path);
 bool host_is_mount_root(const char *path); /* also true for a bind mount within one file system */
 char *host_mount_root_of(const char *path); /* where the mount with `path` is attached; NULL: unknown. The caller's. */
+int host_exec_main(int argc, char **argv);
+#define HOST_EXEC_CONSOLE "terminal" /* its console socket, in the working directory */
 int host_cdi_main(int argc, char **argv);
 int host_leave_main(int argc, char **argv);
 int host_mounts_main(int argc, char **argv);

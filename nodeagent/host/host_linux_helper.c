@@ -12,8 +12,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/mem.h"
 #include "common/process/oom_score.h"
 #include "nodeagent/host/host_expose.h"
+#include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/slices.h"
 
@@ -52,6 +54,18 @@ static void cgroup_remove(const char *path)
     host_cgroup_remove(path);
 }
 
+/* Also its rotated files, however many were configured when they were written. */
+static int log_remove(const char *path, struct err *reterr)
+{
+    int rv = host_remove_tree(path, reterr);
+    for (int i = 1; rv == 0 && i < LOGS_FILES_MAX; i++) {
+        char *rotated = mem_printf("%s.%d", path, i);
+        rv = host_remove_tree(rotated, reterr);
+        mem_free(rotated);
+    }
+    return rv;
+}
+
 static int remove_main(int argc, char **argv)
 {
     struct err err;
@@ -62,6 +76,8 @@ static int remove_main(int argc, char **argv)
             cgroup_remove(argv[++i]);
         } else if (strcmp(argv[i], "--netns") == 0 && i + 1 < argc) {
             netns_name_remove(argv[++i]);
+        } else if (strcmp(argv[i], "--log") == 0 && i + 1 < argc) {
+            rv = log_remove(argv[++i], &err);
         } else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc) {
             rv = host_unmount_below(argv[++i], &err);
         } else if ((strcmp(argv[i], "--withdraw") == 0 || strcmp(argv[i], "--kubelet-pod") == 0) && i + 2 < argc) {
@@ -169,6 +185,7 @@ int host_helper_main(int argc, char **argv)
         {"with-agent", with_agent_main},
         {"leave", host_leave_main},
         {"disk", host_disk_main},
+        {"exec", host_exec_main},
         {"await", await_main},
         {"system-log", host_system_log_main},
         {"grow", host_grow_main},

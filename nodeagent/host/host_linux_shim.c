@@ -28,7 +28,6 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
-#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -39,6 +38,7 @@
 #include "common/process/oom_score.h"
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_linux_attach.h"
+#include "nodeagent/host/host_linux_console.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/host_linux_parts.h"
@@ -61,6 +61,7 @@ struct shim {
     int64_t sandbox;    /* of a container: the shim whose mounts it begins from. 0: none, an older agent's pod */
     int log_fd;
     uint64_t log_bytes;
+    int64_t log_bytes_max, log_files;
     struct logs_framer framers[2];
     int pipes[2]; /* read ends: stdout (or the terminal), stderr; -1 once at their end */
     const char *stdin_mode; /* NULL: none; "once", "always" */
@@ -96,7 +97,7 @@ static void log_open(struct shim *s)
 
 static void log_rotate(struct shim *s)
 {
-    for (int i = LOGS_FILES_MAX - 1; i >= 1; i--) {
+    for (int i = (int)s->log_files - 1; i >= 1; i--) {
         char *from SCOPED_TEXT = i == 1 ? mem_strdup(s->log_file) : mem_printf("%s.%d", s->log_file, i - 1);
         char *to SCOPED_TEXT = mem_printf("%s.%d", s->log_file, i);
         (void)rename(from, to); /* absent at first */
@@ -110,7 +111,7 @@ static void log_append(struct shim *s, struct buf *lines)
 {
     if (s->log_fd >= 0 && lines->size > 0 && write(s->log_fd, lines->data, lines->size) > 0)
         s->log_bytes += lines->size;
-    if (s->log_bytes > LOGS_FILE_MAX)
+    if (s->log_bytes > (uint64_t)s->log_bytes_max)
         log_rotate(s);
     buf_release(lines);
 }
@@ -321,18 +322,6 @@ static void io_close(int fds[3])
     }
 }
 
-static int console_listen(void)
-{
-    struct sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = CONSOLE_SOCKET};
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0 && listen(fd, 1) == 0)
-        return fd;
-    int number = errno;
-    if (fd >= 0)
-        (void)close(fd);
-    return -number;
-}
-
 /* What the container reads and writes; 0 or -errno. */
 static int io_open(const struct shim *s, struct container_io *io)
 {
@@ -340,7 +329,7 @@ static int io_open(const struct shim *s, struct container_io *io)
     int rv = 0;
     for (int i = 0; i < 3; i++)
         io->ours[i] = io->theirs[i] = -1;
-    io->console = s->tty ? console_listen() : -1;
+    io->console = s->tty ? console_listen(CONSOLE_SOCKET) : -1;
     if (s->tty && io->console < 0)
         return io->console;
     for (int i = 0; i < 3 && rv == 0; i++) {
@@ -358,29 +347,6 @@ static int io_open(const struct shim *s, struct container_io *io)
     return rv;
 }
 
-/* The terminal that the runtime opened, from its message on the console socket; it was sent before `create` ended. */
-static int console_take(int listener)
-{
-    union {
-        struct cmsghdr header; /* for its alignment */
-        char bytes[CMSG_SPACE(sizeof(int))];
-    } control;
-    char name[64];
-    struct iovec part = {name, sizeof name};
-    struct msghdr message = {.msg_iov = &part, .msg_iovlen = 1, .msg_control = &control, .msg_controllen = sizeof control};
-    int terminal = -1, fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC);
-    if (fd >= 0 && recvmsg(fd, &message, MSG_CMSG_CLOEXEC | MSG_DONTWAIT) >= 0) {
-        struct cmsghdr *c = CMSG_FIRSTHDR(&message);
-        if (c != NULL && c->cmsg_level == SOL_SOCKET && c->cmsg_type == SCM_RIGHTS && c->cmsg_len == CMSG_LEN(sizeof(int)))
-            memcpy(&terminal, CMSG_DATA(c), sizeof(int));
-    }
-    if (fd >= 0)
-        (void)close(fd);
-    if (terminal >= 0)
-        (void)fcntl(terminal, F_SETFL, O_RDWR | O_NONBLOCK);
-    return terminal;
-}
-
 /* After `create`: what is ours of the streams goes where it is used. */
 static int io_take(struct shim *s, struct container_io *io)
 {
@@ -388,7 +354,7 @@ static int io_take(struct shim *s, struct container_io *io)
     io_close(io->theirs);
     a->input_once = s->stdin_mode != NULL && strcmp(s->stdin_mode, "once") == 0;
     if (s->tty) {
-        int terminal = console_take(io->console);
+        int terminal = console_take(io->console, false);
         if (terminal < 0)
             return -1;
         s->pipes[0] = a->resize_fd = terminal;
@@ -644,6 +610,8 @@ int host_shim_main(int argc, char **argv)
         {.name = "layers-folder", .type = FLAG_TEXT, .target = &s.layers_folder, .help = "directory of unpacked image layers"},
         {.name = "layers", .type = FLAG_TEXT, .target = &s.layers, .help = "colon-separated names of the image's layers, topmost first"},
         {.name = "log", .type = FLAG_TEXT, .target = &s.log_file, .help = "path of the container's log file"},
+        {.name = "log-bytes", .type = FLAG_INT, .target = &s.log_bytes_max, .help = "size at which the log file is rotated"},
+        {.name = "log-files", .type = FLAG_INT, .target = &s.log_files, .help = "number of log files to keep"},
         {.name = "cgroup", .type = FLAG_TEXT, .target = &s.cgroup, .help = "cgroup of the container"},
         {.name = "stdin", .type = FLAG_TEXT, .target = &s.stdin_mode, .help = "keep the container's standard input open: once or always"},
         {.name = "memory", .type = FLAG_TEXT, .target = &s.memory, .help = "for a sandbox: mount point of the pod's tmpfs"},
@@ -657,6 +625,8 @@ int host_shim_main(int argc, char **argv)
         {.name = "tty", .type = FLAG_BOOL, .target = &s.tty, .help = "allocate a terminal for the container"},
         {0},
     };
+    s.log_bytes_max = LOGS_FILE_BYTES_DEFAULT;
+    s.log_files = LOGS_FILES_DEFAULT;
     struct flags_result result;
     struct err err;
     if (flags_parse(flags, argc, argv, NULL, &result, &err) < 0) {

@@ -10,8 +10,9 @@
 #include "common/err.h"
 
 #define LOGS_LINE_MAX 16384             /* longer lines are cut into parts */
-#define LOGS_FILE_MAX (10 * 1024 * 1024) /* then the file is rotated */
-#define LOGS_FILES_MAX 5                /* N.log, N.log.1 … N.log.4 */
+#define LOGS_FILE_BYTES_DEFAULT (10 * 1024 * 1024) /* then the file is rotated */
+#define LOGS_FILES_DEFAULT 5                       /* N.log, N.log.1 … N.log.4 */
+#define LOGS_FILES_MAX 500
 
 /* One stream of a container on its way into the file. */
 struct logs_framer {

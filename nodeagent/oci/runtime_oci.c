@@ -9,6 +9,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
+#include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/container_id.h"
 #include "nodeagent/host/host.h"
@@ -135,20 +136,24 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
                           "--log", log_file, "--cgroup", cgroup, container == NULL ? "--memory" : "--sandbox",
                           container == NULL ? memory : arena_printf(&c->w.arena, "%d", runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid))};
-    _Static_assert(sizeof argv + 9 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
+    _Static_assert(sizeof argv + 11 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
     memcpy(c->w.argv, argv, sizeof argv);
     size_t n = ARRAY_LEN(argv);
     if (container != NULL && container->has_stdin)
         c->w.argv[n++] = container->stdin_once ? "--stdin=once" : "--stdin=always";
     if (container != NULL && container->tty)
         c->w.argv[n++] = "--tty";
-    if (container != NULL && oci_apparmor_profile(container) != NULL && *container->apparmor == '\0')
+    if (container != NULL && oci_apparmor_is_default(container, &c->rt->place.facts))
         c->w.argv[n++] = "--apparmor";
     if (container != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--machine=%d", c->rt->machine_mounts);
     c->w.argv[n++] = arena_printf(&c->w.arena, "--limit-ms=%u", c->rt->request_ms);
     if (container != NULL && oci_root_is_sealed_late(container, c->w.request->edits))
         c->w.argv[n++] = "--seal-root";
+    if (c->rt->place.log_bytes_max != LOGS_FILE_BYTES_DEFAULT) /* during a rollback, the shim is older than the agent */
+        c->w.argv[n++] = arena_printf(&c->w.arena, "--log-bytes=%lld", (long long)c->rt->place.log_bytes_max);
+    if (c->rt->place.log_files != LOGS_FILES_DEFAULT)
+        c->w.argv[n++] = arena_printf(&c->w.arena, "--log-files=%d", c->rt->place.log_files);
     if (c->netns != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--netns=%s", c->netns);
     if (c->users > 0)
@@ -742,6 +747,8 @@ static void exec_kill(struct call *c)
     c->w.canceled = true;
     if (pid > 0)
         proc_kill(&c->rt->env->proc, pid, SIGKILL);
+    else if (c->w.request->is_hook && c->w.run.pid > 0)
+        proc_kill(&c->rt->env->proc, c->w.run.pid, SIGTERM); /* see host_linux_exec.c */
     else
         proc_run_kill(&c->rt->env->proc, &c->w.run);
 }
@@ -822,6 +829,11 @@ static void container_exec(struct call *c)
         return;
     }
     size_t n = runtime_oci_exec_argv(oom_score, c->w.argv, &c->w.arena);
+    if (c->w.request->is_hook) { /* probes are too frequent for two more processes */
+        c->w.argv[n++] = c->rt->place.self;
+        c->w.argv[n++] = "exec";
+        c->w.argv[n++] = "hook";
+    }
     n += runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv + n, &c->w.arena);
     c->w.argv[n++] = "exec";
     c->w.argv[n++] = "--process";

@@ -18,7 +18,7 @@ struct stream {
     struct list link;
     struct arena arena;
     char *folder; /* of an exec: its own; of attach: the attempt's */
-    const char *argv[28];
+    const char *argv[32];
     struct proc_session session;
     struct buf words; /* of the runtime program on its standard error, which is the command's once it runs; of attach: frames
                          that wait for the connection */
@@ -117,9 +117,6 @@ static void on_session_done(struct proc_session *session, int status, const stru
     bool failed = status == 0 && s->request->exit_code != 0 && !s->canceled && runtime_failed(s); /* sets the status */
     if (!failed && !session->terminal && !s->canceled)
         words_pass(s);
-    int pid = s->canceled ? runtime_oci_pid(s->folder, "pid") : 0;
-    if (pid > 0)
-        proc_kill(&s->rt->env->proc, pid, SIGKILL); /* it was started while it was being canceled */
     (void)host_remove_tree(s->folder, NULL); /* else it goes with the container's folder */
     finish(s, s->status);
 }
@@ -146,6 +143,9 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
         return;
     }
     size_t n = runtime_oci_exec_argv(oom_score, s->argv, &s->arena);
+    s->argv[n++] = s->rt->place.self;
+    s->argv[n++] = "exec";
+    s->argv[n++] = s->request->terminal ? "terminal" : "stream";
     /* Except for crun, runtimes hand a terminal over only if they do not wait for the command. */
     const bool detaches = s->request->terminal && strcmp(runtime_oci_program(s->rt, uid, &s->arena), "crun") != 0;
     if (detaches) {
@@ -163,7 +163,7 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
     s->argv[n++] = arena_printf(&s->arena, "%s/pid", s->folder);
     if (s->request->terminal) {
         s->argv[n++] = "--console-socket";
-        s->argv[n++] = "console"; /* in its folder; see proc.h */
+        s->argv[n++] = HOST_EXEC_CONSOLE;
     }
     if (detaches)
         s->argv[n++] = "--detach";
@@ -405,9 +405,9 @@ void runtime_oci_stream_cancel(struct runtime_stream *request)
         net_close(net_of(s), &s->conn, false);
         return;
     }
-    /* The command is ended, not only the runtime program that waits for it; that one then ends by itself. */
-    int pid = s->folder == NULL ? 0 : runtime_oci_pid(s->folder, "pid");
-    if (pid > 0 || s->session.pid > 0)
-        proc_kill(&s->rt->env->proc, pid > 0 ? pid : s->session.pid, SIGKILL);
+    /* A command that has started goes on without its waiter; see host_linux_exec.c. */
+    const bool is_starting = s->folder != NULL && runtime_oci_pid(s->folder, "pid") == 0;
+    if (s->session.pid > 0)
+        proc_kill(&s->rt->env->proc, s->session.pid, is_starting ? SIGTERM : SIGKILL);
     proc_session_pause(&s->rt->env->proc, &s->session, false); /* so that its end is reached */
 }

@@ -14,9 +14,18 @@
 
 /* --- what is referred to --- */
 
+/* Tokens of one audience differ by their lifetime, which is 0 for all other kinds. */
+static struct pod_ref *find(const struct pod_data *d, enum pod_ref_kind kind, const char *name, int64_t expiration_s)
+{
+    for (size_t i = 0; d != NULL && i < d->count; i++)
+        if (d->refs[i].kind == kind && d->refs[i].expiration_s == expiration_s && strcmp(d->refs[i].name, name) == 0)
+            return &d->refs[i];
+    return NULL;
+}
+
 static bool add(struct pod_data *d, enum pod_ref_kind kind, const char *name, int64_t expiration_s)
 {
-    if (pod_data_find(d, kind, name) != NULL)
+    if (find(d, kind, name, expiration_s) != NULL)
         return true;
     if (d->count == POD_REFS_MAX)
         return false;
@@ -124,10 +133,8 @@ void pod_data_drop_services(struct pod_data *d)
 
 struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, const char *name)
 {
-    for (size_t i = 0; d != NULL && i < d->count; i++)
-        if (d->refs[i].kind == kind && strcmp(d->refs[i].name, name) == 0)
-            return &d->refs[i];
-    return NULL;
+    ASSERT(kind != POD_REF_TOKEN);
+    return find(d, kind, name, 0);
 }
 
 struct work_budget pod_data_budget(const struct pod_data *d)
@@ -206,9 +213,8 @@ static const struct {
     [POD_REF_ACCOUNT] = {"serviceaccount", "serviceaccounts", true, false},
 };
 
-int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr)
+static int check(const struct pod_ref *r, enum pod_ref_kind kind, const char *name, struct err *reterr)
 {
-    const struct pod_ref *r = pod_data_find(d, kind, name);
     if (r != NULL && r->tree != NULL)
         return 0;
     if (r == NULL || r->status == 0)
@@ -216,6 +222,20 @@ int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char 
     if (r->status == ERR_NOT_FOUND && kinds[kind].named)
         return err_set(reterr, ERR_NOT_FOUND, "%s \"%s\" not found", kinds[kind].word, name);
     return err_set(reterr, r->status, "%s", r->why.message);
+}
+
+int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr)
+{
+    return check(pod_data_find(d, kind, name), kind, name, reterr);
+}
+
+int pod_data_token(const struct pod_data *d, const struct pod_source *s, struct slice *ret, struct err *reterr)
+{
+    const char *audience = s->audience == NULL ? "" : s->audience;
+    const struct pod_ref *r = find(d, POD_REF_TOKEN, audience, s->expiration_s);
+    if (r != NULL && r->tree != NULL)
+        *ret = json_string_at(r->tree, "status.token");
+    return check(r, POD_REF_TOKEN, audience, reterr);
 }
 
 const char *pod_data_handler(const struct pod_data *d, const struct pod *p)
@@ -275,7 +295,7 @@ static bool take_copy(struct pod_fetch *f, struct pod_ref *r, uint64_t ticket)
 
 static void take_previous(struct pod_fetch *f, struct pod_ref *r)
 {
-    const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
+    const struct pod_ref *old = find(f->before, r->kind, r->name, r->expiration_s);
     if (old == NULL || old->copy == NULL)
         return;
 
@@ -362,7 +382,7 @@ static bool token_fits_clock(const struct pod_ref *r, int64_t wall_ms)
 
 static bool token_is_fresh(struct pod_fetch *f, struct pod_ref *r)
 {
-    const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
+    const struct pod_ref *old = find(f->before, r->kind, r->name, r->expiration_s);
     return r->kind == POD_REF_TOKEN && old != NULL && old->tree != NULL && old->renew_at_ms > clock_monotonic_ms(&f->env->clock) &&
            token_fits_clock(old, clock_wall_ms(&f->env->clock));
 }

@@ -70,6 +70,8 @@ bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *are
 bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret);
 /* Why a reference cannot be used, as people know it from the kubelet. 0 when it can. */
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr);
+/* The token with the audience and lifetime of `s`. The two functions that take a kind do not find tokens. */
+int pod_data_token(const struct pod_data *d, const struct pod_source *s, struct slice *ret, struct err *reterr);
 /* The handler of the pod's RuntimeClass, which pod_data_check has accepted; "": the default one. */
 const char *pod_data_handler(const struct pod_data *d, const struct pod *p);
 

@@ -93,6 +93,7 @@ struct pod_volume {
     bool is_mounted, is_device; /* a container names it in volumeMounts; in volumeDevices */
     const struct json *spec; /* of a csi volume: the PersistentVolume's, or the pod's own volume */
     const char *spec_name;   /* and its name; also of any other PersistentVolume */
+    bool is_shared;        /* another pod had it first, so fsGroup leaves it alone; the worker sets this */
     bool is_block;         /* containers get the disk itself */
     bool is_provisioned;   /* a folder that is made for its claim, once */
     const char *volumes_id; /* and HOST_VOLUMES_ID_ANNOTATION of its PersistentVolume; NULL: none */

@@ -161,11 +161,11 @@ int oci_user_check(const struct pod *p, const struct pod_container *c, struct sl
 }
 
 /* As in containerd, RuntimeDefault does not apply to a privileged container: it would forbid mounts. */
-const char *oci_apparmor_profile(const struct pod_container *c)
+bool oci_apparmor_is_default(const struct pod_container *c, const struct host_facts *host)
 {
-    if (c->apparmor == NULL || *c->apparmor != '\0')
-        return c->apparmor;
-    return c->privileged ? NULL : HOST_APPARMOR_DEFAULT;
+    if (c->privileged)
+        return false;
+    return c->apparmor == NULL ? host->apparmor_default && !c->apparmor_unconfined : *c->apparmor == '\0';
 }
 
 int oci_apparmor_check(const struct pod_container *c, bool apparmor, struct err *reterr)
@@ -288,8 +288,10 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
     put_capabilities(d, process, capabilities_of(o));
     json_set_int(d, process, "oomScoreAdj", oci_oom_score(o->pod, o->container, o->host->memory_bytes, o->users == 0 && oci_may_lower_oom(o->host->capabilities)));
     json_set_bool(d, process, "noNewPrivileges", o->container == NULL || o->container->no_new_privileges);
-    if (o->container != NULL && oci_apparmor_profile(o->container) != NULL)
-        json_set_str(d, process, "apparmorProfile", oci_apparmor_profile(o->container));
+    if (o->container != NULL && oci_apparmor_is_default(o->container, o->host))
+        json_set_str(d, process, "apparmorProfile", HOST_APPARMOR_DEFAULT);
+    else if (o->container != NULL && slice_str(o->container->apparmor).size > 0)
+        json_set_str(d, process, "apparmorProfile", o->container->apparmor);
     struct json *limits = json_new_array(d), *files = json_new_object(d);
     json_set_str(d, files, "type", "RLIMIT_NOFILE");
     json_set_int(d, files, "hard", (int64_t)MIN(o->host->open_files_max, (uint64_t)1048576));

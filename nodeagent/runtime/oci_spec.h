@@ -69,8 +69,8 @@ void oci_device_groups_append(struct json_doc *d, struct json *groups, const str
 /* The group that releases without that lookup gave the container; -1: they did not run it. */
 int64_t oci_former_group(const struct pod_container *c, const struct json *image);
 
-/* The AppArmor profile that our runtime gives the container; NULL: none. */
-const char *oci_apparmor_profile(const struct pod_container *c);
+/* True if our runtime gives the container its own AppArmor profile. */
+bool oci_apparmor_is_default(const struct pod_container *c, const struct host_facts *host);
 
 /* What a container may not be given: ERR_INVALID in the kubelet's words. `image_user`: a name or UID; empty: root. */
 int oci_user_check(const struct pod *p, const struct pod_container *c, struct slice image_user, struct err *reterr);

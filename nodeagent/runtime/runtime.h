@@ -55,6 +55,7 @@ struct runtime_call {
     const struct json *edits;       /* of CONTAINER_START: see environment_facts */
     const char *const *command; /* of EXEC; needed during the call only */
     unsigned timeout_ms;        /* of EXEC */
+    bool is_hook;               /* of EXEC: children of the command may write to its output after its exit */
     struct metrics *metrics;    /* for operations on volumes; may be NULL */
     void (*done)(struct runtime_call *c, int status, const struct err *why);
     void *data;        /* of the caller */
@@ -125,7 +126,7 @@ struct runtime_ops {
     void (*stream_input_end)(struct runtime_stream *s);
     void (*stream_pause)(struct runtime_stream *s, bool paused); /* of output */
     void (*stream_resize)(struct runtime_stream *s, unsigned width, unsigned height);
-    void (*stream_cancel)(struct runtime_stream *s); /* its client left: the command is killed, the container is let go of */
+    void (*stream_cancel)(struct runtime_stream *s); /* its client left: the command or the container goes on */
     /* Once, before any call: tells what an earlier agent left and goes on watching what runs. Pod by pod, sandbox first,
      * attempts in rising order. */
     int (*recover)(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr);
@@ -135,6 +136,9 @@ struct runtime_ops {
 struct runtime_policy {
     bool limited_swap;  /* LimitedSwap instead of NoSwap */
     bool shares_images; /* every pod may use every image on the node (image_access.h) */
+    bool apparmor_default; /* containers without an AppArmor profile get RuntimeDefault, if the host can load it */
+    int64_t log_bytes_max; /* of one file of a container's log; 0: the default */
+    int log_files;         /* of a container; 0: the default */
 };
 
 struct runtime_features {

@@ -39,6 +39,15 @@ static void node_credentials_read(const struct runtime_place *p, struct buf *out
     mem_free(path);
 }
 
+static bool has_apparmor_parser(struct env *env)
+{
+    const bool has = host_program_exists("apparmor_parser");
+    if (!has)
+        log_warn(env->log, "containers get no default AppArmor profile", "why=%s",
+                 "apparmor_parser is missing (Debian: apparmor)");
+    return has;
+}
+
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr)
 {
@@ -60,8 +69,11 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     p->pod_pids_max = o->pod_pids_max;
     p->reserved = o->reserved;
     p->shares_images = o->policy.shares_images;
+    p->log_bytes_max = o->policy.log_bytes_max > 0 ? o->policy.log_bytes_max : LOGS_FILE_BYTES_DEFAULT;
+    p->log_files = o->policy.log_files > 0 ? o->policy.log_files : LOGS_FILES_DEFAULT;
     const int rv = host_facts(p->root, &p->facts, reterr);
     p->facts.limited_swap = o->policy.limited_swap;
+    p->facts.apparmor_default = o->policy.apparmor_default && p->facts.apparmor && has_apparmor_parser(env);
     return rv;
 }
 
@@ -313,8 +325,8 @@ size_t runtime_work_remove_arguments(struct runtime_work *w)
     return n;
 }
 
-void runtime_work_remove(struct runtime_work *w, const char *const *paths,
-                         void (*then)(struct runtime_work *w, int status))
+/* Returns the next index in w->argv. */
+static size_t put_removed_paths(struct runtime_work *w, const char *const *paths)
 {
     size_t n = runtime_work_remove_arguments(w);
     for (; *paths != NULL; paths++) {
@@ -323,7 +335,13 @@ void runtime_work_remove(struct runtime_work *w, const char *const *paths,
         w->argv[n++] = *paths;
         w->argv[n++] = *paths;
     }
-    runtime_work_help(w, n, then);
+    return n;
+}
+
+void runtime_work_remove(struct runtime_work *w, const char *const *paths,
+                         void (*then)(struct runtime_work *w, int status))
+{
+    runtime_work_help(w, put_removed_paths(w, paths), then);
 }
 
 void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
@@ -500,7 +518,7 @@ void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct run
 void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
 {
     const struct pod *p = w->request->pod;
-    const char *name = runtime_work_container(w)->name, *paths[LOGS_FILES_MAX + 3];
+    const char *name = runtime_work_container(w)->name, *paths[3], *log = NULL;
     const char *directory = runtime_work_attempt_directory(w, w->request->attempt);
     unsigned attempt = w->request->attempt;
     struct host_stat st;
@@ -512,20 +530,24 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
     }
     if (attempt >= ATTEMPTS_KEPT) {
         char *logs = runtime_log_directory(w->place->root, p->namespace, p->name, p->uid, name);
-        char *log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
+        log = arena_printf(&w->arena, "%s/%u.log", logs, attempt - ATTEMPTS_KEPT);
         const struct log_link link = log_link_of(w, name, attempt - ATTEMPTS_KEPT);
         log_links_remove(&link);
         paths[n++] = runtime_work_attempt_directory(w, attempt - ATTEMPTS_KEPT);
-        paths[n++] = log;
-        for (int i = 1; i < LOGS_FILES_MAX; i++)
-            paths[n++] = arena_printf(&w->arena, "%s.%d", log, i);
         mem_free(logs);
     }
     paths[n] = NULL;
-    if (n == 0)
+    if (n == 0) {
         then(w, 0);
-    else
-        runtime_work_remove(w, paths, then);
+        return;
+    }
+
+    n = put_removed_paths(w, paths);
+    if (log != NULL) {
+        w->argv[n++] = "--log";
+        w->argv[n++] = log;
+    }
+    runtime_work_help(w, n, then);
 }
 
 int runtime_work_binds(struct runtime_work *w, struct binds *b)

@@ -27,6 +27,8 @@ struct runtime_place {
     struct env *env;
     char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
+    int64_t log_bytes_max;
+    int log_files;
     struct host_facts facts;
     struct runtime_features features;
     bool shares_images;           /* see runtime_policy */

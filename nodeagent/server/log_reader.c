@@ -6,7 +6,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/logs.h"
 
-#define TAIL_BYTES_MAX (4 * 1024 * 1024) /* limit of the backward search for the last lines */
+#define SEEK_BYTES (256 * 1024) /* of one step in the backward search for the last lines */
 
 static char *name_of(const struct log_reader *r, int age)
 {
@@ -34,19 +34,16 @@ static int age_of(const struct log_reader *r)
 void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines, bool follow)
 {
     struct host_stat st;
-    struct buf tail = {0};
     *r = (struct log_reader){.path = mem_strdup(path), .left = UINT64_MAX};
     if (host_stat(path, &st) != 0)
         return;
     r->inode = st.inode;
     if (tail_lines < 0)
         return;
-    uint64_t from = st.size_bytes > TAIL_BYTES_MAX ? st.size_bytes - TAIL_BYTES_MAX : 0;
-    if (host_read_file(path, from, TAIL_BYTES_MAX, &tail, NULL) == 0) {
-        r->offset = from + logs_tail_offset(buf_slice(&tail), tail_lines);
-        r->left = follow ? UINT64_MAX : from + tail.size - r->offset;
-    }
-    buf_release(&tail);
+
+    r->offset = st.size_bytes;
+    r->newlines_to_seek = (uint64_t)tail_lines + 1;
+    r->left = follow ? UINT64_MAX : 0;
 }
 
 void log_reader_close(struct log_reader *r) { mem_free(r->path); }
@@ -67,6 +64,41 @@ static size_t read_at(struct log_reader *r, int age, size_t bytes_max, struct bu
     return out->size - before;
 }
 
+/* Moves back through `bytes`, which end at the offset, but not across the last newline that is sought. */
+static void seek_in(struct log_reader *r, struct slice bytes)
+{
+    size_t at = bytes.size;
+    while (at > 0 && (bytes.data[at - 1] != '\n' || --r->newlines_to_seek > 0))
+        at--;
+
+    r->offset -= bytes.size - at;
+    if (r->left != UINT64_MAX)
+        r->left += bytes.size - at;
+}
+
+bool log_reader_seek(struct log_reader *r)
+{
+    if (r->newlines_to_seek == 0)
+        return false;
+
+    const int age = age_of(r);
+    const uint64_t end = r->offset;
+    const size_t size = (size_t)MIN(end, (uint64_t)SEEK_BYTES);
+    struct buf bytes = {0};
+    bool moved = false;
+
+    r->offset -= size;
+    const bool is_read = age >= 0 && size > 0 && read_at(r, age, size, &bytes, &moved) == size;
+    r->offset = end;
+
+    if (is_read)
+        seek_in(r, buf_slice(&bytes));
+    else if (!moved) /* the file begins here, or is gone */
+        r->newlines_to_seek = 0;
+    buf_release(&bytes);
+    return r->newlines_to_seek > 0;
+}
+
 /* Moves to the next newer file, or to the oldest one if the current file was deleted. */
 static bool next_file(struct log_reader *r, int age)
 {
@@ -82,8 +114,9 @@ static bool next_file(struct log_reader *r, int age)
 
 size_t log_reader_read(struct log_reader *r, size_t bytes_max, struct buf *out, bool *ret_next)
 {
+    ASSERT(r->newlines_to_seek == 0);
     *ret_next = false;
-    for (int tries = 0; r->left > 0 && tries < 2 * LOGS_FILES_MAX;
+    for (int tries = 0; r->left > 0 && tries < 2 * LOGS_FILES_DEFAULT;
          tries++) { /* each round reads data or follows one rotation */
         int age = age_of(r);
         bool moved = false;

@@ -67,6 +67,9 @@ static bool still_runs(const struct log_stream *s)
 /* Sends what is there, at most one piece; true when there may be more at once. */
 static bool stream_pump(struct log_stream *s)
 {
+    if (log_reader_seek(&s->reader))
+        return true;
+
     bool next;
     size_t before = s->held.size, got = log_reader_read(&s->reader, READ_BYTES, &s->held, &next);
     if (next)

@@ -3,7 +3,7 @@
  *
  *   BEGUN ──(all streams are open)──▶ SPEAKING ──(the process exited)──▶ LEAVING ──(the client closed)──▶ freed
  *     │                                  │                                                                  ▲
- *     └────(the client disconnected)─────┴──▶ ORPHANED ──(the process is stopped)───────────────────────────┘
+ *     └────(the client disconnected)─────┴──▶ ORPHANED ──(its streams are closed)───────────────────────────┘
  *
  * In LEAVING, the status has been sent and the client has been asked to close. */
 #ifndef NODEAGENT_SERVER_SESSION_H
@@ -70,7 +70,7 @@ void session_input(struct session *s, struct slice bytes);
 void session_input_end(struct session *s);
 void session_resize(struct session *s, struct slice text); /* {"Width": n, "Height": n} */
 void session_drained(struct session *s);                   /* `pending` fell to 0 */
-void session_abandon(struct session *s);                   /* the client left or sent invalid data: stops the process */
+void session_abandon(struct session *s);                   /* the client left or sent invalid data */
 void session_disconnected(struct session *s);              /* a frontend's last call; it may free the session */
 
 #endif

@@ -162,11 +162,10 @@ static int64_t common_user(const struct pod *p)
 static int put_token(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_source *s,
                      const struct pod_data *data, struct err *reterr)
 {
-    const char *audience = s->audience == NULL ? "" : s->audience;
-    int rv = pod_data_check(data, POD_REF_TOKEN, audience, reterr);
+    struct slice token;
+    int rv = pod_data_token(data, s, &token, reterr);
     if (rv < 0)
         return err_wrap(reterr, rv, "failed to fetch token");
-    struct slice token = json_string_at(pod_data_find(data, POD_REF_TOKEN, audience)->tree, "status.token");
     if (token.size == 0)
         return err_set(reterr, ERR_INVALID, "failed to fetch token: the response contains no token");
     const int64_t uid = common_user(p);

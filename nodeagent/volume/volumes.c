@@ -191,7 +191,8 @@ static int local_source(const struct volumes *v, const struct pod_volume *volume
 static size_t local_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     struct slice policy = json_string_at(v->pod->tree, "spec.securityContext.fsGroupChangePolicy");
-    const bool gets_group = v->sandbox == 0 && v->pod->fs_group >= 0 && !volume->read_only && !volume->is_block;
+    const bool gets_group =
+        v->sandbox == 0 && v->pod->fs_group >= 0 && !volume->read_only && !volume->is_block && !volume->is_shared;
     const char *group = arena_printf(v->arena, "%lld", (long long)v->pod->fs_group);
     const char *when = slice_is(policy, "OnRootMismatch") ? "once" : "always";
     const char *own[] = {"own", group, when, volume->path};
@@ -353,6 +354,32 @@ int volumes_failed(const struct pod_volume *volume, int code, struct err *reterr
 }
 
 bool volumes_is_used(const struct pod_volume *volume) { return volume->is_mounted || volume->is_device; }
+
+bool volumes_has_claim(const struct volumes *v, const char *namespace, const struct pod_volume *wanted)
+{
+    ASSERT(wanted->claim != NULL);
+    for (size_t i = 0; i < v->pod->volume_count; i++) {
+        const struct pod_volume *own = &v->pod->volumes[i];
+        struct pod_volume real;
+        if (own->kind != POD_VOLUME_CLAIM || !volumes_is_used(own))
+            continue;
+
+        if (strcmp(v->pod->namespace, namespace) == 0 && strcmp(own->claim, wanted->claim) == 0)
+            return true;
+        if (wanted->kind == POD_VOLUME_LOCAL && volumes_resolve(v, own, &real, NULL) == 0 &&
+            real.kind == POD_VOLUME_LOCAL && strcmp(real.path, wanted->path) == 0)
+            return true;
+    }
+    return false;
+}
+
+int64_t volumes_group(const struct pod_volume *real, const struct pod *user)
+{
+    struct host_stat st;
+    if (host_stat(real->path, &st) == 0 && st.is_folder)
+        return st.gid;
+    return MAX(user->fs_group, 0); /* a disk is mounted only in the pods' namespaces */
+}
 
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr)
 {

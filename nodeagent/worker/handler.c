@@ -12,6 +12,7 @@
 #define USER_AGENT "kube-probe/" KUBE_MAJOR "." KUBE_MINOR
 #define HOOK_USER_AGENT "kube-lifecycle/" KUBE_MAJOR "." KUBE_MINOR
 #define REQUESTS_MAX 10 /* of one run: Go's limit for redirects */
+#define BODY_BYTES_MAX 10240 /* a kubelet reads no more of a response */
 
 static void on_finished(struct deferred *d)
 {
@@ -48,7 +49,8 @@ static void on_exec(struct runtime_call *call, int status, const struct err *why
 static void exec_start(struct handler *h, const struct handler_options *o)
 {
     h->exec = (struct runtime_call){.verb = RUNTIME_CONTAINER_EXEC, .pod = o->pod, .index = o->index, .attempt = o->attempt,
-                                    .command = o->what->command, .timeout_ms = o->timeout_ms, .done = on_exec, .data = h};
+                                    .command = o->what->command, .timeout_ms = o->timeout_ms, .is_hook = o->is_hook,
+                                    .done = on_exec, .data = h};
     runtime_call(h->runtime, &h->exec);
 }
 
@@ -57,7 +59,12 @@ static void exec_start(struct handler *h, const struct handler_options *o)
 static void on_body(struct http_call *call, struct slice bytes)
 {
     struct handler *h = call->data;
-    buf_append(&h->body, bytes.data, MIN(bytes.size, HANDLER_MESSAGE_MAX - h->body.size));
+    if (h->body.size == BODY_BYTES_MAX)
+        return;
+
+    buf_append(&h->body, bytes.data, MIN(bytes.size, BODY_BYTES_MAX - h->body.size));
+    if (h->body.size == BODY_BYTES_MAX)
+        http_call_cancel(&h->env->http, call);
 }
 
 /* A space or a byte beyond ASCII is not allowed in a request line. */
@@ -121,9 +128,16 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
     buf_release(&h->location);
     if (next == NULL && call->http_status >= 300 && call->http_status < 400)
         (void)snprintf(h->message, sizeof h->message, "Probe terminated redirects, Response body: %.*s", SLICE_ARGS(buf_slice(&h->body)));
+    const bool is_cut = status < 0 && call->http_status != 0 && h->body.size < BODY_BYTES_MAX;
     buf_release(&h->body);
     if (next != NULL && h->requests < REQUESTS_MAX) {
         follow(h, next);
+        return;
+    }
+    if (is_cut && next == NULL && !h->is_hook) { /* a kubelet counts it neither as a success nor as a failure */
+        (void)snprintf(h->message, sizeof h->message, "Get \"%s\": incomplete response: %s", call->url, why->message);
+        h->unknown = true;
+        finish(h, false);
         return;
     }
     /* A kubelet ignores the status of a hook's response. */

@@ -79,6 +79,7 @@ struct pod_observed {
     bool terminal; /* the API says Succeeded or Failed: never started again */
     bool volumes_written;    /* all volumes can be had, for the sandbox to come */
     bool refresh_due;        /* and may be out of date */
+    bool has_new_volumes;    /* an ephemeral container is the first to use them, and waits until they are written */
     bool volumes_held;       /* storage drivers have some of them mounted for it */
     uint64_t release_retry_at_ms; /* after they did not take them back */
     uint64_t volumes_retry_at_ms; /* after a failure */

@@ -29,6 +29,7 @@
 #include "nodeagent/worker/probes.h"
 #include "nodeagent/volume/local_resize.h"
 #include "nodeagent/volume/volume_claim.h"
+#include "nodeagent/volume/volumes.h"
 
 #define API_RETRY_MS 1000
 #define REPLACEMENT_MS 5000 /* after this, the status shows that a replaced container has no successor yet */
@@ -605,6 +606,7 @@ static void failure_tell(struct pod_worker *w, const char *reason, const struct 
 static void volumes_written(struct pod_worker *w, int status, const struct err *why)
 {
     w->observed.refresh_due = false;
+    w->observed.has_new_volumes &= status < 0;
     w->observed.volumes_written = status == 0 || w->observed.volumes_written;
     if (status == 0)
         w->mount_trouble[0] = '\0';
@@ -742,6 +744,30 @@ static void pre_stop(struct pod_worker *w, size_t index)
     wake(w);
 }
 
+/* A new group and new modes could lock out the pod that has a local volume already. */
+static void mark_shared_volumes(struct pod_worker *w)
+{
+    struct arena arena = {0};
+    for (size_t i = 0; i < w->pod->volume_count; i++) {
+        struct pod_volume *volume = &w->pod->volumes[i], real;
+        if (volume->kind != POD_VOLUME_CLAIM || !volumes_is_used(volume))
+            continue;
+        if (volume_claim_resolve(w->pod, volume, w->fetched, &arena, &real, NULL) < 0) /* the runtime reports it */
+            continue;
+
+        const bool has_group = real.kind == POD_VOLUME_LOCAL && !real.is_block;
+        const struct pod *user = has_group ? w->o->claim_user(w->o->arg, w->pod, &real) : NULL;
+        volume->is_shared = user != NULL;
+
+        const int64_t group = user == NULL ? w->pod->fs_group : volumes_group(&real, user);
+        if (group != w->pod->fs_group)
+            tell(w, NULL, true, "AlreadyMountedVolume",
+                 "The requested fsGroup is %lld, but the volume %s has GID %lld. The volume may not be shareable.",
+                 (long long)w->pod->fs_group, real.spec_name, (long long)group);
+    }
+    arena_clear(&arena);
+}
+
 static void act(struct pod_worker *w)
 {
     static const enum runtime_verb verbs[] = {
@@ -765,6 +791,8 @@ static void act(struct pod_worker *w)
         tell_killing(w, w->action.index);
     if (w->action.kind == POD_GET_IMAGE && spec->pull == POD_PULL_ALWAYS)
         tell(w, spec->name, false, "Pulling", "Pulling image \"%s\"", spec->image);
+    if (w->action.kind == POD_WRITE_VOLUMES && w->observed.sandbox != POD_SANDBOX_READY && w->pod->fs_group >= 0)
+        mark_shared_volumes(w);
     w->called_ms = clock_monotonic_ms(&w->o->env->clock);
     runtime_call(w->o->runtime, &w->call);
 }
@@ -942,7 +970,7 @@ static int claims_check(const struct pod_worker *w, struct err *reterr)
     for (size_t i = 0; i < w->pod->volume_count; i++) {
         const struct pod_volume *v = &w->pod->volumes[i];
         if (v->kind == POD_VOLUME_CLAIM && volume_claim_is_exclusive(w->fetched, v->claim) &&
-            w->o->claim_used(w->o->arg, w->pod, v->claim))
+            w->o->claim_user(w->o->arg, w->pod, v) != NULL)
             return err_set(reterr, ERR_UNAVAILABLE,
                            "MountVolume.SetUp failed for volume \"%s\" : volume uses the ReadWriteOncePod access mode and is "
                            "already in use by another pod", v->name);
@@ -1207,6 +1235,14 @@ static uint64_t follow_resize(struct pod_worker *w, bool is_new)
     return is_deferred ? RESIZE_RETRY_MS : POD_NEVER;
 }
 
+static size_t used_volume_count(const struct pod *p)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < p->volume_count; i++)
+        count += volumes_is_used(&p->volumes[i]);
+    return count;
+}
+
 static void step(struct pod_worker *w)
 {
     if (w->closing || w->state != WORKER_IDLE || w->pod == NULL)
@@ -1214,6 +1250,7 @@ static void step(struct pod_worker *w)
     const bool is_new_spec = w->next != NULL && w->next->generation != w->pod->generation;
     if (w->next != NULL) {
         w->observed.refresh_due |= w->next->has_files && meta_differs(w->pod, w->next);
+        w->observed.has_new_volumes |= used_volume_count(w->next) > used_volume_count(w->pod);
         if (w->next->deleting && !w->pod->deleting) /* failed starts must not delay its removal */
             w->observed.sandbox_backoff = (struct pod_backoff){0};
         pod_observe_images(w->pod, w->next, &w->observed);
@@ -1756,14 +1793,20 @@ void pod_worker_print_probes(const struct pod_worker *w, struct buf *out)
         probes_print_counts(w->probes, w->pod, out);
 }
 
-bool pod_worker_uses(const struct pod_worker *w, const char *namespace, const char *claim)
+bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const struct pod_volume *volume)
 {
-    const struct pod *p = w->pod;
-    bool has_volumes = w->observed.sandbox != POD_SANDBOX_NONE || w->observed.volumes_written;
-    if (p == NULL || !has_volumes || strcmp(p->namespace, namespace) != 0 || pod_is_over(p, &w->observed))
+    if (w->pod == NULL || pod_is_over(w->pod, &w->observed))
         return false;
-    for (size_t i = 0; i < p->volume_count; i++)
-        if (p->volumes[i].kind == POD_VOLUME_CLAIM && strcmp(p->volumes[i].claim, claim) == 0)
-            return true;
-    return false;
+
+    /* Of two pods that start together, the first decides the group. If they agree, each applies it before it starts. */
+    const bool is_preparing = w->action.kind == POD_WRITE_VOLUMES && w->call.impl != NULL;
+    const bool decides_group = is_preparing && w->pod->fs_group >= 0 && w->pod->fs_group != other->fs_group;
+    if (w->observed.sandbox == POD_SANDBOX_NONE && !w->observed.volumes_written && !decides_group)
+        return false;
+
+    struct arena arena = {0};
+    const struct volumes own = {.pod = w->pod, .fetched = w->fetched, .arena = &arena};
+    const bool uses = volumes_has_claim(&own, other->namespace, volume);
+    arena_clear(&arena);
+    return uses;
 }

@@ -33,7 +33,7 @@ struct pod_worker_options {
     const char *host_ip;
     const char *self, *root; /* the agent's executable and directory */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
-    bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
+    const struct pod *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* another pod here, or NULL */
     enum pod_resize (*resize_judge)(void *arg, const struct pod_resize_rival *own, char *why); /* as pod_resize_decide */
     void (*sandbox_tried)(void *arg, const char *uid, const struct err *why); /* why it did not start; NULL: it did */
     const char *(*network_problem)(void *arg); /* why no pod may join the pod network now, or NULL; may be NULL */
@@ -77,6 +77,6 @@ unsigned pod_worker_last_attempts(const struct pod_worker *w, const char *contai
 bool pod_worker_runs(const struct pod_worker *w, const char *container);
 const char *pod_worker_container_id(const struct pod_worker *w, const char *container); /* "": it has not started yet */
 int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container); /* wall; of one that runs */
-bool pod_worker_uses(const struct pod_worker *w, const char *namespace, const char *claim); /* it has that volume now */
+bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const struct pod_volume *volume); /* now; see volumes_has_claim */
 
 #endif

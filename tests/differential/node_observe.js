@@ -1,7 +1,7 @@
 // Runs rows of node_pods.js on the one node of a cluster and records, for each, what is to be seen: the probe's output, the pod's status
 // and its logs, as a flat object of texts. Values that differ from run to run, such as UIDs and addresses, are replaced by their role.
 'use strict';
-const { execFile } = require('child_process');
+const { execFile, spawn } = require('child_process');
 const fs = require('fs');
 const https = require('https');
 const { imageName, sha256 } = require('./node_images');
@@ -74,6 +74,8 @@ const moments = {
     return (await Promise.all(running.map(s => run.log(s.name)))).every(log => log.bytes.includes('waiting\t'));
   },
   ready: async (pod, run) => holds(pod, 'Ready') && (await isLogged(pod, run)),
+  // The first result of its readiness probe, whichever that is.
+  probed: async (pod, run) => (await moments.ready(pod, run)) || moments.event(pod, { ...run, facts: {} }, 'Unhealthy'),
   restarted: (pod, run) => statuses(pod)[0]?.restartCount > 0 && moments.waiting(pod, run),
   backOff: pod => statuses(pod)[0]?.state.waiting?.reason === 'CrashLoopBackOff',
   async event(pod, run, reason) {
@@ -139,14 +141,32 @@ const actions = {
       ? shown(Buffer.from(log.bytes.toString('latin1').replace(/\d{4}-\d\d-\d\dT[\d:]{8}\.\d{9}Z/g, 'TIME'), 'latin1'))
       : `${log.code}`;
   },
-  exec: (run, steps) =>
+  exec: (run, steps, prefix = 'exec') =>
     new Promise(resolve =>
       execFile(run.node.kubectl, ['exec', run.pod.metadata.name, '--', '/probe', '--do', steps], { encoding: 'buffer', timeout: WAIT_MS }, (error, out) => {
-        readOutput(run.facts, 'exec', out);
-        run.facts['exec code'] = `${error?.code ?? 0}`;
+        readOutput(run.facts, prefix, out);
+        run.facts[`${prefix} code`] = `${error?.code ?? 0}`;
         resolve();
       }),
     ),
+  // The client is killed at the command's first output. `script` gives it a terminal, and hangs that up.
+  abandon: (run, steps, flags = '-i') =>
+    new Promise(resolve => {
+      const command = `exec '${run.node.kubectl}' exec ${flags} ${run.pod.metadata.name} -- /probe --do '${steps}'`;
+      const client = flags === '-it' ? spawn('script', ['-qefc', command, '/dev/null']) : spawn('sh', ['-c', command]);
+      client.on('exit', resolve).stdout.once('data', () => client.kill('SIGKILL'));
+    }),
+  // Another pod runs to its end meanwhile.
+  async beside(run, row) {
+    const facts = await observe({ name: `${run.pod.metadata.name}-second`, ...row }, run.node, run.ask);
+    for (const [key, value] of Object.entries(facts)) run.facts[key.replace(/^(timeout )?/, '$1second.')] = value;
+  },
+  pause: (_, ms) => pause(ms * patience),
+  // Events lag behind the status, and their absence cannot be awaited.
+  async event(run, reason) {
+    await pause(4 * LOOK_MS);
+    await moments.event(run.pod, run, reason);
+  },
   async ephemeral(run, container) {
     await run.ask('PATCH', `${run.path}/ephemeralcontainers`, run.filled({ spec: { ephemeralContainers: [container] } }));
     await run.until(pod => pod.status.ephemeralContainerStatuses?.[0].state.terminated, 'debugged');
@@ -259,7 +279,7 @@ async function observe(row, node, ask) {
   for (const { name } of statuses(run.pod).filter(s => s.state.running || (s.state.terminated && s.state.terminated.reason !== 'ContainerStatusUnknown')))
     readOutput(run.facts, name, (await run.log(name)).bytes);
   const seen = run.pod;
-  for (const [action, value] of came ? (row.then ?? []) : []) await actions[action](run, value);
+  for (const [action, ...values] of came ? (row.then ?? []) : []) await actions[action](run, ...values);
   await ask('DELETE', run.path, { gracePeriodSeconds: 1 });
   await ask('PATCH', run.path, { metadata: { finalizers: null } });
   if (requestsCpu(row)) await run.until(pod => pod.code === 404, 'removed');

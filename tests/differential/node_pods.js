@@ -4,7 +4,7 @@
 //   main      fields of its container                      probe    steps for the probe in it (node_probe.c)
 //   objects   other objects that it needs                  alone    no other pod runs meanwhile
 //   until     when it is looked at (node_observe.js); by default when it has terminated or cannot start
-//   then      what is done with it afterwards, as [action, argument] (node_observe.js)
+//   then      what is done with it afterwards, as [action, arguments…] (node_observe.js)
 // "@HOST@" is a directory of the node (tests/differential/node), "@IMAGE@" the row's image, "@SHORT_IMAGE@" that without its registry.
 'use strict';
 const rows = [];
@@ -752,6 +752,98 @@ each('probe-fails', { liveness: 'livenessProbe', startup: 'startupProbe' }, kind
 }));
 pod('readiness-gate', { spec: { readinessGates: [{ conditionType: 'example.com/gate' }] }, probe: 'quiet;wait', until: 'waiting' });
 
+// --- sequences: pods that share a volume ---
+
+const sharing = (name, fsGroup, probe, readOnly) => ({
+  spec: {
+    securityContext: { fsGroup },
+    volumes: [{ name: 'v', persistentVolumeClaim: { claimName: `shared-${name}`, readOnly } }],
+  },
+  main: { volumeMounts: [{ name: 'v', mountPath: '/v' }] },
+  probe,
+});
+each(
+  'sequence-shared',
+  {
+    'other-group': { first: 999, second: 2000 },
+    'same-group': { first: 999, second: 999 },
+    'no-group': { second: 2000 },
+    'read-only': { first: 999, second: 2000, readOnly: true },
+    unused: { first: 999, second: 2000, more: { main: {} } },
+    // A kubelet unmounts the volume shortly after the pod's end, and the API does not show when.
+    finished: { first: 999, second: 2000, before: [['delete'], ['pause', 3000]] },
+  },
+  ({ first, second, readOnly, more, before = [] }, name) => ({
+    ...sharing(name, first, 'quiet;private /v/data;wait'),
+    ...more,
+    objects: local(`shared-${name}`),
+    until: 'waiting',
+    then: [...before, ['beside', { ...sharing(name, second, 'quiet;look /v', readOnly), then: [['event', 'AlreadyMountedVolume']] }]],
+  }),
+);
+const idle = { probe: 'quiet;wait', until: 'waiting' };
+each(
+  'sequence-ephemeral',
+  {
+    config: { configMap: { name: 'config' } },
+    secret: { secret: { secretName: 'secret' } },
+    memory: { emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
+  },
+  source => ({
+    ...idle,
+    spec: { volumes: [{ name: 'v', ...source }] },
+    then: [['ephemeral', container('debug', 'quiet;look /v', { volumeMounts: [{ name: 'v', mountPath: '/v' }] })]],
+  }),
+);
+
+// --- sequences: programs and servers that finish late, in part or never ---
+
+const finishes = 'append /tmp/done yes';
+const hasFinished = ['exec', 'quiet;sleep 5000;look /tmp/done', 'later'];
+// containerd waits for ever for a child that keeps the output open, so no row has one.
+const programs = {
+  'child-late': `quiet;out now;leave 0;sleep 500;out late;${finishes}`,
+  'child-later': `quiet;out now;leave 0;sleep 4000;out late;${finishes}`,
+  'child-detached': `quiet;out now;leave 3;close-output;sleep 1000;${finishes}`,
+  'closes-output': `quiet;out now;close-output;sleep 1000;${finishes};exit 3`,
+};
+each('sequence-exec', programs, steps => ({ ...idle, then: [['exec', steps], hasFinished] }));
+each('sequence-abandoned', { silent: 'sleep 2000', writes: 'sleep 1000;out a;sleep 500;out b', floods: 'flood 4', reads: 'read-input' }, steps => ({
+  ...idle,
+  then: [['abandon', `quiet;out now;${steps};${finishes}`], hasFinished],
+}));
+pod('sequence-abandoned-terminal', {
+  ...idle,
+  then: [['abandon', `quiet;out now;sleep 2000;out late;${finishes}`, '-it'], hasFinished],
+});
+each('sequence-post-start', programs, steps => ({
+  ...idle,
+  main: { lifecycle: { postStart: exec(steps.replace(/ 3\b/, ' 0')) } },
+  then: [hasFinished],
+}));
+const servers = names => Object.fromEntries(names.split(' ').map(name => [name, get(`/${name}`)]));
+const neverEnds = exec('quiet;out now;sleep 600000');
+each(
+  'sequence-probe',
+  {
+    ...servers('late never closed head-cut body-cut body-stalls long-body-cut long-body-stalls stays-open hints'),
+    'exec-never': neverEnds,
+    'exec-child-late': exec(programs['child-late']),
+  },
+  handler => ({
+    main: { readinessProbe: { ...handler, initialDelaySeconds: 2, periodSeconds: 3, timeoutSeconds: 5 } },
+    probe: serving,
+    until: 'probed',
+  }),
+);
+each('sequence-pre-stop', { ...servers('never body-cut'), 'exec-never': neverEnds }, preStop => ({
+  spec: { terminationGracePeriodSeconds: 3 },
+  main: { lifecycle: { preStop } },
+  probe: serving,
+  ...stopped,
+}));
+pod('sequence-log-tail', { probe: 'quiet;flood 6', then: [['log', 'tailLines=700']] });
+
 // --- fields for the scheduler, and for admission by the node ---
 
 pod('scheduling', {
@@ -769,7 +861,7 @@ each('refused', { selector: { spec: { nodeSelector: { no: 'such' } } }, os: { sp
 // These rows vary only text that the agent computes, or repeat the mounts and credentials of other rows. The virtual machine leaves them out.
 const portable = new RegExp(
   '^(user|accounts|command|directory|image(?!-volume)|run-as|non-root|hostname|dns|env(?!-resources|-storage)|secret|projected|' +
-    'message|(un)?ready(?!-exec)|readiness|scheduling|refused)(-|$)',
+    'message|(un)?ready(?!-exec)|readiness|scheduling|refused|sequence)(-|$)',
 );
 const dependsOnHost = row => !portable.test(row.name);
 

@@ -301,6 +301,37 @@ static void step_await(const char *path)
         step_sleep("20");
 }
 
+/* The process exits with this code, and its child runs the remaining steps. */
+static void step_leave(const char *code)
+{
+    if (fork() != 0)
+        step_exit(code);
+}
+
+static void step_close_output(const char *word)
+{
+    (void)word;
+    (void)close(1);
+    (void)close(2);
+}
+
+static void step_read_input(const char *word)
+{
+    (void)word;
+    while (read(0, text, sizeof text) > 0)
+        ;
+}
+
+/* Writes so many MiB, in lines of 8 KiB. */
+static void step_flood(const char *mib)
+{
+    for (long i = 0; i < number(mib) * 128; i++)
+        printf("%08191ld\n", i);
+}
+
+/* Creates a directory that only its owner may use, as a database does. */
+static void step_private(const char *path) { fact("private", path, outcome(mkdir(path, 0700))); }
+
 static void step_crash(const char *word)
 {
     (void)word;
@@ -412,6 +443,38 @@ static void step_network(const char *word)
     fact("network", "raw socket", outcome(socket(AF_INET, SOCK_RAW, IPPROTO_ICMP)));
 }
 
+/* False: `path` names none of the responses that come late, in part or never. */
+static bool respond_badly(int fd, const char *path)
+{
+#define HEAD "HTTP/1.1 200 OK\r\n"
+    static const struct {
+        const char *path, *first;
+        int padding_bytes;
+        const char *pause_ms, *rest;
+    } responses[] = {
+        {"/late", "", 0, "1000", HEAD "Content-Length: 0\r\n\r\n"},
+        {"/never", "", 0, "600000", ""},
+        {"/closed", "", 0, "0", ""},
+        {"/head-cut", HEAD, 0, "0", ""},
+        {"/body-cut", HEAD "Content-Length: 100\r\n\r\n", 10, "0", ""},
+        {"/body-stalls", HEAD "Content-Length: 100\r\n\r\n", 10, "600000", ""},
+        {"/long-body-cut", HEAD "Content-Length: 100000\r\n\r\n", 20000, "0", ""},
+        {"/long-body-stalls", HEAD "\r\n", 20000, "600000", ""},
+        {"/stays-open", HEAD "Content-Length: 10\r\n\r\n", 10, "600000", ""},
+        {"/hints", "HTTP/1.1 103 Early Hints\r\n\r\n", 0, "200", HEAD "\r\n"},
+    };
+    size_t i = 0;
+    while (i < COUNT(responses) && strcmp(responses[i].path, path) != 0)
+        i++;
+    if (i == COUNT(responses) || fork() != 0)
+        return i < COUNT(responses);
+
+    dprintf(fd, "%s%*s", responses[i].first, responses[i].padding_bytes, "");
+    step_sleep(responses[i].pause_ms);
+    dprintf(fd, "%s", responses[i].rest);
+    _exit(0);
+}
+
 /* Responds to /STATUS/LOCATION with that status and Location, to /loop with a redirect to itself, else with 200. Prints
  * each distinct request once. */
 static void respond(int fd)
@@ -433,6 +496,8 @@ static void respond(int fd)
         fact("request", "", request);
     }
     (void)sscanf(request, "%*s %511s", path);
+    if (respond_badly(fd, path))
+        return;
     long status = strtol(path + 1, &location, 10);
     if (strcmp(path, "/loop") == 0) {
         status = 302;
@@ -483,6 +548,11 @@ static const struct {
              {"append", step_append},
              {"fail-once", step_fail_once},
              {"await", step_await},
+             {"leave", step_leave},
+             {"close-output", step_close_output},
+             {"read-input", step_read_input},
+             {"flood", step_flood},
+             {"private", step_private},
              {"crash", step_crash},
              {"eat", step_eat},
              {"child-eats", step_child_eats},

@@ -19,6 +19,10 @@ if [ -n "${IN_MACHINE:-}" ]; then
         echo 2000000 >/proc/$$/timerslack_ns
         E2E_PATIENCE=6 GOGC=400 exec chrt --batch 0 tests/differential/node "${@:2}"
     fi
+    # Containers also run on a host that lacks the parser.
+    TEST_FILTER=the_memory_limit_holds_after_a_resize unshare --mount \
+        sh -c 'mount --bind /dev/null "$(command -v apparmor_parser)" && exec "$0"' "$unit" || exit 1
+    ! grep keelson-default /sys/kernel/security/apparmor/profiles || exit 1
     for case in the_memory_limit_holds_after_a_resize image_settings_and_limits_are_seen; do TEST_FILTER=$case "$unit" || exit 1; done
     grep -Fx "keelson-default (enforce)" /sys/kernel/security/apparmor/profiles
     exit

@@ -23,8 +23,10 @@ runs_with() { pgrep -f -- "$1" >/dev/null; }
 runs_not() { ! runs_with "$1"; }
 kubectl run p --image=keelson/demo:1 --command -- sleep 100000 >/dev/null || fail "run"
 kubectl create -f - >/dev/null <<'PODS' || fail "create"
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "two"}, "spec": {"terminationGracePeriodSeconds": 1, "containers": [
-  {"name": "one", "image": "keelson/demo:1", "command": ["sleep", "100000"]},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "two"}, "spec": {"terminationGracePeriodSeconds": 1,
+ "volumes": [{"name": "unused", "configMap": {"name": "kube-root-ca.crt"}}], "containers": [
+  {"name": "one", "image": "keelson/demo:1", "command": ["sleep", "100000"],
+   "lifecycle": {"postStart": {"exec": {"command": ["sh", "-c", "(sleep 1; echo late && touch /tmp/hooked) &"]}}}},
   {"name": "other", "image": "keelson/demo:2", "command": ["sleep", "100000"], "env": [{"name": "WHO", "value": "other"}]}]}}
 PODS
 kubectl create -f - >/dev/null <<'PODS' || fail "create"
@@ -155,6 +157,10 @@ for client in "${clients[0]}" "${clients[-1]}"; do
     } | timeout 60 script -qefc "$client debug -it ticker --image=keelson/demo:1 --target=c -- sh" /dev/null >"$work/debug"
     expect "${client##*/}: it sees the processes of its target" "1 .*while :; do" "$(cat "$work/debug")"
 done
+kubectl get pod two -o json | jq 'del(.metadata.resourceVersion) | .spec.ephemeralContainers = [{name: "reader",
+    image: "keelson/demo:1", command: ["ls", "/v"], volumeMounts: [{name: "unused", mountPath: "/v"}]}]' |
+    kubectl replace --raw /api/v1/namespaces/default/pods/two/ephemeralcontainers -f - >/dev/null || fail "replace"
+until_output 20 "it has a volume that no other container mounts" "^ca.crt$" kubectl logs two -c reader
 kubectl create serviceaccount nobody >/dev/null
 kubectl config view --raw --minify >"$work/nobody.kubeconfig"
 kubectl --kubeconfig "$work/nobody.kubeconfig" config set-credentials nobody --token="$(kubectl create token nobody)" >/dev/null
@@ -200,19 +206,30 @@ if ! on_containerd; then # which forwards without a helper
     until_true 10 "nothing of it is left" runs_not "nodeagent forward $sandbox 9001"
 fi
 
-if ! on_containerd; then # which lets it go on
-step "a client that leaves takes its command along"
-timeout 2 "$client" exec p -- sleep 54321
-until_true 10 "it is gone" runs_not "sleep 54321"
-# Nobody reads that input: it is held back on the way. What the client's own kernel still holds when it is killed hides its
-# end from us until that kernel gives up, in about a minute: so it is less than the way takes.
-head -c 2000000 "$work/big" >"$work/some"
-"$client" exec -i p -- sleep 54322 <"$work/some" >/dev/null 2>&1 &
-held=$!
-until_true 10 "it runs" runs_with "^sleep 54322"
-kill -9 "$held"
-wait "$held" 2>/dev/null
-until_true 10 "it is gone" runs_not "^sleep 54322"
+step "a command outlives its client, and children outlive the command"
+expect "a child's output" "^now late$" "$(bounded "$client" exec p -- sh -c '(sleep 0.3; echo late) & echo now' | xargs)"
+until_true 20 "a hook's child finishes" kubectl exec two -c one -- test -e /tmp/hooked
+for flags in -i -it; do
+    [ "$flags" = -i ] || ! on_containerd || continue # which does not close a terminal's input
+    command="echo begun; cat; echo more && touch /tmp/finished$flags"
+    script -qefc "exec $client exec $flags p -- sh -c '$command'" /dev/null <> <(:) >"$work/left$flags" &
+    helpers+=("$!")
+    until_output 20 "exec $flags runs" begun cat "$work/left$flags"
+    kill -9 "$!"
+    wait "$!" 2>/dev/null
+    until_true 20 "exec $flags finishes" kubectl exec p -- test -e "/tmp/finished$flags"
+done
+if ! on_containerd; then
+    # Nobody reads that input: it is held back on the way. What the client's own kernel still holds when it is killed hides its
+    # end from us until that kernel gives up, in about a minute: so it is less than the way takes.
+    head -c 2000000 "$work/big" >"$work/some"
+    "$client" exec -i p -- sleep 54322 <"$work/some" >/dev/null 2>&1 &
+    held=$!
+    until_true 10 "it runs" runs_with "^sleep 54322"
+    waiter=$(pgrep -n -P "$(pid_of node-1.nodeagent)" -f "exec stream") || fail "the session has no process"
+    kill -9 "$held"
+    wait "$held" 2>/dev/null
+    until_true 10 "its session is over" test ! -e "/proc/$waiter"
 fi
 
 step "a container killed during exec"
@@ -233,6 +250,14 @@ wait "$waiting" && fail "the client did not hear of it"
 keelson start node-1 >/dev/null 2>&1 || fail "start"
 again() { bounded "$client" exec p -- true; }
 until_true 60 "exec works again" again
+if ! on_containerd; then # this time the pods keep running
+    bounded "$client" exec -i p -- sh -c 'echo begun; cat; echo more && touch /tmp/survived' <> <(:) >"$work/cut" 2>&1 &
+    until_output 20 "it runs" begun cat "$work/cut"
+    kill -9 "$(pid_of node-1.nodeagent)"
+    wait "$!"
+    keelson start node-1 >/dev/null 2>&1 || fail "start"
+    until_true 60 "the command outlives the agent" kubectl exec p -- test -e /tmp/survived
+fi
 
 step "twenty at once, through every apiserver"
 pids=()

@@ -68,6 +68,14 @@ keelson start node-1 >/dev/null || fail "start node-1"
 serves() { [ "$(kubectl exec second -- cat /data/f 2>/dev/null)" = kept ]; }
 until_true 30 "the pod still has its volume" serves
 
+step "fsGroup leaves alone a volume that another pod has"
+before=$(stat -c '%g %a' "$folder/f")
+group=2000 pod backup "persistentVolumeClaim: {claimName: data}" true
+until_true 30 "the other pod ends" phase_is pod/backup Succeeded
+expect "group and mode" "^$before$" "$(stat -c '%g %a' "$folder/f")"
+until_output 20 "its Event" "AlreadyMountedVolume +pod/backup +The requested fsGroup is 2000" kubectl get events
+kubectl delete pod backup >/dev/null || fail "delete"
+
 step "volumes that controllers ask for"
 kubectl apply -f - >"$work/said" 2>&1 <<'YAML' || fail "apply the set: $(cat "$work/said")"
 apiVersion: apps/v1

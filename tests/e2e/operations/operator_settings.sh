@@ -34,7 +34,8 @@ step "a node with the kubelet's and kube-proxy's flags"
 cat >"$work/node.yaml" <<'YAML'
 arguments:
   nodeagent: [--seccomp-default, --cloud-provider=external, "--provider-id=test://4", --node-status-update-frequency=1s,
-    --healthz-bind-address=0.0.0.0, --tls-min-version=VersionTLS13, --protect-kernel-defaults]
+    --healthz-bind-address=0.0.0.0, --tls-min-version=VersionTLS13, --protect-kernel-defaults,
+    --container-log-max-size=1Ki, --container-log-max-files=7]
   netproxy: [--metrics-bind-address=0.0.0.0]
 YAML
 must host 4 "${node[@]}" --host delta --config "$work/node.yaml"
@@ -49,6 +50,15 @@ must kubectl patch node delta --subresource status --type json \
 must kubectl taint node delta node.cloudprovider.kubernetes.io/uninitialized-
 renewals=$(field lease/delta '{.spec.renewTime}{"\n"}' -n kube-node-lease --watch --request-timeout 6s | wc -l)
 [ "$renewals" -ge 3 ] || fail "only $renewals renewals of the Lease"
+grep -qzx KEELSON_APPARMOR_DEFAULT=true "/proc/$(cut -d' ' -f1 "$work/4/pids/delta.nodeagent")/environ" ||
+    fail "the node has not taken defaultAppArmor from its new cluster"
+
+step "the limits of logs"
+must kubectl run talker --image keelson/demo:1 --restart Never --overrides '{"spec": {"nodeName": "delta"}}' \
+    --command -- sh -c 'yes $(seq 100) | head -c 1000000'
+until_output 60 "the pod" Succeeded field pod/talker '{.status.phase}'
+expect "its files" '^7$' "$(find "$work"/4/data/delta/logs/pods/default_talker_* -type f | wc -l)"
+must kubectl delete pod talker
 
 step "the settings, while one master is older"
 cat >"$work/cluster.yaml" <<'YAML'

@@ -115,7 +115,7 @@ static void refuses_bad_queries(void **state)
 /* As the shim does it. */
 static void rotate(const char *path)
 {
-    for (int i = LOGS_FILES_MAX - 1; i >= 1; i--) {
+    for (int i = LOGS_FILES_DEFAULT - 1; i >= 1; i--) {
         char from[128], to[128];
         (void)snprintf(from, sizeof from, i == 1 ? "%s" : "%s.%d", path, i - 1);
         (void)snprintf(to, sizeof to, "%s.%d", path, i);
@@ -138,7 +138,7 @@ static void append(const char *path, int from, int to)
 static void follow(struct log_reader *r, struct buf *seen)
 {
     bool next;
-    while (log_reader_read(r, 95, seen, &next) > 0)
+    while (log_reader_seek(r) || log_reader_read(r, 95, seen, &next) > 0)
         ;
 }
 
@@ -154,7 +154,7 @@ static void rotation_loses_nothing(void **state)
     log_reader_open(&r, path, -1, true); /* before there is one */
     follow(&r, &seen);
     int line = 0;
-    for (int rotations = 0; rotations < LOGS_FILES_MAX; rotations++) {
+    for (int rotations = 0; rotations < LOGS_FILES_DEFAULT; rotations++) {
         append(path, line, line + 20);
         follow(&r, &seen);
         append(path, line + 20, line + 30);
@@ -169,14 +169,14 @@ static void rotation_loses_nothing(void **state)
     for (int i = 0; i < line; i++)
         buf_printf(&wanted, "line %04d\n", i);
     assert_slice_equal(buf_slice(&seen), wanted.data);
-    for (int i = 0; i < 2 * LOGS_FILES_MAX; i++) { /* more than are kept: on with the oldest */
+    for (int i = 0; i < 2 * LOGS_FILES_DEFAULT; i++) { /* more than are kept: on with the oldest */
         rotate(path);
         append(path, line + i, line + i + 1);
     }
     buf_reset(&seen);
     follow(&r, &seen);
     buf_reset(&wanted);
-    for (int i = LOGS_FILES_MAX; i < 2 * LOGS_FILES_MAX; i++)
+    for (int i = LOGS_FILES_DEFAULT; i < 2 * LOGS_FILES_DEFAULT; i++)
         buf_printf(&wanted, "line %04d\n", line + i);
     assert_slice_equal(buf_slice(&seen), wanted.data);
     log_reader_close(&r);
@@ -197,9 +197,35 @@ static void rotation_loses_nothing(void **state)
     buf_release(&wanted);
 }
 
+static void a_long_tail_is_whole_across_a_rotation(void **state UNUSED)
+{
+    char directory[] = "/tmp/kn4-logs-XXXXXX", path[64];
+    assert_non_null(mkdtemp(directory));
+    (void)snprintf(path, sizeof path, "%s/0.log", directory);
+    append(path, 100000, 500000);
+
+    struct log_reader r;
+    log_reader_open(&r, path, 399999, false);
+    assert_true(log_reader_seek(&r));
+    rotate(path);
+    append(path, 0, 3);
+
+    struct buf seen = {0};
+    bool next;
+    while (log_reader_seek(&r) || log_reader_read(&r, 1 << 20, &seen, &next) > 0)
+        ;
+    assert_int_equal(seen.size, 399999 * strlen("line 100001\n"));
+    assert_true(slice_has_prefix(buf_slice(&seen), SLICE("line 100001\n")));
+
+    log_reader_close(&r);
+    buf_release(&seen);
+    assert_ok(host_remove_tree(directory, NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_long_tail_is_whole_across_a_rotation),
         cmocka_unit_test(frames_lines),
         cmocka_unit_test(long_lines_come_whole),
         cmocka_unit_test(a_line_in_parts_has_one_timestamp_and_no_return),

@@ -159,6 +159,7 @@ static void a_kubelet_configuration_takes_effect(void **state)
         "LimitedSwap}\nfailSwapOn: true\n"
         "evictionHard: {memory.available: 1Gi, nodefs.available: 0%}\nsystemReserved: {cpu: 1, memory: "
         "1Gi}\nfeatureGates: {A: false}\n"
+        "containerLogMaxSize: 50Mi\ncontainerLogMaxFiles: 3\n"
         "seccompDefault: true\nnodeStatusUpdateFrequency: 4s\nnodeStatusReportFrequency: 5m0s\n"
         "registerWithTaints: [{key: k, effect: NoSchedule}]\nallowedUnsafeSysctls: [net.*, kernel.sem]\n"
         "shutdownGracePeriodByPodPriority: [{priority: 7, shutdownGracePeriodSeconds: 9}]\n",
@@ -168,6 +169,8 @@ static void a_kubelet_configuration_takes_effect(void **state)
     assert_int_equal(a.pods_max, 30);
     assert_int_equal(a.status_every_ms, 4000);
     assert_true(a.seccomp_default);
+    assert_int_equal(a.policy.log_bytes_max, 50 << 20);
+    assert_int_equal(a.policy.log_files, 3);
     assert_int_equal(a.pod_pids_max, 99);
     assert_int_equal(a.manifests_every_ms, 20000);
     assert_int_equal(a.reserved.cpu_milli, 1000);

@@ -26,8 +26,9 @@ struct fixture {
 
 static void answer(struct fixture *f, enum pod_ref_kind kind, const char *name, const char *text)
 {
-    struct pod_ref *r = pod_data_find(f->data, kind, name);
-    assert_non_null(r);
+    struct pod_ref *r = f->data->refs;
+    while (r->kind != kind || strcmp(r->name, name) != 0 || (kind == POD_REF_TOKEN && r->tree != NULL))
+        assert_true(++r < f->data->refs + f->data->count);
     if (text == NULL) {
         r->status = ERR_NOT_FOUND;
         return;
@@ -301,9 +302,28 @@ static void item_paths_are_cleaned(void **state)
     }
 }
 
+static void tokens_of_one_audience_keep_their_lifetimes(void **state UNUSED)
+{
+    struct fixture *f = NEW(struct fixture);
+    assert_ok(pod_parse(SLICE("{\"metadata\":{\"namespace\":\"n\",\"name\":\"p\",\"uid\":\"u\"},\"spec\":{"
+                              "\"containers\":[{\"name\":\"c\"}],\"volumes\":[{\"name\":\"v\",\"projected\":{\"sources\":["
+                              "{\"serviceAccountToken\":{\"path\":\"a\",\"expirationSeconds\":43200}},"
+                              "{\"serviceAccountToken\":{\"path\":\"b\",\"expirationSeconds\":900}}]}}]}}"),
+                        &f->pod, NULL));
+    assert_ok(pod_data_new(f->pod, &f->data, NULL));
+    answer(f, POD_REF_TOKEN, "", "{\"status\":{\"token\":\"long\"}}");
+    answer(f, POD_REF_TOKEN, "", "{\"status\":{\"token\":\"short\"}}");
+
+    struct slice token;
+    assert_ok(pod_data_token(f->data, &f->pod->volumes[0].sources[1], &token, NULL));
+    assert_slice_equal(token, "short");
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tokens_of_one_audience_keep_their_lifetimes),
         cmocka_unit_test(services_are_dropped), cmocka_unit_test(environment_of_everything), cmocka_unit_test(missing_keys_are_named), cmocka_unit_test(files_of_volumes),
         cmocka_unit_test(expansion_is_limited),
         cmocka_unit_test(annotations_are_sorted_and_quoted_as_by_go),

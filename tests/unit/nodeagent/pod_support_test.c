@@ -125,6 +125,7 @@ static void selinux_labels(void **state)
 static void apparmor_profiles(void **state)
 {
     (void)state;
+    const struct host_facts with_default = {.apparmor = true, .apparmor_default = true};
     static const char *const rows[][2] = {
         {WITH("\"securityContext\":{\"appArmorProfile\":{\"type\":\"RuntimeDefault\"}}"), "keelson-default"},
         {WITH("\"securityContext\":{\"appArmorProfile\":{\"type\":\"Unconfined\"}}"), ""},
@@ -135,8 +136,13 @@ static void apparmor_profiles(void **state)
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct pod *p = parsed(rows[i][0]);
         assert_slice_equal(json_string(json_at(built(p, false, 0, d), "process.apparmorProfile")), rows[i][1]);
+        assert_int_equal(oci_apparmor_is_default(p->containers, &with_default), i == 0);
         pod_free(p);
     }
+
+    assert_true(oci_apparmor_is_default(&(struct pod_container){0}, &with_default));
+    assert_false(oci_apparmor_is_default(&(struct pod_container){.privileged = true}, &with_default));
+    assert_false(oci_apparmor_is_default(&(struct pod_container){0}, &(struct host_facts){.apparmor = true}));
     json_doc_free(d);
 }
 

@@ -61,9 +61,20 @@ static void a_refused_connection_names_its_address(void **state UNUSED)
     assert_string_equal(h.message, "dial tcp 192.0.2.1:9: connect: connection refused");
 }
 
+static void an_incomplete_body_is_no_success(void **state UNUSED)
+{
+    struct handler h;
+    start(&h, &(struct pod_handler){.kind = POD_HANDLER_HTTP, .port = 8080, .path = "/"});
+    h.http.http_status = 200;
+    h.http.on_data(&h.http, SLICE("half"));
+    h.http.done(&h.http, ERR_TIMEOUT, &(struct err){.code = ERR_TIMEOUT, .message = "timed out"});
+    assert_true(h.unknown);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_redirect_names_the_previous_url),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(an_incomplete_body_is_no_success),
+                                       cmocka_unit_test(a_redirect_names_the_previous_url),
                                        cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
                                        cmocka_unit_test(a_refused_connection_names_its_address)};
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -116,6 +116,7 @@ static void runtime_open(struct fixture *f)
         .root = f->root,
         .program = program(),
         .self = f->self,
+        .policy = {.apparmor_default = true},
         .cgroup_root = f->cgroup,
         .node_ip = "10.99.0.1",
         .pause_image = "keelson/pause:1",
@@ -567,7 +568,6 @@ static void image_settings_and_limits_are_seen(void **state)
                "{\"name\":\"unknown\",\"image\":\"test/unknown:1\"},{\"name\":\"fifo\",\"image\":\"test/fifo:1\"},{\"name\":\"huge\",\"image\":\"test/huge:1\"}]}");
     struct host_facts host;
     assert_ok(host_facts(f->root, &host, NULL));
-    f->pod->containers[0].apparmor = host.apparmor ? "" : NULL; /* RuntimeDefault must let the stop signal through */
     struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, term = {.verb = RUNTIME_CONTAINER_SIGNAL, .signal = 15};
     assert_ok(call_it(f, &sandbox));
     start(f, 0, 0, sandbox.address);
@@ -575,6 +575,8 @@ static void image_settings_and_limits_are_seen(void **state)
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat memory.max memory/memory.limit_in_bytes | grep -x 67108864"));
     assert_ok(exec_in(f, "cd /sys/fs/cgroup; cat pids.max pids/pids.max | grep -x max"));
     assert_ok(exec_in(f, "test $(cat /proc/self/oom_score_adj) = $(cat /proc/1/oom_score_adj)"));
+    if (host.apparmor && host_program_exists("apparmor_parser")) /* the profile must let the stop signal through, too */
+        assert_ok(exec_in(f, "grep keelson-default /proc/1/attr/current && grep keelson-default /proc/self/attr/current"));
     assert_ok(exec_in(f, "test -p /dev/stdin && cat")); /* crun would give the node's /dev/null to the user */
     assert_ok(exec_in(f, "test $(stat -fc %T /app/conf) = tmpfs"));
     assert_ok(exec_in(f, "grep -x 0 /proc/sys/net/ipv4/ip_unprivileged_port_start"));

@@ -132,6 +132,7 @@ int cluster_settings_network_publish(struct api *a, const struct cluster *c, str
         if (is_for_nodes(s))
             json_set(d, data, s->key, setting_to_json(s, c, d));
     json_set_str(d, data, "dualStack", c->dual_stack ? "true" : "false");
+    json_set_str(d, data, "defaultAppArmor", c->default_apparmor ? "true" : "false");
     const int rv = api_ensure(a, PUBLIC_MAPS, map, reterr);
     json_doc_free(d);
     return rv;
@@ -146,8 +147,10 @@ int cluster_settings_network_learn(struct api *a, struct cluster *c, struct err 
     for (const struct setting *s = settings; status == 200 && rv == 0 && s->key != NULL; s++)
         if (is_for_nodes(s) && setting_from_json(s, json_get(json_get(map, "data"), s->key), c, reterr) != 0)
             rv = err_wrap(reterr, ERR_CORRUPT, "the ConfigMap kube-public/" CLUSTER_NETWORK_NAME ": %s", s->key);
-    if (status == 200)
+    if (status == 200) {
         c->dual_stack = slice_is(json_string_at(map, "data.dualStack"), "true");
+        c->default_apparmor = slice_is(json_string_at(map, "data.defaultAppArmor"), "true");
+    }
     json_doc_free(d);
     return rv;
 }

@@ -5,7 +5,7 @@
  *   settings    the JSON of shared_settings_print, encrypted with backup.key. It decides what runs on the masters, so
  *               the permission to write a ConfigMap must not be enough to change it
  *   master.ID   for that store member, the generation that it has, or "GENERATION ERROR" if it could not take one
- * The ConfigMap kube-public/keelson-network has what a joining node needs: the ranges and the domain. */
+ * The ConfigMap kube-public/keelson-network has what a joining node needs: ranges, domain and defaultAppArmor. */
 #ifndef TOOLS_KEELSON_INSTALL_CLUSTER_SETTINGS_H
 #define TOOLS_KEELSON_INSTALL_CLUSTER_SETTINGS_H
 

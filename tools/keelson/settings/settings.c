@@ -518,6 +518,15 @@ const struct setting settings[] = {
      .is_valid = is_bool,
      .rule = "must be true or false",
      .help = "without an address pool, serve LoadBalancer Services on the nodes' own addresses; default: true"},
+    {.key = "defaultAppArmor",
+     .stored = "defaultAppArmor",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER | ON_NODE,
+     .is_recent = true,
+     .restarts = "nodeagent",
+     FIELD(default_apparmor),
+     .is_valid = is_bool,
+     .rule = "must be true or false"},
     {.key = "nodePortRange",
      .stored = "installed.nodePortRange",
      .roles = ON_MASTER,
@@ -898,9 +907,11 @@ int shared_settings_take(const struct json *object, struct cluster *c, struct er
 
 bool shared_settings_were_dropped(const struct json *object, const struct cluster *c)
 {
-    for (const struct setting *s = settings; s->key != NULL; s++)
-        if (s->is_recent && *(const char *)setting_field(s, c) == '\0' &&
-            json_string(json_get(object, shared_name(s))).size > 0)
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        const struct json *value = s->is_recent ? json_get(object, shared_name(s)) : NULL;
+        const bool is_set = json_string(value).size > 0 || json_bool(value, false);
+        if (is_set && *(const char *)setting_field(s, c) == 0) /* "" or false */
             return true;
+    }
     return false;
 }

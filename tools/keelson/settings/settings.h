@@ -51,7 +51,7 @@ struct setting {
     unsigned roles;       /* the host roles on which it has an effect */
     bool fixed;           /* it cannot change after the installation */
     bool was_unchecked;   /* an older release stored any text, so an invalid stored one is only warned of */
-    bool is_recent;       /* a text that release 1.0 drops, although it confirms its generation */
+    bool is_recent;       /* a text or boolean that release 1.0 drops, although it confirms its generation */
     bool is_arguments;    /* a list for the command line of the process `restarts` */
     const char *restarts; /* the processes that a change restarts, as a list; NULL: none */
     size_t offset, size;  /* in struct cluster */
