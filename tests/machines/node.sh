@@ -20,10 +20,10 @@ if [ -n "${IN_MACHINE:-}" ]; then
         E2E_PATIENCE=6 GOGC=400 exec chrt --batch 0 tests/differential/node "${@:2}"
     fi
     # Containers also run on a host that lacks the parser.
-    TEST_FILTER=the_memory_limit_holds_after_a_resize unshare --mount \
-        sh -c 'mount --bind /dev/null "$(command -v apparmor_parser)" && exec "$0"' "$unit" || exit 1
+    parser=$(command -v apparmor_parser) && mount --bind /dev/null "$parser" || exit 1
+    TEST_FILTER=the_memory_limit_holds_after_a_resize "$unit" && umount "$parser" || exit 1
     ! grep keelson-default /sys/kernel/security/apparmor/profiles || exit 1
-    for case in the_memory_limit_holds_after_a_resize image_settings_and_limits_are_seen; do TEST_FILTER=$case "$unit" || exit 1; done
+    TEST_FILTER=image_settings_and_limits_are_seen "$unit" || exit 1
     grep -Fx "keelson-default (enforce)" /sys/kernel/security/apparmor/profiles
     exit
 fi

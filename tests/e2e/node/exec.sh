@@ -209,10 +209,11 @@ fi
 step "a command outlives its client, and children outlive the command"
 expect "a child's output" "^now late$" "$(bounded "$client" exec p -- sh -c '(sleep 0.3; echo late) & echo now' | xargs)"
 until_true 20 "a hook's child finishes" kubectl exec two -c one -- test -e /tmp/hooked
+mkfifo "$work/idle" || fail "mkfifo"
 for flags in -i -it; do
     [ "$flags" = -i ] || ! on_containerd || continue # which does not close a terminal's input
     command="echo begun; cat; echo more && touch /tmp/finished$flags"
-    script -qefc "exec $client exec $flags p -- sh -c '$command'" /dev/null <> <(:) >"$work/left$flags" &
+    script -qefc "exec $client exec $flags p -- sh -c '$command'" /dev/null <>"$work/idle" >"$work/left$flags" &
     helpers+=("$!")
     until_output 20 "exec $flags runs" begun cat "$work/left$flags"
     kill -9 "$!"
@@ -251,7 +252,8 @@ keelson start node-1 >/dev/null 2>&1 || fail "start"
 again() { bounded "$client" exec p -- true; }
 until_true 60 "exec works again" again
 if ! on_containerd; then # this time the pods keep running
-    bounded "$client" exec -i p -- sh -c 'echo begun; cat; echo more && touch /tmp/survived' <> <(:) >"$work/cut" 2>&1 &
+    bounded "$client" exec -i p -- sh -c 'echo begun; cat; echo more && touch /tmp/survived' \
+        <>"$work/idle" >"$work/cut" 2>&1 &
     until_output 20 "it runs" begun cat "$work/cut"
     kill -9 "$(pid_of node-1.nodeagent)"
     wait "$!"
