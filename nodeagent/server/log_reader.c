@@ -6,7 +6,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/logs.h"
 
-#define SEEK_BYTES (256 * 1024) /* of one step in the backward search for the last lines */
+#define SEEK_BYTES (256 * 1024) /* one step of the backward search for the last lines */
 
 static char *name_of(const struct log_reader *r, int age)
 {

@@ -42,7 +42,7 @@ bool volumes_is_used(const struct pod_volume *volume); /* by a container; a kube
 /* True if the pod uses that PVC. If `wanted` is resolved to a local volume, any PVC with its path counts. */
 bool volumes_has_claim(const struct volumes *v, const char *namespace, const struct pod_volume *wanted);
 /* `real` is the result of volumes_resolve. */
-int64_t volumes_group(const struct pod_volume *real, const struct pod *user); /* of a local volume that `user` has */
+int64_t volumes_group(const struct pod_volume *real, const struct pod *user); /* `user` has this local volume */
 bool volumes_is_disk(const struct pod_volume *real);        /* a file system on a block device of the node */
 const char *volumes_fs_type(const struct pod_volume *real); /* volumes_is_disk must be true */
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);

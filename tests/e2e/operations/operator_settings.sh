@@ -50,14 +50,14 @@ must kubectl patch node delta --subresource status --type json \
 must kubectl taint node delta node.cloudprovider.kubernetes.io/uninitialized-
 renewals=$(field lease/delta '{.spec.renewTime}{"\n"}' -n kube-node-lease --watch --request-timeout 6s | wc -l)
 [ "$renewals" -ge 3 ] || fail "only $renewals renewals of the Lease"
-grep -qzx KEELSON_APPARMOR_DEFAULT=true "/proc/$(cut -d' ' -f1 "$work/4/pids/delta.nodeagent")/environ" ||
+grep -qzx KEELSON_APPARMOR_DEFAULT=true "/proc/$(cut -d' ' -f1 "$work/4/pids/node.nodeagent")/environ" ||
     fail "the node has not taken defaultAppArmor from its new cluster"
 
 step "the limits of logs"
 must kubectl run talker --image keelson/demo:1 --restart Never --overrides '{"spec": {"nodeName": "delta"}}' \
     --command -- sh -c 'yes $(seq 100) | head -c 1000000'
 until_output 60 "the pod" Succeeded field pod/talker '{.status.phase}'
-expect "its files" '^7$' "$(find "$work"/4/data/delta/logs/pods/default_talker_* -type f | wc -l)"
+expect "its files" '^7$' "$(find "$work"/4/data/node/logs/pods/default_talker_* -type f | wc -l)"
 must kubectl delete pod talker
 
 step "the settings, while one master is older"
