@@ -90,8 +90,6 @@ static int attempt(struct api *a, struct cluster *c, struct json_doc *d, struct 
         return 0;
     if (rv == 0)
         rv = cluster_settings_take_newer(&published, c, reterr);
-    if (rv == 0) /* for nodes that join after a change */
-        rv = cluster_settings_network_publish(a, c, reterr);
     if (rv != 0)
         return rv;
     const bool was_disabled = slice_is(json_string(json_get(json_get(stored, "data"), NETWORK_PARTS_NO_DNS)), "true");

@@ -55,6 +55,8 @@ static int take_generation(struct api *a, struct cluster *c, unsigned generation
     reconfigure_commit(c);
     c->generation = generation;
     int rv = network_parts_publish(a, c, reterr);
+    if (rv == 0) /* for nodes that join later */
+        rv = cluster_settings_network_publish(a, c, reterr);
     if (rv == 0)
         rv = cluster_save(c, reterr);
     return rv == 0 ? cluster_settings_confirm(a, c, generation, NULL, reterr) : rv;
