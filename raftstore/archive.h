@@ -8,5 +8,7 @@
 #include "raftstore/archive/index.h"
 #include "raftstore/archive/scan.h"
 #include "raftstore/archive/tail.h"
+#include "raftstore/archive/timeline.h"
+#include "raftstore/archive/times.h"
 
 #endif

@@ -3,18 +3,43 @@
 #include "raftstore/archive/append.h"
 
 #include "common/text_file.h"
+#include "raftstore/archive/difference.h"
+#include "raftstore/archive/timeline.h"
 
 #define FILE_PLAIN_BYTES ((uint64_t)64 << 20) /* after which a file of changes ends */
 #define IDLE_FILE_MS 120000                   /* a file without changes, before the store compacts its revisions */
 #define BASE_TIMEOUT_MS 600000
+#define WHOLE_EVERY 128 /* versions; these make a base due before a reader has too many differences to apply */
 
 /* --- files --- */
 
+/* It is empty until the tail has started. */
+static struct archive_reading reading_now(const struct archive_append *a)
+{
+    const struct store_tail *t = &a->tail;
+    struct archive_reading now = {t->current, t->author, t->clock.limit_ms, (int64_t)t->monotonic_ms, .boot = a->boot};
+    archive_reading_find_step(&now, &a->before);
+    return now;
+}
+
+static int file_begin(struct archive_append *a)
+{
+    const struct archive_reading now = reading_now(a);
+    struct buf head = {0};
+    if (now.revision != 0)
+        archive_reading_print(&now, a->head, &head);
+    else
+        buf_append_slice(&head, a->head);
+
+    const int rv =
+        archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key, buf_slice(&head), &a->failure);
+    buf_release(&head);
+    return rv;
+}
+
 static int file_add(struct archive_append *a, const struct change *c)
 {
-    int rv = a->writer.path != NULL ? 0
-                                    : archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key,
-                                                           a->head, &a->failure);
+    int rv = a->writer.path != NULL ? 0 : file_begin(a);
     if (rv == 0 && c != NULL)
         rv = archive_writer_add(&a->writer, c, &a->failure);
     if (rv == 0 && a->writer.bytes >= a->room_bytes)
@@ -39,7 +64,7 @@ static int file_publish(struct archive_append *a, int64_t last, int64_t end_ms)
     struct archive_entry *e = &a->entry;
     e->last = last;
     e->end_ms = end_ms;
-    e->begin_ms = e->begin_ms == 0 ? end_ms : MIN(e->begin_ms, end_ms);
+    e->begin_ms = e->begin_ms == 0 || reading_now(a).from_ms != 0 ? end_ms : MIN(e->begin_ms, end_ms);
     char *path = archive_entry_path(&a->archive->index, e);
     int rv = check_cluster(a);
     if (rv == 0)
@@ -54,6 +79,7 @@ static int file_publish(struct archive_append *a, int64_t last, int64_t end_ms)
         archive_index_add(&a->archive->index, e);
         e->after = last;
         e->begin_ms = end_ms;
+        e->has_differences = false;
     }
     archive_writer_release(&a->writer);
     mem_free(path);
@@ -111,12 +137,12 @@ static void on_base(struct store_call *call, int status, const struct err *why)
     loop_defer(&a->env->loop, &a->ending);
 }
 
-static void base_begin(struct archive_append *a)
+static void base_begin(struct archive_append *a, void (*done)(struct store_call *, int, const struct err *))
 {
-    const struct kv_range all = {.span = {SLICE("\0"), SLICE("\0")}, .revision = a->tail.position};
+    const struct kv_range all = {.span = {SLICE("\0"), SLICE("\0")}, .revision = a->entry.after};
     a->entry.is_base = true;
-    a->entry.begin_ms = a->tail.clock.limit_ms;
-    a->base = (struct store_call){.done = on_base, .part = on_base_part};
+    a->entry.begin_ms = 0;
+    a->base = (struct store_call){.done = done, .part = on_base_part};
     store_range(a->client, &a->base, &all, BASE_TIMEOUT_MS);
 }
 
@@ -130,13 +156,27 @@ static void cut_file(struct archive_append *a)
                           clock->now_ms != 0 ? clock->now_ms : clock->limit_ms); /* it sets the failure */
 }
 
+static void add_change(struct archive_append *a, struct change c)
+{
+    struct buf difference = {0};
+    if (a->writes_differences && a->is_restorable && c.kv.version % WHOLE_EVERY != 0 &&
+        difference_make(c.replaced, c.kv.value, &difference)) {
+        c.kv.value = buf_slice(&difference);
+        c.previous = SLICE("");
+        c.is_difference = a->entry.has_differences = true;
+    }
+
+    (void)file_add(a, &c); /* it sets the failure */
+    buf_release(&difference);
+}
+
 static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
 {
     struct archive_append *a = container_of(t, struct archive_append, tail);
     if (a->entry.begin_ms == 0)
         a->entry.begin_ms = t->clock.now_ms;
     for (size_t i = 0; a->failure.code == 0 && i < n; i++)
-        (void)file_add(a, &changes[i]); /* it sets the failure */
+        add_change(a, changes[i]);
     if (a->writer.plain_bytes >= FILE_PLAIN_BYTES)
         cut_file(a);
     return a->failure.code == 0;
@@ -149,6 +189,7 @@ static void on_gap(struct store_tail *t, int64_t last)
         a->on_gap(a, t->position + 1, last);
     if (a->writer.path != NULL)
         cut_file(a);
+    a->is_restorable = false;
     a->entry.after = last;
     a->entry.begin_ms = 0;
 }
@@ -156,7 +197,8 @@ static void on_gap(struct store_tail *t, int64_t last)
 static bool is_file_due(const struct archive_append *a)
 {
     const int64_t idle_ms = a->tail.clock.limit_ms - a->entry.begin_ms;
-    return a->writer.path != NULL || idle_ms < 0 || idle_ms >= MIN((int64_t)IDLE_FILE_MS, a->limits.keep_ms / 4);
+    return a->writer.path != NULL || idle_ms < 0 || reading_now(a).from_ms != 0 ||
+           idle_ms >= MIN((int64_t)IDLE_FILE_MS, a->limits.keep_ms / 4);
 }
 
 /* A base needs a file of changes that ends at its revision, or it would follow a gap. */
@@ -171,21 +213,124 @@ static void on_tail(struct store_tail *t, int status, const struct err *why)
     if (a->failure.code == 0 && needs_base && a->entry.after < t->position)
         (void)file_finish(a, t->position, t->clock.limit_ms);
     if (a->failure.code == 0 && needs_base)
-        base_begin(a);
+        base_begin(a, on_base);
     else
         loop_defer(&a->env->loop, &a->ending);
+}
+
+static void tail_begin(struct archive_append *a)
+{
+    if (a->failure.code != 0) {
+        loop_defer(&a->env->loop, &a->ending);
+        return;
+    }
+
+    struct archive_span last = {0};
+    archive_index_order(&a->archive->index, a->cluster);
+    for (size_t at = 0; archive_span_next(&a->archive->index, &at, &last);) {
+    }
+    a->is_restorable = last.last > 0 && last.last == a->entry.after && !a->needs_base;
+
+    a->tail = (struct store_tail){
+        a->env,           a->client,      a->entry.after, {.now_ms = a->entry.begin_ms}, .on_revision = on_revision,
+        .on_gap = on_gap, .done = on_tail};
+    store_tail_start(&a->tail);
+}
+
+/* --- the beginning of a timeline --- */
+
+/* The store has the archive's ID and another past, as after an import. */
+static void record_replacement(struct archive_append *a)
+{
+    struct archive_index *x = &a->archive->index;
+    struct archive_timeline t = {
+        .fork = a->entry.after, .start = a->entry.after, .time_ms = clock_wall_ms(&a->env->clock)};
+    memcpy(t.cluster, a->cluster, sizeof t.cluster);
+    const struct archive_entry e = archive_timeline_entry(&t);
+    char *part = mem_printf("%s/" ARCHIVE_PART, x->directory), *path = archive_entry_path(x, &e);
+
+    if (check_cluster(a) == 0 && archive_timeline_write(x, &t, part, &a->failure) == 0 &&
+        a->publish(a, &e, part, path, &a->failure) == 0)
+        (void)archive_timeline_load(x, &e, path, &a->failure); /* it sets the failure */
+
+    a->before = (struct archive_reading){0};
+    a->entry.after = a->entry.begin_ms = 0;
+    mem_free(part);
+    mem_free(path);
+}
+
+/* If the store has compacted its start, the tail reports the gap. */
+static void on_first_base(struct store_call *call, int status, const struct err *why)
+{
+    struct archive_append *a = container_of(call, struct archive_append, base);
+    if (status == 0)
+        on_base_part(call, call->range.kvs, call->range.kv_count);
+    else if (status != ERR_COMPACTED && status != ERR_FUTURE_REVISION)
+        note_failure(a, status, why);
+    if (status == 0 && a->failure.code == 0 && file_publish(a, a->entry.after, a->before.wall_ms) == 0)
+        a->needs_base = false;
+
+    archive_writer_release(&a->writer);
+    a->entry.is_base = false;
+    if (status == ERR_FUTURE_REVISION)
+        record_replacement(a);
+    tail_begin(a);
+}
+
+static void probe(struct archive_append *a, struct store_call *call, int64_t revision,
+                  void (*done)(struct store_call *, int, const struct err *))
+{
+    *call = (struct store_call){.done = done, .data = a};
+    store_range(a->client, call, &(struct kv_range){.span.key = SLICE(AUTHOR_KEY), .revision = revision}, 0);
+}
+
+/* After a compaction, only the key's creation is left to compare. */
+static void on_current_author(struct store_call *call, int status, const struct err *why)
+{
+    struct archive_append *a = call->data;
+    note_failure(a, status, why);
+
+    const int64_t created = a->before.author.created;
+    if (status == 0 && created != 0 && author_mark_of(&call->range).created != created)
+        record_replacement(a);
+    tail_begin(a);
+}
+
+static void on_former_author(struct store_call *call, int status, const struct err *why)
+{
+    struct archive_append *a = call->data;
+    if (status == ERR_COMPACTED) {
+        probe(a, &a->probes[1], 0, on_current_author);
+        return;
+    }
+
+    const bool differs =
+        status == 0 && a->before.revision != 0 && author_mark_of(&call->range).hash != a->before.author.hash;
+    if (differs || status == ERR_FUTURE_REVISION)
+        record_replacement(a);
+    else
+        note_failure(a, status, why);
+    tail_begin(a);
 }
 
 void archive_append_start(struct archive_append *a)
 {
     const struct archive_entry *newest = archive_index_newest(&a->archive->index);
+    const struct archive_timeline *t = archive_timeline_of(&a->archive->index, a->cluster);
     ASSERT(strlen(a->cluster) == sizeof a->entry.cluster - 1);
-    a->entry = (struct archive_entry){.after = newest == NULL ? 0 : newest->last,
-                                      .begin_ms = newest == NULL ? 0 : newest->end_ms};
     memcpy(a->entry.cluster, a->cluster, sizeof a->entry.cluster);
-    a->tail = (struct store_tail){
-        a->env,           a->client,      a->entry.after, {.now_ms = a->entry.begin_ms}, .on_revision = on_revision,
-        .on_gap = on_gap, .done = on_tail};
     deferred_init(&a->ending, finish);
-    store_tail_start(&a->tail);
+
+    if (newest != NULL) {
+        a->before = archive_reading_of(a->archive, newest);
+        a->entry.after = newest->last;
+        a->entry.begin_ms = newest->end_ms;
+        probe(a, &a->probes[0], MAX(a->before.revision, newest->last), on_former_author);
+    } else if (t != NULL && t->parent[0] != '\0') {
+        a->before.wall_ms = t->time_ms;
+        a->entry.after = t->start;
+        base_begin(a, on_first_base);
+    } else {
+        tail_begin(a);
+    }
 }

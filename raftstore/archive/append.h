@@ -1,11 +1,13 @@
 /* Appends what the store has committed since the archive's last file. The supervisor and the simulation call it. It
  * writes its files inside the callbacks of the store's client, so its loop must have nothing else to do.
  *
- *   the store's history ──▶ files of changes ──▶ a base, if one is due ──▶ done */
+ *   is it still the same store? ──┬──▶ the store's history as files of changes ──▶ a base, if one is due ──▶ done
+ *   a base at a timeline's start ─┘ */
 #ifndef RAFTSTORE_ARCHIVE_APPEND_H
 #define RAFTSTORE_ARCHIVE_APPEND_H
 
 #include "common/base.h"
+#include "raftstore/archive/reading.h"
 #include "raftstore/archive/scan.h"
 #include "raftstore/archive/tail.h"
 
@@ -24,12 +26,16 @@ struct archive_append {
                    struct err *reterr);
     void (*on_gap)(struct archive_append *a, int64_t first, int64_t last);
     void (*done)(struct archive_append *a); /* `failure` has the result */
+    int64_t boot;                           /* see archive_reading */
+    bool writes_differences;
 
     struct err failure;
     struct store_tail tail;
-    struct store_call base;
-    struct archive_writer writer; /* without a path: no file is open */
-    struct archive_entry entry;   /* describes the next file */
+    struct store_call base, probes[2];
+    struct archive_reading before; /* that of the newest file */
+    bool is_restorable;            /* at the tail's position, so that readers can apply a difference */
+    struct archive_writer writer;  /* without a path: no file is open */
+    struct archive_entry entry;    /* describes the next file */
     struct deferred ending;
 };
 

@@ -4,11 +4,11 @@
 
 #include "common/encoding/json.h"
 #include "common/env/clock.h"
+#include "common/map.h"
 
 #define LEASES "/registry/leases/"
-#define TIME_MS_MAX ((int64_t)253402300799999) /* the end of the year 9999 */
 
-enum { FLAG_DELETE = 1, FLAG_DELIBERATE = 2, FLAG_UNDO = 4, FLAGS_END = 8 };
+enum { FLAG_DELETE = 1, FLAG_DELIBERATE = 2, FLAG_UNDO = 4, FLAG_DIFFERENCE = 8, FLAGS_END = 16 };
 
 /* --- authors --- */
 
@@ -38,6 +38,15 @@ static struct author author_parse(struct slice text, struct arena *arena)
                             .is_undo = json_bool_at(v, "undo", false)};
     json_doc_free(d);
     return a;
+}
+
+struct author_mark author_mark_of(const struct kv_range_result *found)
+{
+    if (found->kv_count == 0)
+        return (struct author_mark){0};
+
+    const struct kv *kv = &found->kvs[0];
+    return (struct author_mark){kv->create_revision, (int64_t)(hash_bytes(kv->value) >> 1) ^ kv->mod_revision};
 }
 
 /* --- rules --- */
@@ -110,6 +119,8 @@ static bool change_of_event(const struct kv_event *e, const struct author *autho
                            .is_delete = !is};
     if (was && e->has_prev && (!is || author->is_deliberate))
         ret->previous = e->prev.value;
+    if (was && is && !change_key_is_renewed(e->kv.key))
+        ret->replaced = e->prev.value;
     return was || is;
 }
 
@@ -135,7 +146,7 @@ size_t changes_of_revision(const struct kv_event *events, size_t n, struct chang
 void change_pack(const struct change *c, struct buf *out)
 {
     pack_uint(out, (c->is_delete ? FLAG_DELETE : 0u) | (c->author.is_deliberate ? FLAG_DELIBERATE : 0u) |
-                       (c->author.is_undo ? FLAG_UNDO : 0u));
+                       (c->author.is_undo ? FLAG_UNDO : 0u) | (c->is_difference ? FLAG_DIFFERENCE : 0u));
     pack_int(out, c->kv.mod_revision);
     pack_int(out, c->kv.create_revision);
     pack_int(out, c->kv.version);
@@ -151,6 +162,7 @@ bool change_unpack(struct unpack *u, struct change *ret)
     const uint64_t flags = unpack_below(u, FLAGS_END);
     *ret = (struct change){
         .is_delete = (flags & FLAG_DELETE) != 0,
+        .is_difference = (flags & FLAG_DIFFERENCE) != 0,
         .author = {.is_deliberate = (flags & FLAG_DELIBERATE) != 0, .is_undo = (flags & FLAG_UNDO) != 0}};
     struct kv *kv = &ret->kv;
     kv->mod_revision = unpack_int(u);
@@ -162,7 +174,7 @@ bool change_unpack(struct unpack *u, struct change *ret)
     kv->value = unpack_bytes(u);
     ret->previous = unpack_bytes(u);
     if (u->bad || kv->key.size == 0 || kv->mod_revision < 1 || ret->author.time_ms < 0 ||
-        ret->author.time_ms > TIME_MS_MAX || !json_utf8(ret->author.user))
+        ret->author.time_ms > CHANGE_TIME_MS_MAX || !json_utf8(ret->author.user))
         return false;
     return ret->is_delete ? kv->version == 0 && kv->value.size == 0
                           : kv->version > 0 && kv->create_revision > 0 && kv->create_revision <= kv->mod_revision;

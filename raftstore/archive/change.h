@@ -13,6 +13,7 @@
 
 #define AUTHOR_KEY "keelson/author"
 #define AUTHOR_USER_BYTES_MAX 1024
+#define CHANGE_TIME_MS_MAX ((int64_t)253402300799999) /* the end of the year 9999 */
 
 struct author {
     int64_t time_ms;    /* 0: unknown */
@@ -23,11 +24,21 @@ struct author {
 
 void author_print(const struct author *a, struct buf *out); /* appends the value of AUTHOR_KEY */
 
+/* Identifies a version of AUTHOR_KEY. Its value has a time, so two stores with different pasts have different marks. */
+struct author_mark {
+    int64_t created, hash; /* both 0: the key does not exist */
+};
+
+struct author_mark author_mark_of(const struct kv_range_result *found);
+
 struct change {
     struct kv kv; /* a deletion has only the key and mod_revision, and no key has a lease */
     struct author author;
     bool is_delete;
     struct slice previous; /* the value before a deletion or a deliberate update; otherwise empty */
+
+    struct slice replaced; /* from the store only: the value that the archive has before any update; may be empty */
+    bool is_difference;    /* in a file only: the value is a difference from that one, and `previous` is left out */
 };
 
 /* False for Events, for keys with a lease, and for keys that mean something only while their writer runs. */

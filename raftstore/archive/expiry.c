@@ -3,13 +3,13 @@
 #include "raftstore/archive/expiry.h"
 
 /* The files of an unrelated cluster that this host had before go with the first of ours. They do not count toward the
- * size limit, so that limit leaves them alone. */
+ * size limit, so that limit leaves them alone. Abandoned files go with the last ones before the restore. */
 bool archive_expiry_takes(const struct archive_expiry *expiry, const struct archive_index *x, size_t position)
 {
     const struct archive_entry *e = &x->entries[position];
     if (expiry->base == NULL)
         return false;
-    if (position >= x->count)
+    if (position >= x->count && !e->is_related)
         return expiry->cause == ARCHIVE_BY_AGE || expiry->cause == ARCHIVE_BY_SPACE;
     return e->after < expiry->base->last && e->last <= expiry->base->last;
 }

@@ -128,7 +128,7 @@ int archive_reader_next(struct archive_reader *r, struct change *ret, struct err
     const int rv = r->rest.in.size == 0 && !r->file.ended ? take_block(r, reterr) : 0;
     if (rv != 0 || r->rest.in.size == 0)
         return rv;
-    if (!change_unpack(&r->rest, ret))
+    if (!change_unpack(&r->rest, ret) || (ret->is_difference && !r->entry.has_differences))
         return damaged(r, "a record is malformed", reterr);
     const int64_t revision = ret->kv.mod_revision;
     if (revision > r->entry.last ||

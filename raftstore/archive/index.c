@@ -14,9 +14,9 @@
 #include "common/hex.h"
 #include "common/mem.h"
 #include "common/text_file.h"
+#include "raftstore/archive/timeline.h"
 
 #define STAMP_SIZE 20                /* 20261229T213000.123Z */
-#define RESTORE_STEP 500000000       /* a recovery or a restore raises the revision by twice as much */
 #define FILE_AGE_MS_MAX (300 * 1000) /* what one file adds to an age, whatever the clock has done meanwhile */
 #define BASE_AGE_MS (24 * 3600 * 1000)
 #define BASE_AFTER_BYTES ((uint64_t)16 << 20) /* or the size of the last base, if that is larger */
@@ -24,15 +24,26 @@
 
 /* --- names --- */
 
+static const char *suffix_of(const struct archive_entry *e)
+{
+    if (e->is_base)
+        return "base";
+    return e->has_differences ? "differences" : "changes";
+}
+
 void archive_entry_name(const struct archive_entry *e, char ret[ARCHIVE_NAME_MAX])
 {
+    if (e->is_timeline) {
+        (void)snprintf(ret, ARCHIVE_NAME_MAX, "%.32s-%" PRId64 ".timeline", e->cluster, e->end_ms);
+        return;
+    }
+
     const time_t seconds = e->end_ms / 1000;
     char stamp[STAMP_SIZE];
     struct tm parts;
     (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%S", gmtime_r(&seconds, &parts));
     (void)snprintf(ret, ARCHIVE_NAME_MAX, "%.15s.%03dZ-%" PRId64 "-%" PRId64 "-%" PRId64 "-%.32s.%s", stamp,
-                   (int)(e->end_ms % 1000), e->end_ms - e->begin_ms, e->after, e->last, e->cluster,
-                   e->is_base ? "base" : "changes");
+                   (int)(e->end_ms % 1000), e->end_ms - e->begin_ms, e->after, e->last, e->cluster, suffix_of(e));
 }
 
 static bool stamp_parse(struct slice s, int64_t *ret_ms)
@@ -49,23 +60,45 @@ static bool stamp_parse(struct slice s, int64_t *ret_ms)
     return true;
 }
 
+static bool cluster_parse(struct slice text, struct archive_entry *e)
+{
+    if (text.size != sizeof e->cluster - 1 || !hex_is_lower(text))
+        return false;
+    memcpy(e->cluster, text.data, text.size);
+    return true;
+}
+
+static bool record_name_parse(struct slice rest, struct archive_entry *e)
+{
+    const struct slice cluster = slice_cut(&rest, '-');
+    *e = (struct archive_entry){.is_timeline = true, .end_ms = decimal_parse(slice_cut(&rest, '.'), INT64_MAX / 2)};
+    return e->end_ms >= 0 && cluster_parse(cluster, e);
+}
+
+static bool file_name_parse(struct slice rest, struct archive_entry *e)
+{
+    if (!stamp_parse(slice_cut(&rest, '-'), &e->end_ms))
+        return false;
+
+    const int64_t duration_ms = decimal_parse(slice_cut(&rest, '-'), MIN(e->end_ms, DURATION_MS_MAX));
+    e->after = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
+    e->last = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
+    const struct slice cluster = slice_cut(&rest, '.');
+    e->begin_ms = e->end_ms - duration_ms;
+    e->is_base = slice_is(rest, "base");
+    e->has_differences = slice_is(rest, "differences");
+
+    return duration_ms >= 0 && e->after >= 0 && e->last >= e->after && (!e->is_base || e->last == e->after) &&
+           cluster_parse(cluster, e);
+}
+
 bool archive_entry_parse(const char *name, struct archive_entry *ret)
 {
-    struct slice rest = slice_str(name);
     struct archive_entry e = {0};
     char canonical[ARCHIVE_NAME_MAX];
-    if (!stamp_parse(slice_cut(&rest, '-'), &e.end_ms))
+    if (!file_name_parse(slice_str(name), &e) && !record_name_parse(slice_str(name), &e))
         return false;
-    const int64_t duration_ms = decimal_parse(slice_cut(&rest, '-'), MIN(e.end_ms, DURATION_MS_MAX));
-    e.after = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
-    e.last = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
-    const struct slice cluster = slice_cut(&rest, '.');
-    e.begin_ms = e.end_ms - duration_ms;
-    e.is_base = slice_is(rest, "base");
-    if (duration_ms < 0 || e.after < 0 || e.last < e.after || (e.is_base && e.last != e.after) ||
-        cluster.size != sizeof e.cluster - 1 || !hex_is_lower(cluster))
-        return false;
-    memcpy(e.cluster, cluster.data, cluster.size);
+
     archive_entry_name(&e, canonical);
     *ret = e;
     return strcmp(canonical, name) == 0;
@@ -88,10 +121,14 @@ void archive_index_add(struct archive_index *x, const struct archive_entry *e)
 
 static int order(int64_t a, int64_t b) { return (a > b) - (a < b); }
 
-/* A base comes before the changes that follow it. */
+/* Records come first, and a base comes before the changes that follow it. */
 static int by_revision(const void *left, const void *right)
 {
     const struct archive_entry *a = left, *b = right;
+    if (a->is_timeline != b->is_timeline)
+        return a->is_timeline ? -1 : 1;
+    if (a->is_timeline && a->end_ms == b->end_ms)
+        return strcmp(a->cluster, b->cluster);
     if (a->after != b->after)
         return order(a->after, b->after);
     if (a->is_base != b->is_base)
@@ -99,45 +136,14 @@ static int by_revision(const void *left, const void *right)
     return a->last != b->last ? order(a->last, b->last) : order(a->end_ms, b->end_ms);
 }
 
-/* Among the files that are not in the history yet, and that end at or below `ceiling`. */
-static bool newest_cluster(const struct archive_index *x, int64_t ceiling, char ret[ARCHIVE_CLUSTER_TEXT])
+void archive_index_sort(struct archive_index *x, size_t count)
 {
-    const struct archive_entry *newest = NULL;
-    for (const struct archive_entry *e = x->entries + x->count; e < x->entries + x->total; e++)
-        if (e->last <= ceiling && (newest == NULL || e->end_ms > newest->end_ms))
-            newest = e;
-    if (newest != NULL)
-        memcpy(ret, newest->cluster, ARCHIVE_CLUSTER_TEXT);
-    return newest != NULL;
-}
-
-/* Moves the cluster's files into the history, and returns the lowest revision among them; -1: it has none. */
-static int64_t adopt(struct archive_index *x, const char *cluster, int64_t ceiling)
-{
-    int64_t lowest = -1;
-    for (size_t i = x->count; i < x->total; i++) {
-        const struct archive_entry e = x->entries[i];
-        if (e.last > ceiling || strcmp(e.cluster, cluster) != 0)
-            continue;
-        lowest = lowest < 0 ? e.after : MIN(lowest, e.after);
-        x->entries[i] = x->entries[x->count];
-        x->entries[x->count++] = e;
-    }
-    return lowest;
-}
-
-void archive_index_order(struct archive_index *x, const char *cluster)
-{
-    char next[ARCHIVE_CLUSTER_TEXT];
-    x->count = 0;
-    int64_t ceiling = cluster == NULL ? INT64_MAX : adopt(x, cluster, INT64_MAX) - RESTORE_STEP;
-    while (ceiling >= 0 && newest_cluster(x, ceiling, next))
-        ceiling = adopt(x, next, ceiling) - RESTORE_STEP;
+    x->count = count;
     if (x->count > 1)
         qsort(x->entries, x->count, sizeof x->entries[0], by_revision);
 }
 
-int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr)
+int archive_index_list(const char *directory, struct archive_index *ret, struct err *reterr)
 {
     struct archive_entry e;
     *ret = (struct archive_index){.directory = mem_strdup(directory)};
@@ -155,8 +161,29 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
     if (ret->total > ARCHIVE_FILES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the archive %s has more than %d files: move the old ones away",
                        directory, ARCHIVE_FILES_MAX);
-    archive_index_order(ret, cluster);
+    archive_index_sort(ret, ret->total);
     return 0;
+}
+
+int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr)
+{
+    struct archive_index names;
+    int rv = archive_index_list(directory, &names, reterr);
+    *ret = (struct archive_index){.directory = mem_strdup(directory)};
+    for (size_t i = 0; i < names.count; i++)
+        if (!names.entries[i].is_timeline)
+            archive_index_add(ret, &names.entries[i]);
+
+    for (size_t i = 0; rv == 0 && i < names.count && names.entries[i].is_timeline; i++) {
+        char *path = archive_entry_path(ret, &names.entries[i]);
+        rv = archive_timeline_load(ret, &names.entries[i], path, reterr);
+        mem_free(path);
+    }
+
+    if (rv == 0)
+        archive_index_order(ret, cluster);
+    archive_index_release(&names);
+    return rv;
 }
 
 void archive_index_measure(struct archive_index *x)
@@ -172,26 +199,21 @@ void archive_index_release(struct archive_index *x)
 {
     mem_free(x->directory);
     mem_free(x->entries);
+    mem_free(x->timelines);
     *x = (struct archive_index){0};
 }
 
 /* --- lookups --- */
 
-const struct archive_entry *archive_index_at(const struct archive_index *x, int64_t time_ms)
+const struct archive_entry *archive_index_newest(const struct archive_index *x)
 {
     const struct archive_entry *found = NULL;
     for (size_t i = 0; i < x->count; i++) {
         const struct archive_entry *e = &x->entries[i];
-        if (e->begin_ms <= time_ms &&
-            (found == NULL || e->last > found->last || (e->last == found->last && e->end_ms > found->end_ms)))
+        if (found == NULL || e->last > found->last || (e->last == found->last && e->end_ms > found->end_ms))
             found = e;
     }
     return found;
-}
-
-const struct archive_entry *archive_index_newest(const struct archive_index *x)
-{
-    return archive_index_at(x, INT64_MAX);
 }
 
 bool archive_index_covers(const struct archive_index *x, const struct archive_entry *e)
@@ -214,8 +236,9 @@ bool archive_span_next(const struct archive_index *x, size_t *at, struct archive
     *ret = (struct archive_span){base->last, base->last, base->end_ms, base->end_ms};
     for (size_t i = 0; i < x->count && x->entries[i].after <= ret->last; i++) {
         const struct archive_entry *e = &x->entries[i];
-        if (e->last > ret->last || (e->last == ret->last && e->end_ms > ret->end_ms)) {
-            ret->last = e->last;
+        const int64_t last = archive_entry_reach(e);
+        if (last > ret->last || (last == ret->last && e->end_ms > ret->end_ms)) {
+            ret->last = last;
             ret->end_ms = e->end_ms;
         }
         *at = MAX(*at, i + 1);
@@ -232,26 +255,34 @@ static void print_period(const char *indent, const char *what, struct archive_sp
                s.last);
 }
 
+/* Returns false if no revision is missing between the span and `last`. */
+static bool print_gap(const struct archive_index *x, const char *indent, struct archive_span before, int64_t last,
+                      int64_t end_ms, struct buf *out)
+{
+    const int64_t first = archive_timeline_bridge(x, before.last) + 1;
+    if (first <= last)
+        print_period(indent, "GAP", (struct archive_span){first, last, before.end_ms, end_ms}, out);
+    return first <= last;
+}
+
 size_t archive_spans_print(const struct archive_index *x, const char *indent, struct buf *out)
 {
     struct archive_span s, before = {0};
-    size_t count = 0;
+    size_t gaps = 0;
+    archive_timelines_print(x, indent, out);
+
     for (size_t at = 0; archive_span_next(x, &at, &s); before = s) {
-        if (count++ > 0)
-            print_period(indent, "GAP", (struct archive_span){before.last + 1, s.first - 1, before.end_ms, s.begin_ms},
-                         out);
+        if (before.last > 0)
+            gaps += print_gap(x, indent, before, MAX(s.first - 1, before.last + 1), s.begin_ms, out);
         print_period(indent, "restorable", s, out);
     }
+
     const struct archive_entry *newest = archive_index_newest(x);
-    if (count == 0) {
+    if (before.last == 0)
         buf_printf(out, "%snothing can be restored yet\n", indent);
-        return 0;
-    }
-    if (newest->last == before.last)
-        return count - 1;
-    print_period(indent, "GAP", (struct archive_span){before.last + 1, newest->last, before.end_ms, newest->end_ms},
-                 out);
-    return count;
+    else
+        gaps += print_gap(x, indent, before, newest->last, newest->end_ms, out);
+    return gaps;
 }
 
 /* --- limits --- */

@@ -1,5 +1,5 @@
 /* The files of an archive, as their names describe them: which revisions and times they cover, and which of them have
- * expired. Only archive_index_read does I/O.
+ * expired. timeline.h says which of them form a history.
  *
  *   base ── changes ── changes ── base ── changes      (gap)      base ── changes
  *   └──────────── a span that can be restored ───┘                └─ another ──┘
@@ -22,7 +22,15 @@ struct archive_entry {
     int64_t after, last;      /* it has the revisions above `after`, up to `last`; equal for a base */
     int64_t begin_ms, end_ms; /* by the clock of the master that wrote it */
     uint64_t bytes;           /* 0 until archive_index_measure */
+    bool has_differences;     /* it has another suffix then, because 1.0 cannot read it */
+    bool is_timeline;         /* a record of timeline.h, whose name has only `cluster` and `end_ms` */
+
+    bool is_replaced; /* it is from another store with the same ID */
+    bool is_related;  /* it is in the history, or on another branch from the same root */
+    int64_t fork;     /* the history leaves the file after this revision; 0: at its end */
 };
+
+static inline int64_t archive_entry_reach(const struct archive_entry *e) { return e->fork != 0 ? e->fork : e->last; }
 
 void archive_entry_name(const struct archive_entry *e, char ret[ARCHIVE_NAME_MAX]);
 bool archive_entry_parse(const char *name, struct archive_entry *ret); /* false: it is no file of an archive */
@@ -31,21 +39,24 @@ struct archive_index {
     char *directory;
     struct archive_entry *entries; /* the first `count` are one cluster's history in order of revisions; then others' */
     size_t count, total, capacity;
+    struct archive_timeline *timelines;
+    size_t timeline_count, timeline_capacity;
 };
 
-/* `cluster` selects whose history it is; NULL: that of the newest file. The history includes the clusters that this one
- * was recovered or restored from. Release `ret` in any case. ERR_NOT_FOUND: there is no such directory. */
+/* `cluster` selects whose history it is; NULL: that of the newest timeline. The history includes the ancestors up to
+ * their forks. Release `ret` in any case. ERR_NOT_FOUND: there is no such directory. */
 int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr);
+/* The same with all names in order of revisions, also those of records. It opens no file. */
+int archive_index_list(const char *directory, struct archive_index *ret, struct err *reterr);
 /* Adds an entry, which counts after the next archive_index_order. */
 void archive_index_add(struct archive_index *x, const struct archive_entry *e);
 void archive_index_order(struct archive_index *x, const char *cluster);
-void archive_index_measure(struct archive_index *x); /* sets `bytes` */
+void archive_index_sort(struct archive_index *x, size_t count); /* makes the first `count` entries the history */
+void archive_index_measure(struct archive_index *x);            /* sets `bytes` */
 void archive_index_release(struct archive_index *x);
 char *archive_entry_path(const struct archive_index *x, const struct archive_entry *e); /* the caller frees it */
 
 const struct archive_entry *archive_index_newest(const struct archive_index *x); /* NULL: it is empty */
-/* The file with the highest revisions that began at or before that time; NULL: all began later. */
-const struct archive_entry *archive_index_at(const struct archive_index *x, int64_t time_ms);
 /* True if the history has every change that the file of changes `e` has. */
 bool archive_index_covers(const struct archive_index *x, const struct archive_entry *e);
 
@@ -55,7 +66,7 @@ struct archive_span {
 
 /* Finds the next span that can be restored. `*at` starts as 0. False: there is none. */
 bool archive_span_next(const struct archive_index *x, size_t *at, struct archive_span *ret);
-/* Appends a line for each span and each gap between two, or one that says that there is none. Returns the number of gaps. */
+/* Appends a line for each timeline, span and gap, or one that says that there is no span. Returns the number of gaps. */
 size_t archive_spans_print(const struct archive_index *x, const char *indent, struct buf *out);
 
 /* Ages are the archived time after a file, not differences of clocks, so a clock that jumps expires nothing. */

@@ -4,8 +4,62 @@
 
 #include <inttypes.h>
 
-#include "common/env/clock.h"
+#include "raftstore/archive/difference.h"
+#include "raftstore/archive/timeline.h"
 #include "raftstore/state/mvcc_internal.h"
+
+/* --- versions --- */
+
+struct loading {
+    struct archive_scan scan;
+    const struct kv_span *span;
+    size_t bytes_min; /* smaller values are left out */
+    struct archive_state *state;
+    struct buf value;
+    int64_t unreadable; /* the revision of a difference that does not fit; 0: none */
+};
+
+static int load(const struct archive *a, int64_t revision, struct loading *l, struct err *reterr);
+
+static void remember(struct archive_state *s, const struct change *c, size_t bytes_min)
+{
+    if (c->is_delete || c->kv.value.size < bytes_min) {
+        mem_free(map_remove(&s->versions, c->kv.key));
+        return;
+    }
+
+    struct kv *kv = mem_alloc(sizeof *kv + c->kv.key.size + c->kv.value.size);
+    char *bytes = (char *)(kv + 1);
+    *kv = c->kv;
+    kv->key.data = memcpy(bytes, c->kv.key.data, c->kv.key.size);
+    kv->value.data = bytes + c->kv.key.size;
+    if (c->kv.value.size > 0)
+        memcpy(bytes + c->kv.key.size, c->kv.value.data, c->kv.value.size);
+    mem_free(map_put_borrowed(&s->versions, kv->key, kv));
+}
+
+/* The change then borrows from `s` and `value`. False: `s` lacks its predecessor. */
+static bool make_whole(const struct archive_state *s, struct change *c, struct buf *value)
+{
+    if (!c->is_difference)
+        return true;
+
+    const struct kv *from = map_get(&s->versions, c->kv.key);
+    if (from == NULL || from->version != c->kv.version - 1 || !difference_apply(from->value, c->kv.value, value))
+        return false;
+
+    c->is_difference = false;
+    c->kv.value = buf_slice(value);
+    if (c->author.is_deliberate)
+        c->previous = from->value;
+    return true;
+}
+
+static int refuse_difference(int64_t revision, struct err *reterr)
+{
+    return err_set(reterr, ERR_CORRUPT, "the archive's change at revision %" PRId64 " does not fit the value before it",
+                   revision);
+}
 
 /* --- changes --- */
 
@@ -15,7 +69,24 @@ struct progress {
     int64_t partial; /* the revision after the scan's position whose changes are being passed; 0: none */
     size_t passed;   /* so many of them */
     bool stops;
+
+    struct archive_state large; /* the values that differences refer to, from the first difference on */
+    struct buf value;
 };
+
+static int resolve(const struct archive *a, struct progress *p, struct change *c, struct err *reterr)
+{
+    static const struct kv_span all = {SLICE("\0"), SLICE("\0")};
+    if (p->scan->omits_values || make_whole(&p->large, c, &p->value))
+        return 0;
+
+    struct loading l = {.span = &all, .bytes_min = DIFFERENCE_FROM_BYTES, .state = &p->large};
+    archive_state_release(&p->large);
+    const int rv = load(a, c->kv.mod_revision - 1, &l, reterr);
+    if (rv != 0)
+        return rv;
+    return make_whole(&p->large, c, &p->value) ? 0 : refuse_difference(c->kv.mod_revision, reterr);
+}
 
 static void pass(struct progress *p, const struct change *c, size_t number, struct slice head)
 {
@@ -27,6 +98,8 @@ static void pass(struct progress *p, const struct change *c, size_t number, stru
         return;
     p->passed++;
     p->stops |= !p->scan->on_change(p->scan, c, head);
+    if (p->large.revision != 0)
+        remember(&p->large, c, DIFFERENCE_FROM_BYTES);
 }
 
 static int scan_file(const struct archive *a, const struct archive_entry *e, struct progress *p, struct err *reterr)
@@ -35,6 +108,7 @@ static int scan_file(const struct archive *a, const struct archive_entry *e, str
     struct archive_reader r;
     struct change c;
     char *path = archive_entry_path(&a->index, e);
+    const int64_t until = MIN(archive_entry_reach(e), s->until);
     int64_t revision = 0;
     size_t number = 0; /* the change's position in its revision */
     int rv = archive_reader_open(&r, path, e, &a->key, reterr);
@@ -43,13 +117,15 @@ static int scan_file(const struct archive *a, const struct archive_entry *e, str
         revision = c.kv.mod_revision;
         if (revision <= s->position)
             continue;
-        s->position = MIN(revision - 1, s->until);
-        if (revision > s->until || (p->stops && revision != p->partial))
+        s->position = MIN(revision - 1, until);
+        if (revision > until || (p->stops && revision != p->partial))
             break;
-        pass(p, &c, number, buf_slice(&r.head));
+        rv = resolve(a, p, &c, reterr);
+        if (rv == 0)
+            pass(p, &c, number, buf_slice(&r.head));
     }
     if (rv == 0)
-        s->position = MIN(e->last, s->until);
+        s->position = until;
     archive_reader_release(&r);
     mem_free(path);
     return MIN(rv, 0);
@@ -70,6 +146,27 @@ static int pass_gap(struct archive_scan *s, int64_t last, struct err *damage, st
     return 0;
 }
 
+/* The revisions between a fork and its start are not missing. */
+static int advance_to(const struct archive_index *x, struct archive_scan *s, int64_t revision, struct err *damage,
+                      struct err *reterr)
+{
+    int rv = 0;
+    while (rv == 0) {
+        s->position = MIN(archive_timeline_bridge(x, s->position), s->until);
+        if (s->position >= MIN(revision, s->until))
+            break;
+
+        int64_t last = revision;
+        for (size_t i = 0; i < x->timeline_count; i++) {
+            const struct archive_timeline *t = &x->timelines[i];
+            if (t->is_followed && t->fork > s->position && t->fork < t->start)
+                last = MIN(last, t->fork);
+        }
+        rv = pass_gap(s, last, damage, reterr);
+    }
+    return rv;
+}
+
 int archive_scan(const struct archive *a, struct archive_scan *s, struct err *reterr)
 {
     struct progress p = {.scan = s};
@@ -79,87 +176,35 @@ int archive_scan(const struct archive *a, struct archive_scan *s, struct err *re
     for (size_t i = 0; rv == 0 && !p.stops && s->position < s->until && i < a->index.count; i++) {
         const struct archive_entry *e = &a->index.entries[i];
         if (e->after > s->position)
-            rv = pass_gap(s, e->after, &damage, reterr);
-        if (rv != 0 || e->last <= s->position || s->position >= s->until)
+            rv = advance_to(&a->index, s, e->after, &damage, reterr);
+        if (rv != 0 || archive_entry_reach(e) <= s->position || s->position >= s->until)
             continue;
         if (damage.code != 0 && a->on_damage != NULL)
             a->on_damage(&damage);
         damage.code = 0;
         if (scan_file(a, e, &p, &damage) != 0)
-            damaged_last = e->last;
+            damaged_last = archive_entry_reach(e);
     }
+
+    archive_state_release(&p.large);
+    buf_release(&p.value);
     return rv == 0 && damage.code != 0 ? pass_gap(s, damaged_last, &damage, reterr) : rv;
-}
-
-/* --- times --- */
-
-struct search {
-    struct archive_scan scan;
-    int64_t time_ms, later; /* the first revision after that time; 0: none so far */
-};
-
-static bool see_time(struct archive_scan *scan, const struct change *c, struct slice head)
-{
-    struct search *s = container_of(scan, struct search, scan);
-    (void)head;
-    if (s->later == 0 && c->author.time_ms > s->time_ms)
-        s->later = c->kv.mod_revision;
-    return s->later == 0;
-}
-
-static int refuse_time(int code, const char *text, int64_t time_ms, struct err *reterr)
-{
-    char when[TIME_TEXT_MAX];
-    time_format(time_ms * 1000, 0, when);
-    return err_set(reterr, code, "%s %s", text, when);
-}
-
-int archive_revision_at(const struct archive *a, int64_t time_ms, int64_t *ret, struct err *reterr)
-{
-    const struct archive_entry *e = archive_index_at(&a->index, time_ms);
-    if (a->index.count == 0)
-        return err_set(reterr, ERR_FUTURE_REVISION, "%s has no files of an archive", a->index.directory);
-    if (e == NULL)
-        return refuse_time(ERR_COMPACTED, "the archive begins only at", a->index.entries[0].begin_ms, reterr);
-    if (time_ms > e->end_ms && e == archive_index_newest(&a->index))
-        return refuse_time(ERR_FUTURE_REVISION, "the archive ends at", e->end_ms, reterr);
-    if (time_ms > e->end_ms &&
-        !archive_index_covers(&a->index, &(struct archive_entry){.after = e->last, .last = e->last + 1}))
-        return refuse_time(ERR_COMPACTED, "that time is in a gap of the archive, which begins at", e->end_ms, reterr);
-    struct search s = {.scan = {.position = e->after, .until = e->last, .on_change = see_time}, .time_ms = time_ms};
-    const int rv = archive_scan(a, &s.scan, reterr);
-    if (rv == 0)
-        *ret = s.later != 0 ? s.later - 1 : e->last;
-    return rv;
 }
 
 /* --- states --- */
 
-struct loading {
-    struct archive_scan scan;
-    const struct kv_span *span;
-    struct archive_state *state;
-};
-
-static bool apply_change(struct archive_scan *scan, const struct change *c, struct slice head)
+static bool apply_change(struct archive_scan *scan, const struct change *c, UNUSED struct slice head)
 {
-    const struct loading *l = container_of(scan, struct loading, scan);
-    (void)head;
+    struct loading *l = container_of(scan, struct loading, scan);
+    struct change whole = *c;
     if (!span_holds(l->span, c->kv.key))
         return true;
-    if (c->is_delete) {
-        mem_free(map_remove(&l->state->versions, c->kv.key));
-        return true;
-    }
-    struct kv *kv = mem_alloc(sizeof *kv + c->kv.key.size + c->kv.value.size);
-    char *bytes = (char *)(kv + 1);
-    *kv = c->kv;
-    kv->key.data = memcpy(bytes, c->kv.key.data, c->kv.key.size);
-    kv->value.data = bytes + c->kv.key.size;
-    if (c->kv.value.size > 0)
-        memcpy(bytes + c->kv.key.size, c->kv.value.data, c->kv.value.size);
-    mem_free(map_put_borrowed(&l->state->versions, kv->key, kv));
-    return true;
+
+    if (make_whole(l->state, &whole, &l->value))
+        remember(l->state, &whole, l->bytes_min);
+    else
+        l->unreadable = c->kv.mod_revision;
+    return l->unreadable == 0;
 }
 
 static int load_base(const struct archive *a, const struct archive_entry *e, struct loading *l, struct err *reterr)
@@ -170,7 +215,7 @@ static int load_base(const struct archive *a, const struct archive_entry *e, str
     archive_state_release(l->state);
     int rv = archive_reader_open(&r, path, e, &a->key, reterr);
     while (rv >= 0 && (rv = archive_reader_next(&r, &c, reterr)) == 1)
-        (void)apply_change(&l->scan, &c, SLICE("")); /* always true */
+        (void)apply_change(&l->scan, &c, SLICE("")); /* a base has no differences */
     l->state->revision = rv == 0 ? e->last : 0;
     archive_reader_release(&r);
     mem_free(path);
@@ -195,21 +240,35 @@ static int choose_base(const struct archive *a, struct loading *l, struct err *r
     return err_set(reterr, ERR_COMPACTED, "the archive has no base file at or before revision %" PRId64, l->scan.until);
 }
 
+/* Each timeline has its own bases, so a state never depends on the record of a fork. */
+static int load(const struct archive *a, int64_t revision, struct loading *l, struct err *reterr)
+{
+    struct archive branch = *a;
+    archive_index_branch(&a->index, revision, &branch.index);
+    l->scan = (struct archive_scan){.until = revision, .on_change = apply_change, .omits_values = true};
+
+    int rv = choose_base(&branch, l, reterr);
+    l->scan.position = l->state->revision;
+    if (rv == 0)
+        rv = archive_scan(&branch, &l->scan, reterr);
+    if (rv == 0 && l->unreadable != 0)
+        rv = refuse_difference(l->unreadable, reterr);
+    if (rv == 0 && l->scan.position < revision)
+        rv = err_set(reterr, ERR_FUTURE_REVISION, "the archive ends at revision %" PRId64, l->scan.position);
+
+    if (rv == 0)
+        l->state->revision = revision;
+    else
+        archive_state_release(l->state);
+    buf_release(&l->value);
+    archive_index_release(&branch.index);
+    return rv;
+}
+
 int archive_state_load(const struct archive *a, const struct kv_span *span, int64_t revision, struct archive_state *s,
                        struct err *reterr)
 {
-    struct loading l = {.scan = {.until = revision, .on_change = apply_change}, .span = span, .state = s};
-    int rv = choose_base(a, &l, reterr);
-    l.scan.position = s->revision;
-    if (rv == 0)
-        rv = archive_scan(a, &l.scan, reterr);
-    if (rv == 0 && l.scan.position < revision)
-        rv = err_set(reterr, ERR_FUTURE_REVISION, "the archive ends at revision %" PRId64, l.scan.position);
-    if (rv == 0)
-        s->revision = revision;
-    else
-        archive_state_release(s);
-    return rv;
+    return load(a, revision, &(struct loading){.span = span, .state = s}, reterr);
 }
 
 void archive_state_release(struct archive_state *s)

@@ -87,6 +87,8 @@ static void on_current(struct store_call *call, int status, const struct err *wh
         return;
     }
     t->current = call->header.revision;
+    t->author = author_mark_of(&call->range);
+    t->monotonic_ms = clock_monotonic_ms(&t->env->clock);
     t->clock.limit_ms = clock_wall_ms(&t->env->clock);
     t->clock.now_ms = MIN(t->clock.now_ms, t->clock.limit_ms);
     watch(t);
@@ -99,5 +101,5 @@ void store_tail_start(struct store_tail *t)
     t->call = (struct store_call){.done = on_current};
     timer_init(&t->patience, on_silence);
     deferred_init(&t->ending, finish);
-    store_range(t->client, &t->call, &(struct kv_range){.span.key = SLICE(AUTHOR_KEY), .count_only = true}, 0);
+    store_range(t->client, &t->call, &(struct kv_range){.span.key = SLICE(AUTHOR_KEY)}, 0);
 }

@@ -21,7 +21,9 @@ struct store_tail {
     void (*on_gap)(struct store_tail *t, int64_t last); /* the revisions above `position` up to `last` are compacted */
     void (*done)(struct store_tail *t, int status, const struct err *why);
 
-    int64_t current; /* the store's revision at the start */
+    int64_t current;           /* the store's revision at the start */
+    struct author_mark author; /* at that revision */
+    uint64_t monotonic_ms;     /* when clock.limit_ms was read */
     struct store_call call;
     struct store_watch watch;
     struct timer patience;

@@ -69,7 +69,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct moment unused;
     char *name = mem_slice_dup(slice_cut(&rest, '\n'));
     (void)moment_parse(name, (int64_t)1 << 41, &unused, NULL);
-    const bool parses = archive_entry_parse(name, &e) || archive_entry_parse(NAME, &e);
+    const bool parses = (archive_entry_parse(name, &e) && !e.is_timeline) || archive_entry_parse(NAME, &e);
     ASSERT(parses);
     scratch_archive_make(&a);
     archive_index_add(&a.index, &e);

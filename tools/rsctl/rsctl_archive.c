@@ -138,9 +138,10 @@ int rsctl_archive(struct rsctl *r)
         return code != RSCTL_OK
                    ? code
                    : rsctl_complain(ERR_NOT_FOUND, "there is no archive: give its directory with --archive");
+    archive_steps_print(a, "", &r->out);
     const size_t gaps = archive_spans_print(&a->index, "", &r->out);
     if (a->index.total > a->index.count)
-        buf_printf(&r->out, "%zu files belong to other clusters\n", a->index.total - a->index.count);
+        buf_printf(&r->out, "%zu files belong to other timelines or clusters\n", a->index.total - a->index.count);
     if (!verifies)
         return RSCTL_OK;
     const size_t damaged = count_damaged(r, a);

@@ -24,6 +24,8 @@ int rsctl_past_open(struct rsctl *r, const char *cluster, struct archive **ret)
     if (r->archive != NULL || slice_str(r->flags.archive).size == 0)
         return RSCTL_OK;
     int rv = archive_index_read(r->flags.archive, cluster, &a.index, &why);
+    if (rv == 0)
+        archive_index_follow(&a.index);
     if (rv == 0 && a.index.count == 0)
         rv = err_set(&why, ERR_NOT_FOUND, "%s has no files of %s archive", r->flags.archive,
                      a.index.total > 0 ? "this cluster's" : "an");

@@ -29,7 +29,7 @@ static const char everything[] =
     "disable: {dns: true, serviceProxy: true, networkPolicy: true}\n"
     "audit: Request\n"
     "manifests: {prune: true}\n"
-    "archive: {keep: 2d, size: 1Gi, every: 5s, copy: true}\n"
+    "archive: {keep: 2d, size: 1Gi, every: 5s, copy: true, differences: true}\n"
     "backup:\n"
     "  every: 1d\n"
     "  command: 'cp {} \"/mnt/a b\" # no comment'\n"

@@ -70,17 +70,28 @@ static int prepare_head(struct archiver *a, struct err *reterr)
             json_append(list, json_copy(d, i.value));
     json_set(d, head, "encryption", list);
     json_print(head, &a->head);
-    if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX)
+    if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX - ARCHIVE_READING_BYTES_MAX)
         rv = err_set(reterr, ERR_TOO_LARGE, "the encryption configuration is too large for the archive");
     buf_release(&current);
     json_doc_free(d);
     return rv;
 }
 
+/* The records go with each base, so that a new target of the backup command gets them too. */
 static int publish(struct archive_append *append, const struct archive_entry *e, const char *from, const char *to,
                    struct err *reterr)
 {
-    const int rv = archive_copy_mark(container_of(append, struct archiver, append)->c, e, reterr);
+    const struct archiver *a = container_of(append, struct archiver, append);
+    if (e->is_timeline)
+        (void)fprintf(stderr, "the archive starts a new timeline, because the store's data was replaced\n");
+
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && e->is_base && i < a->archive.index.timeline_count; i++) {
+        const struct archive_entry record = archive_timeline_entry(&a->archive.index.timelines[i]);
+        rv = archive_copy_mark(a->c, &record, reterr);
+    }
+    if (rv == 0)
+        rv = archive_copy_mark(a->c, e, reterr);
     return rv == 0 ? file_rename(from, to, reterr) : rv;
 }
 
@@ -98,6 +109,15 @@ static void on_appended(struct archive_append *append)
 
 static void on_client_closed(void *arg) { uv_env_stop(arg); }
 
+static int64_t boot_number(void)
+{
+    struct buf id = {0};
+    const bool is_known = text_file_read("/proc/sys/kernel/random/boot_id", &id, NULL) == 0;
+    const int64_t number = is_known ? (int64_t)(hash_bytes(buf_slice(&id)) >> 1) : 0;
+    buf_release(&id);
+    return number;
+}
+
 /* An installed master reads from its own store, so that it sends nothing over the network. */
 static int append(struct archiver *a, bool needs_base, struct err *reterr)
 {
@@ -112,12 +132,19 @@ static int append(struct archiver *a, bool needs_base, struct err *reterr)
     }
     a->uv = uv_env_new("keeper", LOG_ERROR + 1);
     const struct store_client_options o = {.endpoints = endpoints, .endpoint_count = a->c->masters, .tls = tls};
-    a->append = (struct archive_append){uv_env_env(a->uv),    store_client_new(uv_env_env(a->uv), &o),
-                                        &a->archive,          a->c->id,
-                                        buf_slice(&a->head),  a->append.limits,
-                                        a->append.room_bytes, needs_base,
-                                        .publish = publish,   .on_gap = on_gap,
-                                        .done = on_appended};
+    a->append = (struct archive_append){uv_env_env(a->uv),
+                                        store_client_new(uv_env_env(a->uv), &o),
+                                        &a->archive,
+                                        a->c->id,
+                                        buf_slice(&a->head),
+                                        a->append.limits,
+                                        a->append.room_bytes,
+                                        needs_base,
+                                        .publish = publish,
+                                        .on_gap = on_gap,
+                                        .done = on_appended,
+                                        .boot = boot_number(),
+                                        .writes_differences = a->c->archive_differences};
     archive_append_start(&a->append);
     uv_env_run(a->uv, NULL, NULL);
     store_client_close(a->append.client, on_client_closed, a->uv);
@@ -196,7 +223,7 @@ void archive_leave(const struct cluster *c, bool is_wanted)
 {
     struct archive_index x;
     char *backups = mem_printf("%s/backups", c->directory), *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
-    const bool is_empty = archive_index_read(directory, NULL, &x, NULL) == 0 && x.total == 0;
+    const bool is_empty = archive_index_list(directory, &x, NULL) == 0 && x.total == 0;
     if (is_empty || (!is_wanted && backups_are_absent(c)))
         directory_remove(directory);
     (void)rmdir(backups); /* only if it is empty */

@@ -4,7 +4,7 @@
  *   archive        expire files ──▶ a file of the store's changes ──▶ a base, if one is due ──▶ fill gaps
  *   archive-copy   each finished file ──▶ the backup command
  *
- * The files' names are the only state. */
+ * The files are the only state. */
 #ifndef TOOLS_KEELSON_BACKUP_ARCHIVE_H
 #define TOOLS_KEELSON_BACKUP_ARCHIVE_H
 
@@ -38,6 +38,11 @@ bool archive_expire(const struct cluster *c, struct archive *a, const struct arc
 int archive_spare_bytes(const struct archive *a, int64_t *ret, struct err *reterr);
 /* After a file did not fit into `tried_bytes`. If old files can end the shortage, it waits whether the shortage lasts. */
 void archive_relieve_disk(const struct cluster *c, struct archive *a, uint64_t tried_bytes);
+
+/* archive_fork.c: records that the store of `c` continues `parent` from the revision `fork`, before that store is
+ * written. `source` is a further archive's directory, or NULL. Returns by how much to raise the revision. */
+int archive_fork(const struct cluster *c, const char *parent, int64_t fork, const char *source, int64_t *ret_bump,
+                 struct err *reterr);
 
 /* archive_peers.c: adds the files of other masters that have what `a` lacks, up to so many bytes. */
 void archive_fetch_missing(const struct cluster *c, struct archive *a, uint64_t bytes_max);

@@ -82,14 +82,14 @@ int64_t archive_copied_revision(const struct cluster *c)
     struct err why;
     char *unsent = mem_printf(UNSENT, c->directory);
     int64_t copied = INT64_MAX;
-    if (archive_index_read(unsent, NULL, &markers, &why) != 0) {
+    if (archive_index_list(unsent, &markers, &why) != 0) {
         (void)fprintf(stderr, "all files of the archive count as not copied: %s\n", why.message);
         copied = 0;
     }
 
     for (size_t i = 0; i < markers.total; i++) {
         char *path = file_path(c, &markers.entries[i]);
-        if (markers.entries[i].after < copied && !is_missing(path))
+        if (!markers.entries[i].is_timeline && markers.entries[i].after < copied && !is_missing(path))
             copied = markers.entries[i].after;
         mem_free(path);
     }
@@ -105,7 +105,7 @@ static char *next_file(const struct cluster *c, struct archive_entry *ret)
 {
     struct archive_index markers;
     char *unsent = mem_printf(UNSENT, c->directory), *found = NULL;
-    (void)archive_index_read(unsent, NULL, &markers, NULL); /* it is empty then */
+    (void)archive_index_list(unsent, &markers, NULL); /* it is empty then */
     for (size_t i = 0; found == NULL && i < markers.total; i++) {
         *ret = markers.entries[i];
         found = file_path(c, ret);

@@ -74,7 +74,9 @@ static void files_remove(const struct cluster *c, struct archive_index *x, const
 /* Decides as if the bases that fail their check did not exist. Returns true if a new base is due without them. */
 static bool expire(const struct cluster *c, struct archive *a, const struct archive_demand *demand)
 {
-    struct archive_index usable = {.count = a->index.count};
+    struct archive_index usable = {.count = a->index.count, .timeline_count = a->index.timeline_count};
+    if (usable.timeline_count > 0)
+        usable.timelines = mem_dup(a->index.timelines, usable.timeline_count * sizeof *usable.timelines);
     for (size_t i = 0; i < a->index.total; i++)
         archive_index_add(&usable, &a->index.entries[i]);
 

@@ -62,12 +62,13 @@ static int fetch(struct fetching *f, struct archive_entry e, struct err *reterr)
     archive_entry_name(&e, name);
     int rv = download(f, name, part, reterr);
     if (rv == 0)
-        rv = archive_file_check(part, &e, &f->archive->key, reterr);
+        rv = e.is_timeline ? archive_timeline_load(x, &e, part, reterr)
+                           : archive_file_check(part, &e, &f->archive->key, reterr);
     if (rv == 0)
         rv = file_rename(part, path, reterr);
     (void)unlink(part); /* after a failure */
     e.bytes = file_stamp(path).size;
-    if (rv == 0)
+    if (rv == 0 && !e.is_timeline)
         archive_index_add(x, &e);
     f->count += rv == 0;
     mem_free(part);
@@ -84,6 +85,33 @@ static bool can_restore(const struct archive_index *x, int64_t revision)
     return false;
 }
 
+/* Asks for the record of each ancestor in turn. The first cluster has none. */
+static void fetch_timelines(struct fetching *f)
+{
+    struct archive_index *own = &f->archive->index;
+    struct archive_entry e = {.is_timeline = true};
+    struct err why;
+    memcpy(e.cluster, f->c->id, sizeof e.cluster);
+
+    for (size_t i = 0; i <= own->timeline_count && e.cluster[0] != '\0'; i++) {
+        if (archive_timeline_of(own, e.cluster) == NULL && fetch(f, e, &why) != 0)
+            break;
+        memcpy(e.cluster, archive_timeline_of(own, e.cluster)->parent, sizeof e.cluster);
+    }
+    archive_index_order(own, f->c->id);
+}
+
+/* The other master may not know yet of a fork, or that the store was replaced. */
+static bool is_wanted(const struct archive_index *own, const char *cluster, const struct archive_entry *e)
+{
+    const struct archive_timeline *t = archive_timeline_of(own, cluster);
+    if (t != NULL && t->parent[0] == '\0' && e->end_ms <= t->time_ms)
+        return false;
+    if (archive_timeline_bridge(own, e->after) > e->last)
+        return false;
+    return !(e->is_base ? can_restore(own, e->last) : archive_index_covers(own, e));
+}
+
 /* The newest come first. What follows this master's last file is for it to write. */
 static void fetch_from(struct fetching *f, const char *host)
 {
@@ -98,12 +126,14 @@ static void fetch_from(struct fetching *f, const char *host)
             archive_index_add(&theirs, &e);
         mem_free(name);
     }
-    archive_index_order(&theirs, f->c->id);
+    archive_index_sort(&theirs, theirs.total);
+    if (responds)
+        fetch_timelines(f);
+
     const int64_t last = archive_index_newest(own)->last;
     for (size_t i = theirs.count; i-- > 0 && f->bytes_left > 0 && monotonic_ms() < f->deadline_ms;) {
         e = theirs.entries[i];
-        if (e.last <= last && !(e.is_base ? can_restore(own, e.last) : archive_index_covers(own, &e)) &&
-            fetch(f, e, &why) != 0)
+        if (e.last <= last && is_wanted(own, f->c->id, &e) && fetch(f, e, &why) != 0)
             (void)fprintf(stderr, "cannot fetch a file of the archive from %s: %s\n", host, why.message);
     }
     archive_index_order(own, f->c->id);

@@ -11,6 +11,16 @@
 /* The supervisor's loop reads this file, because a listing of the directory would take too long. */
 #define METRICS_FILE KEELSON_ARCHIVE_DIR "/metrics"
 
+/* The steps are in the files' heads, which only a user with the key can read. */
+static void print_steps(const struct cluster *c, const struct archive_index *x, const char *indent, struct buf *out)
+{
+    struct archive a = {.index = *x};
+    char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, c->directory);
+    if (sealed_key_read(path, a.key.bytes, NULL) == 0)
+        archive_steps_print(&a, indent, out);
+    mem_free(path);
+}
+
 size_t archive_describe(const struct cluster *c, const char *indent, struct buf *out)
 {
     struct archive_index x;
@@ -22,6 +32,7 @@ size_t archive_describe(const struct cluster *c, const char *indent, struct buf 
     buf_printf(out, "archive%s: %s\n", archive_settings_of(c).keep_s == 0 ? " (disabled)" : "", directory);
     if (rv != 0 && rv != ERR_NOT_FOUND)
         buf_printf(out, "%s%s\n", indent, why.message);
+    print_steps(c, &x, indent, out);
     const size_t gaps = archive_spans_print(&x, indent, out);
     if (c->backup_command[0] != '\0' && !c->archive_copy)
         buf_printf(out, "%sthe backup command does not copy it: set archive.copy to true\n", indent);

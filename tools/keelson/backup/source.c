@@ -13,8 +13,10 @@
 #include "common/encoding/yaml.h"
 #include "common/kube/fields.h"
 #include "common/process/moment.h"
-#include "raftstore/archive.h"
+#include "tools/keelson/backup/archive.h"
+#include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/install.h"
 
 /* --- files --- */
 
@@ -56,13 +58,77 @@ static int find_backup(const char *given, char **ret, struct err *reterr)
 }
 
 /* A master keeps the archive below its backups, and a backup command puts both into one directory. */
-static int find_archive(const char *given, struct source *s, struct err *reterr)
+static int find_archive(const char *given, const struct source *s, char **ret, struct err *reterr)
 {
     const int size = (int)(strrchr(s->path, '/') - s->path);
     char *below = mem_printf("%.*s/archive", size, s->path), *beside = mem_printf("%.*s/", size, s->path);
-    const int rv = make_absolute(given != NULL ? given : is_directory(below) ? below : beside, &s->archive, reterr);
+    const int rv = make_absolute(given != NULL ? given : is_directory(below) ? below : beside, ret, reterr);
     mem_free(below);
     mem_free(beside);
+    return rv;
+}
+
+/* --- the snapshot --- */
+
+static const char *cluster_of(const struct source *s) { return json_string_at(s->handover, "id").data; }
+
+/* Leaves the backup after its first block again. */
+static int unpack(struct source *s, const char *path, struct err *reterr)
+{
+    const struct sealed_file before = s->file;
+    const off_t offset = ftello(s->file.file);
+    struct buf block = {0};
+    FILE *f = fopen(path, "we");
+    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
+    while (rv == 0 && !s->file.ended) {
+        buf_reset(&block);
+        rv = sealed_file_take(&s->file, &block, reterr);
+        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
+            rv = err_set_errno(reterr, errno, "write %s", path);
+    }
+    if (f != NULL && fclose(f) != 0 && rv == 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    buf_release(&block);
+
+    s->file = before;
+    if (rv == 0 && offset >= 0 && fseeko(s->file.file, offset, SEEK_SET) != 0)
+        rv = err_set_errno(reterr, errno, "read %s", s->path);
+    return rv;
+}
+
+static int inspect(struct source *s, const char *programs, const char *snapshot, struct json **ret, struct err *reterr)
+{
+    struct buf text = {0};
+    char *rsctl = mem_printf("%s/rsctl", programs);
+    install_clear_rsctl_env();
+    int rv = host_output(&text, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
+    if (rv == 0)
+        rv = json_parse(s->doc, buf_slice(&text), ret, reterr);
+
+    buf_release(&text);
+    mem_free(rsctl);
+    return rv;
+}
+
+/* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
+int source_verify(struct source *s, struct json **ret, struct err *reterr)
+{
+    struct cluster here = {0};
+    const char *temporary = getenv("TMPDIR");
+    char *directory = mem_printf("%s/keelson-verify-XXXXXX", temporary == NULL ? "/tmp" : temporary);
+    const bool made = mkdtemp(directory) != NULL;
+    int rv = made ? programs_find(&here, reterr) : err_set_errno(reterr, errno, "create %s", directory);
+
+    char *snapshot = mem_printf("%s/snapshot", directory);
+    if (rv == 0)
+        rv = unpack(s, snapshot, reterr);
+    if (rv == 0)
+        rv = inspect(s, here.programs, snapshot, ret, reterr);
+
+    if (made)
+        directory_remove(directory);
+    mem_free(directory);
+    mem_free(snapshot);
     return rv;
 }
 
@@ -162,38 +228,81 @@ static int add_former_keys(struct source *s, const struct archive *a, struct err
 
 static void on_damage(const struct err *why) { (void)fprintf(stderr, "keelson: warning: %s\n", why->message); }
 
-static int find_revision(const struct archive *a, const char *at, int64_t *ret, struct err *reterr)
+/* Leaves `m` empty if the backup is newer than the archive. */
+static int find_latest(struct source *s, const struct archive *a, struct moment *m, struct err *reterr)
 {
-    const struct archive_entry *newest = archive_index_newest(&a->index);
-    struct moment m = {.revision = newest->last, .time_ms = newest->end_ms};
+    const struct archive_entry *newest = NULL;
+    struct json *status = NULL;
+    int rv = source_verify(s, &status, reterr);
+    const int64_t saved = json_int_at(status, "revision", 0);
+    if (rv == 0)
+        rv = archive_latest(a, cluster_of(s), saved, &newest, reterr);
+    if (rv != 0)
+        return rv;
+
+    if (newest != NULL)
+        *m = (struct moment){.revision = newest->last, .time_ms = newest->end_ms};
+    else
+        (void)printf("--at latest is the backup: revision %" PRId64 ". The archive ends earlier, at %" PRId64 "\n",
+                     saved, archive_index_newest(&a->index)->last);
+    return 0;
+}
+
+static int find_revision(struct source *s, const struct archive *a, const char *at, struct err *reterr)
+{
+    struct moment m = {0};
     char understood[MOMENT_TEXT_MAX];
-    int rv = strcmp(at, "latest") == 0 ? 0 : moment_parse(at, time(NULL) * 1000 + 999, &m, reterr);
-    if (rv == 0 && m.revision == 0 && (rv = archive_revision_at(a, m.time_ms, &m.revision, reterr)) != 0)
+    const bool is_latest = strcmp(at, "latest") == 0;
+    int rv = is_latest ? find_latest(s, a, &m, reterr) : moment_parse(at, time(NULL) * 1000 + 999, &m, reterr);
+    if (rv == 0 && !is_latest && m.revision == 0 && (rv = archive_revision_at(a, m.time_ms, &m.revision, reterr)) != 0)
         (void)err_wrap(reterr, rv, "%s is %s", at, moment_time_text(m.time_ms, understood));
     if (rv == 0 && m.time_ms != 0)
         (void)printf("--at %s is %s: revision %" PRId64 "\n", at, moment_time_text(m.time_ms, understood), m.revision);
-    *ret = m.revision;
+
+    s->revision = m.revision;
+    if (is_latest && m.revision == 0) {
+        mem_free(s->archive);
+        s->archive = NULL;
+    }
     return rv;
 }
 
 /* Reads every file that the restore needs, before the host is changed. */
+static int check_revision(struct source *s, const struct archive *a, struct err *reterr)
+{
+    struct archive branch = *a;
+    struct archive_state nothing = {0};
+    archive_index_branch(&a->index, s->revision, &branch.index);
+    int rv = archive_state_load(&branch, &(struct kv_span){.key = SLICE(AUTHOR_KEY)}, s->revision, &nothing, reterr);
+    if (rv == 0) {
+        memcpy(s->cluster, branch.index.entries[0].cluster, sizeof s->cluster);
+        rv = add_former_keys(s, &branch, reterr);
+    }
+    if (rv == 0 && strcmp(s->cluster, cluster_of(s)) != 0)
+        (void)printf("that revision is on the timeline %.12s, and the backup is from %.12s\n", s->cluster,
+                     cluster_of(s));
+
+    archive_state_release(&nothing);
+    archive_index_release(&branch.index);
+    return rv;
+}
+
 static int find_moment(const struct source_options *o, struct source *s, struct err *reterr)
 {
     struct archive a = {.key = archive_key_of(s->file.key), .on_damage = on_damage};
-    struct archive_state nothing = {0};
-    int rv = find_archive(o->archive, s, reterr);
+    int rv = find_archive(o->archive, s, &s->archive, reterr);
     if (rv == 0)
-        rv = archive_index_read(s->archive, json_string_at(s->handover, "id").data, &a.index, reterr);
+        rv = archive_index_read(s->archive, cluster_of(s), &a.index, reterr);
+    if (rv == 0)
+        archive_index_follow(&a.index);
     if (rv == 0 && a.index.count == 0)
         rv = err_set(reterr, ERR_NOT_FOUND, "%s has no archive of this cluster: name its directory with --archive",
                      s->archive);
+
     if (rv == 0)
-        rv = find_revision(&a, o->at, &s->revision, reterr);
-    if (rv == 0)
-        rv = archive_state_load(&a, &(struct kv_span){.key = SLICE(AUTHOR_KEY)}, s->revision, &nothing, reterr);
-    if (rv == 0)
-        rv = add_former_keys(s, &a, reterr);
-    archive_state_release(&nothing);
+        rv = find_revision(s, &a, o->at, reterr);
+    if (rv == 0 && s->archive != NULL)
+        rv = check_revision(s, &a, reterr);
     archive_index_release(&a.index);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--at");
 }
@@ -229,20 +338,24 @@ void source_close(struct source *s)
     *s = (struct source){0};
 }
 
-int source_unpack(struct source *s, const char *path, struct err *reterr)
+/* An ephemeral copy has no archive, and no client of the original. */
+static int start_timeline(struct source *s, const struct cluster *c, const char *snapshot, int64_t *ret_bump,
+                          struct err *reterr)
 {
-    struct buf block = {0};
-    FILE *f = fopen(path, "we");
-    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
-    while (rv == 0 && !s->file.ended) {
-        buf_reset(&block);
-        rv = sealed_file_take(&s->file, &block, reterr);
-        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
-            rv = err_set_errno(reterr, errno, "write %s", path);
-    }
-    if (f != NULL && fclose(f) != 0 && rv == 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
-    buf_release(&block);
+    *ret_bump = TIMELINE_STEP;
+    if (c->is_copy)
+        return 0;
+    if (s->archive != NULL)
+        return archive_fork(c, s->cluster, s->revision, s->archive, ret_bump, reterr);
+
+    struct json *status = NULL;
+    char *archive = NULL;
+    int rv = inspect(s, c->programs, snapshot, &status, reterr);
+    if (rv == 0)
+        rv = find_archive(NULL, s, &archive, reterr);
+    if (rv == 0)
+        rv = archive_fork(c, cluster_of(s), json_int_at(status, "revision", 0), archive, ret_bump, reterr);
+    mem_free(archive);
     return rv;
 }
 
@@ -250,19 +363,23 @@ int source_unpack(struct source *s, const char *path, struct err *reterr)
 int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr)
 {
     const struct member *m = &c->members[0];
-    char peer[80], client[80], key[SEALED_KEY_TEXT], room[DECIMAL_TEXT_SIZE];
+    char peer[80], client[80], key[SEALED_KEY_TEXT], room[DECIMAL_TEXT_SIZE], bump_room[DECIMAL_TEXT_SIZE];
     plan_peer_address(m, peer, sizeof peer);
     plan_store_address(m, client, sizeof client);
     sealed_key_print(s->file.key, key);
     char *snapshot = mem_printf("%s/data/snapshot", c->directory), *rsctl = mem_printf("%s/rsctl", c->programs),
          *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client);
-    int rv = source_unpack(s, snapshot, reterr);
+    int64_t bump = 0;
+    int rv = unpack(s, snapshot, reterr);
+    if (rv == 0)
+        rv = start_timeline(s, c, snapshot, &bump, reterr);
+
     (void)setenv("RSCTL_BACKUP_KEY", key, 1); /* it fails only without memory */
     if (rv == 0)
         rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id",
-                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients,
-                      s->archive != NULL ? "--archive" : NULL, s->archive, "--at", decimal_text(s->revision, room).data,
-                      NULL);
+                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
+                      decimal_text(bump, bump_room).data, s->archive != NULL ? "--archive" : NULL, s->archive, "--at",
+                      decimal_text(s->revision, room).data, NULL);
     (void)unsetenv("RSCTL_BACKUP_KEY");
     (void)unlink(snapshot);
     mem_free(snapshot);

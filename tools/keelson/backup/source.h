@@ -3,6 +3,7 @@
 #define TOOLS_KEELSON_BACKUP_SOURCE_H
 
 #include "common/base.h"
+#include "raftstore/archive.h"
 #include "tools/keelson/backup/backup.h"
 
 #define SOURCE_AT_HELP                                                                                                 \
@@ -17,9 +18,10 @@ struct source_options {
 };
 
 struct source {
-    char *path, *archive;    /* absolute; `archive` is NULL without a moment */
-    int64_t revision;        /* likewise 0 */
-    struct sealed_file file; /* after its first block */
+    char *path, *archive;               /* absolute; `archive` is NULL without a moment */
+    int64_t revision;                   /* likewise 0 */
+    char cluster[ARCHIVE_CLUSTER_TEXT]; /* the timeline that has the revision */
+    struct sealed_file file;            /* after its first block */
     struct json_doc *doc;
     struct json *handover; /* with the encryption keys that the moment needs */
 };
@@ -27,8 +29,8 @@ struct source {
 /* Prints which moment it has understood. Close the source in any case. */
 int source_open(const struct source_options *o, struct source *ret, struct err *reterr);
 void source_close(struct source *s);
-/* Writes the backup's decrypted snapshot. It can be called once, also through source_restore. */
-int source_unpack(struct source *s, const char *path, struct err *reterr);
+/* Loads the backup's snapshot from a copy in TMPDIR. The result of `rsctl snapshot verify` is in s->doc. */
+int source_verify(struct source *s, struct json **ret, struct err *reterr);
 /* Creates the data directory of the first member of `c`. rsctl's variables must not be set. */
 int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr);
 

@@ -45,6 +45,9 @@ static int init(const struct install_options *o, struct err *reterr)
     /* An existing backup command may copy every file to the same place. */
     if (rv == 0 && config_value(o->config, setting_find("archive.copy")) == NULL)
         c.archive_copy = true;
+    /* An upgraded cluster may be rolled back to 1.0, which cannot read them. */
+    if (rv == 0 && config_value(o->config, setting_find("archive.differences")) == NULL)
+        c.archive_differences = true;
     if (rv == 0)
         rv = create(&c, reterr);
     if (rv >= 0)

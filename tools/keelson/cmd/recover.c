@@ -18,7 +18,10 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/decimal.h"
 #include "common/mem.h"
+#include "raftstore/archive.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
@@ -26,6 +29,7 @@
 struct recovering {
     struct cluster *c;
     char *rsctl, *store, *kept; /* kept: the name that rsctl gives the previous data directory */
+    int64_t revision;           /* of the store before the recovery */
 };
 
 static int refuse_others(const struct members_state *s, const struct own_store *own, struct err *reterr)
@@ -76,7 +80,7 @@ static int check(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-static int read_id(const struct recovering *r, char *ret, size_t size, struct err *reterr)
+static int read_id(struct recovering *r, char *ret, size_t size, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *found = NULL;
@@ -86,6 +90,7 @@ static int read_id(const struct recovering *r, char *ret, size_t size, struct er
         rv = json_parse(d, buf_slice(&text), &found, reterr);
     if (rv == 0)
         (void)snprintf(ret, size, "%.*s", SLICE_ARGS(json_string_at(found, "cluster")));
+    r->revision = json_int_at(found, "revision", 0);
     buf_release(&text);
     json_doc_free(d);
     return rv;
@@ -113,14 +118,20 @@ static int make_alone(struct recovering *r, struct err *reterr)
 {
     struct cluster before = *r->c;
     struct err why;
+    char room[DECIMAL_TEXT_SIZE];
+    int64_t bump = TIMELINE_STEP;
     int rv = 0;
     if (access(r->store, F_OK) == 0) { /* missing: interrupted between rsctl's two renames */
         rv = read_id(r, before.id, sizeof before.id, reterr);
         if (rv == 0)
             rv = plan(r, before.id, reterr);
+        /* The archive may be on a failed disk, which must not prevent a recovery. */
+        if (rv == 0 && archive_fork(r->c, before.id, r->revision, NULL, &bump, &why) != 0)
+            (void)fprintf(stderr, "keelson: warning: the archive has no record of this recovery: %s\n", why.message);
     }
     if (rv == 0)
-        rv = host_run(reterr, r->rsctl, "recover", "--data-dir", r->store, "--cluster-id", r->c->id, NULL);
+        rv = host_run(reterr, r->rsctl, "recover", "--data-dir", r->store, "--cluster-id", r->c->id, "--bump-revision",
+                      decimal_text(bump, room).data, NULL);
     if (rv != 0 && access(r->kept, F_OK) != 0 && cluster_save(&before, &why) == 0) {
         unfinished_end(&before);
         (void)member_start(&before, &before.members[0], &why); /* roll back; the original error is already in reterr */

@@ -185,27 +185,6 @@ static int run_restore(struct restoring *r, struct err *reterr)
     return 0;
 }
 
-/* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
-static int verify_store(struct restoring *r, struct buf *status, struct err *reterr)
-{
-    const char *temporary = getenv("TMPDIR");
-    char *directory = mem_printf("%s/keelson-verify-XXXXXX", temporary == NULL ? "/tmp" : temporary);
-    const bool made = mkdtemp(directory) != NULL;
-    int rv = made ? programs_find(r->c, reterr) : err_set_errno(reterr, errno, "create %s", directory);
-    char *snapshot = mem_printf("%s/snapshot", directory), *rsctl = mem_printf("%s/rsctl", r->c->programs);
-    install_clear_rsctl_env();
-    if (rv == 0)
-        rv = source_unpack(&r->source, snapshot, reterr);
-    if (rv == 0)
-        rv = host_output(status, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
-    if (made)
-        directory_remove(directory);
-    mem_free(directory);
-    mem_free(snapshot);
-    mem_free(rsctl);
-    return rv;
-}
-
 static int print_needed_files(const struct json *all, struct cluster *c, struct err *reterr)
 {
     struct buf files = {0}, file = {0};
@@ -220,9 +199,7 @@ static int print_needed_files(const struct json *all, struct cluster *c, struct 
 
 static int run_verify(struct restoring *r, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
     struct json *status;
-    struct buf text = {0};
     char *own_key = mem_printf("%s/backup.key", r->install.directory);
     int rv = r->given.key != NULL || access(own_key, R_OK) == 0
                  ? 0
@@ -231,9 +208,7 @@ static int run_verify(struct restoring *r, struct err *reterr)
     if (rv == 0)
         rv = source_open(&r->given, &r->source, reterr);
     if (rv == 0)
-        rv = verify_store(r, &text, reterr);
-    if (rv == 0)
-        rv = json_parse(d, buf_slice(&text), &status, reterr);
+        rv = source_verify(&r->source, &status, reterr);
     if (rv == 0)
         (void)printf("%s is intact: %lld keys at revision %lld\n", r->given.backup,
                      (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
@@ -241,8 +216,6 @@ static int run_verify(struct restoring *r, struct err *reterr)
         rv = print_needed_files(r->source.handover, r->c, reterr);
     source_close(&r->source);
     mem_free(own_key);
-    buf_release(&text);
-    json_doc_free(d);
     return rv;
 }
 

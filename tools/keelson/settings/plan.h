@@ -81,7 +81,8 @@ struct cluster {
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
     char certificate_names[2048], node_ports[16], node_grace[24], pod_toleration[24];
     char archive_keep[24], archive_every[24], archive_size[24];
-    bool archive_copy;  /* the backup command also gets the archive's files */
+    bool archive_copy; /* the backup command also gets the archive's files */
+    bool archive_differences;
     bool is_copy;       /* an ephemeral copy of another cluster, which it must not contact; not stored */
     unsigned simulated; /* the number of simulated nodes that an ephemeral cluster adds; not stored */
     bool trial;         /* a restored copy beside an original that may be alive (upgrade/trial.h) */

@@ -1,0 +1,283 @@
+/* Asks every file whose clock may have shown a time, and compares their results; see times.h. */
+#include "common/base.h"
+#include "raftstore/archive/times.h"
+
+#include <inttypes.h>
+
+#include "common/env/clock.h"
+#include "raftstore/archive/reading.h"
+#include "raftstore/archive/timeline.h"
+
+#define CANDIDATES_SHOWN 8
+#define STEPS_SHOWN 5
+
+static bool is_within(int64_t value, int64_t low, int64_t high) { return low <= value && value <= high; }
+
+/* A file with a step has no duration in its name, so few heads need to be read. */
+static struct archive_reading step_of(const struct archive *a, const struct archive_entry *e)
+{
+    return e->is_base || e->begin_ms < e->end_ms ? (struct archive_reading){0} : archive_reading_of(a, e);
+}
+
+/* --- searches --- */
+
+/* Looks for the first change whose time is outside of a period. */
+struct search {
+    struct archive_scan scan;
+    int64_t from_ms, to_ms;
+    bool wants_deliberate;
+    int64_t found; /* 0: none */
+};
+
+static bool see_time(struct archive_scan *scan, const struct change *c, UNUSED struct slice head)
+{
+    struct search *s = container_of(scan, struct search, scan);
+    const bool counts = c->author.is_deliberate || !s->wants_deliberate;
+    if (s->found == 0 && counts && !is_within(c->author.time_ms, s->from_ms, s->to_ms))
+        s->found = c->kv.mod_revision;
+    return s->found == 0;
+}
+
+/* Only the file itself has the times of its master's clock. Those of others serve if it is damaged. */
+static int search_file(const struct archive *a, struct archive_entry e, int64_t after, struct search *s,
+                       struct err *reterr)
+{
+    struct archive part = {{.directory = a->index.directory, .entries = &e, .count = 1}, a->key, a->on_damage};
+    s->scan = (struct archive_scan){after, archive_entry_reach(&e), see_time, .omits_values = true};
+    if (archive_scan(&part, &s->scan, NULL) == 0)
+        return 0;
+
+    archive_index_branch(&a->index, e.after, &part.index);
+    const int rv = archive_scan(&part, &s->scan, reterr);
+    archive_index_release(&part.index);
+    return rv;
+}
+
+/* --- candidates --- */
+
+struct candidates {
+    int64_t shown[CANDIDATES_SHOWN], lowest, highest;
+    size_t count;
+    bool has_undated; /* the changes of a file in which the clock went back */
+};
+
+static void candidate_add(struct candidates *c, int64_t revision)
+{
+    c->lowest = c->count == 0 ? revision : MIN(c->lowest, revision);
+    c->highest = MAX(c->highest, revision);
+    for (size_t i = 0; i < c->count; i++)
+        if (c->shown[i] == revision)
+            return;
+    if (c->count < CANDIDATES_SHOWN)
+        c->shown[c->count++] = revision;
+}
+
+static bool may_have_shown(const struct archive_entry *e, const struct archive_reading *step, int64_t time_ms)
+{
+    if (step->from_ms == 0)
+        return is_within(time_ms, e->begin_ms, e->end_ms);
+    return is_within(time_ms - step->from_ms, 0, step->elapsed_ms) ||
+           is_within(step->wall_ms - time_ms, 0, step->elapsed_ms);
+}
+
+static int ask_file(const struct archive *a, struct archive_entry e, int64_t time_ms, struct candidates *c,
+                    struct err *reterr)
+{
+    const struct archive_reading step = step_of(a, &e);
+    if (!may_have_shown(&e, &step, time_ms))
+        return 0;
+
+    if (archive_reading_went_back(&step)) {
+        candidate_add(c, e.after);
+        candidate_add(c, e.last);
+        c->has_undated = true;
+        return 0;
+    }
+
+    struct search s = {.to_ms = time_ms};
+    e.fork = 0;
+    const int rv = search_file(a, e, e.after, &s, reterr);
+    candidate_add(c, s.found != 0 ? s.found - 1 : e.last);
+    return rv;
+}
+
+/* The masters' clocks differ a little, so their files may disagree about the changes around that time. */
+static bool candidates_agree(const struct archive *a, const struct candidates *c, int64_t time_ms)
+{
+    struct search s = {{c->lowest, c->highest, see_time, .omits_values = true},
+                       .from_ms = c->has_undated ? INT64_MAX : time_ms - CLOCK_TOLERANCE_MS,
+                       .to_ms = time_ms + CLOCK_TOLERANCE_MS};
+    struct archive branch = {.key = a->key};
+    archive_index_branch(&a->index, c->lowest, &branch.index);
+    const int rv = archive_scan(&branch, &s.scan, NULL);
+    archive_index_release(&branch.index);
+    return rv == 0 && s.found == 0 && s.scan.position == c->highest;
+}
+
+static int refuse_candidates(const struct candidates *c, struct err *reterr)
+{
+    struct buf list = {0};
+    for (size_t i = 0; i < c->count; i++)
+        buf_printf(&list, "%s%" PRId64, i > 0 ? ", " : "", c->shown[i]);
+
+    const int rv = err_set(reterr, ERR_CONFLICT,
+                           "that time is ambiguous, because a clock has jumped or the masters' clocks differ: give a "
+                           "revision instead. The candidates are %s",
+                           list.data);
+    buf_release(&list);
+    return rv;
+}
+
+/* --- a time that no file has --- */
+
+static int refuse_time(int code, const char *text, int64_t time_ms, struct err *reterr)
+{
+    char when[TIME_TEXT_MAX];
+    time_format(time_ms * 1000, 0, when);
+    return err_set(reterr, code, "%s %s", text, when);
+}
+
+/* The last file of the history before the first one that reaches the time; NULL: there is none. */
+static const struct archive_entry *file_before(const struct archive_index *x, int64_t time_ms)
+{
+    size_t i = 0;
+    while (i < x->count && x->entries[i].end_ms < time_ms)
+        i++;
+    return i == 0 ? NULL : &x->entries[i - 1];
+}
+
+static int between_files(const struct archive *a, int64_t time_ms, int64_t *ret, struct err *reterr)
+{
+    const struct archive_entry *newest = archive_index_newest(&a->index), *e = file_before(&a->index, time_ms);
+    if (newest == NULL)
+        return err_set(reterr, ERR_FUTURE_REVISION, "%s has no files of an archive", a->index.directory);
+    if (time_ms > newest->end_ms)
+        return refuse_time(ERR_FUTURE_REVISION, "the archive ends at", newest->end_ms, reterr);
+    if (e == NULL)
+        return refuse_time(ERR_COMPACTED, "the archive begins only at", a->index.entries[0].begin_ms, reterr);
+
+    const struct archive_entry *next = e + 1;
+    if (next->after > e->last)
+        return refuse_time(ERR_COMPACTED, "that time is in a gap of the archive, which begins at", e->end_ms, reterr);
+    if (step_of(a, next).from_ms != 0)
+        return refuse_time(ERR_COMPACTED, "the clock has jumped over that time, from", e->end_ms, reterr);
+    *ret = e->last;
+    return 0;
+}
+
+/* --- entry points --- */
+
+int archive_revision_at(const struct archive *a, int64_t time_ms, int64_t *ret, struct err *reterr)
+{
+    struct candidates c = {0};
+    for (size_t i = 0; i < a->index.total; i++) {
+        const int rv = a->index.entries[i].is_related ? ask_file(a, a->index.entries[i], time_ms, &c, reterr) : 0;
+        if (rv != 0)
+            return rv;
+    }
+
+    if (c.count == 0)
+        return between_files(a, time_ms, ret, reterr);
+    if (c.count > 1 && !candidates_agree(a, &c, time_ms))
+        return refuse_candidates(&c, reterr);
+    *ret = c.lowest;
+    return 0;
+}
+
+/* A reader that selects changes by their times would miss these. */
+static int refuse_backdated(const struct archive *a, int64_t after, int64_t time_ms, struct err *reterr)
+{
+    struct search s = {.from_ms = time_ms - CLOCK_TOLERANCE_MS, .to_ms = INT64_MAX, .wants_deliberate = true};
+    for (size_t i = 0; s.found == 0 && i < a->index.count; i++) {
+        const struct archive_entry *e = &a->index.entries[i];
+        if (e->last > after && (e->begin_ms < time_ms || e->begin_ms == e->end_ms))
+            (void)search_file(a, *e, MAX(after, e->after), &s, NULL); /* the caller's scan reports damage */
+    }
+    if (s.found == 0)
+        return 0;
+
+    return err_set(reterr, ERR_CONFLICT,
+                   "that time is ambiguous, because the clock was set back afterwards: give a revision instead. It "
+                   "was reached at revision %" PRId64 ", and the change at revision %" PRId64 " has an earlier time",
+                   after, s.found);
+}
+
+int archive_revision_since(const struct archive *a, int64_t time_ms, int64_t *ret, struct err *reterr)
+{
+    struct err why;
+    int64_t after = 0;
+    int rv = archive_revision_at(a, time_ms - 1, &after, &why);
+    if (rv == ERR_CONFLICT)
+        return err_set(reterr, rv, "%s", why.message);
+
+    const struct archive_entry *before =
+        rv == ERR_FUTURE_REVISION ? archive_index_newest(&a->index) : file_before(&a->index, time_ms);
+    if (rv != 0 && before != NULL)
+        after = before->last;
+
+    rv = time_ms > 0 ? refuse_backdated(a, after, time_ms, reterr) : 0;
+    if (rv == 0)
+        *ret = after;
+    return rv;
+}
+
+/* A later base that this cluster's key opens, although no record connects it to the history. */
+static const struct archive_entry *find_successor(const struct archive *a, const struct archive_entry *newest)
+{
+    const struct archive_entry *found = NULL;
+    struct json_doc *d = json_doc_new();
+    struct json *unused;
+    for (size_t i = a->index.count; found == NULL && i < a->index.total; i++) {
+        const struct archive_entry *e = &a->index.entries[i];
+        const bool is_restored = e->last >= TIMELINE_STEP || archive_timeline_of(&a->index, e->cluster) != NULL;
+        if (e->is_base && !e->is_related && !e->is_replaced && is_restored && e->end_ms > newest->end_ms &&
+            archive_file_head(&a->index, e, &a->key, d, &unused, NULL) == 0)
+            found = e;
+    }
+    json_doc_free(d);
+    return found;
+}
+
+int archive_latest(const struct archive *a, const char *backup_cluster, int64_t backup_revision,
+                   const struct archive_entry **ret, struct err *reterr)
+{
+    const struct archive_entry *newest = archive_index_newest(&a->index);
+    ASSERT(newest != NULL);
+
+    const struct archive_entry *successor = find_successor(a, newest);
+    if (successor != NULL)
+        return err_set(reterr, ERR_CONFLICT,
+                       "latest is ambiguous: the archive has later files of the cluster %s, and no record of its "
+                       "origin. Use a backup of that cluster, or the revision %" PRId64 " of this one",
+                       successor->cluster, newest->last);
+
+    const struct archive_timeline *t = archive_timeline_of(&a->index, backup_cluster);
+    if (backup_revision > newest->last && t != NULL && t->parent[0] == '\0')
+        return err_set(reterr, ERR_CONFLICT,
+                       "latest is ambiguous: the store's data was replaced, and the backup may be from before that. "
+                       "Give the revision %" PRId64 " for the archive's end, or omit --at for the backup",
+                       newest->last);
+
+    *ret = backup_revision > newest->last ? NULL : newest;
+    return 0;
+}
+
+void archive_steps_print(const struct archive *a, const char *indent, struct buf *out)
+{
+    size_t first = a->index.count;
+    for (size_t count = 0; first > 0 && count < STEPS_SHOWN;)
+        count += step_of(a, &a->index.entries[--first]).from_ms != 0;
+
+    for (size_t i = first; i < a->index.count; i++) {
+        const struct archive_entry *e = &a->index.entries[i];
+        const struct archive_reading step = step_of(a, e);
+        if (step.from_ms == 0)
+            continue;
+
+        char from[TIME_TEXT_MAX], to[TIME_TEXT_MAX];
+        time_format(step.from_ms * 1000, 0, from);
+        time_format(step.wall_ms * 1000, 0, to);
+        buf_printf(out, "%sthe clock jumped %s: it showed %s at revision %" PRId64 ", and %s at %" PRId64 "\n", indent,
+                   archive_reading_went_back(&step) ? "back" : "ahead", from, e->after, to, e->last);
+    }
+}
