@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "common/process/moment.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <time.h>
 
@@ -11,6 +12,27 @@
 
 #define TEXT_BYTES_MAX 64
 #define SKEW_MS 5000 /* a time that was copied from another host may be ahead of this clock */
+
+/* "2 hours 10min" becomes "2h10m". */
+static void shorten_units(const char *text, char ret[TEXT_BYTES_MAX + 1])
+{
+    static const char *const units[] = {"seconds", "second", "secs", "sec", "minutes", "minute", "mins",
+                                        "min",     "hours",  "hour", "hrs", "hr",      "days",   "day"};
+    size_t size = 0;
+    while (*text != '\0') {
+        size_t length = 1;
+        for (size_t i = 0; length == 1 && i < ARRAY_LEN(units); i++)
+            if (slice_has_prefix(slice_str(text), slice_str(units[i])))
+                length = strlen(units[i]);
+
+        const bool is_beside_unit =
+            isalpha((unsigned char)text[1]) || (size > 0 && isalpha((unsigned char)ret[size - 1]));
+        if (*text != ' ' || !is_beside_unit)
+            ret[size++] = *text;
+        text += length;
+    }
+    ret[size] = '\0';
+}
 
 static bool parse_ago(struct slice text, int64_t now_ms, struct moment *ret)
 {
@@ -27,44 +49,52 @@ static bool parse_ago(struct slice text, int64_t now_ms, struct moment *ret)
 }
 
 /* mktime would turn 30 February into 2 March. */
-static bool local_ms(struct tm parts, int64_t *ret_ms)
+static bool calendar_ms(struct tm parts, bool is_utc, int64_t *ret_ms)
 {
     const struct tm asked = parts;
     parts.tm_isdst = -1;
-    *ret_ms = (int64_t)mktime(&parts) * 1000;
+    *ret_ms = (int64_t)(is_utc ? timegm(&parts) : mktime(&parts)) * 1000;
     return *ret_ms >= 0 && parts.tm_mday == asked.tm_mday && parts.tm_hour == asked.tm_hour;
 }
 
-static bool parse_local(const char *text, int64_t now_ms, int64_t *ret_ms)
+static bool parse_calendar(const char *text, int64_t now_ms, int64_t *ret_ms)
 {
     static const char *const forms[] = {"%H:%M",          "%H:%M:%S",          "%Y-%m-%d",         "%Y-%m-%d %H:%M",
                                         "%Y-%m-%dT%H:%M", "%Y-%m-%d %H:%M:%S", "%Y-%m-%dT%H:%M:%S"};
     const time_t now_s = now_ms / 1000;
+    const char *zone = slice_has_suffix(slice_str(text), SLICE(" UTC")) ? " UTC" : "";
+    const bool is_utc = zone[0] != '\0';
     for (size_t i = 0; i < ARRAY_LEN(forms); i++) {
         struct tm parts;
-        (void)localtime_r(&now_s, &parts);
+        (void)(is_utc ? gmtime_r : localtime_r)(&now_s, &parts);
         parts.tm_hour = parts.tm_min = parts.tm_sec = 0;
         const char *end = strptime(text, forms[i], &parts);
-        if (end == NULL || *end != '\0')
+        if (end == NULL || strcmp(end, zone) != 0)
             continue;
-        const bool exists = local_ms(parts, ret_ms), has_date = forms[i][1] == 'Y';
+        const bool exists = calendar_ms(parts, is_utc, ret_ms), has_date = forms[i][1] == 'Y';
         if (has_date || (exists && *ret_ms <= now_ms))
             return exists;
         parts.tm_mday--;
         (void)timegm(&parts); /* only to carry into the month */
-        return local_ms(parts, ret_ms);
+        return calendar_ms(parts, is_utc, ret_ms);
     }
     return false;
 }
 
 static bool parse_time(struct slice text, int64_t now_ms, struct moment *ret)
 {
-    char own[TEXT_BYTES_MAX + 1];
+    char own[TEXT_BYTES_MAX + 1], age[TEXT_BYTES_MAX + 1];
     int64_t us;
     if (text.size == 0 || text.size > TEXT_BYTES_MAX)
         return false;
     (void)snprintf(own, sizeof own, "%.*s", SLICE_ARGS(text));
-    if (parse_ago(text, now_ms, ret) || parse_local(own, now_ms, &ret->time_ms))
+    if (own[0] == '@') {
+        ret->time_ms = decimal_parse(slice_from(text, 1), INT64_MAX / 1000000) * 1000;
+        return ret->time_ms > 0;
+    }
+
+    shorten_units(own, age);
+    if (parse_ago(slice_str(age), now_ms, ret) || parse_calendar(own, now_ms, &ret->time_ms))
         return true;
     if (text.size > strlen("2026-03-01") && own[strlen("2026-03-01")] == ' ') /* as `date --rfc-3339` prints it */
         own[strlen("2026-03-01")] = 'T';

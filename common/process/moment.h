@@ -14,7 +14,8 @@ struct moment {
     int64_t age_ms; /* 0: it was not given as a duration */
 };
 
-/* A number is a revision. A duration, optionally followed by "ago", counts back from `now_ms`. A time of day is its last
+/* A number is a revision, and after "@" a Unix time.
+ * A duration, optionally followed by "ago", counts back from `now_ms`. A time of day is its last
  * occurrence. Times without a zone are local. ERR_BAD_REQUEST: the text is none of these, or it is in the future. */
 int moment_parse(const char *text, int64_t now_ms, struct moment *ret, struct err *reterr);
 /* "2026-03-01 14:05:00 CET (2026-03-01T13:05:00Z)". Returns `ret`. */
