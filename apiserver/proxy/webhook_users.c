@@ -12,7 +12,7 @@
 #define BUNDLES_MAX 256 /* for one user; a full cache is emptied */
 
 struct webhook_user {
-    struct endpoint_user credentials;
+    struct kubeconfig_user credentials;
     struct map by_bundle; /* a caBundle → struct tls with the user's certificate; calls with one share connections */
 };
 
@@ -25,7 +25,7 @@ static void user_free(struct webhook_user *user)
 {
     if (user == NULL)
         return;
-    endpoint_user_release(&user->credentials);
+    kubeconfig_user_release(&user->credentials);
     MAP_RELEASE_WITH(&user->by_bundle, tls_unref);
     mem_free(user);
 }
@@ -43,7 +43,7 @@ static int take_user(struct webhook_users *u, const struct json *entry, const ch
     if (name.size == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "name: Required value");
     struct webhook_user *user = NEW(struct webhook_user);
-    const struct endpoint_user *own = &user->credentials;
+    const struct kubeconfig_user *own = &user->credentials;
     struct tls *checked = NULL;
     user_free(map_put(&u->by_name, name, user));
     int code = endpoint_user_take(&user->credentials, json_get(entry, "user"), file, reterr);
@@ -104,7 +104,7 @@ static struct webhook_user *find(const struct webhook_users *u, const char *url)
     return user != NULL ? user : u->current;
 }
 
-static int tls_make(const struct endpoint_user *own, struct slice bundle, struct tls **ret, struct err *reterr)
+static int tls_make(const struct kubeconfig_user *own, struct slice bundle, struct tls **ret, struct err *reterr)
 {
     /* The bundle is tried alone first: with a key, tls_new would wait for the files to change after any error. */
     struct tls *alone = NULL;

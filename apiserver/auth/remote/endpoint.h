@@ -6,24 +6,15 @@
 #include "common/base.h"
 #include "common/env/http_client.h"
 #include "common/err.h"
+#include "common/kube/kubeconfig.h"
 
-struct json;
 struct tls;
-
-/* One of a kubeconfig's users. Zero-initialised is none. */
-struct endpoint_user {
-    char *authorization; /* a header's value; NULL: none */
-    struct endpoint_pem {
-        char *path;     /* NULL: none */
-        bool in_memory; /* the kubeconfig has the content itself */
-    } certificate, key;
-};
 
 struct endpoint {
     char *url;
     struct tls *tls; /* NULL: plain HTTP, or https with the system's CAs */
     bool unverified; /* the server's certificate is not verified */
-    struct endpoint_user user;
+    struct kubeconfig_user user;
 };
 
 /* Reads the current context of the file. ERR_BAD_REQUEST names a missing or unsupported setting; also the errors of
@@ -37,7 +28,6 @@ struct http_call endpoint_post(const struct endpoint *e, struct http_header head
                                struct slice body);
 
 /* `user` is from the kubeconfig `file`, and may be NULL. The caller releases `u`, also after an error. */
-int endpoint_user_take(struct endpoint_user *u, struct json *user, const char *file, struct err *reterr);
-void endpoint_user_release(struct endpoint_user *u);
+int endpoint_user_take(struct kubeconfig_user *u, struct json *user, const char *file, struct err *reterr);
 
 #endif
