@@ -3,14 +3,19 @@
  *   job: read the files ──they have later revisions──▶ judge ──▶ respond
  *            └──they have none──▶ read the store's history ──┘  └─▶ read a namespace's creation ──▶ judge
  *
+ * With `at`, it serves one collection at that revision instead: from the store, or from the files if that has compacted it.
+ *
  * The caller sees what /keelson.io/v1/changes would show of the past: nothing without the verb list, and nothing from
- * before the creation of the namespace that grants it. Other changes are left out. */
+ * before the creation of the namespace that grants it. Other changes are left out. A request that can show
+ * nothing reads nothing. */
 #include "common/base.h"
 #include "apiserver/explain/archive.h"
 
 #include <inttypes.h>
 
 #include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/authz/modes.h"
+#include "apiserver/auth/authz/rbac.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/explain/archive_query.h"
 #include "apiserver/request/request.h"
@@ -19,6 +24,7 @@
 #include "common/kube/query.h"
 
 #define SELECTORS_MAX 200
+#define STATE_KEYS_MAX 100        /* from the store, for one page */
 #define TAIL_REVISIONS_MAX 100000 /* for one page */
 
 enum access { ACCESS_UNKNOWN, ACCESS_NONE, ACCESS_NAMESPACE, ACCESS_EVERYWHERE };
@@ -71,6 +77,50 @@ static bool is_visible(struct archive_query *q, const struct archive_item *item)
     return access == ACCESS_EVERYWHERE ||
            (access == ACCESS_NAMESPACE &&
             item->change.kv.mod_revision > *(const int64_t *)map_get(&q->created, item->key.namespace));
+}
+
+/* `text` has been checked. */
+static struct object_key selector_parse(struct slice text)
+{
+    struct object_key k = {.group = slice_cut(&text, '/')};
+    k.resource = slice_cut(&text, '/');
+    k.namespace = slice_cut(&text, '/');
+    k.name = text;
+    return k;
+}
+
+static bool is_one_collection(const struct object_key *k)
+{
+    return !slice_is(k->group, "*") && !slice_is(k->resource, "*") && !slice_is(k->namespace, "*");
+}
+
+/* No other source of permissions than RBAC's objects can be searched. */
+static bool may_list_anything(const struct api_request *r)
+{
+    const struct authorizer *z = r->api->authorizer;
+    if (modes_have(&z->modes, "Webhook"))
+        return true;
+
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
+        if (authorizer_may_read(z, &r->user, "list", *k, SLICE(""), SLICE("")))
+            return true;
+    return modes_have(&z->modes, "RBAC") && rbac_may_grant(z->rbac, &r->user, SLICE("list"));
+}
+
+static bool may_see_changes(struct archive_query *q)
+{
+    struct slice rest = buf_slice(&q->selectors);
+    if (rest.size == 0)
+        return may_list_anything(q->request);
+
+    while (rest.size > 0) {
+        const struct object_key k = selector_parse(slice_cut(&rest, ','));
+        if (!is_one_collection(&k))
+            return may_list_anything(q->request);
+        if (access_to(q, &k) != ACCESS_NONE)
+            return true;
+    }
+    return false;
 }
 
 /* --- the response --- */
@@ -135,6 +185,17 @@ static void print_item(struct archive_query *q, const struct archive_item *item,
     buf_append_char(out, '}');
 }
 
+static void print_version(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+{
+    const struct slice object = readable(q, item, item->change.kv.value, ret_waits);
+    buf_printf(out, "{\"revision\":%" PRId64, item->change.kv.mod_revision);
+    print_text("name", item->key.name, out);
+    if (object.size > 0)
+        buf_printf(out, ",\"object\":%.*s}", SLICE_ARGS(object));
+    else
+        buf_append_str(out, ",\"unreadable\":true}");
+}
+
 static void respond(struct archive_query *q)
 {
     struct buf out = {0};
@@ -147,17 +208,18 @@ static void respond(struct archive_query *q)
         if (!is_visible(q, &q->items[i]))
             continue;
         buf_append_str(&out, shown++ > 0 ? "," : "");
-        print_item(q, &q->items[i], &out, &waits);
+        (q->at > 0 ? print_version : print_item)(q, &q->items[i], &out, &waits);
     }
-    buf_append_str(&out, "]}\n");
+    buf_append_char(&out, ']');
+    if (q->at > 0)
+        print_text("next", q->next, &out);
+    buf_append_str(&out, "}\n");
     if (waits)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
     else
         request_answer(q->request, 200, "application/json", buf_slice(&out));
     buf_release(&out);
 }
-
-static void judge(struct archive_query *q);
 
 /* An earlier namespace of the same name may have belonged to another tenant. */
 static void on_namespace(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -168,8 +230,21 @@ static void on_namespace(struct api_request *r, struct store_call *call, int sta
         return;
     }
     const int64_t created = call->range.kv_count == 0 ? INT64_MAX : call->range.kvs[0].create_revision;
-    (void)map_put(&q->created, q->items[q->judged].key.namespace, arena_dup(&q->memory, &created, sizeof created));
-    judge(q);
+    (void)map_put(&q->created, q->awaited, arena_dup(&q->memory, &created, sizeof created));
+    q->resume(q);
+}
+
+static void read_creation(struct archive_query *q, struct slice namespace, void (*resume)(struct archive_query *q))
+{
+    struct api_request *r = q->request;
+    struct buf key = {0};
+    store_key(&kind_namespace, SLICE(""), namespace, &key);
+    q->awaited = namespace;
+    q->resume = resume;
+
+    const struct kv_range range = {.span.key = buf_slice(&key), .keys_only = true};
+    store_range(r->api->store, &request_op(r, on_namespace)->call, &range, STORE_TIMEOUT_MS);
+    buf_release(&key);
 }
 
 static void judge(struct archive_query *q)
@@ -182,11 +257,7 @@ static void judge(struct archive_query *q)
             return;
         if (access != ACCESS_NAMESPACE || map_get(&q->created, k->namespace) != NULL)
             continue;
-        struct buf key = {0};
-        store_key(&kind_namespace, SLICE(""), k->namespace, &key);
-        const struct kv_range range = {.span.key = buf_slice(&key), .keys_only = true};
-        store_range(r->api->store, &request_op(r, on_namespace)->call, &range, STORE_TIMEOUT_MS);
-        buf_release(&key);
+        read_creation(q, k->namespace, judge);
         return;
     }
     respond(q);
@@ -230,6 +301,20 @@ static void read_files(struct api_request *r, void *data)
     archive_query_read_files(data);
 }
 
+static void read_history(struct archive_query *q)
+{
+    struct api_request *r = q->request;
+    q->tail = (struct store_tail){r->api->env,
+                                  r->api->store,
+                                  q->position,
+                                  {.now_ms = q->time_ms},
+                                  .on_revision = on_revision,
+                                  .on_gap = on_compacted,
+                                  .done = on_tail};
+    r->ops++; /* keeps the request alive */
+    store_tail_start(&q->tail);
+}
+
 static void on_files(struct api_request *r, void *data)
 {
     struct archive_query *q = data;
@@ -238,15 +323,97 @@ static void on_files(struct api_request *r, void *data)
     } else if (q->position > q->after) {
         judge(q);
     } else {
-        q->tail = (struct store_tail){r->api->env,
-                                      r->api->store,
-                                      q->position,
-                                      {.now_ms = q->time_ms},
-                                      .on_revision = on_revision,
-                                      .on_gap = on_compacted,
-                                      .done = on_tail};
-        r->ops++; /* keeps the request alive */
-        store_tail_start(&q->tail);
+        read_history(q);
+    }
+}
+
+/* --- a state --- */
+
+static void judge_state(struct archive_query *q)
+{
+    q->position = q->at;
+    q->is_last = q->next.size == 0;
+    judge(q);
+}
+
+static void read_archived_state(UNUSED struct api_request *r, void *query) { archive_query_read_state(query); }
+
+static void on_archived_state(struct api_request *r, void *query)
+{
+    struct archive_query *q = query;
+    if (q->failure.code != 0)
+        request_fail_with(r, ERR_EXPIRED, "the store has compacted that revision, and %s", q->failure.message);
+    else
+        judge_state(q);
+}
+
+static void on_stored_state(struct api_request *r, struct store_call *call, int status, const struct err *why)
+{
+    static const struct job_ops ops = {.run = read_archived_state, .done = on_archived_state};
+    if (status == ERR_COMPACTED) {
+        request_lend(r, &ops, r->archive, JOB_WEIGHT_SLOW);
+    } else if (status != 0) {
+        request_fail_store(r, status, why);
+    } else {
+        archive_query_take_versions(r->archive, call->range.kvs, call->range.kv_count, call->range.more, SLICE(""));
+        judge_state(r->archive);
+    }
+}
+
+/* A state of the namespace's earlier tenant is refused whole, because even `next` would show a name. */
+static void authorize_state(struct archive_query *q)
+{
+    struct api_request *r = q->request;
+    const struct object_key k = selector_parse(buf_slice(&q->selectors));
+    const enum access access = access_to(q, &k);
+    const int64_t *created = map_get(&q->created, k.namespace);
+    if (access != ACCESS_EVERYWHERE && request_decides_again(r))
+        return;
+
+    if (access == ACCESS_NAMESPACE && created == NULL) {
+        read_creation(q, k.namespace, authorize_state);
+    } else if (access == ACCESS_NONE || (access == ACCESS_NAMESPACE && *created > q->at)) {
+        request_fail_with(r, ERR_FORBIDDEN, "you may not list these objects at that revision");
+    } else {
+        const struct kv_range range = {.span = q->span, .limit = STATE_KEYS_MAX, .revision = q->at};
+        store_range(r->api->store, &request_op(r, on_stored_state)->call, &range, STORE_TIMEOUT_MS);
+    }
+}
+
+/* --- the request --- */
+
+static int parse_state(struct api_request *r, struct archive_query *q)
+{
+    const int code = request_query_int(r, "at", 0, &q->at);
+    if (code != 0 || q->at == 0)
+        return code;
+
+    const struct slice text = buf_slice(&q->selectors);
+    const struct object_key k = selector_parse(text);
+    if (q->at < 0 || slice_find(text, '\0') < text.size || !is_one_collection(&k) || !slice_is(k.name, "*") ||
+        !archive_query_has_collection(&k))
+        return failure_set(&r->failure, ERR_BAD_REQUEST,
+                           "at must be a revision, with select=GROUP/RESOURCE/NAMESPACE/*");
+
+    struct buf from = {0};
+    (void)request_query(r, "from", &from); /* absent is empty */
+    archive_query_set_span(q, &k, buf_slice(&from));
+    buf_release(&from);
+    return 0;
+}
+
+static void authorize_changes(struct archive_query *q)
+{
+    static const struct job_ops ops = {.run = read_files, .done = on_files};
+    const bool may_see = may_see_changes(q);
+    if (request_decides_again(q->request))
+        return;
+
+    if (may_see) {
+        request_lend(q->request, &ops, q, JOB_WEIGHT_SLOW);
+    } else {
+        q->position = INT64_MAX / 2; /* the page is empty, and ends at the store's revision */
+        read_history(q);
     }
 }
 
@@ -280,7 +447,6 @@ static int parse_query(struct api_request *r, struct archive_query *q)
 
 bool archive_changes_serve(struct api_request *r)
 {
-    static const struct job_ops ops = {.run = read_files, .done = on_files};
     if (r->route.verb != ROUTE_GET || !slice_is(r->x->request.path, ARCHIVE_CHANGES_PATH))
         return false;
     struct archive_query *q = r->archive = NEW(struct archive_query);
@@ -289,9 +455,11 @@ bool archive_changes_serve(struct api_request *r)
     store_client_print_cluster(r->api->store, &q->cluster);
     if (q->directory == NULL)
         request_fail_with(r, ERR_NOT_FOUND, "this API server records no changes, because it has no --archive-dir");
-    else if (parse_query(r, q) != 0)
+    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0)
         request_fail(r);
+    else if (q->at > 0)
+        authorize_state(q);
     else
-        request_lend(r, &ops, q, JOB_WEIGHT_SLOW);
+        authorize_changes(q);
     return true;
 }

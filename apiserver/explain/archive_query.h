@@ -1,5 +1,5 @@
 /* One page of the archive's changes while it is made. Private to archive_changes.c, which serves it, and
- * archive_select.c, which fills it. */
+ * archive_select.c and archive_state.c, which fill it. */
 #ifndef APISERVER_EXPLAIN_ARCHIVE_QUERY_H
 #define APISERVER_EXPLAIN_ARCHIVE_QUERY_H
 
@@ -29,6 +29,10 @@ struct archive_query {
     int64_t after, since_ms;    /* `after` -1: the page begins at `since_ms` */
     bool wants_objects, wants_deliberate;
 
+    int64_t at;          /* the page has the state at this revision instead of changes; 0: it has changes */
+    struct kv_span span; /* the keys of that state */
+    struct slice next;   /* the name after which its next page begins; empty: there is none */
+
     struct archive_scan scan;
     struct store_tail tail;
     int64_t position; /* the last revision on the page */
@@ -44,6 +48,9 @@ struct archive_query {
     struct map access;  /* "GROUP/RESOURCE/NAMESPACE" → enum access */
     struct map created; /* namespace → its create revision, in `memory` */
     size_t judged;      /* items whose entries in these two exist */
+
+    struct slice awaited; /* the namespace whose creation is being read */
+    void (*resume)(struct archive_query *q);
 };
 
 /* Adds the change to the page if the query selects it. False: the page is full. On any thread. */
@@ -51,5 +58,15 @@ bool archive_query_take(struct archive_query *q, const struct change *c, struct 
 void archive_query_note_gap(struct archive_query *q, int64_t after, int64_t last, const char *why);
 /* Fills the page from the archive's files. It blocks. */
 void archive_query_read_files(struct archive_query *q);
+/* Adds the change if its key is selected. */
+void archive_query_add(struct archive_query *q, const struct change *c, struct slice head);
+int archive_query_read_key(const struct archive_query *q, struct archive *a, struct err *reterr);
+
+bool archive_query_has_collection(const struct object_key *k); /* its keys cannot be those of another resource */
+/* The same for a state. The page begins after the name `from`. */
+void archive_query_set_span(struct archive_query *q, const struct object_key *collection, struct slice from);
+void archive_query_take_versions(struct archive_query *q, const struct kv *sorted, size_t count, bool has_more,
+                                 struct slice head);
+void archive_query_read_state(struct archive_query *q);
 
 #endif

@@ -64,14 +64,16 @@ static bool key_is_selected(struct slice selectors, const struct object_key *k)
 
 static bool is_selected(const struct archive_query *q, const struct change *c)
 {
-    struct object_key key;
     return (c->author.is_deliberate || (c->is_delete && !q->wants_deliberate)) && c->author.time_ms >= q->since_ms &&
-           (q->user.size == 0 || slice_equal(buf_slice(&q->user), c->author.user)) && key_parse(c->kv.key, &key) &&
-           key_is_selected(buf_slice(&q->selectors), &key);
+           (q->user.size == 0 || slice_equal(buf_slice(&q->user), c->author.user));
 }
 
-static void add_item(struct archive_query *q, const struct change *c, struct slice head)
+void archive_query_add(struct archive_query *q, const struct change *c, struct slice head)
 {
+    struct object_key key;
+    if (!key_parse(c->kv.key, &key) || !key_is_selected(buf_slice(&q->selectors), &key))
+        return;
+
     ARRAY_GROW(q->items, q->count, q->capacity, 16);
     struct archive_item *item = &q->items[q->count++];
     const bool shares_head = q->count > 1 && slice_equal(item[-1].head, head);
@@ -89,7 +91,7 @@ static void add_item(struct archive_query *q, const struct change *c, struct sli
 bool archive_query_take(struct archive_query *q, const struct change *c, struct slice head)
 {
     if (is_selected(q, c))
-        add_item(q, c, head);
+        archive_query_add(q, c, head);
     q->seen_bytes += c->kv.key.size + c->kv.value.size + c->previous.size;
     return q->count < ITEMS_MAX && q->bytes < ITEM_BYTES_MAX && q->seen_bytes < SEEN_BYTES_MAX;
 }
@@ -105,6 +107,13 @@ void archive_query_note_gap(struct archive_query *q, int64_t after, int64_t last
 }
 
 /* --- files --- */
+
+int archive_query_read_key(const struct archive_query *q, struct archive *a, struct err *reterr)
+{
+    if (q->key_file == NULL)
+        return err_set(reterr, ERR_INTERNAL, "the API server has no --archive-key-file");
+    return sealed_key_read(q->key_file, a->key.bytes, reterr);
+}
 
 static bool on_change(struct archive_scan *s, const struct change *c, struct slice head)
 {
@@ -137,8 +146,7 @@ void archive_query_read_files(struct archive_query *q)
     q->position = q->after = q->after >= 0 ? q->after : first != NULL ? first->after : 0;
     q->time_ms = newest != NULL && newest->last == q->after ? newest->end_ms : 0;
     if (rv == 0 && newest != NULL && newest->last > q->after) {
-        rv = q->key_file == NULL ? err_set(&why, ERR_INTERNAL, "the API server has no --archive-key-file")
-                                 : sealed_key_read(q->key_file, a.key.bytes, &why);
+        rv = archive_query_read_key(q, &a, &why);
         q->scan = (struct archive_scan){q->after, page_end(&a.index, q->after), on_change, on_gap};
         if (rv == 0)
             rv = archive_scan(&a, &q->scan, &why);

@@ -292,6 +292,38 @@ bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *
     return false;
 }
 
+static bool grants_verb(struct rbac *r, const struct user *u, struct slice namespace, struct slice verb)
+{
+    struct user_bindings b = bindings_of(r, u, namespace);
+    if (namespace.size > 0)
+        b.at = b.cluster.count;
+
+    while (bindings_next(&b))
+        for (struct json_iterator i = json_iterate(role_of(r, &b.binding).rules); json_next(&i);)
+            if (list_allows(json_get(i.value, "verbs"), verb))
+                return true;
+    return false;
+}
+
+bool rbac_may_grant(struct rbac *r, const struct user *u, struct slice verb)
+{
+    const size_t bindings_max = 1000; /* in one event-loop iteration */
+    struct cache_page page;
+    if (!watch_cache_select(r->role_bindings.cache, &(struct selection){0}, SLICE(""), bindings_max, &page))
+        return true;
+
+    bool may = page.next != NULL || grants_verb(r, u, SLICE(""), verb);
+    for (size_t i = 0; !may && i < page.count; i++)
+        if (i == 0 || !slice_equal(page.objects[i]->namespace, page.objects[i - 1]->namespace))
+            may = grants_verb(r, u, page.objects[i]->namespace, verb);
+    cache_page_release(&page);
+
+    rest_on_absence(r, u->basis, SLICE(""));
+    basis_range(u->basis, r->role_bindings.cache, SLICE(""), BASIS_RANGE);
+    basis_range(u->basis, r->roles.cache, SLICE(""), BASIS_RANGE);
+    return may;
+}
+
 void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *out)
 {
     struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));

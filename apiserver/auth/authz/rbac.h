@@ -21,6 +21,9 @@ void rbac_free(struct rbac *r); /* NULL is fine */
 /* `reason` (may be NULL) gets which binding allows it. */
 bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *a, struct buf *reason);
 
+/* False if no binding in any namespace gives the user this verb. With too many bindings to search, it is true. */
+bool rbac_may_grant(struct rbac *r, const struct user *u, struct slice verb);
+
 bool rbac_rule_allows(const struct json *policy_rule, const struct attributes *a);
 
 /* The roles that bindings of this user name and that are not there: `RBAC: role.rbac.authorization.k8s.io "x" not found`, or nothing. */
