@@ -96,7 +96,7 @@ const struct keelson_verb keelson_verbs[] = {
      "keelson why pod/web-0 -n shop"},
     {"undo", keelson_undo, KEELSON_UNDO_USAGE,
      "undo the last change of an object, the deletion of a namespace, or all changes in a span of time; it prints its "
-     "plan and asks, and exits with 3 if conflicts remain",
+     "plan and asks, and exits with 3 if differences remain",
      "keelson undo namespace/shop"},
     {"chaos", keelson_chaos, KEELSON_CHAOS_USAGE,
      "break the cluster on purpose: isolate hosts for a while, or run a checked load under faults and write a report; "

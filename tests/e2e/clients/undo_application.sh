@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # On installed hosts, a namespace has examples/postgres.yaml with rows, an Ingress, a Helm release and a custom resource. One
-# keelson undo brings all of it back within a minute, after the namespace is deleted and after the CRD is.
+# keelson undo brings all of it back within a minute, after the namespace is deleted and after the CRD is. The rows also
+# survive an undo that comes too soon, after a new installation, or while a pod holds its claim.
 # check-all: clients
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 programs=$(tools/deps_kube.sh folder)
@@ -8,7 +9,7 @@ programs=$(tools/deps_kube.sh folder)
 hosts=3
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
-must() { out=$(kubectl "$@" 2>&1) || fail "kubectl $*: $out"; }
+. tests/e2e/lib/undo.bash
 helm() { out=$(on 1 timeout 120 "$programs/helm-$1" "${@:2}" -n shop --wait 2>&1) || fail "helm $*: $out"; } # version, arguments
 sql() { kubectl -n shop exec "$1" -- sh -c "PGPASSWORD=change-me psql -h 127.0.0.1 -U postgres -Atc \"$2\""; }
 greeting() { kubectl -n shop get greeting "$1" -o 'jsonpath={.spec.text}'; }
@@ -17,16 +18,38 @@ serves() {
     for pod in db-{0,1,2}; do [ "$(sql "$pod" 'select n from t')" = "$pod" ] || return; done
     on 2 curl -sf -m 1 -H "Host: shop.example" "http://$network.1"
 }
-undo_and_upgrade() { # what to undo, a new text
+undo_and_upgrade() { # what to undo, a new text, flags
     local began=$SECONDS
-    succeeds 1 undo "$1" --yes
+    undoes "$1" "${@:3}"
     echo "$out"
+    undoes "$1" "${@:3}"
+    expect "a second run" "^nothing to undo" "$out"
+    has "$password" .data.password -n shop secret generated
     until_true 60 "the rows and the Ingress are served" serves
     [ $((SECONDS - began)) -le 60 ] || is_sanitized || fail "it took $((SECONDS - began)) s"
     [ "$(greeting own)" = mine ] || fail "the custom resource: $(greeting own 2>&1)"
     helm 3.17.3 upgrade three "$chart" --set "text=$2"
     helm 4.2.0 upgrade four "$chart" --set "text=$2"
     [ "$(greeting three) $(greeting four)" = "$2 $2" ] || fail "the upgrades: $(kubectl -n shop get greetings -o yaml)"
+}
+undo_and_serve() { # arguments of undo
+    undoes -n shop "$@"
+    until_true 90 "the rows are served" serves
+}
+install() {
+    must -n shop apply -f examples/postgres.yaml -f - \
+        <<<'{"apiVersion": "example.com/v1", "kind": "Greeting", "metadata": {"name": "own"}, "spec": {"text": "mine"}}'
+    helm 3.17.3 install three "$chart" --set text=first
+    helm 4.2.0 install four "$chart" --set text=first
+    must -n shop create ingress web --class=keelson --rule='shop.example/*=four:80'
+    must -n shop rollout status statefulset/db --timeout=180s
+
+    # As an operator would, for its custom resource.
+    as operator -n shop create -f - <<END
+---
+{apiVersion: v1, kind: Secret, stringData: {password: p$SRANDOM}, metadata: {name: generated, ownerReferences: [
+  {apiVersion: example.com/v1, kind: Greeting, name: own, uid: $(field .metadata.uid -n shop greeting own)}]}}
+END
 }
 
 chart=$work/chart
@@ -73,11 +96,8 @@ spec:
   versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
 END
 must wait --for=condition=Established crd/greetings.example.com
-must -n shop apply -f examples/postgres.yaml -f - <<<'{"apiVersion": "example.com/v1", "kind": "Greeting", "metadata": {"name": "own"}, "spec": {"text": "mine"}}'
-helm 3.17.3 install three "$chart" --set text=first
-helm 4.2.0 install four "$chart" --set text=first
-must -n shop create ingress web --class=keelson --rule='shop.example/*=four:80'
-must -n shop rollout status statefulset/db --timeout=180s
+install
+password=$(field .data.password -n shop secret generated)
 for pod in db-{0,1,2}; do sql "$pod" "create table t(n text); insert into t values ('$pod')" >/dev/null || fail "rows in $pod"; done
 until_true 30 "it serves" serves
 
@@ -89,3 +109,28 @@ undo_and_upgrade namespace/shop second
 step "the CRD is deleted"
 must delete crd greetings.example.com
 undo_and_upgrade crd/greetings.example.com third
+
+step "the namespace is deleted, and everything is installed again with empty volumes"
+must delete namespace shop --timeout=120s
+must create namespace shop
+install
+newer=$(field .spec.volumeName -n shop pvc data-db-0)
+fails_with 3 '^-/\+ persistentvolumeclaims/data-db-0' namespace/shop --dry-run
+undo_and_upgrade namespace/shop fourth --force
+has Retain .spec.persistentVolumeReclaimPolicy pv "$newer"
+
+step "a StatefulSet that deletes its claims is scaled down, and then deleted; each undo follows at once"
+must -n shop patch statefulset db \
+    -p '{"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete", "whenScaled": "Delete"}}}'
+until_output 20 "it owns its claims" '^db db db$' field '.items[*].metadata.ownerReferences[0].name' -n shop pvc
+must -n shop scale statefulset db --replicas 2
+undo_and_serve statefulset/db
+must -n shop delete statefulset db --wait=false
+undo_and_serve statefulset/db
+
+step "a Secret and a claim in use are deleted"
+began=$(now)
+must -n shop delete secret/db pvc/data-db-1 --wait=false
+fails_with 3 'data-db-1 -n shop: its deletion waits for pods/db-1' -n shop --since "$began" --yes
+stays -n shop secret db
+undo_and_serve --since "$began" --force

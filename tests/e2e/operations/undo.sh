@@ -142,7 +142,8 @@ address=$(field .spec.clusterIP -n shop service web) volume=$(field .spec.volume
 managers=$(field '.metadata.managedFields[*].manager' -n shop service web)
 must delete namespace shop --wait=false
 undoes namespace/shop
-refuse "what the controllers make" "pods/|endpoints|controllerrevisions|kube-root-ca" "$out"
+refuse "what the controllers make" "pods/|endpoints.*/|/kube-root-ca" "$out"
+expect "what is left out" "^left to the controllers: pods db-0$" "$out"
 until_output 60 "the rows are served again" '^rows$' kubectl -n shop exec db-0 -- cat /data/table
 has "$address" .spec.clusterIP -n shop service web
 has "$managers" '.metadata.managedFields[*].manager' -n shop service web
@@ -153,18 +154,23 @@ has "$(field .metadata.uid -n shop widget one)" '.metadata.ownerReferences[0].ui
 step "an interrupted undo is completed by the next one"
 must delete --raw "/api/v1/namespaces/shop/services/web?fieldManager=keelson-undo" # as if the undo had not reached it
 must create service clusterip squatter --clusterip "$address" --tcp 80
-undoes namespace/shop
+fails_with 3 "^DIFFERS: services/web -n shop: its address is taken by services/squatter" namespace/shop --yes
 expect "only the rest" "^1 of 1 written" "$out"
-expect "a taken address" "its address is taken" "$out"
 
 step "the changes of an earlier namespace stay hidden from the users of the new one"
 seen=$(kubectl --kubeconfig "$work/ann" get --raw "/keelson.io/v1/archive/changes?after=$began&select=/configmaps/shop/anns") || fail "changes"
 [ "$(jq '.items | length' <<<"$seen")" = 0 ] || fail "ann sees: $seen"
+state() { kubectl "${@:3}" get --raw "/keelson.io/v1/archive/changes?at=$1&select=$2/shop/*" 2>&1; } # revision, resource
+expect "an earlier state" Forbidden "$(state "$began" /configmaps --kubeconfig "$work/ann")"
+expect "her own state" '"name":"settings"' "$(state "$(revision)" /configmaps --kubeconfig "$work/ann")"
+expect "another resource" Forbidden "$(state "$(revision)" /secrets --kubeconfig "$work/ann")"
+expect "all resources" BadRequest "$(state "$(revision)" '*/*' --kubeconfig "$work/ann")"
 
 step "a deleted CRD comes back with its objects and their dependents"
 must delete crd widgets.example.com
 until_true 30 "the garbage collector" is_gone -n shop configmap owned
 compact
+expect "a state from the files" "$(echo -n second-password | base64)" "$(state "$began" /secrets)"
 undoes crd/widgets.example.com
 has 3 .spec.size -n shop widget one
 has once .data.made -n shop configmap owned
@@ -176,8 +182,7 @@ until_output 20 "the volume follows its class" '^0s$' field '.metadata.annotatio
 must -n shop delete statefulset/db pvc/data-db-0
 until_true 30 "the volume is gone" is_gone pv "$volume"
 refuse_output "its directory" "$volume" find "$work/1/data/node/volumes"
-undoes pvc/data-db-0 -n shop
-expect "the loss is named" "its volume is gone, so it gets a new, empty one" "$out"
+fails_with 3 "^DIFFERS: .* its volume is gone, so it gets a new, empty one" pvc/data-db-0 -n shop --yes
 
 step "status, the metric, and mistakes"
 expect "status" "^  restorable from .* to " "$(host 1 status)"
@@ -187,3 +192,12 @@ fails_with 2 "usage: keelson undo" --user ann
 fails_with 1 'no resource "gadgets"' gadgets/x
 fails_with 1 "shows you no deletion of namespaces/default" namespace/default
 fails_with 1 "in the future" -n shop --since 2999-01-01
+fails_with 1 "until is before --since" -n shop --since 5min --until 10min
+fails_with 1 "For a Unix time, write @1772366400" -n shop --since 1772366400
+
+step "a request that can show nothing reads no file"
+feed() { kubectl --as "$1" get --raw "/keelson.io/v1/archive/changes?after=0&select=${2:-}" 2>&1; } # user, selectors
+# A page from the files ends with them, and so has more.
+expect "a user with a right" '"more":true' "$(feed ann)"
+expect "another resource" '"more":false.*"items":\[\]' "$(feed ann '/secrets/shop/*')"
+expect "a user without rights" '"more":false.*"items":\[\]' "$(feed nobody)"

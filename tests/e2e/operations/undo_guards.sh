@@ -7,43 +7,6 @@ hosts=1
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
 . tests/e2e/lib/undo.bash
-as() { must --as "$1" --as-group system:masters "${@:2}"; }
-now() { date -u +%FT%T.%3NZ; }
-stays() { # arguments of kubectl get
-    local since
-    since=$(field .metadata.deletionTimestamp "$@") && [ -z "$since" ] || fail "$* is deleted: $out"
-}
-owned() { # namespace, kind, name, owner's kind, owner's name, further members
-    echo "---
-{apiVersion: v1, kind: $2, metadata: {namespace: $1, name: $3, ownerReferences: [
-  {apiVersion: v1, kind: $4, name: $5, uid: $(field .metadata.uid -n "$1" "$4" "$5")}]}, ${6:-}}"
-}
-database() { # namespace
-    must create namespace "$1"
-    must -n "$1" create -f - <<'END'
-apiVersion: apps/v1
-kind: StatefulSet
-metadata: {name: db}
-spec:
-  selector: {matchLabels: {app: db}}
-  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete, whenScaled: Delete}
-  template:
-    metadata: {labels: {app: db}}
-    spec:
-      terminationGracePeriodSeconds: 2
-      containers:
-      - {name: c, image: 'keelson/demo:1', command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}
-  volumeClaimTemplates:
-  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
-END
-    until_true 60 "db-0 runs" kubectl -n "$1" exec db-0 -- sh -c 'echo rows >/data/table'
-    first_pod=$(field .metadata.uid -n "$1" pod db-0)
-}
-has_new_pod() { field '.metadata.uid} {.status.phase' -n "$1" pod db-0 | grep -v "$first_pod" | grep Running; }
-has_rows() { # namespace
-    until_true 60 "another db-0 runs" has_new_pod "$1"
-    expect "the data" '^rows$' "$(kubectl -n "$1" exec db-0 -- cat /data/table 2>&1)"
-}
 
 too_soon() {
     database soon

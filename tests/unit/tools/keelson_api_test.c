@@ -27,15 +27,17 @@ static void a_deletion_needs_its_evidence(UNUSED void **state)
     struct json_doc *d = json_doc_new();
     const struct json *judged = parse(d, "{\"metadata\":{\"uid\":\"u\",\"resourceVersion\":\"7\"}}");
     const struct json *only_uid = parse(d, "{\"metadata\":{\"uid\":\"u\"}}");
-    assert_true(json_equal(json_get(delete_options((struct api_deletion){judged, NULL}, d), "preconditions"),
-                           json_get(judged, "metadata")));
-    assert_true(json_equal(json_get(delete_options((struct api_deletion){judged, "reason"}, d), "preconditions"),
-                           json_get(only_uid, "metadata")));
-    assert_non_null(delete_options((struct api_deletion){NULL, "reason"}, d));
+    assert_true(
+        json_equal(json_get(delete_options((struct api_deletion){judged, .exception = NULL}, d), "preconditions"),
+                   json_get(judged, "metadata")));
+    assert_true(
+        json_equal(json_get(delete_options((struct api_deletion){judged, .exception = "reason"}, d), "preconditions"),
+                   json_get(only_uid, "metadata")));
+    assert_non_null(delete_options((struct api_deletion){NULL, .exception = "reason"}, d));
 
     assert_null(delete_options((struct api_deletion){0}, d));
-    assert_null(delete_options((struct api_deletion){only_uid, NULL}, d));
-    assert_null(delete_options((struct api_deletion){json_new_object(d), "reason"}, d));
+    assert_null(delete_options((struct api_deletion){only_uid, .exception = NULL}, d));
+    assert_null(delete_options((struct api_deletion){json_new_object(d), .exception = "reason"}, d));
     json_doc_free(d);
 }
 

@@ -8,12 +8,14 @@
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
 #include "tools/keelson/cluster/api.c"
+#include "tools/keelson/cluster/discovery.c"
 #include "tools/keelson/cluster/secret_refusal.c"
 #include "tools/keelson/cmd/rotate.c"
 #include "tools/keelson/install/network_parts.c"
 #include "tools/keelson/install/node_labels.c"
 #include "tools/keelson/manifests/objects.c"
 #include "tools/keelson/settings/settings.c"
+#include "tools/keelson/undo/requests.c"
 #include "tools/keelson/undo/write.c"
 #include "tools/keelson/upgrade/upgrade.c"
 /* NOLINTEND(bugprone-suspicious-include) */
@@ -21,12 +23,16 @@
 UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_settings_fetch,
          cluster_settings_take_newer, complain, complain_usage, dns_service_print, documents_is_crd, host_output,
          identities_obtain, ingress_objects_publish, install_publish_ca, install_start, member_end, member_start,
-         members_fetch, object_essence, object_is_derived, object_merge_patch, permissions_publish, pki_read,
-         plan_domain, plan_find, plan_processes, plan_ranges, plan_release, plan_routes_only, process_is_old,
-         process_state, reconfigure_host_serves, rotation_ca, rotation_follow, rotation_open, rotation_seal,
-         rotation_step_name, rotation_step_of, rotation_witness_clear, rotation_witness_get, rotation_witness_put,
-         service_drop_addresses, service_drop_node_ports, state_exists, state_read, state_remove, state_write,
-         undo_find_owner, undo_guard, undo_object_print_name, undo_step_is_held);
+         members_fetch, controller_of, object_comparable, object_essence, object_is_managed_by_undo, object_is_same,
+         object_is_unfinished, object_merge_patch, object_reborn, object_role, object_set_owners, object_set_unfinished,
+         resource_admits, resource_is_custom, permissions_publish, pki_read, plan_domain, plan_find, plan_processes,
+         plan_ranges, plan_release, plan_routes_only, process_is_old, process_state, reconfigure_host_serves,
+         rotation_ca, rotation_follow, rotation_open, rotation_seal, rotation_step_name, rotation_step_of,
+         rotation_witness_clear, rotation_witness_get, rotation_witness_put, service_drop_addresses,
+         service_drop_node_ports, state_exists, state_read, state_remove, state_write, undo_check_relations,
+         undo_graph_crd, undo_graph_namespace, undo_graph_object, undo_graph_owner, undo_graph_set_live,
+         undo_has_original_status, undo_hold, undo_is_due, undo_is_present, undo_list_pods, undo_overlay,
+         undo_plan_make, undo_title, undo_uses_claim, volume_is_retained);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
 #define MAP_KEY "/registry/configmaps/default/m"
@@ -42,7 +48,6 @@ static struct world {
 
 uint64_t monotonic_ms(void) { return world.f->d.now_ms; }
 void sleep_ms(unsigned ms) { direct_run_ms(&world.f->d, ms); }
-char *undo_object_path(UNUSED const struct undo_object *o, UNUSED bool is_collection) { return mem_strdup(MAP); }
 
 static int serve(UNUSED void *arg, const struct http_call *call, struct buf *out)
 {
@@ -152,11 +157,16 @@ static void a_removed_manifest_deletes_only_its_own_object(void **state)
 static void an_undo_gives_owners_only_to_the_object_that_it_restored(UNUSED void **state)
 {
     struct writing writing = {.s = &(struct undo_session){.api = world.api}, .d = world.d};
-    const struct undo_object restored = {.live = map_that_will_be_replaced()};
-    struct json *owners = parse(world.d, "[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":\"p\",\"uid\":\"u\"}]");
+    struct undo_object restored = {.resource = "configmaps",
+                                   .namespace = "default",
+                                   .name = "m",
+                                   .version = "v1",
+                                   .live = map_that_will_be_replaced()};
+    struct json *patch = parse(world.d, "{\"metadata\":{\"ownerReferences\":"
+                                        "[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":\"p\",\"uid\":\"u\"}]}}");
 
-    assert_false(is_success(patch_metadata(&writing, &restored, "ownerReferences", owners)));
-    assert_non_null(strcasestr(writing.why.message, "uid"));
+    assert_false(is_success(send_patch(&writing, &restored, patch, "uid")));
+    assert_non_null(strcasestr(writing.last.why.message, "uid"));
 }
 
 int main(void)

@@ -6,17 +6,20 @@
 #include "tools/keelson/settings/config.c"
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
-#include "tools/keelson/undo/decide.c"
-#include "tools/keelson/undo/guards.c"
+#include "tools/keelson/undo/graph.c"
+#include "tools/keelson/undo/mistake.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
+#include "tools/keelson/undo/plan_kinds.c"
+#include "tools/keelson/undo/relations.c"
+#include "tools/keelson/undo/report.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NOON_MS 1772366400000
 #define DAY_MS 86400000
 
 static struct undo_plan plan;
-static struct undo_neighbors neighbors;
+static struct undo_graph graph;
 static int64_t revision;
 
 /* The texts have single quotes. */
@@ -25,7 +28,7 @@ static struct json *object(const char *text)
     char *own = mem_strdup(text);
     for (char *c = own; (c = strchr(c, '\'')) != NULL;)
         *c = '"';
-    struct json *v = parse(plan.doc, own);
+    struct json *v = parse(graph.doc, own);
     mem_free(own);
     return v;
 }
@@ -33,7 +36,7 @@ static struct json *object(const char *text)
 /* An empty user is a controller, and the user "undo" is an undo. */
 static void happens(const char *user, const char *event, const char *key, const char *before, const char *after)
 {
-    struct json_doc *d = plan.doc;
+    struct json_doc *d = graph.doc;
     struct json *item = object("{'time':'2026-03-01T12:00:00Z'}");
     struct slice rest = slice_str(key), resource = slice_cut(&rest, '/');
     json_set_string(d, item, "resource", slice_cut(&resource, '.'));
@@ -49,43 +52,62 @@ static void happens(const char *user, const char *event, const char *key, const 
         json_set(d, item, "previous", object(before));
     if (after != NULL)
         json_set(d, item, "object", object(after));
-    undo_plan_add(&plan, item);
+    undo_graph_add_change(&graph, item);
 }
 
-static struct undo_object *at(const char *key) { return map_get(&plan.objects, slice_str(key)); }
+static struct undo_object *at(const char *key)
+{
+    struct slice rest = slice_str(key);
+    const char *resource = arena_strdup(&graph.memory, slice_cut(&rest, '/'));
+    const struct slice namespace = slice_cut(&rest, '/');
+    return undo_graph_object(&graph, resource, namespace, rest);
+}
+
+static void is_now(const char *key, const char *text)
+{
+    undo_graph_set_live(&graph, at(key), text == NULL ? NULL : object(text));
+    at(key)->is_whole = true;
+}
 
 static void choose_user(const char *user)
 {
-    undo_plan_choose(&plan, &(struct undo_scope){"", "", "", user, .until = INT64_MAX, .until_ms = INT64_MAX});
+    plan.scope = (struct undo_scope){"", "", "", user, .until = INT64_MAX, .until_ms = INT64_MAX};
+    undo_find_mistake(&graph, &plan.scope);
 }
 
-static void assert_plan(int64_t now_ms, const char *wanted)
+static void make_plan(int64_t now_ms)
 {
-    struct undo_object **steps;
+    plan.now_ms = now_ms;
+    undo_find_mistake(&graph, &plan.scope);
+    undo_plan_make(&plan);
+}
+
+static void assert_printed(struct undo_tally (*printer)(struct undo_plan *p, struct buf *out), const char *wanted)
+{
     struct buf text = {0};
     buf_append_str(&text, "");
-    undo_plan_decide(&plan, now_ms);
-    undo_guard(&plan, &neighbors);
-    for (size_t i = 0, count = undo_plan_steps(&plan, &steps); i < count; i++)
-        undo_step_print(steps[i], &text);
+    printer(&plan, &text);
     assert_string_equal(text.data, wanted);
     buf_release(&text);
 }
 
-static int set_up(void **state)
+static void assert_plan(int64_t now_ms, const char *wanted)
 {
-    (void)state;
-    undo_plan_init(&plan);
-    undo_neighbors_reset(&neighbors);
+    make_plan(now_ms);
+    assert_printed(undo_print_plan, wanted);
+}
+
+static int set_up(UNUSED void **state)
+{
+    undo_graph_init(&graph);
+    plan = (struct undo_plan){.graph = &graph};
     revision = 10;
     return 0;
 }
 
-static int tear_down(void **state)
+static int tear_down(UNUSED void **state)
 {
-    (void)state;
-    undo_neighbors_release(&neighbors);
-    undo_plan_release(&plan);
+    undo_graph_release(&graph);
     return 0;
 }
 
@@ -96,7 +118,7 @@ static void only_the_fields_of_the_chosen_user_go_back(void **state)
             "{'data':{'a':'2'},'metadata':{'labels':{'x':'y'}}}");
     happens("bob", "changed", "configmaps/n/c", "{'data':{'a':'2'}}", "{'data':{'a':'2','b':'1'}}");
     choose_user("ann");
-    at("configmaps/n/c")->live = object("{'data':{'a':'2','b':'1'},'metadata':{'labels':{'x':'y','own':'z'}}}");
+    is_now("configmaps/n/c", "{'data':{'a':'2','b':'1'},'metadata':{'labels':{'x':'y','own':'z'}}}");
     assert_plan(NOON_MS, "~ configmaps/c -n n\n    data.a: \"2\" → \"1\"\n    metadata.labels.x: \"y\" → (none)\n"
                          "    CONFLICT: it was changed again by \"bob\" at 2026-03-01T12:00:00Z (revision 12)\n");
 }
@@ -116,7 +138,8 @@ static void what_an_operator_made_returns_but_not_what_controllers_make(void **s
     happens("", "deleted", "pods/n/p", "{'metadata':{'uid':'5'," OWNED("apps/v1", "ReplicaSet", "4") "}}", NULL);
     happens("bob", "deleted", "secrets/n/unrelated", "{'metadata':{'uid':'6'}}", NULL);
     choose_user("ann");
-    assert_plan(NOON_MS, "+ secrets/password -n n\n+ deployments.apps/d -n n\n+ dbs.example.com/db -n n\n");
+    assert_plan(NOON_MS, "+ secrets/password -n n\n+ replicasets.apps/r -n n\n+ deployments.apps/d -n n\n"
+                         "+ dbs.example.com/db -n n\nleft to the controllers: pods p\n");
 }
 
 static void a_finished_job_does_not_run_again(void **state)
@@ -130,8 +153,8 @@ static void a_finished_job_does_not_run_again(void **state)
     assert_plan(
         NOON_MS,
         "  jobs.batch/done -n n\n    not restored: it had finished, and would run again\n+ jobs.batch/running -n n\n");
-    assert_true(
-        json_equal(at("jobs.batch/n/running")->target, object("{'spec':{'template':{'metadata':{'labels':{}}}}}")));
+    assert_true(json_equal(at("jobs.batch/n/running")->step.target,
+                           object("{'spec':{'template':{'metadata':{'labels':{}}}}}")));
 }
 
 #define VOLUME(policy, claim)                                                                                          \
@@ -144,6 +167,7 @@ static void delete_claim(bool with_volume)
     happens("ann", "deleted", "persistentvolumeclaims/n/c", "{'metadata':{'uid':'1'},'spec':{'volumeName':'v'}}", NULL);
     if (with_volume)
         happens("", "deleted", "persistentvolumes//v", VOLUME("Delete", "c"), NULL);
+    is_now("persistentvolumes//v", NULL);
     choose_user("ann");
 }
 
@@ -152,7 +176,7 @@ static void a_volume_returns_while_its_data_is_kept(void **state)
     (void)state;
     delete_claim(true);
     assert_plan(NOON_MS + DAY_MS - 1, "+ persistentvolumes/v\n+ persistentvolumeclaims/c -n n\n");
-    assert_true(json_equal(json_at(at("persistentvolumes//v")->target, "spec.claimRef"),
+    assert_true(json_equal(json_at(at("persistentvolumes//v")->step.target, "spec.claimRef"),
                            object("{'namespace':'n','name':'c'}")));
 }
 
@@ -161,8 +185,8 @@ static void expired_data_is_named(void **state)
     (void)state;
     delete_claim(true);
     assert_plan(NOON_MS + DAY_MS,
-                "  persistentvolumes/v\n    not restored: its data has been deleted\n"
-                "+ persistentvolumeclaims/c -n n\n    note: its volume is gone, so it gets a new, empty one\n");
+                "  persistentvolumes/v\n    DIFFERS: its data has been deleted\n"
+                "+ persistentvolumeclaims/c -n n\n    DIFFERS: its volume is gone, so it gets a new, empty one\n");
 }
 
 static void a_slow_clock_does_not_bring_data_back(void **state)
@@ -171,16 +195,16 @@ static void a_slow_clock_does_not_bring_data_back(void **state)
     delete_claim(true);
     (void)json_remove(json_at(at("persistentvolumes//v")->changes[0].previous, "metadata.annotations"),
                       KEEP_DELETED_ANNOTATION);
-    undo_plan_decide(&plan, NOON_MS - 1);
-    assert_int_equal(at("persistentvolumes//v")->action, UNDO_NOTHING);
+    make_plan(NOON_MS - 1);
+    assert_int_equal(at("persistentvolumes//v")->step.action, UNDO_NOTHING);
 }
 
 static void a_retained_volume_is_released_for_its_claim(void **state)
 {
     (void)state;
     delete_claim(false);
-    at("persistentvolumes//v")->live = object(VOLUME("Retain", "c"));
-    assert_null(undo_plan_awaited(&plan));
+    is_now("persistentvolumes//v", VOLUME("Retain", "c"));
+    assert_false(undo_is_doomed(&graph, at("persistentvolumes//v")));
     assert_plan(NOON_MS,
                 "~ persistentvolumes/v\n    spec.claimRef.uid: \"1\" → (none)\n+ persistentvolumeclaims/c -n n\n");
 }
@@ -189,7 +213,7 @@ static void the_volume_of_another_claim_is_a_conflict(void **state)
 {
     (void)state;
     delete_claim(false);
-    at("persistentvolumes//v")->live = object(VOLUME("Retain", "other"));
+    is_now("persistentvolumes//v", VOLUME("Retain", "other"));
     assert_plan(NOON_MS, "+ persistentvolumeclaims/c -n n\n    CONFLICT: its volume v is bound to another claim\n");
 }
 
@@ -199,31 +223,36 @@ static void a_name_cannot_control_the_terminal(void **state)
     happens("ann", "created", "roles.rbac.authorization.k8s.io/n/a\033[2J\nb", NULL, "{'metadata':{'uid':'1'}}");
     happens("ann", "changed", "dbs.example.com/n/d", "{'a\\u001b[2J':1}", "{}");
     choose_user("ann");
-    at("dbs.example.com/n/d")->live = object("{}");
-    at("roles.rbac.authorization.k8s.io/n/a\033[2J\nb")->live = object("{'metadata':{'uid':'1'}}");
+    is_now("dbs.example.com/n/d", "{}");
+    is_now("roles.rbac.authorization.k8s.io/n/a\033[2J\nb", "{'metadata':{'uid':'1'}}");
     assert_plan(NOON_MS,
                 "- roles.rbac.authorization.k8s.io/a?[2J?b -n n\n~ dbs.example.com/d -n n\n    a?[2J: (none) → 1\n");
 }
 
 #define NAMED(name, uid) "'metadata':{'namespace':'n','name':'" name "','uid':'" uid "'"
 
+#define TAKES(object) "    also deletes " object " -n n\n"
+#define NO_CONSENT(claim) "    NO CONSENT: deleting " CLAIMS "/" claim " -n n needs --delete-data\n"
+
 static void exists(const char *resource, const char *text)
 {
-    undo_neighbors_add(&neighbors, resource, SLICE("v1"), SLICE(""), object(text));
+    is_now(UNDO_TEXT(&plan, "%s/n/%s", resource, json_string_at(object(text), "metadata.name").data), text);
 }
 
 static void an_owner_takes_along_what_it_made_but_no_claim(UNUSED void **state)
 {
     happens("ann", "created", "dbs.example.com/n/db", NULL, "{" NAMED("db", "1") "}}");
     choose_user("ann");
-    at("dbs.example.com/n/db")->live = object("{" NAMED("db", "1") "}}");
+    is_now("dbs.example.com/n/db", "{" NAMED("db", "1") "}}");
     exists("dbs.example.com", "{" NAMED("db", "1") "}}");
     exists(STATEFULSETS, "{" NAMED("s", "2") "," OWNED("example.com/v1", "Db", "1") "}}");
-    assert_plan(NOON_MS, "- dbs.example.com/db -n n\n");
+    assert_plan(NOON_MS, "- dbs.example.com/db -n n\n" TAKES(STATEFULSETS "/s"));
 
     exists(CLAIMS, "{" NAMED("c", "3") "," OWNED("apps/v1", "StatefulSet", "2") "}}");
-    assert_plan(NOON_MS,
-                "- dbs.example.com/db -n n\n    CONFLICT: this would also delete persistentvolumeclaims/c -n n\n");
+    assert_plan(
+        NOON_MS,
+        "- dbs.example.com/db -n n\n" TAKES(STATEFULSETS "/s")
+            TAKES(CLAIMS "/c") "    CONFLICT: this would also delete persistentvolumeclaims/c -n n\n" NO_CONSENT("c"));
 }
 
 static void a_list_that_fails_is_not_empty(UNUSED void **state)
@@ -231,9 +260,9 @@ static void a_list_that_fails_is_not_empty(UNUSED void **state)
     char cause[] = "secrets cannot be listed";
     happens("ann", "created", "namespaces//n", NULL, "{'metadata':{'uid':'1'}}");
     choose_user("ann");
-    at("namespaces//n")->live = object("{'metadata':{'uid':'1'}}");
-    (void)map_put(&neighbors.unlisted, SLICE("secrets"), cause);
-    assert_plan(NOON_MS, "- namespaces/n\n    note: this deletes all of its objects\n"
+    is_now("namespaces//n", "{'metadata':{'uid':'1'}}");
+    (void)map_put(&graph.unlisted, SLICE("secrets"), cause);
+    assert_plan(NOON_MS, "- namespaces/n\n"
                          "    CONFLICT: the objects that go with it are unknown, because secrets cannot be listed\n");
 }
 
@@ -242,10 +271,10 @@ static void a_claim_is_awaited_before_its_deletion_begins(UNUSED void **state)
     happens("ann", "deleted", "statefulsets.apps/n/s", "{" NAMED("s", "1") "}}", NULL);
     choose_user("ann");
     exists("pods", "{" NAMED("s-0", "2") "," OWNED("apps/v1", "StatefulSet", "1") "}}");
-    assert_null(undo_find_doomed(&plan, &neighbors));
+    assert_false(undo_is_doomed(&graph, at("pods/n/s-0")));
 
     exists(CLAIMS, "{" NAMED("c-s-0", "3") "," OWNED("apps/v1", "StatefulSet", "1") "}}");
-    assert_ptr_equal(undo_find_doomed(&plan, &neighbors), map_get(&neighbors.objects, SLICE("3")));
+    assert_true(undo_is_doomed(&graph, at(CLAIMS "/n/c-s-0")));
 }
 
 #define REPLICAS(count)                                                                                                \
@@ -259,10 +288,10 @@ static void deleting_older_data_is_a_conflict(UNUSED void **state)
 {
     happens("ann", "created", "persistentvolumeclaims/n/c", NULL, "{" NAMED("c", "1") "}}");
     choose_user("ann");
-    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
+    is_now("persistentvolumeclaims/n/c", "{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
     assert_plan(NOON_MS, DELETES_CLAIM);
 
-    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
+    is_now("persistentvolumeclaims/n/c", "{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
     assert_plan(NOON_MS, DELETES_CLAIM "    CONFLICT: its volume may hold older data\n");
 }
 
@@ -270,7 +299,7 @@ static void a_volume_stays_with_its_claim(UNUSED void **state)
 {
     happens("ann", "created", "persistentvolumes//v", NULL, "{'metadata':{'uid':'1'}}");
     choose_user("ann");
-    at("persistentvolumes//v")->live = object("{'metadata':{'uid':'1'},'spec':{'claimRef':{'uid':'2'}}}");
+    is_now("persistentvolumes//v", "{'metadata':{'uid':'1'},'spec':{'claimRef':{'uid':'2'}}}");
     exists(CLAIMS, "{" NAMED("c", "2") "}}");
     assert_plan(NOON_MS, "- persistentvolumes/v\n    CONFLICT: it is bound to persistentvolumeclaims/c -n n\n");
 }
@@ -279,26 +308,27 @@ static void a_scale_down_follows_the_policy(UNUSED void **state)
 {
     happens("ann", "changed", "statefulsets.apps/n/s", REPLICAS("1"), REPLICAS("2"));
     choose_user("ann");
-    at("statefulsets.apps/n/s")->live = object(REPLICAS("2"));
+    is_now("statefulsets.apps/n/s", REPLICAS("2"));
     assert_plan(NOON_MS, "~ statefulsets.apps/s -n n\n    spec.replicas: 2 → 1\n"
                          "    note: this deletes the claims of the replicas that it removes\n");
 }
 
 static void a_statefulset_takes_along_no_adopted_claim(UNUSED void **state)
 {
-    static const char set[] = "{" NAMED("s", "1") ",'creationTimestamp':'2026'},"
+    static const char set[] = "{" NAMED("s", "1") ",'creationTimestamp':'2026-03-01T12:00:00Z'},"
                                                   "'spec':{'volumeClaimTemplates':[{'metadata':{'name':'a-b'}}]}}";
     happens("ann", "created", "statefulsets.apps/n/s", NULL, set);
     choose_user("ann");
-    at("statefulsets.apps/n/s")->live = object(set);
+    is_now("statefulsets.apps/n/s", set);
     exists(STATEFULSETS, set);
-    exists(CLAIMS, "{" NAMED("a-b-s-0", "2") ",'creationTimestamp':'2026'," OWNED("apps/v1", "StatefulSet", "1") "}}");
-    assert_plan(NOON_MS, "- statefulsets.apps/s -n n\n");
+    exists(CLAIMS, "{" NAMED("a-b-s-0", "2") ",'creationTimestamp':'2026-03-01T12:00:00Z'," OWNED(
+                       "apps/v1", "StatefulSet", "1") "}}");
+    assert_plan(NOON_MS, "- statefulsets.apps/s -n n\n" TAKES(CLAIMS "/a-b-s-0"));
 
     exists(CLAIMS, "{" NAMED("a-b-s-1", "3") ",'creationTimestamp':'2025'," OWNED("apps/v1", "StatefulSet", "1") "}}");
-    assert_plan(
-        NOON_MS,
-        "- statefulsets.apps/s -n n\n    CONFLICT: this would also delete persistentvolumeclaims/a-b-s-1 -n n\n");
+    assert_plan(NOON_MS, "- statefulsets.apps/s -n n\n" TAKES(CLAIMS "/a-b-s-0")
+                             TAKES(CLAIMS "/a-b-s-1") "    CONFLICT: this would also delete "
+                                                      "persistentvolumeclaims/a-b-s-1 -n n\n" NO_CONSENT("a-b-s-1"));
 }
 
 #define DATABASE(count)                                                                                                \
@@ -312,13 +342,15 @@ static void a_scale_down_takes_along_no_adopted_claim(UNUSED void **state)
 {
     happens("ann", "changed", "statefulsets.apps/n/s", DATABASE("1"), DATABASE("3"));
     choose_user("ann");
-    at("statefulsets.apps/n/s")->live = object(DATABASE("3"));
+    is_now("statefulsets.apps/n/s", DATABASE("3"));
     exists(CLAIMS, "{" NAMED("c-s-0", "2") ",'creationTimestamp':'2026-03-01T11:00:00Z'}}");
     exists(CLAIMS, "{" NAMED("c-s-1", "3") ",'creationTimestamp':'2026-03-01T12:00:00Z'}}");
-    assert_plan(NOON_MS, SCALES_DOWN);
+    assert_plan(NOON_MS, SCALES_DOWN TAKES(CLAIMS "/c-s-1"));
 
     exists(CLAIMS, "{" NAMED("c-s-2", "4") ",'creationTimestamp':'2026-03-01T11:00:00Z'}}");
-    assert_plan(NOON_MS, SCALES_DOWN "    CONFLICT: this would delete the older persistentvolumeclaims/c-s-2 -n n\n");
+    assert_plan(NOON_MS, SCALES_DOWN TAKES(CLAIMS "/c-s-1")
+                             TAKES(CLAIMS "/c-s-2") "    CONFLICT: this would delete the older "
+                                                    "persistentvolumeclaims/c-s-2 -n n\n" NO_CONSENT("c-s-2"));
 }
 
 #define CLAIM_USER(label)                                                                                              \
@@ -330,8 +362,8 @@ static void an_edited_pod_still_uses_its_claim(UNUSED void **state)
     happens("ann", "created", "persistentvolumeclaims/n/c", NULL, "{" NAMED("c", "1") "}}");
     happens("ann", "changed", "pods/n/p", CLAIM_USER("x"), CLAIM_USER("y"));
     choose_user("ann");
-    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
-    at("pods/n/p")->live = object(CLAIM_USER("y"));
+    is_now("persistentvolumeclaims/n/c", "{" NAMED("c", "1") "},'spec':{'volumeName':'pvc-1'}}");
+    is_now("pods/n/p", CLAIM_USER("y"));
     exists("pods", CLAIM_USER("y"));
     assert_plan(NOON_MS, DELETES_CLAIM "    CONFLICT: it is used by pods/p -n n\n"
                                        "~ pods/p -n n\n    metadata.labels.a: \"y\" → \"x\"\n");
@@ -339,8 +371,9 @@ static void an_edited_pod_still_uses_its_claim(UNUSED void **state)
 
 static void choose_by_time(const char *user, int64_t after)
 {
-    undo_plan_choose(&plan, &(struct undo_scope){"", "", "", user, .after = after, .until = INT64_MAX, .since_ms = 1,
-                                                 .until_ms = INT64_MAX});
+    choose_user(user);
+    plan.scope.after = after;
+    plan.scope.since_ms = 1;
 }
 
 static void a_restored_dependent_keeps_its_owner(UNUSED void **state)
@@ -349,23 +382,26 @@ static void a_restored_dependent_keeps_its_owner(UNUSED void **state)
     happens("ann", "created", "dbs.example.com/n/db", NULL, "{" NAMED("db", "1") "}}");
     happens("undo", "created", "secrets/n/s", NULL, secret);
     choose_by_time("ann", 0);
-    at("dbs.example.com/n/db")->live = object("{" NAMED("db", "1") "}}");
+    is_now("dbs.example.com/n/db", "{" NAMED("db", "1") "}}");
     exists("dbs.example.com", "{" NAMED("db", "1") "}}");
     exists("secrets", secret);
-    assert_plan(NOON_MS, "- dbs.example.com/db -n n\n"
-                         "    REFUSED: this would delete what an earlier undo wrote: secrets/s -n n\n");
+    assert_plan(NOON_MS,
+                "- dbs.example.com/db -n n\n" TAKES(
+                    "secrets/s") "    REFUSED: this would delete what an earlier undo wrote: secrets/s -n n\n");
 }
 
 static void an_interrupted_undo_still_adds_owners(UNUSED void **state)
 {
-    static const char changed[] = "{" NAMED("c", "2") "},'a':2}", undone[] = "{" NAMED("c", "2") "},'a':1}";
+    static const char changed[] = "{" NAMED("c", "2") "},'a':2}",
+                      undone[] = "{" NAMED("c", "2") ",'labels':{'" UNFINISHED_LABEL "':'true'}},'a':1}";
+    exists("secrets", "{" NAMED("x", "1") "}}");
     happens("ann", "changed", "configmaps/n/c", "{" NAMED("c", "2") "," OWNED("v1", "Secret", "1") "},'a':1}", changed);
     happens("undo", "changed", "configmaps/n/c", changed, undone);
     choose_by_time("", 0);
-    at("configmaps/n/c")->live = object(undone);
-    undo_plan_decide(&plan, NOON_MS);
-    assert_int_equal(at("configmaps/n/c")->action, UNDO_UPDATE);
-    assert_null(at("configmaps/n/c")->conflict);
+    is_now("configmaps/n/c", undone);
+    make_plan(NOON_MS);
+    assert_int_equal(at("configmaps/n/c")->step.action, UNDO_UPDATE);
+    assert_int_equal(at("configmaps/n/c")->step.hold, HOLD_NONE);
 }
 
 #define HISTORY_STATES 6
@@ -381,13 +417,13 @@ static struct undo_object *play(int history)
         const int value = state_at(history, i);
         uid += before == NULL;
         const char *after =
-            value == 0 ? NULL : arena_printf(&plan.memory, "{'metadata':{'uid':'%d'},'a':%d}", uid, value);
+            value == 0 ? NULL : arena_printf(&graph.memory, "{'metadata':{'uid':'%d'},'a':%d}", uid, value);
         const char *event = before == NULL ? "created" : after == NULL ? "deleted" : "changed";
         if (i > 0)
             happens(i == HISTORY_UNDO ? "undo" : "ann", event, "configmaps/n/c", before, after);
         before = after;
     }
-    at("configmaps/n/c")->live = before == NULL ? NULL : object(before);
+    is_now("configmaps/n/c", before);
     return at("configmaps/n/c");
 }
 
@@ -396,15 +432,15 @@ static void check_history(int history, const char *user, int skipped)
     const int64_t after = revision + skipped;
     const struct undo_object *o = play(history);
     choose_by_time(user, after);
-    undo_plan_decide(&plan, NOON_MS);
-    if (o->action != UNDO_NOTHING && !undo_step_is_held(o, true) &&
-        json_int_at(o->target, "a", 0) != state_at(history, HISTORY_UNDO))
+    make_plan(NOON_MS);
+    if (o->step.action != UNDO_NOTHING && o->step.hold <= HOLD_CONFLICT &&
+        json_int_at(o->step.target, "a", 0) != state_at(history, HISTORY_UNDO))
         fail_msg("history %#x without its first %d changes overrides the undo", (unsigned)history, skipped);
     if (state_at(history, HISTORY_UNDO + 1) != state_at(history, HISTORY_UNDO)) /* a new mistake */
-        assert_false(undo_step_is_held(o, false));
+        assert_false(undo_is_held(&plan, o));
 
-    undo_plan_release(&plan);
-    undo_plan_init(&plan);
+    tear_down(NULL);
+    set_up(NULL);
 }
 
 static void no_time_overrides_an_earlier_undo(UNUSED void **state)
@@ -424,8 +460,86 @@ static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
     static const char now[] = "{'metadata':{'annotations':{'copy':'new'}}}";
     happens("ann", "changed", "secrets/n/s", "{'metadata':{'annotations':{'copy':'old'}}}", now);
     choose_user("ann");
-    at("secrets/n/s")->live = object(now);
+    is_now("secrets/n/s", now);
     assert_plan(NOON_MS, "~ secrets/s -n n\n    metadata.annotations.copy: \"*** (now)\" → \"*** (before)\"\n");
+}
+
+static void data_that_was_removed_early_is_not_promised(UNUSED void **state)
+{
+    delete_claim(true);
+    buf_append_str(&graph.removals, "the data of the deleted volume v, because the disk was nearly full");
+    make_plan(NOON_MS);
+    assert_string_equal(at("persistentvolumes//v")->step.shortfall, "its data has been deleted");
+}
+
+static void a_claim_is_verified_only_when_it_is_bound(UNUSED void **state)
+{
+    static const char pending[] = "{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}";
+    happens("ann", "deleted", CLAIMS "/n/c",
+            "{" NAMED("c", "0") "},'spec':{'volumeName':'v'},'status':{'phase':'Bound'}}", NULL);
+    happens("undo", "created", CLAIMS "/n/c", NULL, pending);
+    choose_user("ann");
+    is_now(CLAIMS "/n/c", pending);
+    is_now(VOLUMES "//v", VOLUME("Retain", "c"));
+
+    assert_plan(NOON_MS, "");
+    assert_printed(undo_print_differences, "DIFFERS: " CLAIMS "/c -n n: it is not bound to its volume v\n");
+}
+
+static void force_is_no_consent_to_delete_a_claim(UNUSED void **state)
+{
+    happens("ann", "created", CLAIMS "/n/c", NULL, "{" NAMED("c", "1") "}}");
+    exists(CLAIMS, "{" NAMED("c", "1") "}}");
+    choose_user("");
+    plan.overwrites = true;
+    assert_plan(NOON_MS, "- " CLAIMS "/c -n n\n" NO_CONSENT("c"));
+    assert_false(undo_is_due(&plan, at(CLAIMS "/n/c")));
+
+    plan.deletes_data = true;
+    assert_plan(NOON_MS, "- " CLAIMS "/c -n n\n");
+
+    plan.deletes_data = false;
+    plan.scope.resource = CLAIMS;
+    plan.scope.name = "c";
+    assert_plan(NOON_MS, "- " CLAIMS "/c -n n\n");
+
+    happens("bob", "changed", CLAIMS "/n/c", "{" NAMED("c", "1") "}}", "{" NAMED("c", "1") "},'spec':{}}");
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, at(CLAIMS "/n/c")));
+}
+
+static void an_object_returns_as_it_was_before_the_teardown(UNUSED void **state)
+{
+    happens("ann", "deleted", "namespaces//n", "{'metadata':{'uid':'1'}}", NULL);
+    happens("", "gone", "pods/n/p", "{" NAMED("p", "2") ",'finalizers':['b']},'status':{'phase':'Failed'}}", NULL);
+    happens("", "deleted", "pods/n/cleanup", "{" NAMED("cleanup", "3") "}}", NULL);
+    struct undo_state *before = undo_graph_add_state(&graph, at("pods/n/p"), 10);
+    map_put(&before->versions, SLICE("2"), object("{" NAMED("p", "2") ",'finalizers':['a','b']}}"));
+    before->is_complete = true;
+
+    choose_user("ann");
+    assert_plan(NOON_MS, "+ namespaces/n\n  pods/cleanup -n n\n"
+                         "    not restored: it did not exist before the mistake, or was being deleted already\n"
+                         "+ pods/p -n n\n");
+    assert_int_equal(json_size(json_at(at("pods/n/p")->step.target, "metadata.finalizers")), 2);
+}
+
+static void a_version_that_needs_a_webhook_is_not_guessed(UNUSED void **state)
+{
+    happens("ann", "deleted", "dbs.example.com/n/d", "{'apiVersion':'example.com/v1'}", NULL);
+    choose_user("ann");
+    at("dbs.example.com/n/d")->version = "example.com/v2";
+    is_now(CRDS "//dbs.example.com", "{'spec':{'conversion':{'strategy':'Webhook'}}}");
+    assert_plan(NOON_MS, "+ dbs.example.com/d -n n\n"
+                         "    CANNOT BE UNDONE: only a webhook can convert it: serve example.com/v1 during the undo\n");
+}
+
+static void a_last_version_gets_the_finalizer_that_admission_adds(UNUSED void **state)
+{
+    const struct json *last = object("{'metadata':{'deletionTimestamp':'2026','finalizers':['a']}}");
+    assert_true(json_equal(object_reborn(graph.doc, VOLUMES, last),
+                           object("{'metadata':{'finalizers':['a','kubernetes.io/pv-protection']}}")));
 }
 
 int main(void)
@@ -454,6 +568,12 @@ int main(void)
         CASE(an_interrupted_undo_still_adds_owners),
         CASE(no_time_overrides_an_earlier_undo),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
+        CASE(data_that_was_removed_early_is_not_promised),
+        CASE(a_claim_is_verified_only_when_it_is_bound),
+        CASE(force_is_no_consent_to_delete_a_claim),
+        CASE(an_object_returns_as_it_was_before_the_teardown),
+        CASE(a_version_that_needs_a_webhook_is_not_guessed),
+        CASE(a_last_version_gets_the_finalizer_that_admission_adds),
     };
     return RUN_TESTS(tests);
 }

@@ -8,6 +8,7 @@
 #include "common/env/clock.h"
 #include "common/env/http_client.h"
 #include "common/kube/client/deletion.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -21,13 +22,14 @@
 #define ONLY_METADATA "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
 struct api {
-    struct uv_env *uv;
+    struct uv_env *uv; /* NULL with a loop of the caller */
+    struct env *env;
     struct api_options options;
     char address[320], *authorization;
     struct http_call call;
     int status;
     struct err err;
-    bool interrupted;
+    bool interrupted, is_waiting;
     bool applies;        /* the current PATCH is a server-side apply */
     bool deletes;        /* the current request comes from api_delete */
     bool wants_metadata; /* the current request comes from api_list_metadata */
@@ -38,8 +40,12 @@ struct api *api_open(const struct api_options *o)
 {
     struct api *a = NEW(struct api);
     a->options = *o;
-    a->uv = uv_env_new("keelson", LOG_ERROR + 1);
-    uv_env_add_http(a->uv);
+    if (o->loop == NULL) {
+        a->uv = uv_env_new("keelson", LOG_ERROR + 1);
+        uv_env_add_http(a->uv);
+    }
+    a->env = o->loop == NULL ? uv_env_env(a->uv) : o->loop->env;
+
     (void)snprintf(a->address, sizeof a->address, "%s", o->address);
     a->options.address = a->address;
     if (o->token != NULL)
@@ -57,9 +63,20 @@ void api_close(struct api *a)
 {
     if (a == NULL)
         return;
-    uv_env_free(a->uv);
+    if (a->uv != NULL)
+        uv_env_free(a->uv);
     mem_free(a->authorization);
     mem_free(a);
+}
+
+struct clock *api_clock(struct api *a) { return &a->env->clock; }
+
+void api_sleep(struct api *a, unsigned ms)
+{
+    if (a->uv != NULL)
+        sleep_ms(ms);
+    else
+        (void)a->options.loop->pass(ms); /* the next request notices an interruption */
 }
 
 static void responded(struct http_call *call, int status, const struct err *why)
@@ -68,15 +85,58 @@ static void responded(struct http_call *call, int status, const struct err *why)
     a->status = status;
     if (status != 0)
         a->err = *why;
-    uv_env_stop(a->uv);
+    a->is_waiting = false;
+    if (a->uv != NULL)
+        uv_env_stop(a->uv);
 }
 
 static void interrupted(void *arg)
 {
     struct api *a = arg;
     if (!a->interrupted)
-        http_call_cancel(&uv_env_env(a->uv)->http, &a->call);
+        http_call_cancel(&a->env->http, &a->call);
     a->interrupted = true;
+}
+
+static void call_and_wait(struct api *a)
+{
+    a->is_waiting = true;
+    http_call_start(&a->env->http, &a->call);
+    if (a->uv != NULL) {
+        uv_env_run(a->uv, interrupted, a);
+        return;
+    }
+
+    while (a->is_waiting)
+        if (!a->options.loop->pass(1) && a->is_waiting)
+            interrupted(a);
+}
+
+static void call_with_headers(struct api *a, const struct http_call *call, const struct api_user *u)
+{
+    struct http_header *headers = mem_alloc((call->header_count + u->header_count) * sizeof *headers);
+    a->call = *call;
+    a->call.headers = memcpy(headers, call->headers, call->header_count * sizeof *headers);
+    for (size_t i = 0; i < u->header_count; i++)
+        headers[a->call.header_count++] = u->headers[i];
+
+    a->call.address = u->dialed;
+    a->call.external = u->uses_proxy;
+    call_and_wait(a);
+    mem_free(headers);
+}
+
+/* A token may expire while a command waits. */
+static void call_as_user(struct api *a, struct api_user *u)
+{
+    const struct http_call call = a->call;
+    call_with_headers(a, &call, u);
+    if (a->status != 0 || a->call.http_status != 401 || u->renew == NULL || !u->renew(u))
+        return;
+
+    buf_release(&a->call.response);
+    buf_release(&a->call.content_type);
+    call_with_headers(a, &call, u);
 }
 
 /* The part of a plain response that an error quotes. A health endpoint may list many passed checks before a failed one. */
@@ -120,8 +180,10 @@ int api_request(struct api *a, const char *method, const char *path, const struc
                                  .data = a};
     if (a->options.timeout_ms == 0 && strcmp(method, "GET") == 0)
         a->call.silence_ms = READ_SILENCE_MS;
-    http_call_start(&uv_env_env(a->uv)->http, &a->call);
-    uv_env_run(a->uv, interrupted, a);
+    if (a->options.user != NULL)
+        call_as_user(a, a->options.user);
+    else
+        call_and_wait(a);
     *ret = NULL;
     int status = a->status != 0 ? a->status : a->call.http_status;
     if (a->status == 0 && json_parse(d, buf_slice(&a->call.response), ret, NULL) != 0)
@@ -133,7 +195,7 @@ int api_request(struct api *a, const char *method, const char *path, const struc
         status = err_set(why, ERR_CANCELED, "interrupted");
     else if (a->status != 0)
         status = err_set(why, a->err.code, "%s: %s", a->options.address, a->err.message);
-    else if (status == 401 && a->options.token != NULL && !a->options.is_users_token)
+    else if (status == 401 && a->options.token != NULL)
         (void)err_set(
             why, ERR_UNAUTHORIZED,
             "--token: the token is unknown or has expired: run keelson token on a master to create a new one");
@@ -177,10 +239,14 @@ static struct json *delete_options(struct api_deletion evidence, struct json_doc
     if ((uid.size == 0 && evidence.judged != NULL) || (version.size == 0 && evidence.exception == NULL))
         return NULL;
 
-    return kube_deletion_options(d, &(struct kube_deletion){.uid = uid.size > 0 ? uid.data : NULL,
-                                                            .version = evidence.exception == NULL ? version.data : NULL,
-                                                            .exception = evidence.exception,
-                                                            .propagation = "Background"});
+    const struct kube_deletion deletion = {.uid = uid.size > 0 ? uid.data : NULL,
+                                           .version = evidence.exception == NULL ? version.data : NULL,
+                                           .exception = evidence.exception,
+                                           .propagation = evidence.orphans ? "Orphan" : "Background"};
+    struct json *options = kube_deletion_options(d, &deletion);
+    if (evidence.is_dry_run)
+        json_append(json_ensure_array(d, options, "dryRun"), json_new_str(d, "All"));
+    return options;
 }
 
 int api_delete(struct api *a, const char *path, struct api_deletion evidence, struct json_doc *d, struct json **ret,
@@ -255,7 +321,7 @@ int node_label_set(struct api *a, const char *node, const char *label, bool on, 
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why)
 {
-    struct clock *clock = &uv_env_env(a->uv)->clock;
+    struct clock *clock = api_clock(a);
     const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
     struct err last = {0};
     for (;;) {
@@ -269,7 +335,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
         if (clock_monotonic_ms(clock) >= end)
             return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
-        sleep_ms(AGAIN_MS);
+        api_sleep(a, AGAIN_MS);
     }
 }
 

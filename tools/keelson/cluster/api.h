@@ -7,21 +7,43 @@
 #include "common/encoding/json.h"
 
 struct api;
+struct clock;
+struct env;
+struct http_header;
 struct tls;
+
+/* What a kubeconfig adds to each request. */
+struct api_user {
+    struct http_header *headers; /* credentials and impersonation */
+    size_t header_count;
+    const char *dialed;                /* HOST:PORT to connect to; NULL: the address */
+    bool uses_proxy;                   /* that of HTTPS_PROXY */
+    bool (*renew)(struct api_user *u); /* after a 401. True: the headers have new credentials. May be NULL */
+};
+
+/* An event loop that the caller runs. */
+struct api_loop {
+    struct env *env;
+    bool (*pass)(unsigned ms); /* runs it for that long; false: the command is interrupted */
+};
 
 struct api_options {
     const char *address; /* HOST:PORT; copied, like the token */
     struct tls *tls;     /* borrowed; NULL: the server is verified against `ca`, or not at all */
     const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
-    const char *token;   /* NULL: none */
-    bool is_users_token; /* otherwise it is a join token */
+    const char *token;   /* a join token; NULL: none */
     bool plain;          /* HTTP without TLS, for health checks */
     unsigned timeout_ms; /* duration of each request; 0: 65 s, or 10 s of silence for a read */
+
+    struct api_user *user;       /* borrowed; may be NULL */
+    const struct api_loop *loop; /* borrowed; NULL: the client has its own */
 };
 
 struct api *api_open(const struct api_options *o);
 void api_lengthen_timeout(struct api *a, unsigned timeout_ms); /* to at least this */
 void api_close(struct api *a);                                 /* NULL is fine */
+struct clock *api_clock(struct api *a);
+void api_sleep(struct api *a, unsigned ms);
 
 /* Returns the HTTP status, or ERR_* if there was no response. PATCH is a merge patch. *ret is the response's JSON,
  * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. The refusal of a
@@ -34,10 +56,12 @@ int api_apply(struct api *a, const char *path, const char *manager, const struct
 /* The same for a list of which only the items' metadata is needed. */
 int api_list_metadata(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
 
-/* The evidence for a deletion. At least one member is set. */
+/* The evidence for a deletion. At least one of the first two members is set. */
 struct api_deletion {
     const struct json *judged; /* the object as it was read; its UID and resourceVersion are the preconditions */
     const char *exception;     /* why any version may be deleted; the UID of `judged` still counts */
+    bool orphans;              /* its dependents stay */
+    bool is_dry_run;
 };
 
 /* Every deletion goes through this function. It returns what api_request does: 409 if a precondition has failed.

@@ -3,19 +3,33 @@
 #define TOOLS_KEELSON_CLUSTER_USER_API_H
 
 #include "common/base.h"
+#include "common/kube/kubeconfig.h"
 #include "tools/keelson/cluster/api.h"
+
+/* Each may be NULL. Without the first two, kubectl's order applies, with this host's cluster before the home directory. */
+struct user_api_options {
+    const char *kubeconfig;
+    const char *directory; /* the user is the administrator of the cluster in it */
+    const char *context;
+    const char *token; /* replaces the kubeconfig's user */
+};
 
 struct user_api {
     struct api *api;
-    struct tls *tls;
+    const char *server, *namespace; /* the context's */
+
     struct json_doc *doc;
-    const char *server, *namespace; /* the current context's */
+    struct arena memory;
+    struct kubeconfig_context context;
+    struct kubeconfig_user credentials;
+    struct kubeconfig_pem ca;
+    struct tls *tls;
+    struct api_user user;
+    size_t header_capacity;
 };
 
-/* kubectl's order, with this host's cluster before the home directory. Both may be NULL. The caller frees it. */
-char *user_api_find_kubeconfig(const char *given, const char *directory);
-/* `token` replaces the user's credentials, and may be NULL. Close `ret` in any case. */
-int user_api_open(const char *kubeconfig, const char *token, struct user_api *ret, struct err *reterr);
+/* Close `ret` in any case. It must not move. */
+int user_api_open(const struct user_api_options *o, struct user_api *ret, struct err *reterr);
 void user_api_close(struct user_api *u);
 
 #endif

@@ -218,16 +218,15 @@ static int check_cluster(const struct ingress_check_options *o, struct tally *t,
 {
     struct user_api u;
     struct err why;
-    char *kubeconfig = user_api_find_kubeconfig(o->kubeconfig, o->directory);
+    const struct user_api_options access = {.kubeconfig = o->kubeconfig, .directory = o->directory, .token = o->token};
 
-    int rv = user_api_open(kubeconfig, slice_str(o->token).size > 0 ? o->token : NULL, &u, reterr);
+    int rv = user_api_open(&access, &u, reterr);
     if (rv == 0)
         rv = check_list(&u, false, t, reterr);
     if (rv == 0 && check_list(&u, true, t, &why) != 0)
         (void)printf("ConfigMaps: not read, so ingress-nginx's global restrictions are unknown: %s\n", why.message);
 
     user_api_close(&u);
-    mem_free(kubeconfig);
     return rv;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/discovery.h"
 #include "tools/keelson/manifests/documents.h"
 
 #define ESTABLISHED_MS 10000
@@ -18,53 +19,27 @@ static int result_of(struct objects *o, int status, const struct json *response,
     return api_result(status, why);
 }
 
-static void version_path(struct slice version, struct buf *out)
-{
-    const struct slice first = slice_cut(&version, '/');
-    if (version.data == NULL)
-        kube_path_append(out, "/api/%.*s", SLICE_ARGS(first));
-    else
-        kube_path_append(out, "/apis/%.*s/%.*s", SLICE_ARGS(first), SLICE_ARGS(version));
-}
-
-/* `path` is that of the apiVersion. */
-static int discover(struct objects *o, const char *path, const struct json **ret, struct err *reterr)
-{
-    struct json *response = json_get(o->discovered, path);
-    if (response == NULL) {
-        const int status = api_request(o->api, "GET", path, NULL, o->d, &response, reterr);
-        if (status != 200 && status != 404)
-            return result_of(o, status, response, reterr);
-        if (status == 200 && response == NULL)
-            return err_set(reterr, ERR_CORRUPT, "the response of %s is not JSON", path);
-        response = status == 200 ? json_share(o->d, response) : json_new_object(o->d);
-        json_set(o->d, o->discovered, path, response);
-    }
-    *ret = json_get(response, "resources");
-    return 0;
-}
-
 /* ERR_NOT_FOUND: the kind is not served. */
-static int path_of(struct objects *o, const struct json *reference, struct buf *out, struct err *reterr)
+static int find_path(struct objects *o, const struct json *reference, bool in_any_version, struct buf *out,
+                     struct err *reterr)
 {
-    const struct slice version = json_string_at(reference, "apiVersion"), kind = json_string_at(reference, "kind");
-    const struct json *resources = NULL;
     if (o->is_down)
         return err_set(reterr, ERR_UNAVAILABLE, "the API does not respond");
-    version_path(version, out);
-    const int rv = discover(o, out->data, &resources, reterr);
-    for (struct json_iterator i = json_iterate(resources); json_next(&i);) {
-        const struct slice resource = json_string_at(i.value, "name");
-        if (!slice_equal(json_string_at(i.value, "kind"), kind) || slice_find(resource, '/') < resource.size)
-            continue;
-        if (json_bool_at(i.value, "namespaced", false))
-            kube_path_append(out, "/namespaces/%.*s", SLICE_ARGS(json_string_at(reference, "namespace")));
-        kube_path_append(out, "/%.*s/%.*s", SLICE_ARGS(resource), SLICE_ARGS(json_string_at(reference, "name")));
-        return 0;
-    }
-    return rv != 0 ? rv
-                   : err_set(reterr, ERR_NOT_FOUND, "the API has no kind %.*s in %.*s: is its CRD installed?",
-                             SLICE_ARGS(kind), SLICE_ARGS(version));
+
+    const struct slice version = json_string_at(reference, "apiVersion"), kind = json_string_at(reference, "kind");
+    struct discovery discovery = {.api = o->api, .d = o->d, .responses = o->discovered};
+    const struct json *resource;
+    const int rv = in_any_version ? discovery_find_in_group(&discovery, version, "kind", kind, &resource, reterr)
+                                  : discovery_find(&discovery, version, "kind", kind, &resource, reterr);
+    o->is_down |= discovery.status < 0;
+    if (rv != 0)
+        return rv;
+
+    const bool is_namespaced = json_bool_at(resource, "namespaced", false);
+    discovery_path(json_string_at(resource, "groupVersion"), json_string_at(resource, "name"),
+                   is_namespaced ? json_string_at(reference, "namespace") : SLICE(""), out);
+    kube_path_append(out, "/%.*s", SLICE_ARGS(json_string_at(reference, "name")));
+    return 0;
 }
 
 static bool is_established(const struct json *crd)
@@ -82,7 +57,7 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     json_set_string(o->d, reference, "kind", json_string_at(object, "kind"));
     json_set_string(o->d, reference, "namespace", namespace.size > 0 ? namespace : SLICE("default"));
     json_set_string(o->d, reference, "name", json_string_at(object, "metadata.name"));
-    int rv = path_of(o, reference, &path, reterr);
+    int rv = find_path(o, reference, false, &path, reterr);
     if (rv == 0) {
         const int status = api_apply(o->api, path.data, OBJECTS_MANAGER, object, d, &response, reterr);
         rv = result_of(o, status, response, reterr);
@@ -97,30 +72,6 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     return rv;
 }
 
-/* An object outlives the version in which it was applied. ERR_NOT_FOUND: no version has its kind. */
-static int path_in_any_version(struct objects *o, const struct json *reference, struct buf *out, struct err *reterr)
-{
-    struct slice version = json_string_at(reference, "apiVersion");
-    const struct slice name = slice_cut(&version, '/');
-    struct json *other = json_copy(o->d, reference), *group;
-    int rv = path_of(o, reference, out, reterr);
-    if (rv != ERR_NOT_FOUND)
-        return rv;
-
-    char *path = kube_path("/apis/%.*s", SLICE_ARGS(name));
-    const int status = api_request(o->api, "GET", path, NULL, o->d, &group, reterr);
-    mem_free(path);
-    if (status != 200 && status != 404)
-        return result_of(o, status, group, reterr);
-
-    for (struct json_iterator i = json_iterate(json_get(group, "versions")); rv == ERR_NOT_FOUND && json_next(&i);) {
-        json_set_string(o->d, other, "apiVersion", json_string_at(i.value, "groupVersion"));
-        buf_reset(out);
-        rv = path_of(o, other, out, reterr);
-    }
-    return rv;
-}
-
 int objects_delete(struct objects *o, const struct json *reference, struct err *reterr)
 {
     struct json *applied = json_new_object(o->d), *response;
@@ -128,7 +79,7 @@ int objects_delete(struct objects *o, const struct json *reference, struct err *
     const struct api_deletion evidence = {applied, .exception = "the files were judged, not the object's content"};
 
     struct buf path = {0};
-    int rv = path_in_any_version(o, reference, &path, reterr);
+    int rv = find_path(o, reference, true, &path, reterr);
     if (rv == 0) {
         const int status = api_delete(o->api, path.data, evidence, o->d, &response, reterr);
         rv = status == 404 || status == 409 ? ERR_NOT_FOUND : result_of(o, status, response, reterr);

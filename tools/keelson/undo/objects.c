@@ -1,28 +1,293 @@
-/* The table of resources that an undo treats specially, and the edits of objects; see objects.h. */
+/* The tables of resources that an undo treats specially, and the edits of objects; see objects.h. */
 #include "common/base.h"
 #include "tools/keelson/undo/objects.h"
 
+#include "common/decimal.h"
+#include "common/env/clock.h"
+#include "common/kube/archive_api.h"
+#include "common/kube/fields.h"
 #include "tools/keelson/settings/settings.h"
 
-#define RANK_WORKLOADS 6
-#define RANK_CUSTOM 7 /* after the objects that their operators would otherwise make anew */
+#define RANK_WORKLOADS 7
+#define RANK_CUSTOM 8 /* after the objects that their operators would otherwise create again */
+#define ACCOUNT_UID "kubernetes.io/service-account.uid"
+#define SERVED_BY_NODES "keelson.io/NodeAddresses" /* a Service's condition */
 
-static void remove_all(struct json *object, const char *names)
+void object_remove(struct json *object, const char *names)
 {
     for (struct slice rest = slice_str(names); json_type(object) == JSON_OBJECT && rest.size > 0;)
         (void)json_remove_slice(object, slice_cut(&rest, ' ')); /* it may be absent */
 }
 
+/* --- roles --- */
+
+static bool is_root_ca(const struct json *map)
+{
+    return slice_is(json_string_at(map, "metadata.name"), "kube-root-ca.crt");
+}
+
+static bool is_plain_default(const struct json *account)
+{
+    return slice_is(json_string_at(account, "metadata.name"), "default") &&
+           json_get(account, "imagePullSecrets") == NULL && json_get(account, "secrets") == NULL &&
+           json_get(account, "automountServiceAccountToken") == NULL && json_at(account, "metadata.labels") == NULL &&
+           json_at(account, "metadata.annotations") == NULL;
+}
+
+static bool follows_selector(const struct json *endpoints)
+{
+    return json_get(json_at(endpoints, "metadata.labels"), "endpoints.kubernetes.io/managed-by") != NULL;
+}
+
+static bool has_a_controller(const struct json *pod) { return controller_of(pod) != NULL; }
+static bool is_ephemeral(const struct json *claim) { return !claim_is_condemned(claim); }
+
+/* Everything else is restored, also what an operator made: a new password would not fit the old data. */
+static const struct role_row {
+    const char *resource;
+    enum object_role role;
+    const char *controllers;                  /* built-in kinds, of which one must control it; NULL: none need */
+    bool (*holds)(const struct json *object); /* NULL: always */
+} roles[] = {
+    {"replicasets.apps", ROLE_REVISION, "Deployment", NULL},
+    {"controllerrevisions.apps", ROLE_REVISION, "StatefulSet DaemonSet", NULL},
+    {"pods", ROLE_MEMBER, "StatefulSet DaemonSet", NULL},
+    {"pods", ROLE_REBUILT, NULL, has_a_controller},
+    {"jobs.batch", ROLE_REBUILT, "CronJob", NULL},
+    {CLAIMS, ROLE_REBUILT, "Pod", is_ephemeral},
+    {"resourceclaims.resource.k8s.io", ROLE_REBUILT, "Pod", NULL},
+    {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
+    {"endpoints", ROLE_REBUILT, NULL, follows_selector},
+    {"configmaps", ROLE_REBUILT, NULL, is_root_ca},
+    {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
+    {"certificatesigningrequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"csinodes.storage.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"ipaddresses.networking.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"leases.coordination.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"resourceslices.resource.k8s.io", ROLE_REBUILT, NULL, NULL},
+    {"volumeattachments.storage.k8s.io", ROLE_REBUILT, NULL, NULL},
+};
+
+static bool is_controlled_by(const struct json *object, const char *kinds)
+{
+    const struct json *owner = controller_of(object);
+    return list_has("v1 apps/v1 batch/v1", json_string_at(owner, "apiVersion")) &&
+           list_has(kinds, json_string_at(owner, "kind"));
+}
+
+enum object_role object_role(const char *resource, const struct json *object)
+{
+    for (const struct role_row *row = roles; row < roles + ARRAY_LEN(roles); row++) {
+        if (strcmp(row->resource, resource) != 0 || (row->holds != NULL && !row->holds(object)))
+            continue;
+        if (row->controllers == NULL || is_controlled_by(object, row->controllers))
+            return row->role;
+    }
+    return ROLE_ORDINARY;
+}
+
+/* --- fields that a new object must not inherit --- */
+
+static void renew_claim(struct json *claim, const struct json *old)
+{
+    if (claim_is_condemned(old)) /* it would be deleted with the next pod of that name */
+        object_remove(json_get(claim, "metadata"), "ownerReferences");
+    object_remove(json_at(claim, "metadata.annotations"),
+                  "pv.kubernetes.io/bind-completed pv.kubernetes.io/bound-by-controller");
+}
+
+/* It stays reserved for a claim of the same name. */
+static void renew_volume(struct json *volume, const struct json *old)
+{
+    (void)old;
+    object_remove(json_at(volume, "spec.claimRef"), "uid resourceVersion");
+}
+
+static void renew_job(struct json *job, const struct json *old)
+{
+    static const char labels[] = "controller-uid batch.kubernetes.io/controller-uid";
+    if (json_bool_at(old, "spec.manualSelector", false))
+        return;
+    object_remove(json_get(job, "spec"), "selector");
+    object_remove(json_at(job, "metadata.labels"), labels);
+    object_remove(json_at(job, "spec.template.metadata.labels"), labels);
+}
+
+/* A binding has no field manager, so a node name that has one was the user's choice. */
+static void renew_pod(struct json *pod, const struct json *old)
+{
+    bool is_pinned = false;
+    for (struct json_iterator i = json_iterate(json_at(old, "metadata.managedFields")); json_next(&i);)
+        is_pinned |= json_at(i.value, "fieldsV1.f:spec.f:nodeName") != NULL;
+    object_remove(json_get(pod, "spec"), is_pinned ? "ephemeralContainers" : "ephemeralContainers nodeName");
+}
+
+/* --- the order --- */
+
+static const struct rule {
+    const char *resource;
+    int rank;
+    bool admits;
+    void (*renew)(struct json *object, const struct json *old);
+    const char *finalizer; /* admission adds it, but the last version of a deleted object may lack it */
+} rules[] = {
+    {CRDS, .rank = 0, .admits = true},
+    {NAMESPACES, .rank = 1, .admits = true},
+    {"priorityclasses.scheduling.k8s.io", .rank = 2, .admits = true},
+    {"runtimeclasses.node.k8s.io", .rank = 2, .admits = true},
+    {"storageclasses.storage.k8s.io", .rank = 2, .admits = true},
+    {"clusterroles.rbac.authorization.k8s.io", .rank = 2, .admits = true},
+    {"roles.rbac.authorization.k8s.io", .rank = 2, .admits = true},
+    {"serviceaccounts", .rank = 2, .admits = true},
+    {VOLUMES, .rank = 2, .renew = renew_volume, .finalizer = "kubernetes.io/pv-protection"},
+    {"secrets", .rank = 3},
+    {"configmaps", .rank = 3},
+    {"clusterrolebindings.rbac.authorization.k8s.io", .rank = 4, .admits = true},
+    {"rolebindings.rbac.authorization.k8s.io", .rank = 4, .admits = true},
+    {"networkpolicies.networking.k8s.io", .rank = 4},
+    {"services", .rank = 4},
+    {CLAIMS, .rank = 5, .renew = renew_claim, .finalizer = "kubernetes.io/pvc-protection"},
+    {"limitranges", .rank = 6, .admits = true},
+    /* A workload adopts these. Without them, it would start its newest template. */
+    {"controllerrevisions.apps", .rank = 6},
+    {"replicasets.apps", .rank = 6},
+    {"pods", .rank = 6, .renew = renew_pod},
+    {"jobs.batch", .rank = RANK_WORKLOADS, .renew = renew_job},
+    /* Each of these could refuse the writes of the others while its own parts are still starting. */
+    {"resourcequotas", .rank = RANK_LAST, .admits = true},
+    {"apiservices.apiregistration.k8s.io", .rank = RANK_LAST, .admits = true},
+    {"mutatingwebhookconfigurations.admissionregistration.k8s.io", .rank = RANK_LAST, .admits = true},
+    {"validatingwebhookconfigurations.admissionregistration.k8s.io", .rank = RANK_LAST, .admits = true},
+    {"validatingadmissionpolicies.admissionregistration.k8s.io", .rank = RANK_LAST, .admits = true},
+    {"validatingadmissionpolicybindings.admissionregistration.k8s.io", .rank = RANK_LAST, .admits = true},
+};
+
+static const struct rule *rule_of(const char *resource)
+{
+    static const struct rule built_in = {.rank = RANK_WORKLOADS}, custom = {.rank = RANK_CUSTOM};
+    const char *group = strchr(resource, '.');
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        if (strcmp(rules[i].resource, resource) == 0)
+            return &rules[i];
+    return group != NULL && strchr(group + 1, '.') != NULL && !slice_has_suffix(slice_str(group), SLICE(".k8s.io"))
+               ? &custom
+               : &built_in;
+}
+
+int resource_rank(const char *resource) { return rule_of(resource)->rank; }
+bool resource_admits(const char *resource) { return rule_of(resource)->admits; }
+bool resource_is_custom(const char *resource) { return resource_rank(resource) == RANK_CUSTOM; }
+
+/* --- fields --- */
+
+const struct json *controller_of(const struct json *object)
+{
+    for (struct json_iterator i = json_iterate(json_at(object, "metadata.ownerReferences")); json_next(&i);)
+        if (json_bool_at(i.value, "controller", false))
+            return i.value;
+    return NULL;
+}
+
+bool object_is_same(const struct json *a, const struct json *b)
+{
+    return a != NULL && b != NULL && slice_equal(object_uid(a), object_uid(b));
+}
+
+bool object_is_terminating(const struct json *object) { return json_at(object, "metadata.deletionTimestamp") != NULL; }
+
+bool object_is_unfinished(const struct json *object)
+{
+    return json_get(json_at(object, "metadata.labels"), UNFINISHED_LABEL) != NULL;
+}
+
+bool object_is_managed_by_undo(const struct json *object)
+{
+    return json_find(json_at(object, "metadata.managedFields"), "manager", SLICE(UNDO_MANAGER)) != NULL;
+}
+
+bool object_is_older_than(const struct json *object, int64_t time_ms)
+{
+    int64_t created_us = 0;
+    (void)time_parse(json_string_at(object, "metadata.creationTimestamp"), &created_us); /* unknown is old */
+    return created_us / 1000000 < time_ms / 1000;
+}
+
+bool object_has_finished(const char *resource, const struct json *object)
+{
+    if (strcmp(resource, "pods") == 0)
+        return list_has("Succeeded Failed", json_string_at(object, "status.phase"));
+    for (struct json_iterator i = json_iterate(json_at(object, "status.conditions"));
+         strcmp(resource, "jobs.batch") == 0 && json_next(&i);)
+        if (list_has("Complete Failed", json_string_at(i.value, "type")) &&
+            slice_is(json_string_at(i.value, "status"), "True"))
+            return true;
+    return false;
+}
+
+bool workload_is_rolling(const struct json *set)
+{
+    const struct json *status = json_get(set, "status");
+    if (json_get(status, "currentRevision") == NULL)
+        return json_int_at(status, "updatedNumberScheduled", 0) < json_int_at(status, "currentNumberScheduled", 0);
+
+    return !json_same(json_get(status, "currentRevision"), json_get(status, "updateRevision")) &&
+           json_int_at(status, "updatedReplicas", 0) < json_int_at(set, "spec.replicas", 0);
+}
+
+bool workload_mounts(const struct json *workload, const char *claim)
+{
+    static const char *const paths[] = {"spec.volumes", "spec.template.spec.volumes",
+                                        "spec.jobTemplate.spec.template.spec.volumes"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        if (json_find(json_at(workload, paths[i]), "persistentVolumeClaim.claimName", slice_str(claim)) != NULL)
+            return json_int_at(workload, "spec.replicas", 1) > 0;
+    return statefulset_has_ordinal(workload, statefulset_claim_ordinal(workload, claim));
+}
+
+static struct slice annotation_of(const struct json *object, const char *name)
+{
+    return json_string(json_get(json_at(object, "metadata.annotations"), name));
+}
+
+struct slice token_account_name(const struct json *secret)
+{
+    return annotation_of(secret, "kubernetes.io/service-account.name");
+}
+
+struct slice token_account_uid(const struct json *secret) { return annotation_of(secret, ACCOUNT_UID); }
+
+struct slice service_external_address(const struct json *service)
+{
+    const struct json *ingress = json_at(service, "status.loadBalancer.ingress");
+    if (json_size(ingress) != 1 ||
+        json_find(json_at(service, "status.conditions"), "type", SLICE(SERVED_BY_NODES)) != NULL)
+        return SLICE("");
+    return json_string_at(json_element(ingress, 0), "ip");
+}
+
+bool volume_is_local(const struct json *volume)
+{
+    return slice_is(annotation_of(volume, "pv.kubernetes.io/provisioned-by"), "keelson.io/local-path");
+}
+
+bool volume_is_retained(const struct json *volume)
+{
+    return !slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
+}
+
 /* --- the claims of StatefulSets --- */
 
-/* Such a claim is named TEMPLATE-POD. That of an ephemeral volume is named POD-VOLUME. */
-struct slice claim_condemned_with(const struct json *claim)
+int64_t statefulset_claim_ordinal(const struct json *set, const char *claim)
 {
-    const struct json *owner = controller_of(claim);
-    const struct slice pod = json_string_at(owner, "name"), name = json_string_at(claim, "metadata.name");
-    const bool is =
-        slice_is(json_string_at(owner, "kind"), "Pod") && slice_has_suffix(name, pod) && !slice_has_prefix(name, pod);
-    return is ? pod : SLICE("");
+    int64_t ordinal = -1;
+    for (struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates")); json_next(&i);) {
+        char *prefix = mem_printf("%.*s-%.*s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                                  SLICE_ARGS(json_string_at(set, "metadata.name")));
+        if (ordinal < 0 && slice_has_prefix(slice_str(claim), slice_str(prefix)))
+            ordinal = decimal_parse(slice_str(claim + strlen(prefix)), INT32_MAX);
+        mem_free(prefix);
+    }
+    return ordinal;
 }
 
 bool statefulset_has_ordinal(const struct json *set, int64_t ordinal)
@@ -44,177 +309,111 @@ bool statefulset_drops_claims(const struct json *from, const struct json *to)
            !(statefulset_has_ordinal(to, first) && statefulset_has_ordinal(to, first + count - 1));
 }
 
-/* --- fields that a new object must not inherit --- */
-
-static void renew_claim(struct json *claim, const struct json *old)
+/* Such a claim is named TEMPLATE-POD. That of an ephemeral volume is named POD-VOLUME. */
+bool claim_is_condemned(const struct json *claim)
 {
-    if (claim_condemned_with(old).size > 0) /* it would be deleted with the next pod of that name */
-        remove_all(json_get(claim, "metadata"), "ownerReferences");
-    remove_all(json_at(claim, "metadata.annotations"),
-               "pv.kubernetes.io/bind-completed pv.kubernetes.io/bound-by-controller");
-}
-
-/* It stays reserved for a claim of the same name. */
-static void renew_volume(struct json *volume, const struct json *old)
-{
-    (void)old;
-    remove_all(json_at(volume, "spec.claimRef"), "uid resourceVersion");
-}
-
-static void renew_job(struct json *job, const struct json *old)
-{
-    static const char labels[] = "controller-uid batch.kubernetes.io/controller-uid";
-    if (json_bool_at(old, "spec.manualSelector", false))
-        return;
-    remove_all(json_get(job, "spec"), "selector");
-    remove_all(json_at(job, "metadata.labels"), labels);
-    remove_all(json_at(job, "spec.template.metadata.labels"), labels);
-}
-
-/* A binding has no field manager, so a node name that has one was the user's choice. */
-static void renew_pod(struct json *pod, const struct json *old)
-{
-    bool is_pinned = false;
-    for (struct json_iterator i = json_iterate(json_at(old, "metadata.managedFields")); json_next(&i);)
-        is_pinned |= json_at(i.value, "fieldsV1.f:spec.f:nodeName") != NULL;
-    remove_all(json_get(pod, "spec"), is_pinned ? "ephemeralContainers" : "ephemeralContainers nodeName");
-}
-
-/* The token names the UID of the deleted ServiceAccount. */
-static void renew_secret(struct json *secret, const struct json *old)
-{
-    if (!slice_is(json_string_at(old, "type"), "kubernetes.io/service-account-token"))
-        return;
-    remove_all(json_at(secret, "metadata.annotations"), "kubernetes.io/service-account.uid");
-    remove_all(json_get(secret, "data"), "token ca.crt namespace");
-}
-
-static const struct rule {
-    const char *resource;
-    int rank;
-    bool is_derived; /* every such object */
-    bool holds_data; /* it is restored even if a controller made it */
-    void (*renew)(struct json *object, const struct json *old);
-} rules[] = {
-    {CRDS, .rank = 0},
-    {NAMESPACES, .rank = 1},
-    {"priorityclasses.scheduling.k8s.io", .rank = 2},
-    {"runtimeclasses.node.k8s.io", .rank = 2},
-    {"storageclasses.storage.k8s.io", .rank = 2},
-    {"clusterroles.rbac.authorization.k8s.io", .rank = 2},
-    {"roles.rbac.authorization.k8s.io", .rank = 2},
-    {"serviceaccounts", .rank = 2},
-    {VOLUMES, .rank = 2, .holds_data = true, .renew = renew_volume},
-    {CLAIMS, .rank = 3, .holds_data = true, .renew = renew_claim},
-    {"secrets", .rank = 3, .renew = renew_secret},
-    {"configmaps", .rank = 3},
-    {"clusterrolebindings.rbac.authorization.k8s.io", .rank = 4},
-    {"rolebindings.rbac.authorization.k8s.io", .rank = 4},
-    {"networkpolicies.networking.k8s.io", .rank = 4},
-    {"limitranges", .rank = 4},
-    {"services", .rank = 5},
-    {"jobs.batch", .rank = RANK_WORKLOADS, .renew = renew_job},
-    {"pods", .rank = RANK_WORKLOADS, .renew = renew_pod},
-    /* Each of these could refuse the writes of the others while its own parts are still starting. */
-    {"resourcequotas", .rank = 8},
-    {"apiservices.apiregistration.k8s.io", .rank = 8},
-    {"mutatingwebhookconfigurations.admissionregistration.k8s.io", .rank = 8},
-    {"validatingwebhookconfigurations.admissionregistration.k8s.io", .rank = 8},
-    {"certificatesigningrequests.certificates.k8s.io", .is_derived = true},
-    {"csinodes.storage.k8s.io", .is_derived = true},
-    {"ipaddresses.networking.k8s.io", .is_derived = true},
-    {"leases.coordination.k8s.io", .is_derived = true},
-    {"resourceslices.resource.k8s.io", .is_derived = true},
-    {"volumeattachments.storage.k8s.io", .is_derived = true},
-};
-
-static const struct rule *rule_of(const char *resource)
-{
-    static const struct rule built_in = {.rank = RANK_WORKLOADS}, custom = {.rank = RANK_CUSTOM};
-    const char *group = strchr(resource, '.');
-    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
-        if (strcmp(rules[i].resource, resource) == 0)
-            return &rules[i];
-    return group != NULL && strchr(group + 1, '.') != NULL && !slice_has_suffix(slice_str(group), SLICE(".k8s.io"))
-               ? &custom
-               : &built_in;
-}
-
-int resource_rank(const char *resource) { return rule_of(resource)->rank; }
-
-/* --- derived objects --- */
-
-const struct json *controller_of(const struct json *object)
-{
-    for (struct json_iterator i = json_iterate(json_at(object, "metadata.ownerReferences")); json_next(&i);)
-        if (json_bool_at(i.value, "controller", false))
-            return i.value;
-    return NULL;
-}
-
-static bool only_components_wrote(const struct json *object)
-{
-    const struct json *managers = json_at(object, "metadata.managedFields");
-    for (struct json_iterator i = json_iterate(managers); json_next(&i);)
-        if (!slice_is(json_string_at(i.value, "subresource"), "status") &&
-            !list_has("keelson-controllers keelson-scheduler kube-controller-manager kube-scheduler",
-                      json_string_at(i.value, "manager")))
-            return false;
-    return json_size(managers) > 0;
-}
-
-/* What an operator made is restored, except for its pods: a password that it made anew would not fit the old data. */
-bool object_is_derived(const char *resource, const struct json *object)
-{
-    const struct rule *rule = rule_of(resource);
-    const struct json *owner = controller_of(object);
-    const struct slice kind = json_string_at(owner, "kind");
-    if (rule->is_derived || rule->holds_data)
-        return rule->is_derived || (slice_is(kind, "Pod") && claim_condemned_with(object).size == 0);
-    if (strcmp(resource, "serviceaccounts") == 0 && slice_is(json_string_at(object, "metadata.name"), "default"))
-        return json_size(json_at(object, "metadata.managedFields")) == 0;
-    return only_components_wrote(object) ||
-           (owner != NULL &&
-            (strcmp(resource, "pods") == 0 || (list_has("v1 apps/v1 batch/v1", json_string_at(owner, "apiVersion")) &&
-                                               list_has("ReplicaSet ControllerRevision Job EndpointSlice ResourceClaim",
-                                                        json_string_at(object, "kind")))));
-}
-
-bool object_has_finished(const char *resource, const struct json *object)
-{
-    if (strcmp(resource, "pods") == 0)
-        return list_has("Succeeded Failed", json_string_at(object, "status.phase"));
-    for (struct json_iterator i = json_iterate(json_at(object, "status.conditions"));
-         strcmp(resource, "jobs.batch") == 0 && json_next(&i);)
-        if (list_has("Complete Failed", json_string_at(i.value, "type")) &&
-            slice_is(json_string_at(i.value, "status"), "True"))
-            return true;
-    return false;
+    const struct json *owner = controller_of(claim);
+    const struct slice pod = json_string_at(owner, "name"), name = json_string_at(claim, "metadata.name");
+    return slice_is(json_string_at(owner, "kind"), "Pod") && slice_has_suffix(name, pod) &&
+           !slice_has_prefix(name, pod);
 }
 
 /* --- copies --- */
 
+/* The server stores no empty member of the metadata. */
+static void prune_metadata(struct json *object)
+{
+    for (struct json_iterator i = json_iterate(json_get(object, "metadata")); json_next(&i);)
+        if (json_type(i.value) >= JSON_ARRAY && json_size(i.value) == 0)
+            json_iterator_remove(&i);
+}
+
+static void remove_finalizers(struct json *object, const char *names)
+{
+    for (struct json_iterator i = json_iterate(json_at(object, "metadata.finalizers")); json_next(&i);)
+        if (list_has(names, json_string(i.value)))
+            json_iterator_remove(&i);
+}
+
 struct json *object_essence(struct json_doc *d, const struct json *object)
 {
     struct json *copy = json_copy(d, object);
-    remove_all(copy, "status");
-    remove_all(json_get(copy, "metadata"), "uid resourceVersion generation creationTimestamp deletionTimestamp "
-                                           "deletionGracePeriodSeconds managedFields selfLink");
+    object_remove(copy, "apiVersion kind status");
+    object_remove(json_get(copy, "metadata"), "uid resourceVersion generation creationTimestamp deletionTimestamp "
+                                              "deletionGracePeriodSeconds managedFields selfLink");
+    prune_metadata(copy);
     return copy;
 }
 
 struct json *object_reborn(struct json_doc *d, const char *resource, const struct json *object)
 {
     struct json *copy = object_essence(d, object);
-    for (struct json_iterator i = json_iterate(json_at(copy, "metadata.finalizers")); json_next(&i);)
-        if (list_has("foregroundDeletion orphan customresourcecleanup.apiextensions.k8s.io", json_string(i.value)))
-            json_iterator_remove(&i);
+    remove_finalizers(copy, "foregroundDeletion orphan customresourcecleanup.apiextensions.k8s.io");
     if (rule_of(resource)->renew != NULL)
         rule_of(resource)->renew(copy, object);
-    /* Without the subresource, the status of a custom resource is data like any other. */
-    if (rule_of(resource)->rank == RANK_CUSTOM && json_get(object, "status") != NULL)
-        json_set(d, copy, "status", json_copy(d, json_get(object, "status")));
+
+    const char *finalizer = rule_of(resource)->finalizer;
+    if (finalizer != NULL && object_is_terminating(object) &&
+        !json_has(json_at(copy, "metadata.finalizers"), finalizer))
+        json_append(json_ensure_array(d, json_get(copy, "metadata"), "finalizers"), json_new_str(d, finalizer));
+    prune_metadata(copy);
     return copy;
+}
+
+struct json *object_comparable(struct json_doc *d, const struct json *object)
+{
+    struct json *copy = object_essence(d, object);
+    remove_finalizers(copy, "service.kubernetes.io/load-balancer-cleanup");
+    object_remove(json_at(copy, "metadata.annotations"),
+                  "deployment.kubernetes.io/revision deprecated.daemonset.template.generation "
+                  "keelson.io/load-balancer-node volume.kubernetes.io/selected-node "
+                  "volume.kubernetes.io/storage-provisioner volume.beta.kubernetes.io/storage-provisioner");
+    prune_metadata(copy);
+    return copy;
+}
+
+struct json *object_outline(struct json_doc *d, const struct json *object)
+{
+    if (object == NULL)
+        return NULL;
+
+    struct json_doc *scratch = json_doc_new();
+    struct json *outline = json_share(scratch, object);
+    object_remove(outline, "data");
+    object_remove(json_get(outline, "metadata"), "managedFields");
+    object_remove(json_get(outline, "spec"), "containers initContainers template tolerations affinity");
+    if (json_at(outline, "status.loadBalancer") == NULL)
+        object_remove(outline, "status");
+
+    outline = json_copy(d, outline);
+    json_doc_free(scratch);
+    return outline;
+}
+
+/* --- edits --- */
+
+void object_set_unfinished(struct json_doc *d, struct json *object, bool is_unfinished)
+{
+    object_remove(json_at(object, "metadata.labels"), UNFINISHED_LABEL);
+    if (is_unfinished)
+        json_set_str(d, json_ensure_object(d, object, "metadata.labels"), UNFINISHED_LABEL, "true");
+    prune_metadata(object);
+}
+
+void object_set_owners(struct json_doc *d, struct json *object, const struct json *owners)
+{
+    if (json_size(owners) > 0)
+        json_set(d, json_ensure_object(d, object, "metadata"), "ownerReferences", json_copy(d, owners));
+    else
+        object_remove(json_get(object, "metadata"), "ownerReferences");
+}
+
+void token_drop(struct json *secret)
+{
+    object_remove(json_at(secret, "metadata.annotations"), ACCOUNT_UID);
+    object_remove(json_get(secret, "data"), "token ca.crt namespace");
+    if (json_size(json_get(secret, "data")) == 0)
+        object_remove(secret, "data");
 }
 
 bool service_drop_addresses(struct json *service)
@@ -222,17 +421,17 @@ bool service_drop_addresses(struct json *service)
     const struct slice address = json_string_at(service, "spec.clusterIP");
     if (address.size == 0 || slice_is(address, "None"))
         return false;
-    remove_all(json_get(service, "spec"), "clusterIP clusterIPs");
+    object_remove(json_get(service, "spec"), "clusterIP clusterIPs");
     return true;
 }
 
 bool service_drop_node_ports(struct json *service)
 {
     bool had = json_at(service, "spec.healthCheckNodePort") != NULL;
-    remove_all(json_get(service, "spec"), "healthCheckNodePort");
+    object_remove(json_get(service, "spec"), "healthCheckNodePort");
     for (struct json_iterator i = json_iterate(json_at(service, "spec.ports")); json_next(&i);) {
         had |= json_get(i.value, "nodePort") != NULL;
-        remove_all(i.value, "nodePort");
+        object_remove(i.value, "nodePort");
     }
     return had;
 }

@@ -1,335 +1,386 @@
-/* Collects the changes of each object, and chooses those that are undone; see plan.h. */
+/* Finds each object's wanted state, and compares it with the live one; see plan.h. */
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
-#include "common/decimal.h"
+#include <inttypes.h>
+#include <stdlib.h>
+
 #include "common/env/clock.h"
-#include "tools/keelson/undo/objects.h"
+#include "common/kube/fields.h"
 
-void undo_plan_init(struct undo_plan *p) { *p = (struct undo_plan){.doc = json_doc_new()}; }
-
-void undo_plan_release(struct undo_plan *p)
+bool undo_is_held(const struct undo_plan *p, const struct undo_object *o)
 {
-    json_doc_free(p->doc);
-    arena_clear(&p->memory);
-    map_release(&p->objects);
-    *p = (struct undo_plan){0};
+    return o->step.hold > (p->overwrites ? HOLD_CONFLICT : HOLD_NONE) || o->step.unconsented != NULL;
 }
 
-/* --- changes --- */
-
-static struct undo_object *object_of(struct undo_plan *p, const char *resource, struct slice namespace,
-                                     struct slice name)
+bool undo_is_due(const struct undo_plan *p, const struct undo_object *o)
 {
-    char *key = mem_printf("%s/%.*s/%.*s", resource, SLICE_ARGS(namespace), SLICE_ARGS(name));
-    struct undo_object *o = map_get(&p->objects, slice_str(key));
-    if (o == NULL) {
-        o = arena_alloc(&p->memory, sizeof *o);
-        *o = (struct undo_object){.resource = arena_strdup(&p->memory, slice_str(resource)),
-                                  .namespace = arena_strdup(&p->memory, namespace),
-                                  .name = arena_strdup(&p->memory, name)};
-        (void)map_put(&p->objects, slice_str(key), o);
-    }
-    mem_free(key);
-    return o;
+    return o->step.action != UNDO_NOTHING && !undo_is_held(p, o);
 }
 
-struct undo_object *undo_plan_find(const struct undo_plan *p, const char *resource, const char *namespace,
-                                   struct slice name)
+bool undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason)
 {
-    char *key = mem_printf("%s/%s/%.*s", resource, namespace, SLICE_ARGS(name));
-    struct undo_object *o = map_get(&p->objects, slice_str(key));
-    mem_free(key);
-    return o;
-}
-
-static struct undo_change change_of(const struct json *item)
-{
-    static const char *const events[] = {"created", "changed", "deleted", "gone"};
-    struct undo_change c = {.revision = json_int_at(item, "revision", 0),
-                            .is_automatic = json_bool_at(item, "automatic", false),
-                            .is_undo = json_bool_at(item, "undo", false),
-                            .is_unreadable = json_bool_at(item, "unreadable", false),
-                            .object = json_get(item, "object"),
-                            .previous = json_get(item, "previous")};
-    int64_t us = 0;
-    (void)time_parse(json_string_at(item, "time"), &us); /* it may be unknown */
-    c.time_ms = us / 1000;
-    while (c.event < EVENT_OTHER && !slice_is(json_string_at(item, "event"), events[c.event]))
-        c.event++;
-    return c;
-}
-
-static bool changes_essence(const struct undo_change *c)
-{
-    struct json_doc *d = json_doc_new();
-    const bool does = !json_equal(object_essence(d, c->object), object_essence(d, c->previous));
-    json_doc_free(d);
-    return does;
-}
-
-static bool matters(const char *resource, const struct undo_change *c)
-{
-    if (c->event == EVENT_OTHER || c->is_unreadable)
-        return c->event != EVENT_OTHER;
-    if ((c->event != EVENT_CREATED && c->previous == NULL) || (c->event <= EVENT_CHANGED && c->object == NULL))
+    if (o->step.hold >= hold)
         return false;
-    if (c->event == EVENT_CHANGED && !changes_essence(c))
-        return false;
-    return !object_is_derived(resource, c->event <= EVENT_CHANGED ? c->object : c->previous);
+
+    o->step.hold = hold;
+    o->step.reason = reason;
+    return true;
 }
 
-void undo_plan_add(struct undo_plan *p, const struct json *item)
+void undo_list_add(struct undo_graph *g, struct undo_list *list, struct undo_object *o)
 {
-    const struct slice group = json_string_at(item, "group");
-    struct undo_change c = change_of(item);
-    char *resource = mem_printf("%.*s%s%.*s", SLICE_ARGS(json_string_at(item, "resource")), group.size > 0 ? "." : "",
-                                SLICE_ARGS(group));
-    if (matters(resource, &c)) {
-        struct undo_object *o = object_of(p, resource, json_string_at(item, "namespace"), json_string_at(item, "name"));
-        c.user = arena_strdup(&p->memory, json_string_at(item, "user"));
-        c.object = json_copy(p->doc, c.object);
-        c.previous = json_copy(p->doc, c.previous);
-        ARENA_GROW(&p->memory, o->changes, o->count, o->capacity, 2);
-        o->changes[o->count++] = c;
-        p->change_count++;
+    ARENA_GROW(&g->memory, list->items, list->count, list->capacity, 4);
+    list->items[list->count++] = o;
+}
+
+/* --- an object's changes --- */
+
+static bool ends_an_undo(const struct undo_change *c)
+{
+    return c->is_undo && !object_is_unfinished(c->event >= EVENT_DELETED ? c->previous : c->object);
+}
+
+/* The archive does not say which changes an undo took back, so a span of time that begins in the middle of those looks
+ * like a wider one. A later mistake therefore goes back no further than to the undo's write. */
+static void find_first(const struct undo_plan *p, struct undo_object *o)
+{
+    bool begins_again = true;
+    UNDO_EACH_CHANGE (c, o) {
+        if (c->cause != 0 && undo_is_rebuilt(p->graph, c)) {
+            o->step.is_left_out = o->step.first == NULL;
+        } else if (c->cause != 0 && begins_again) {
+            o->step = (struct undo_step){.first = c};
+            begins_again = false;
+        }
+        begins_again |= undo_scope_is_by_time(&p->scope) && ends_an_undo(c);
     }
-    mem_free(resource);
 }
 
-/* The end of a deletion that a user has asked for is a part of that request. */
-static bool ends_a_request(const struct undo_object *o, size_t at)
+static void find_later(struct undo_object *o)
 {
-    return o->changes[at].event == EVENT_GONE && at > 0 && o->changes[at - 1].event == EVENT_DELETED &&
-           o->changes[at - 1].object != NULL;
+    struct undo_step *s = &o->step;
+    for (const struct undo_change *c = s->first; c < o->changes + o->count; c++) {
+        if (c->event == EVENT_CREATED && object_is_same(c->object, o->live))
+            s->creation = c;
+
+        if (c->is_undo)
+            s->undo = c;
+        else if (c->cause != 0)
+            s->undo = NULL;
+        else if (c->event != EVENT_GONE)
+            s->foreign = c;
+
+        if (c->cause != 0 && c->is_unreadable && c->event != EVENT_CREATED)
+            undo_hold(o, HOLD_BLOCKED,
+                      "its earlier version cannot be read: it is damaged, or its encryption key is gone");
+    }
 }
 
-/* --- the scope --- */
+/* --- the wanted state --- */
 
-static bool fits(const char *wanted, const char *text) { return wanted[0] == '\0' || strcmp(wanted, text) == 0; }
-
-static bool has_object(const struct undo_scope *s, const struct undo_object *o)
+static void revert_change(struct json_doc *d, struct json *object, const struct undo_change *c)
 {
-    if (s->has_contents && strcmp(o->namespace, s->name) == 0)
+    if (object != NULL && c->event == EVENT_CHANGED)
+        object_revert(d, object, object_comparable(d, c->previous), object_comparable(d, c->object));
+}
+
+/* The live object, without the interim writes of an interrupted undo. */
+static struct json *settled_essence(struct json_doc *d, const struct undo_object *o)
+{
+    struct json *essence = object_essence(d, o->live);
+    for (size_t i = o->count; i-- > 0 && object_is_unfinished(essence);)
+        if (o->changes[i].is_undo && object_is_same(o->changes[i].object, o->live))
+            revert_change(d, essence, &o->changes[i]);
+    return essence;
+}
+
+/* A deleted object is wanted as it was just before the mistake. Of an edited one only the mistake's fields go back,
+ * because other users may have edited it too. */
+static void walk_back(struct undo_graph *g, struct undo_object *o)
+{
+    struct undo_step *s = &o->step;
+    int64_t before = INT64_MAX;
+    s->wanted = o->live != NULL ? settled_essence(g->doc, o) : object_reborn(g->doc, o->resource, undo_last_version(o));
+
+    for (const struct undo_change *c = o->changes + o->count; c-- > s->first;) {
+        if (c->cause == 0 || undo_is_rebuilt(g, c) || (c->event == EVENT_CHANGED && c->revision > before))
+            continue;
+
+        s->original = c->event >= EVENT_DELETED ? undo_version_before(g, o, c) : c->previous;
+        revert_change(g->doc, s->wanted, c);
+        if (c->event == EVENT_CHANGED)
+            continue;
+
+        s->wanted = object_reborn(g->doc, o->resource, s->original);
+        s->is_lost = s->wanted != NULL;
+        before = c->cause;
+    }
+}
+
+/* A controller's pod runs again in any case. */
+static bool has_run_to_its_end(const struct undo_graph *g, const struct undo_object *o)
+{
+    const struct undo_step *s = &o->step;
+    if (s->wanted == NULL || s->first->role == ROLE_MEMBER)
+        return false;
+    if (s->is_lost && object_has_finished(o->resource, undo_version_before(g, o, undo_loss(o))))
         return true;
-    return fits(s->resource, o->resource) && fits(s->namespace, o->namespace) && fits(s->name, o->name);
+    return o->live == NULL && o->changes[o->count - 1].is_automatic && (s->undo != NULL || !s->is_lost) &&
+           o->changes[o->count - 1].event == EVENT_DELETED && object_has_finished(o->resource, undo_last_version(o));
 }
 
-/* Whoever removes the last finalizer has not deleted the object. */
-static bool has_change(const struct undo_scope *s, const struct undo_change *c)
+static void want_former_owners(struct undo_graph *g, struct undo_object *o)
 {
-    return c->revision > s->after && c->revision <= s->until && c->time_ms >= s->since_ms &&
-           c->time_ms <= s->until_ms &&
-           (s->user[0] == '\0' || (strcmp(s->user, c->user) == 0 && c->event != EVENT_GONE));
-}
-
-int64_t undo_plan_last_change(const struct undo_plan *p, const struct undo_scope *s)
-{
-    const struct map_entry *e;
-    int64_t last = 0;
-    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
-        const struct undo_object *o = e->value;
-        for (size_t i = 0; i < o->count && has_object(s, o); i++)
-            if (!o->changes[i].is_undo && !ends_a_request(o, i) &&
-                (!s->has_contents || o->changes[i].event >= EVENT_DELETED))
-                last = MAX(last, o->changes[i].revision);
+    struct json *owners = json_ensure_array(g->doc, json_get(o->step.wanted, "metadata"), "ownerReferences");
+    for (struct json_iterator i = json_iterate(o->former_owners); json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "name");
+        if (undo_has_lost_owner(g, i.value) && json_find(owners, "name", name) == NULL)
+            json_append(owners, json_copy(g->doc, i.value));
     }
-    return last;
+    o->step.is_planned = true;
 }
 
-int64_t undo_plan_replaced_at(const struct undo_plan *p, int64_t revision)
+static void want(struct undo_plan *p, struct undo_object *o)
 {
-    const struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
-        const struct undo_object *o = e->value;
-        int64_t deletion = 0;
-        for (size_t i = 0; i < o->count; i++) {
-            const struct undo_change *c = &o->changes[i];
-            if (c->revision == revision && c->event == EVENT_CREATED)
-                return deletion;
-            if (c->event >= EVENT_DELETED && !ends_a_request(o, i))
-                deletion = c->is_undo ? 0 : c->revision;
-        }
+    struct undo_graph *g = p->graph;
+    struct undo_step *s = &o->step;
+    *s = (struct undo_step){0};
+    find_first(p, o);
+
+    if (s->first != NULL)
+        find_later(o);
+    if (s->first != NULL && o->unavailable != NULL)
+        undo_hold(o, HOLD_BLOCKED, o->unavailable);
+    if (s->hold != HOLD_NONE) {
+        s->is_lost = undo_loss(o) != NULL;
+        return;
     }
-    return -1;
+
+    if (s->first != NULL) {
+        walk_back(g, o);
+        s->is_planned = s->wanted != NULL || s->first->event == EVENT_CREATED;
+    } else if (o->is_whole) {
+        s->wanted = settled_essence(g->doc, o);
+    }
+    object_set_unfinished(g->doc, s->wanted, false);
+
+    if (s->first != NULL && !s->is_planned)
+        s->note = "it did not exist before the mistake, or was being deleted already";
+    if (s->first != NULL && has_run_to_its_end(g, o))
+        *s = (struct undo_step){.note = "it had finished, and would run again"};
+    if (o->former_owners != NULL && s->wanted != NULL && undo_is_present(o))
+        want_former_owners(g, o);
 }
 
-int64_t undo_plan_deleted_before(const struct undo_plan *past, const struct undo_object *step, int64_t within_ms)
+/* A reference gets the UID that its owner has now. The writer does that for an owner that has yet to return. */
+static void renew_owners(struct undo_plan *p, struct undo_object *o)
 {
-    const struct undo_object *o = undo_plan_find(past, step->resource, step->namespace, slice_str(step->name));
-    const struct undo_change *first = NULL;
-    for (size_t i = step->count; i-- > 0;)
-        if (step->changes[i].is_chosen)
-            first = &step->changes[i];
-    if (o == NULL || first == NULL || first->event != EVENT_CREATED)
-        return 0;
-
-    for (size_t i = o->count; i-- > 0;) {
-        const struct undo_change *c = &o->changes[i];
-        if (c->revision >= first->revision)
+    struct undo_graph *g = p->graph;
+    for (struct json_iterator i = json_iterate(object_owners(o->step.wanted)); json_next(&i);) {
+        const struct undo_object *owner = undo_graph_owner(g, i.value);
+        if (json_find(object_owners(o->live), "uid", json_string_at(i.value, "uid")) != NULL)
             continue;
-        const struct undo_change *request = ends_a_request(o, i) ? c - 1 : c;
-        const bool is_recent = c->event >= EVENT_DELETED && first->time_ms - c->time_ms <= within_ms;
-        return is_recent && !request->is_undo ? request->time_ms : 0;
+
+        if (undo_is_present(owner)) {
+            json_set_string(g->doc, i.value, "uid", object_uid(owner->live));
+        } else if (owner == NULL || (!owner->step.is_lost && owner->unavailable == NULL)) {
+            o->step.shortfall = "one of its owners is gone, so it no longer names that one";
+            json_iterator_remove(&i);
+        }
     }
-    return 0;
+    object_set_owners(g->doc, o->step.wanted, object_owners(o->step.wanted));
 }
 
-/* --- consequences --- */
+/* --- the difference --- */
 
-bool undo_plan_scaled_away(const struct undo_plan *p, const char *namespace, const struct json *claim, int64_t revision)
+/* The live object as users have left it since an undo wrote it. What controllers have done since is no difference. */
+static const struct json *as_written(struct json_doc *d, const struct undo_object *o)
 {
-    const struct slice pod = claim_condemned_with(claim);
-    const char *dash = pod.size == 0 ? NULL : strrchr(pod.data, '-');
-    if (dash == NULL)
-        return false;
-
-    const struct undo_object *set =
-        undo_plan_find(p, STATEFULSETS, namespace, slice_of(pod.data, (size_t)(dash - pod.data)));
-    const int64_t ordinal = decimal_parse(slice_str(dash + 1), INT32_MAX);
-    for (size_t i = 0; set != NULL && i < set->count; i++) {
-        const struct undo_change *c = &set->changes[i];
-        if (c->is_chosen && c->revision < revision && statefulset_has_ordinal(c->previous, ordinal) &&
-            !statefulset_has_ordinal(c->object, ordinal))
-            return true;
-    }
-    return false;
-}
-
-/* The revisions between which a namespace or a CRD took its objects with it. */
-struct period {
-    int64_t first, last;
-};
-
-struct causes {
-    const struct undo_plan *plan;
-    struct map uids;    /* the objects whose deletion is chosen */
-    struct map periods; /* "namespaces/NAME" or "CRDS/NAME" → struct period */
-    struct arena memory;
-};
-
-static void note_causes(struct causes *all, const struct undo_object *o)
-{
-    for (size_t i = 0; i < o->count; i++) {
-        const struct undo_change *c = &o->changes[i];
-        if (!c->is_chosen || c->event < EVENT_DELETED || c->previous == NULL)
+    struct json *written = NULL;
+    UNDO_EACH_CHANGE (c, o) {
+        if (!object_is_same(c->object, o->live))
             continue;
-        (void)map_put(&all->uids, json_string_at(c->previous, "metadata.uid"), all);
-        if (c->event == EVENT_GONE || (strcmp(o->resource, NAMESPACES) != 0 && strcmp(o->resource, CRDS) != 0))
+        if (written != NULL)
+            object_revert(d, written, c->object, c->previous);
+        else if (c->is_undo)
+            written = json_copy(d, c->object);
+    }
+    return written != NULL ? written : o->live;
+}
+
+struct json *undo_overlay(struct undo_graph *g, const struct undo_object *o, const struct json *now)
+{
+    struct json *target = object_essence(g->doc, o->live);
+    struct json *have = object_comparable(g->doc, object_reborn(g->doc, o->resource, now));
+    const struct json *wanted = o->step.wanted;
+
+    /* The cluster fills these in. */
+    if (undo_is(o, CLAIMS) && json_at(wanted, "spec.volumeName") == NULL)
+        object_remove(json_get(have, "spec"), "volumeName");
+    if (undo_is(o, "pods") && json_at(wanted, "spec.imagePullSecrets") == NULL)
+        object_remove(json_get(have, "spec"), "imagePullSecrets");
+    if (token_account_name(wanted).size > 0 && token_account_uid(wanted).size == 0)
+        token_drop(have);
+
+    if (object_role(o->resource, o->step.original) == ROLE_ORDINARY)
+        object_revert(g->doc, target, object_comparable(g->doc, wanted), have);
+    if (object_owners(wanted) != NULL)
+        object_set_owners(g->doc, target, object_owners(wanted));
+    object_set_unfinished(g->doc, target, false);
+    return target;
+}
+
+static void compare(struct undo_graph *g, struct undo_object *o)
+{
+    struct undo_step *s = &o->step;
+    if (s->wanted == NULL) {
+        s->is_left_out = object_role(o->resource, o->live) == ROLE_MEMBER;
+        s->action = undo_is_present(o) && !s->is_left_out ? UNDO_DELETE : UNDO_NOTHING;
+    } else if (o->live == NULL || (s->is_lost && object_is_terminating(o->live))) {
+        s->target = s->wanted;
+        s->action = UNDO_CREATE;
+    } else {
+        s->target = s->is_lost ? undo_overlay(g, o, as_written(g->doc, o)) : s->wanted;
+        s->action = json_equal(s->target, object_essence(g->doc, o->live)) ? UNDO_NOTHING : UNDO_UPDATE;
+    }
+
+    if (s->action != UNDO_UPDATE || !o->is_immutable)
+        return;
+
+    /* Admission would change the next one in the same way. */
+    if (s->creation != NULL && s->creation->is_undo && !s->first->is_undo) {
+        s->shortfall = "an undo has created it, but with a difference that no update can remove";
+        s->action = UNDO_NOTHING;
+    } else {
+        s->target = s->wanted;
+        s->action = UNDO_REPLACE;
+    }
+}
+
+/* Later managers own fields of an edited object too, so it keeps its managers then. */
+static void compare_managers(struct undo_object *o)
+{
+    struct undo_step *s = &o->step;
+    s->restores_managers = s->wanted != NULL && (s->is_lost || (s->foreign == NULL && s->claim == NULL)) &&
+                           json_at(s->original, "metadata.managedFields") != NULL;
+
+    const bool is_last_writer = s->undo != NULL && (s->foreign == NULL || s->foreign < s->undo);
+    if (s->action == UNDO_NOTHING && s->restores_managers && is_last_writer && object_is_managed_by_undo(o->live) &&
+        !object_is_managed_by_undo(s->original))
+        s->action = UNDO_REPAIR;
+}
+
+/* --- conflicts of one object --- */
+
+static const char *describe(struct undo_plan *p, const struct undo_change *c)
+{
+    static const char *const verbs[] = {"created again", "changed again", "deleted", "deleted"};
+    char when[TIME_TEXT_MAX];
+    time_format(c->time_ms * 1000, 0, when);
+
+    struct buf by = {0};
+    buf_append_str(&by, c->user[0] != '\0' ? " by " : "");
+    if (c->user[0] != '\0')
+        json_print_string(slice_str(c->user), &by);
+
+    const char *text =
+        UNDO_TEXT(p, "it was %s%s at %s (revision %" PRId64 ")", verbs[c->event], by.data, when, c->revision);
+    buf_release(&by);
+    return text;
+}
+
+static void find_conflict(struct undo_plan *p, struct undo_object *o)
+{
+    const struct undo_step *s = &o->step;
+    if (s->action <= UNDO_REPAIR || s->first == NULL || (s->is_lost && s->first->role != ROLE_ORDINARY))
+        return;
+
+    const bool is_other = undo_is_present(o) && (s->is_lost || s->action == UNDO_DELETE);
+    if (s->foreign != NULL)
+        undo_hold(o, HOLD_CONFLICT, describe(p, s->foreign));
+    if (is_other && s->creation == NULL && object_role(o->resource, o->live) == ROLE_ORDINARY)
+        undo_hold(o, HOLD_CONFLICT, "a controller has created another one");
+    if (s->action == UNDO_REPLACE && (s->creation == NULL || s->creation->cause == 0))
+        undo_hold(o, HOLD_CONFLICT, "the present object has to be deleted first");
+
+    if (undo_scope_is_by_time(&p->scope) && s->undo != NULL && (ends_an_undo(s->undo) || s->action == UNDO_DELETE))
+        undo_hold(o, HOLD_REFUSED, "an earlier undo wrote it");
+}
+
+/* A deletion cannot be canceled. */
+static void hold_doomed(struct undo_plan *p, struct undo_object *o)
+{
+    if (o->step.action == UNDO_REPLACE || (o->step.is_planned && o->step.wanted == NULL) ||
+        !undo_is_doomed(p->graph, o))
+        return;
+
+    const struct undo_object *holder = undo_find_holder(p->graph, o);
+    o->step.is_lost = true;
+    if (holder != NULL)
+        undo_hold(o, HOLD_BLOCKED, UNDO_TEXT(p, "its deletion waits for %s", undo_title(p->graph, holder)));
+    else if (object_is_terminating(o->live))
+        undo_hold(o, HOLD_BLOCKED, "it is still being deleted: kubectl delete it again to see what holds it");
+    else
+        undo_hold(o, HOLD_BLOCKED, "the controllers have yet to delete it: run this again with a longer --wait");
+}
+
+/* --- the order --- */
+
+/* First come the updates that lift a restriction or save an object from its owner's deletion. Deletions follow, in
+ * the opposite order of creations, because they may free an address or a port. */
+static int step_rank(const struct undo_object *o)
+{
+    const int rank = resource_rank(o->resource);
+    const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
+    if (o->step.action == UNDO_UPDATE && (rank == RANK_LAST || drops_owner) && !o->step.is_lost)
+        return -2 - RANK_LAST;
+    return o->step.action == UNDO_DELETE ? -1 - rank : rank;
+}
+
+static int by_rank(const void *left, const void *right)
+{
+    const struct undo_object *a = *(struct undo_object *const *)left, *b = *(struct undo_object *const *)right;
+    const int orders[] = {step_rank(a) - step_rank(b), strcmp(a->resource, b->resource),
+                          strcmp(a->namespace, b->namespace)};
+    for (size_t i = 0; i < ARRAY_LEN(orders); i++)
+        if (orders[i] != 0)
+            return orders[i];
+    return strcmp(a->name, b->name);
+}
+
+static void collect_steps(struct undo_plan *p)
+{
+    p->steps.count = 0;
+    UNDO_EACH (o, p->graph)
+        if (o->step.is_planned || o->step.is_left_out || o->step.hold != HOLD_NONE || o->step.note != NULL)
+            undo_list_add(p->graph, &p->steps, o);
+
+    if (p->steps.count > 0)
+        qsort(p->steps.items, p->steps.count, sizeof(struct undo_object *), by_rank);
+}
+
+void undo_plan_make(struct undo_plan *p)
+{
+    UNDO_EACH (o, p->graph)
+        want(p, o);
+    undo_limit_wanted(p);
+
+    UNDO_EACH (o, p->graph) {
+        if (!o->step.is_planned)
             continue;
-        const struct slice key = slice_str(arena_printf(&all->memory, "%s/%s", o->resource, o->name));
-        const struct period *earlier = map_get(&all->periods, key),
-                            period = {earlier != NULL ? earlier->first : c->revision,
-                                      i + 1 < o->count ? c[1].revision : INT64_MAX};
-        (void)map_put(&all->periods, key, arena_dup(&all->memory, &period, sizeof period));
+        renew_owners(p, o);
+        compare(p->graph, o);
     }
-}
+    undo_refine_actions(p);
 
-static bool is_in_period(const struct causes *all, const char *resource, const char *name, int64_t revision)
-{
-    char *key = mem_printf("%s/%s", resource, name);
-    const struct period *period = map_get(&all->periods, slice_str(key));
-    mem_free(key);
-    return period != NULL && revision > period->first && revision <= period->last;
-}
-
-static bool is_deleted(const struct causes *all, struct slice uid)
-{
-    return uid.size > 0 && map_get(&all->uids, uid) != NULL;
-}
-
-static bool follows(const struct causes *all, const struct undo_object *o, const struct undo_change *c, int64_t first)
-{
-    if (c->event < EVENT_DELETED || c->revision < first)
-        return false;
-    for (struct json_iterator i = json_iterate(json_at(c->previous, "metadata.ownerReferences")); json_next(&i);)
-        if (is_deleted(all, json_string_at(i.value, "uid")))
-            return true;
-    return is_deleted(all, json_string_at(c->previous, "metadata.uid")) ||
-           (strcmp(o->resource, VOLUMES) == 0 && is_deleted(all, json_string_at(c->previous, "spec.claimRef.uid"))) ||
-           (strcmp(o->resource, CLAIMS) == 0 &&
-            undo_plan_scaled_away(all->plan, o->namespace, c->previous, c->revision)) ||
-           is_in_period(all, NAMESPACES, o->namespace, c->revision) ||
-           is_in_period(all, CRDS, o->resource, c->revision);
-}
-
-static void choose(struct undo_plan *p, struct undo_object *o, struct undo_change *c)
-{
-    p->chosen_count += !c->is_chosen;
-    c->is_chosen = o->is_wanted = true;
-}
-
-/* Each round reaches one more level of owners. */
-static void choose_consequences(struct undo_plan *p, int64_t first)
-{
-    struct causes all = {.plan = p};
-    const struct map_entry *e;
-    for (size_t before = 0; before != p->chosen_count;) {
-        before = p->chosen_count;
-        for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;)
-            note_causes(&all, e->value);
-        for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
-            struct undo_object *o = e->value;
-            for (struct undo_change *c = o->changes; c < o->changes + o->count; c++)
-                if (!c->is_chosen && follows(&all, o, c, first))
-                    choose(p, o, c);
-        }
+    UNDO_EACH (o, p->graph) {
+        compare_managers(o);
+        find_conflict(p, o);
+        hold_doomed(p, o);
+        if (o->attempt.result >= ATTEMPT_OVERTAKEN && o->step.action != UNDO_NOTHING)
+            undo_hold(o, HOLD_BLOCKED, o->attempt.reason);
     }
-    map_release(&all.uids);
-    map_release(&all.periods);
-    arena_clear(&all.memory);
-}
-
-/* A volume that outlived its claim has no chosen change, but must be bound again. */
-static void want_volumes(struct undo_plan *p)
-{
-    struct undo_object **claims = mem_alloc(p->objects.size * sizeof(struct undo_object *));
-    const struct map_entry *e;
-    size_t count = 0;
-    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;)
-        if (strcmp(((const struct undo_object *)e->value)->resource, CLAIMS) == 0)
-            claims[count++] = e->value;
-    for (size_t i = 0; i < count; i++) {
-        for (const struct undo_change *c = claims[i]->changes; c < claims[i]->changes + claims[i]->count; c++) {
-            const struct slice name = json_string_at(c->previous, "spec.volumeName");
-            if (!c->is_chosen || c->event < EVENT_DELETED || name.size == 0)
-                continue;
-            struct undo_object *volume = object_of(p, VOLUMES, SLICE(""), name);
-            volume->is_wanted = true;
-            volume->claim = claims[i];
-        }
-    }
-    mem_free(claims);
-}
-
-/* An age selects another span in each run. Once the mistake has left it, only the undo's own writes would remain.
- * If a part of the mistake remains too, undo_plan_decide protects them. */
-static bool is_earlier_undo(const struct undo_scope *s, const struct undo_object *o, size_t at)
-{
-    const struct undo_change *c = &o->changes[at];
-    return s->since_ms > 0 && c->is_undo && (at == 0 || !c[-1].is_chosen);
-}
-
-void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)
-{
-    const struct map_entry *e;
-    int64_t first = INT64_MAX;
-    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
-        struct undo_object *o = e->value;
-        for (size_t i = 0; i < o->count && has_object(s, o); i++) {
-            if (!has_change(s, &o->changes[i]) || ends_a_request(o, i))
-                continue;
-            if (is_earlier_undo(s, o, i)) {
-                p->skips_undo = true;
-                continue;
-            }
-            choose(p, o, &o->changes[i]);
-            first = MIN(first, o->changes[i].revision);
-        }
-    }
-
-    p->first_revision = first;
-    p->is_by_time = s->since_ms > 0;
-    choose_consequences(p, first);
-    want_volumes(p);
+    collect_steps(p);
+    undo_check_relations(p);
 }

@@ -1,60 +1,85 @@
-/* The requests of an undo: it reads the archive's changes and the live objects, and writes the plan. All go through the
- * API with the caller's credentials. cmd/undo.c calls these in their order. */
+/* The requests of an undo. All go through the API with the caller's credentials. undo.c calls these in their order. */
 #ifndef TOOLS_KEELSON_UNDO_SESSION_H
 #define TOOLS_KEELSON_UNDO_SESSION_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/undo/guards.h"
+#include "tools/keelson/cluster/discovery.h"
+#include "tools/keelson/undo/plan.h"
+#include "tools/keelson/undo/undo.h"
 
 struct undo_session {
+    const struct undo_options *options;
     struct api *api;
+    struct discovery discovery;
+    uint64_t patient_until_ms; /* failed requests are repeated until then */
+    bool is_interrupted;       /* no further request is sent */
+
+    struct undo_graph graph;
+    struct undo_mistake mistake;
     struct undo_plan plan;
-    struct json *resources;    /* discovery, in the plan's document; NULL: not read yet */
-    struct json *undiscovered; /* for each group version whose discovery has failed: "status" and "message" */
-    struct undo_neighbors neighbors;
-    struct buf gaps; /* a line for each gap that may hide a part of the scope */
-    bool overwrites; /* objects with a conflict are written too */
+
+    struct buf places; /* selects the changes in the graph */
+    int64_t position;  /* the last revision that they were read for */
+    unsigned round;    /* counts the reads of the live objects */
+    struct buf gaps;   /* a line for each thing that may hide a part of the mistake */
+    bool lacks_states; /* an API server of an earlier release has responded */
 };
 
-/* --- discovery.c --- */
+/* --- requests.c --- */
 
-/* Sets `resources` and `undiscovered`, once. Each resource gets "groupVersion", and PLURAL.GROUP as "fullName". */
-int undo_discover(struct undo_session *s, struct err *reterr);
-/* Finds PLURAL or PLURAL.GROUP by any name that kubectl accepts. A full name needs no discovery, because its CRD may be
- * gone; *ret_namespaced is then left as it is. */
-int undo_find_resource(struct undo_session *s, const char *word, const char **ret, bool *ret_namespaced,
-                       struct err *reterr);
-/* Finds the UID of the live object that an owner reference of `o` names. It is empty only if there is none. */
-int undo_find_owner(struct undo_session *s, const struct undo_object *o, const struct json *reference,
-                    struct slice *ret_uid, struct err *reterr);
-/* The collection of a discovered resource; `namespace` may be empty. The caller frees it. */
-char *undo_resource_path(const struct json *resource, const char *namespace);
-/* The path of the object, or of its collection. The caller frees it. */
-char *undo_object_path(const struct undo_object *o, bool is_collection);
+struct undo_request {
+    const char *method, *path;
+    const struct json *body;
+    struct api_deletion evidence;
+    bool wants_metadata;
+    bool is_dry_run;
+    bool accepts_failure; /* a status of 500 or more is the result, and no reason to repeat it */
 
-/* --- neighbors.c --- */
+    struct json *response;
+    struct err why;
+};
 
-/* Lists the live objects that may depend on what the chosen changes have created or deleted, into `neighbors`. */
-int undo_list_neighbors(struct undo_session *s, struct err *reterr);
+/* These return what api_request does. They outlast the failure of a master. */
+int undo_send(struct undo_session *s, struct undo_request *r, struct json_doc *d);
+int undo_send_for(struct undo_session *s, const struct undo_object *o, struct undo_request *r, struct json_doc *d);
 
-/* --- read.c --- */
+/* Sets the object's `live`, or its `unavailable` after a refusal. An error means that there was no response. */
+int undo_get(struct undo_session *s, struct undo_object *o, struct err *reterr);
+
+uint64_t undo_deadline(const struct undo_session *s);          /* --wait from now */
+bool undo_pause(struct undo_session *s, uint64_t deadline_ms); /* false: there is no time for another attempt */
+void undo_say(const struct undo_session *s, const char *format, ...) PRINTF_ARGS(2, 3); /* a line */
+void undo_note_gap(struct undo_session *s, const char *line);
+void undo_forget_discovery(struct undo_session *s);
+
+/* --- past.c --- */
 
 /* Narrows the scope of one object to its last change, or that of a namespace to its last deletion. */
-int undo_find_last_change(struct undo_session *s, struct undo_scope *scope, struct err *reterr);
-/* Makes the plan. It waits so long for deletions that are in progress. */
-int undo_read(struct undo_session *s, const struct undo_scope *scope, unsigned wait_ms, struct err *reterr);
-/* The store's revision now; 0: unknown. */
-int64_t undo_current_revision(struct undo_session *s);
+int undo_find_last_change(struct undo_session *s, struct err *reterr);
+/* Reads only the scope, which shows where the consequences and the later changes can be. It ends the scope now. */
+int undo_survey(struct undo_session *s, struct err *reterr);
+/* Reads the new changes in those places, finds the mistake, and reads the states before it. */
+int undo_read_past(struct undo_session *s, struct err *reterr);
+/* Finds the live objects that the mistake has deprived of an owner. */
+int undo_find_orphans(struct undo_session *s, struct err *reterr);
+/* Refuses an age if an earlier run of the same command may have kept an object that this one deletes. */
+int undo_check_replacements(struct undo_session *s, struct err *reterr);
+int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *reterr);
+
+/* --- live.c --- */
+
+int undo_list_surroundings(struct undo_session *s, struct err *reterr);
+int undo_list_pods(struct undo_session *s, const char *namespace, struct err *reterr);
+/* Fills the graph. It waits for the mistake's deletions that are in progress. */
+int undo_read(struct undo_session *s, struct err *reterr);
+/* Brings the graph up to date, without new lists. */
+int undo_read_again(struct undo_session *s, struct err *reterr);
 
 /* --- write.c --- */
 
-struct undo_outcome {
-    size_t written, conflicts, failures;
-    bool is_interrupted;
-};
-
-/* Prints each conflict and failure, and continues with the other objects. */
-struct undo_outcome undo_write(struct undo_session *s, struct undo_object **steps, size_t count);
+/* Makes the plan, and tries its writes as dry runs. */
+void undo_rehearse(struct undo_session *s);
+/* Sets each object's `attempt`, and continues after a failure. Returns the number of written objects. */
+size_t undo_write(struct undo_session *s);
 
 #endif

@@ -1,0 +1,200 @@
+#!/usr/bin/env bash
+# keelson undo restores the state before a mistake: what the teardown has changed, the versions of unfinished rollouts,
+# addresses and tokens. It replaces objects that were created again. Needs root.
+#   SCENARIOS="teardown rollouts …" selects the scenarios
+# check-all: operations
+. tests/e2e/lib/lib.sh
+hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+. tests/e2e/lib/undo.bash
+undoes_once() { # arguments of undo
+    undoes "$@"
+    echo "$out"
+    expect "the result" "^verified" "$out"
+    read -ra back <<<"$(sed -n 's/^to undo this: keelson undo //p' <<<"$out")"
+    undoes "$@"
+    expect "a second run" "^nothing to undo" "$out"
+}
+pod_spec="terminationGracePeriodSeconds: 1, containers: [{name: c, image: 'keelson/demo:1', command: [sleep, '3600']}]"
+workload() { # kind, name, further members
+    echo "---
+{apiVersion: apps/v1, kind: $1, metadata: {name: $2}, spec: {selector: {matchLabels: {app: $2}},
+  template: {metadata: {labels: {app: $2}}, spec: {$pod_spec}}, ${3:-}}}"
+}
+running() { # namespace; prints APP=IMAGE for each pod
+    kubectl -n "$1" get pods --field-selector status.phase=Running -o json |
+        jq -r '[.items[] | "\(.metadata.labels.app)=\(.spec.containers[0].image[-1:])"] | join(" ")'
+}
+
+teardown() {
+    must create namespace torn
+    until_true 20 "its ServiceAccount" kubectl -n torn patch sa default -p '{"imagePullSecrets": [{"name": "pull"}]}'
+    must -n torn create -f - <<END
+---
+{apiVersion: v1, kind: Pod, metadata: {name: bare}, spec: {restartPolicy: Never, $pod_spec}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: job},
+ spec: {backoffLimit: 0, template: {spec: {restartPolicy: Never, $pod_spec}}}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: held, finalizers: [example.com/a, example.com/b]}}
+END
+    until_output 60 "both pods run" '^null=1 null=1$' running torn
+    must delete namespace torn --wait=false
+    until_output 60 "the teardown" . field .metadata.deletionTimestamp -n torn configmap held
+    for _ in a b; do
+        must -n torn patch configmap held --type json -p '[{"op": "remove", "path": "/metadata/finalizers/0"}]'
+    done
+
+    undoes_once namespace/torn
+    has 'example.com/a example.com/b' '.metadata.finalizers[*]' -n torn configmap held
+    has pull '.imagePullSecrets[*].name' -n torn serviceaccount default
+    until_output 60 "both pods run again" '^null=1 null=1$' running torn
+}
+rollouts() {
+    local versions='^agent=1 halted=1 parted=1 parted=2 paused=1 stuck=1$'
+    must create namespace rolling
+    must -n rolling create -f - <<END
+$(workload DaemonSet agent 'updateStrategy: {type: OnDelete}')
+$(workload StatefulSet halted 'replicas: 2')
+$(workload StatefulSet parted 'replicas: 2, updateStrategy: {rollingUpdate: {partition: 1}}')
+$(workload Deployment paused)
+$(workload Deployment stuck)
+END
+    until_output 60 "all pods run" '^(\w+=1 ?){7}$' running rolling
+    must -n rolling rollout pause deployment/paused
+    must -n rolling set image daemonset/agent deployment/paused statefulset/parted c=keelson/demo:2
+    must -n rolling patch deployment/stuck statefulset/halted \
+        -p '{"spec": {"template": {"spec": {"nodeSelector": {"no": "node"}}}}}'
+    until_output 60 "the rollouts stop" "$versions" running rolling
+
+    must delete namespace rolling --wait=false
+    undoes_once namespace/rolling
+    until_output 60 "the same versions run" "$versions" running rolling
+    must -n rolling delete pod parted-0
+    until_output 60 "the partition keeps its version" "$versions" running rolling
+}
+addresses() {
+    local before paths='.items[*].spec.clusterIP} {.items[*].spec.ports[0].nodePort} {.items[*].status..ip'
+    must create namespace exposed
+    for service in web admin; do
+        must -n exposed create service loadbalancer "$service" --tcp 80
+        until_output 20 "its address" . field .status..ip -n exposed service "$service"
+    done
+    before=$(field "$paths" -n exposed services)
+
+    must delete namespace exposed --wait=false
+    undoes_once namespace/exposed
+    has "$before" "$paths" -n exposed services
+    has "" '.items[*].spec.loadBalancerIP' -n exposed services
+}
+manual_endpoints() {
+    must create -f - <<'END'
+---
+{apiVersion: v1, kind: Service, metadata: {name: outside}, spec: {ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: Endpoints, metadata: {name: outside},
+ subsets: [{addresses: [{ip: 203.0.113.1}], ports: [{port: 80}]}]}
+END
+    must delete service outside
+    until_true 20 "its Endpoints go" is_gone endpoints outside
+    undoes_once service/outside
+    has 203.0.113.1 .subsets..ip endpoints outside
+}
+created_again() {
+    database shop
+    must -n shop create service clusterip db --tcp 5432
+    must -n shop create secret generic db --from-literal password=old
+    must delete namespace shop
+    database shop
+    must -n shop create service clusterip db --tcp 5432
+    must -n shop exec db-0 -- sh -c 'echo newer >/data/table'
+
+    fails_with 3 'created again, with another volume' namespace/shop --yes
+    undoes_once namespace/shop --force
+    has_rows shop
+    undoes "${back[@]}" --force
+    until_output 60 "the way back has the newer data" '^newer$' kubectl -n shop exec db-0 -- cat /data/table
+}
+consent() {
+    database grown
+    must -n grown scale statefulset db --replicas 2
+    until_output 30 "the second claim" Bound field .status.phase -n grown pvc data-db-1
+    fails_with 3 'deleting persistentvolumeclaims/data-db-1 .* needs --delete-data' sts/db -n grown --yes --force
+    has 2 .spec.replicas -n grown statefulset db
+    undoes_once sts/db -n grown --delete-data
+}
+dry_run() {
+    must create namespace tried
+    must -n tried create configmap kept
+    undoes configmap/kept -n tried --dry-run
+    stays -n tried configmap kept
+
+    must -n tried create secret generic refused
+    must -n tried create quota none --hard count/secrets=0
+    until_output 20 "the quota counts" . field .status.used -n tried quota none
+    must -n tried delete secret refused
+    fails_with 1 'CANNOT BE UNDONE: .*exceeded quota' secret/refused -n tried --dry-run
+}
+disguised() {
+    as hal create rolebinding hals --clusterrole view --user hal --field-manager kube-controller-manager
+    undoes_once --user hal --since 10min
+    is_gone rolebinding hals || fail "the RoleBinding stays"
+}
+unserved_version() {
+    local schema='schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}'
+    must create -f - <<END
+---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: gears.example.com},
+ spec: {group: example.com, scope: Cluster, names: {plural: gears, kind: Gear}, versions: [
+  {name: v1, served: false, storage: true, $schema}, {name: v2, served: true, storage: false, $schema}]}}
+END
+    must wait --for=condition=Established crd/gears.example.com
+    must create -f - <<<'{"apiVersion": "example.com/v2", "kind": "Gear", "metadata": {"name": "one"}, "teeth": 1}'
+
+    must patch gear one --type merge -p '{"teeth": 2}'
+    undoes_once gear/one
+    for object in gear/one crd/gears.example.com; do
+        must delete "$object"
+        undoes_once "$object"
+        has 1 .teeth gear one
+    done
+}
+token() {
+    local before
+    must create serviceaccount robot
+    must create -f - <<'END'
+---
+{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+ metadata: {name: robot, annotations: {kubernetes.io/service-account.name: robot}}}
+END
+    until_output 20 "its token" . field .data.token secret robot
+    before=$(field .data.token secret robot)
+    must delete secret robot
+    undoes_once secret/robot
+    has "$before" .data.token secret robot
+
+    must delete serviceaccount robot
+    undoes serviceaccount/robot
+    expect "the plan" "it gets a new token" "$out"
+    until_output 20 "a new token" . field .data.token secret robot
+}
+many() {
+    must create namespace many
+    for i in {1..120}; do
+        echo "{\"apiVersion\": \"v1\", \"kind\": \"ConfigMap\", \"metadata\": {\"name\": \"m$i\"}}"
+    done >"$work/many"
+    must -n many create -f "$work/many"
+    must delete namespace many --wait=false
+    undoes namespace/many
+    expect "all pages of the state" "^121 of 121 written" "$out"
+}
+
+echo '{arguments: {controllers: [--load-balancer-addresses=198.51.100.1-198.51.100.9]}}' >"$work/config"
+succeeds 1 init --host h1 --pods --config "$work/config"
+use 1
+all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
+for scenario in ${SCENARIOS:-$all}; do
+    step "$scenario"
+    "$scenario"
+done

@@ -1,0 +1,409 @@
+/* Reads the live state: in whole the objects of the mistake and those that they name, and in outline all others in
+ * their namespaces; see session.h. */
+#include "common/base.h"
+#include "tools/keelson/undo/session.h"
+
+#include "common/kube/fields.h"
+#include "common/kube/path.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/settings/settings.h"
+
+#define OBJECTS_MAX 500000
+#define LISTED_IN_WHOLE "pods services serviceaccounts " CLAIMS /* the others need only their metadata */
+
+/* --- lists --- */
+
+static void add_listed(struct undo_session *s, const struct json *resource, const struct json *item)
+{
+    struct undo_graph *g = &s->graph;
+    if (object_uid(item).size == 0) /* an aggregated API may serve computed objects */
+        return;
+
+    struct undo_object *o =
+        undo_graph_object(g, json_string_at(resource, "fullName").data, json_string_at(item, "metadata.namespace"),
+                          json_string_at(item, "metadata.name"));
+    if (o->is_whole)
+        return;
+
+    o->listed_in = s->round;
+    o->version = json_string_at(resource, "groupVersion").data;
+    if (!json_same(json_at(item, "metadata.resourceVersion"), json_at(o->live, "metadata.resourceVersion")))
+        undo_graph_set_live(g, o, object_outline(g->doc, item));
+}
+
+/* `next` is the continue token, before and after. Returns what api_request does. */
+static int list_page(struct undo_session *s, const struct json *resource, const char *namespace, struct buf *next,
+                     struct err *why)
+{
+    const struct slice name = json_string_at(resource, "fullName");
+    struct buf path = {0};
+    discovery_path(json_string_at(resource, "groupVersion"), name, slice_str(namespace), &path);
+    kube_path_append(&path, "?limit=500&continue=%.*s", SLICE_ARGS(buf_slice(next)));
+
+    struct json_doc *d = json_doc_new();
+    struct undo_request r = {.method = "GET",
+                             .path = path.data,
+                             .wants_metadata = !list_has(LISTED_IN_WHOLE, name),
+                             .accepts_failure = resource_is_custom(name.data)}; /* its webhook may be what is missing */
+    int status = undo_send(s, &r, d);
+    *why = r.why;
+    if (status == 200 && json_get(r.response, "items") == NULL)
+        status = err_set(why, ERR_CORRUPT, "the response is not a list");
+
+    for (struct json_iterator i = json_iterate(json_get(r.response, "items")); json_next(&i);)
+        add_listed(s, resource, i.value);
+    buf_reset(next);
+    buf_append_slice(next, json_string_at(r.response, "metadata.continue"));
+    if (next->size > 0 && s->graph.count > OBJECTS_MAX)
+        status = err_set(why, ERR_TOO_LARGE, "there are more than %d objects", OBJECTS_MAX);
+
+    buf_release(&path);
+    json_doc_free(d);
+    return status;
+}
+
+static int list_collection(struct undo_session *s, const struct json *resource, const char *namespace, struct err *why)
+{
+    struct buf next = {0};
+    int status = list_page(s, resource, namespace, &next, why);
+    while (status == 200 && next.size > 0)
+        status = list_page(s, resource, namespace, &next, why);
+    buf_release(&next);
+    return status;
+}
+
+/* A user need not have access to all resources, and an aggregated API may be down for long. */
+static void note_unlisted(struct undo_session *s, const char *name, bool is_expected, const char *message)
+{
+    char *text = UNDO_TEXT(&s->plan, "%s cannot be listed: %s", name, message);
+    if (map_put(&s->graph.unlisted, slice_str(name), text) == NULL && !is_expected)
+        undo_note_gap(s, text);
+}
+
+/* Returns what api_request does. */
+static int list_or_note(struct undo_session *s, const struct json *resource, const char *namespace)
+{
+    struct err why;
+    const int status = list_collection(s, resource, namespace, &why);
+    if (status != 200 && status != 404)
+        note_unlisted(s, json_string_at(resource, "fullName").data, status == 403, why.message);
+    return status;
+}
+
+/* The keys of `places` are namespaces. A user who may not list all of them may still list the mistake's. */
+static void list_resource(struct undo_session *s, const struct json *resource, const struct map *places,
+                          bool is_everywhere)
+{
+    if (is_everywhere && list_or_note(s, resource, "") != 403)
+        return;
+
+    const struct map_entry *e;
+    for (size_t at = 0; json_bool_at(resource, "namespaced", false) && (e = map_next(places, &at)) != NULL;)
+        if (e->key_size > 0)
+            (void)list_or_note(s, resource, e->key); /* it has noted a failure */
+}
+
+/* The garbage collector and the namespace controller need both verbs too. */
+static bool can_be_collected(const struct json *resource)
+{
+    return json_has(json_get(resource, "verbs"), "list") && json_has(json_get(resource, "verbs"), "delete") &&
+           !list_has("events events.events.k8s.io", json_string_at(resource, "fullName"));
+}
+
+/* The empty key stands for the whole cluster. A namespace is gone only after its objects, and a volume has no
+ * dependents that hold data. */
+static void collect_places(const struct undo_graph *g, struct map *out)
+{
+    UNDO_EACH (o, g) {
+        const bool leaves_nothing = undo_is(o, NAMESPACES) || undo_is(o, VOLUMES);
+        UNDO_EACH_CHANGE (c, o)
+            if (c->cause != 0 && undo_reaches_others(c) && (c->event == EVENT_CREATED || !leaves_nothing))
+                (void)map_put(out, slice_str(o->namespace), out);
+    }
+}
+
+static bool has_undone(const struct undo_graph *g, const char *resource)
+{
+    UNDO_EACH (o, g)
+        if (undo_is(o, resource) && undo_first_undone(o) != NULL)
+            return true;
+    return false;
+}
+
+/* The API server responds with 503 for an aggregated API that is down, and the group of such an API has a dot. A CRD
+ * keeps its objects while it serves no version. */
+static void note_unserved(struct undo_session *s, const struct discovered *all)
+{
+    for (struct json_iterator i = json_iterate(all->failures); json_next(&i);)
+        note_unlisted(s, i.key.data, json_int_at(i.value, "status", 0) == 503 && strchr(i.key.data, '.') != NULL,
+                      json_string_at(i.value, "message").data);
+
+    UNDO_EACH (o, &s->graph)
+        if (undo_is(o, CRDS) && undo_is_present(o) && json_find(all->resources, "fullName", slice_str(o->name)) == NULL)
+            note_unlisted(s, o->name, true, "no version is served");
+}
+
+/* Any Service may have taken an address. Nodes report the data that they have removed. */
+static void list_places(struct undo_session *s, const struct discovered *all, const struct map *places)
+{
+    s->round++;
+    for (struct json_iterator i = json_iterate(all->resources); json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "fullName");
+        const bool is_everywhere = map_get(places, SLICE("")) != NULL ||
+                                   (slice_is(name, "services") && has_undone(&s->graph, "services")) ||
+                                   (slice_is(name, "nodes") && has_undone(&s->graph, VOLUMES));
+        if (can_be_collected(i.value))
+            list_resource(s, i.value, places, is_everywhere);
+    }
+
+    UNDO_EACH (o, &s->graph)
+        if (!o->is_whole && o->listed_in != s->round)
+            o->live = NULL;
+}
+
+int undo_list_surroundings(struct undo_session *s, struct err *reterr)
+{
+    struct discovered all;
+    const int rv = discovery_list(&s->discovery, &all, reterr);
+    if (rv != 0)
+        return rv;
+
+    struct map places = {0};
+    collect_places(&s->graph, &places);
+    list_places(s, &all, &places);
+    if (places.size > 0)
+        note_unserved(s, &all);
+    map_release(&places);
+    return s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : 0;
+}
+
+int undo_list_pods(struct undo_session *s, const char *namespace, struct err *reterr)
+{
+    const struct json *pods;
+    const int rv = discovery_find(&s->discovery, SLICE("v1"), "name", SLICE("pods"), &pods, reterr);
+    return rv != 0 ? rv : api_result(list_collection(s, pods, namespace, reterr), reterr);
+}
+
+/* --- whole objects --- */
+
+struct reading {
+    struct undo_session *session;
+    struct undo_graph *graph;
+    struct err failure;
+};
+
+static void get_once(struct reading *r, struct undo_object *o)
+{
+    if (r->failure.code == 0 && o->read_in != r->session->round)
+        (void)undo_get(r->session, o, &r->failure); /* the caller returns the failure */
+    o->read_in = r->session->round;
+}
+
+static struct undo_object *get_named(struct reading *r, const char *resource, const char *namespace, struct slice name)
+{
+    struct undo_object *o = undo_graph_object(r->graph, resource, slice_str(namespace), name);
+    if (undo_is(o, CRDS))
+        o->version = "apiextensions.k8s.io/v1";
+    if (undo_is(o, "controllerrevisions.apps"))
+        o->version = "apps/v1";
+    get_once(r, o);
+    return o;
+}
+
+/* For a CRD that has yet to return. */
+static const char *version_served_by(struct undo_graph *g, const struct json *crd, struct slice stored)
+{
+    const char *chosen = stored.data;
+    for (struct json_iterator i = json_iterate(json_at(crd, "spec.versions")); json_next(&i);) {
+        if (!json_bool_at(i.value, "served", false))
+            continue;
+        chosen = arena_printf(&g->memory, "%.*s/%.*s", SLICE_ARGS(json_string_at(crd, "spec.group")),
+                              SLICE_ARGS(json_string_at(i.value, "name")));
+        if (slice_is(stored, chosen))
+            break;
+    }
+    return chosen;
+}
+
+/* A path that is not served responds with 404, which does not show that the object is gone. */
+static void get_in_served_version(struct reading *r, struct undo_object *o, struct slice stored)
+{
+    const struct json *resource;
+    struct err why;
+    const int rv =
+        discovery_find_in_group(&r->session->discovery, stored, "fullName", slice_str(o->resource), &resource, &why);
+    if (rv != 0 && rv != ERR_NOT_FOUND) {
+        o->unavailable = arena_strdup(&r->graph->memory, slice_str(why.message));
+        return;
+    }
+
+    o->version = rv == 0 ? json_string_at(resource, "groupVersion").data : stored.data;
+    const struct undo_object *crd = NULL;
+    if (rv != 0 || !slice_is(stored, o->version))
+        crd = get_named(r, CRDS, "", slice_str(o->resource));
+    if (rv != 0 && undo_loss(crd) != NULL)
+        o->version = version_served_by(r->graph, undo_loss(crd)->previous, stored);
+
+    get_once(r, o);
+    if (rv != 0 && undo_loss(crd) == NULL && undo_is_present(crd))
+        o->unavailable = "its CRD serves no version";
+}
+
+/* An owner that was replaced long ago is found by its name. */
+static void get_owner(struct reading *r, struct undo_object *o, const struct json *reference)
+{
+    struct undo_object *owner = undo_graph_owner(r->graph, reference);
+    if (undo_first_undone(owner) != NULL)
+        return;
+
+    const struct json *resource;
+    struct err why;
+    const int rv = discovery_find_in_group(&r->session->discovery, json_string_at(reference, "apiVersion"), "kind",
+                                           json_string_at(reference, "kind"), &resource, &why);
+    if (rv != 0 && rv != ERR_NOT_FOUND)
+        o->unavailable = arena_printf(&r->graph->memory, "one of its owners cannot be found: %s", why.message);
+    if (rv != 0)
+        return;
+
+    owner = undo_graph_object(r->graph, json_string_at(resource, "fullName").data,
+                              slice_str(json_bool_at(resource, "namespaced", false) ? o->namespace : ""),
+                              json_string_at(reference, "name"));
+    if (undo_graph_owner(r->graph, reference) == NULL)
+        (void)map_put(&r->graph->by_uid, json_string_at(reference, "uid"), owner);
+    if (undo_first_undone(owner) != NULL)
+        return;
+
+    owner->version = json_string_at(resource, "groupVersion").data;
+    get_once(r, owner);
+}
+
+static void get_relatives(struct reading *r, struct undo_object *o, const struct json *version)
+{
+    for (struct json_iterator i = json_iterate(object_owners(version)); json_next(&i);)
+        if (json_find(object_owners(o->live), "uid", json_string_at(i.value, "uid")) == NULL)
+            get_owner(r, o, i.value);
+
+    if (undo_is(o, CLAIMS) && json_string_at(version, "spec.volumeName").size > 0)
+        get_named(r, VOLUMES, "", json_string_at(version, "spec.volumeName"));
+    if (undo_is(o, STATEFULSETS) && workload_is_rolling(version))
+        get_named(r, "controllerrevisions.apps", o->namespace, json_string_at(version, "status.currentRevision"));
+    if (undo_is(o, "secrets") && token_account_name(version).size > 0)
+        get_named(r, "serviceaccounts", o->namespace, token_account_name(version));
+}
+
+static void get_undone(struct reading *r, struct undo_object *o)
+{
+    bool is_first = true;
+    UNDO_EACH_CHANGE (c, o) {
+        const struct json *version = c->previous != NULL ? c->previous : c->object;
+        if (c->cause == 0 || undo_is_rebuilt(r->graph, c))
+            continue;
+
+        const struct slice stored = json_string_at(version, "apiVersion");
+        if (is_first)
+            get_in_served_version(r, o, stored.size > 0 ? stored : slice_str(o->version));
+        is_first = false;
+
+        get_relatives(r, o, c->event >= EVENT_DELETED ? undo_version_before(r->graph, o, c) : version);
+        get_relatives(r, o, o->live);
+    }
+}
+
+/* Masters report in a ConfigMap, and nodes in an annotation (health/report.h). */
+static void collect_removals(struct reading *r)
+{
+    const struct undo_object *masters = get_named(r, "configmaps", "kube-system", SLICE("keelson-reports"));
+    struct buf *out = &r->graph->removals;
+    buf_reset(out);
+
+    for (struct json_iterator i = json_iterate(json_get(masters->live, "data")); json_next(&i);)
+        buf_append_slice(out, json_string(i.value));
+    UNDO_EACH (o, r->graph)
+        if (undo_is(o, "nodes"))
+            buf_append_slice(out, json_string(json_get(json_at(o->live, "metadata.annotations"), REPORT_ANNOTATION)));
+}
+
+static int get_objects(struct undo_session *s, struct err *reterr)
+{
+    struct reading r = {.session = s, .graph = &s->graph};
+    s->round++;
+    UNDO_EACH (o, r.graph)
+        get_undone(&r, o);
+    UNDO_EACH (o, r.graph)
+        if (o->is_whole || o->former_owners != NULL)
+            get_once(&r, o);
+
+    if (has_undone(r.graph, VOLUMES))
+        collect_removals(&r);
+    return r.failure.code == 0 ? 0 : err_set(reterr, r.failure.code, "%s", r.failure.message);
+}
+
+/* --- deletions in progress --- */
+
+static bool is_awaited(const struct undo_graph *g, const struct undo_object *o)
+{
+    return undo_is_doomed(g, o) && undo_find_holder(g, o) == NULL;
+}
+
+/* Returns the number of objects that it has waited for, or an error. */
+static int await_deletions(struct undo_session *s, uint64_t deadline_ms, struct err *reterr)
+{
+    int count = 0;
+    UNDO_EACH (o, &s->graph) {
+        if (!is_awaited(&s->graph, o))
+            continue;
+
+        count++;
+        int rv = undo_get(s, o, reterr);
+        if (rv == 0 && is_awaited(&s->graph, o))
+            undo_say(s, "waiting until %s is deleted", undo_title(&s->graph, o));
+        while (rv == 0 && is_awaited(&s->graph, o) && undo_pause(s, deadline_ms))
+            rv = undo_get(s, o, reterr);
+        if (rv != 0)
+            return rv;
+    }
+    return count;
+}
+
+/* The changes are read last, so that they explain each live object. The graph is complete when no deletion has joined
+ * the mistake meanwhile. */
+int undo_read_again(struct undo_session *s, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t known = SIZE_MAX; rv == 0 && known != s->mistake.count;) {
+        known = s->mistake.count;
+        rv = get_objects(s, reterr);
+        if (rv == 0)
+            rv = undo_read_past(s, reterr);
+    }
+    return rv;
+}
+
+static int read_all(struct undo_session *s, struct err *reterr)
+{
+    int rv = undo_read_past(s, reterr);
+    if (rv == 0)
+        rv = undo_list_surroundings(s, reterr);
+    if (rv == 0)
+        rv = undo_find_orphans(s, reterr);
+    return rv != 0 ? rv : undo_read_again(s, reterr);
+}
+
+int undo_read(struct undo_session *s, struct err *reterr)
+{
+    const uint64_t deadline_ms = undo_deadline(s);
+    int rv = undo_survey(s, reterr);
+    if (rv != 0 || s->places.size == 0)
+        return rv;
+
+    rv = read_all(s, reterr);
+    for (bool has_time = true; rv == 0 && has_time;) {
+        const int awaited = await_deletions(s, deadline_ms, reterr);
+        if (awaited <= 0)
+            return awaited;
+
+        has_time = undo_pause(s, deadline_ms);
+        rv = read_all(s, reterr);
+    }
+    return rv;
+}

@@ -1,0 +1,351 @@
+/* The course of an undo; see undo.h.
+ *
+ *   scope ──▶ read ──▶ plan, with dry runs ──▶ print ──▶ ask ──▶ write ──▶ read and plan again: what remains differs */
+#include "common/base.h"
+#include "tools/keelson/undo/undo.h"
+
+#include <inttypes.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/process/moment.h"
+#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/settings/settings.h"
+#include "tools/keelson/undo/session.h"
+
+#define AGE_WITHOUT_UNIT_MAX 86400 /* a larger number is taken for a revision */
+
+/* --- the scope --- */
+
+static int check_revision(struct undo_session *s, const char *flag, int64_t revision, struct err *reterr)
+{
+    int64_t current;
+    const int rv = undo_current_revision(s, &current, reterr);
+    if (rv != 0 || revision <= current)
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "--%s %" PRId64 " is beyond the store's revision %" PRId64 ". For a Unix time, write @%" PRId64,
+                   flag, revision, current, revision);
+}
+
+static int parse_moment(struct undo_session *s, const char *flag, const char *text, struct moment *ret,
+                        struct err *reterr)
+{
+    char understood[MOMENT_TEXT_MAX];
+    if (text == NULL)
+        return 0;
+    if (moment_parse(text, s->plan.now_ms, ret, reterr) != 0)
+        return err_wrap(reterr, ERR_BAD_REQUEST, "--%s", flag);
+
+    if (ret->revision == 0) {
+        undo_say(s, "--%s %s is %s", flag, text, moment_time_text(ret->time_ms, understood));
+        return 0;
+    }
+    undo_say(s, "--%s %s is a revision, not a time", flag, text);
+    return check_revision(s, flag, ret->revision, reterr);
+}
+
+static int parse_span(struct undo_session *s, struct undo_scope *scope, struct err *reterr)
+{
+    struct moment since = {0}, until = {.revision = INT64_MAX};
+    int rv = parse_moment(s, "since", s->options->since, &since, reterr);
+    if (rv == 0)
+        rv = parse_moment(s, "until", s->options->until, &until, reterr);
+    if (rv != 0)
+        return rv;
+
+    scope->after = since.revision;
+    scope->since_ms = since.time_ms;
+    scope->age_ms = since.age_ms;
+    scope->until = until.revision != 0 ? until.revision : INT64_MAX;
+    scope->until_ms = until.revision != 0 ? INT64_MAX : until.time_ms;
+    if (scope->until < scope->after || scope->until_ms < scope->since_ms)
+        return err_set(reterr, ERR_BAD_REQUEST, "--until is before --since");
+    return 0;
+}
+
+/* A full name needs no discovery, because its CRD may be gone. */
+static int parse_kind(struct undo_session *s, struct undo_scope *scope, struct err *reterr)
+{
+    const struct undo_options *o = s->options;
+    struct discovered all;
+    const int rv = discovery_list(&s->discovery, &all, reterr);
+    if (rv != 0)
+        return rv;
+
+    const struct json *resource = discovery_named(&all, o->kind);
+    scope->name = o->name;
+    scope->resource = resource != NULL ? json_string_at(resource, "fullName").data : o->kind;
+    if (json_bool_at(resource, "namespaced", o->namespace != NULL))
+        scope->namespace = o->namespace != NULL ? o->namespace : o->default_namespace;
+    if (resource != NULL || strchr(o->kind, '.') != strrchr(o->kind, '.'))
+        return 0;
+
+    struct json_iterator failed = json_iterate(all.failures);
+    if (json_next(&failed))
+        return err_set(reterr, ERR_UNAVAILABLE, "found no resource \"%.100s\": the discovery of %s has failed: %s",
+                       o->kind, failed.key.data, json_string_at(failed.value, "message").data);
+    return err_set(reterr, ERR_NOT_FOUND,
+                   "the cluster has no resource \"%.100s\": name one whose CRD is deleted as PLURAL.GROUP", o->kind);
+}
+
+/* A namespace without an object stands for itself and its contents. */
+static int parse_scope(struct undo_session *s, struct err *reterr)
+{
+    const struct undo_options *o = s->options;
+    struct undo_scope *scope = &s->plan.scope;
+    *scope = (struct undo_scope){.resource = "", .namespace = "", .name = "", .user = o->user == NULL ? "" : o->user};
+    if (o->namespace != NULL) {
+        scope->resource = NAMESPACES;
+        scope->name = o->namespace;
+    }
+
+    int rv = parse_span(s, scope, reterr);
+    if (rv == 0 && o->kind != NULL)
+        rv = parse_kind(s, scope, reterr);
+    scope->has_contents = strcmp(scope->resource, NAMESPACES) == 0 && o->revision == 0;
+    if (rv != 0 || o->since != NULL)
+        return rv;
+    if (o->revision == 0)
+        return undo_find_last_change(s, reterr);
+
+    scope->after = o->revision - 1;
+    scope->until = o->revision;
+    return 0;
+}
+
+/* --- the plan --- */
+
+static struct undo_tally print(struct undo_session *s,
+                               struct undo_tally (*printer)(struct undo_plan *p, struct buf *out))
+{
+    struct buf text = {0};
+    const struct undo_tally t = printer(&s->plan, &text);
+    if (text.size > 0)
+        undo_say(s, "%.*s", (int)text.size - 1, text.data);
+    buf_release(&text);
+    return t;
+}
+
+static void print_advice(const struct undo_session *s, struct undo_tally t)
+{
+    if (s->lacks_states)
+        undo_say(s, "an API server of an earlier release knows no earlier states, so objects return as they were last");
+    if (s->mistake.skips_undo)
+        undo_say(s,
+                 "the writes of an earlier undo stay: to continue it, give an earlier --since; to revert it, use the "
+                 "command that it printed");
+    if (s->gaps.size > 0)
+        undo_say(s, "GAP: the plan may be incomplete, because %s", s->gaps.data);
+    if (t.refusals > 0)
+        undo_say(s, "a time never overrides an earlier undo. If you mean to, give a revision: --since %" PRId64,
+                 s->mistake.first_revision - 1);
+    if (t.conflicts > 0)
+        undo_say(s, "objects with a conflict are left as they are, unless you add --force: %zu", t.conflicts);
+}
+
+/* --- approval --- */
+
+static bool is_confirmed(const struct undo_options *o, size_t count)
+{
+    char line[16] = "";
+    (void)fprintf(o->out, "Write %zu %s to %s? [y/N] ", count, count == 1 ? "object" : "objects", o->server);
+    (void)fflush(o->out);
+
+    const bool has_line = fgets(line, sizeof line, o->in) != NULL;
+    if (!has_line || isatty(fileno(o->in)) != 1)
+        (void)fputc('\n', o->out);
+    line[strcspn(line, "\r\n")] = '\0';
+    return strcasecmp(line, "y") == 0 || strcasecmp(line, "yes") == 0;
+}
+
+/* Objects may be created while the question is open. */
+static int ask(struct undo_session *s, size_t count, struct err *reterr)
+{
+    const size_t accepted_size = s->gaps.size;
+    if (!is_confirmed(s->options, count))
+        return err_set(reterr, ERR_CANCELED, "the plan is not confirmed");
+
+    undo_forget_discovery(s);
+    const int rv = undo_list_surroundings(s, reterr);
+    if (rv == 0 && s->gaps.size > accepted_size)
+        return err_set(reterr, ERR_UNAVAILABLE, "%s", s->gaps.data + accepted_size);
+    undo_check_relations(&s->plan);
+    return rv;
+}
+
+static bool deletes_data(const struct undo_graph *g)
+{
+    UNDO_EACH (o, g)
+        if (o->step.action == UNDO_DELETE &&
+            list_has(NAMESPACES " " CRDS " " CLAIMS " " VOLUMES " " STATEFULSETS, slice_str(o->resource)))
+            return true;
+    return false;
+}
+
+/* An age without its unit is a revision from the cluster's first minutes, and would undo all that came after. */
+static int check_unattended(struct undo_session *s, bool is_open_ended, struct err *reterr)
+{
+    const int64_t since = s->plan.scope.after, current = s->position;
+    if (s->gaps.size > 0 && !s->options->force)
+        return err_set(reterr, ERR_CONFLICT, "add --force to accept the gap");
+    if (!is_open_ended || since == 0 || since > AGE_WITHOUT_UNIT_MAX ||
+        (since > current / 2 && !deletes_data(&s->graph)))
+        return 0;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "--since %" PRId64 " may lack its unit. For an age, write %" PRId64 "m or %" PRId64
+                   "s. For the revision, add --until %" PRId64,
+                   since, since, since, current);
+}
+
+/* --- the result --- */
+
+static void print_way_back(struct undo_session *s, int64_t before)
+{
+    struct json_doc *d = s->graph.doc;
+    struct json *review = json_new_object(d);
+    json_set_str(d, review, "apiVersion", "authentication.k8s.io/v1");
+    json_set_str(d, review, "kind", "SelfSubjectReview");
+
+    struct undo_request r = {
+        .method = "POST", .path = "/apis/authentication.k8s.io/v1/selfsubjectreviews", .body = review};
+    (void)undo_send(s, &r, d); /* the hint is optional */
+    const struct slice user = json_string_at(r.response, "status.userInfo.username");
+    int64_t after;
+    if (user.size == 0 || undo_current_revision(s, &after, &r.why) != 0)
+        return;
+
+    struct buf quoted = {0};
+    unfinished_append(&quoted, user.data);
+    undo_say(s, "to undo this: keelson undo --user%s --since %" PRId64 " --until %" PRId64, quoted.data, before, after);
+    buf_release(&quoted);
+}
+
+static int plan_again(struct undo_session *s, struct err *reterr)
+{
+    const int rv = undo_read_again(s, reterr);
+    if (rv == 0)
+        undo_plan_make(&s->plan);
+    return rv;
+}
+
+static int await_controllers(struct undo_session *s, struct err *reterr)
+{
+    const uint64_t deadline_ms = undo_deadline(s);
+    bool has_waited = false;
+    int rv = 0;
+    UNDO_EACH (o, &s->graph) {
+        for (int polls = 0; rv == 0 && undo_find_pending(&s->plan, o) != NULL; polls++) {
+            if (polls > 0 && !undo_pause(s, deadline_ms))
+                break;
+            if (polls == 4)
+                undo_say(s, "waiting for %s: %s", undo_title(&s->graph, o), undo_find_pending(&s->plan, o));
+            rv = undo_get(s, o, reterr);
+            has_waited = true;
+        }
+    }
+    return rv == 0 && has_waited ? plan_again(s, reterr) : rv;
+}
+
+static int write_plan(struct undo_session *s, size_t due, bool is_open_ended, struct err *reterr)
+{
+    int64_t before;
+    int rv = s->options->yes ? check_unattended(s, is_open_ended, reterr) : ask(s, due, reterr);
+    if (rv == 0)
+        rv = undo_current_revision(s, &before, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "nothing was written");
+
+    const size_t written = undo_write(s);
+    undo_say(s, "%zu of %zu written", written, due);
+    if (written > 0)
+        print_way_back(s, before);
+
+    buf_reset(&s->gaps); /* the user has accepted them */
+    rv = plan_again(s, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the result is not verified, so run this again");
+}
+
+static int exit_code(const struct undo_session *s, struct undo_tally t)
+{
+    if (t.failures > 0 || s->gaps.size > 0)
+        return 1;
+    return t.differences > 0 ? UNDO_EXIT_DIFFERENCES : 0;
+}
+
+/* An age would select another span in the next run. */
+static void print_how_to_continue(const struct undo_session *s)
+{
+    char since[TIME_TEXT_MAX];
+    time_format(s->plan.scope.since_ms * 1000, 3, since);
+    if (s->plan.scope.age_ms > 0)
+        undo_say(s, "when you run this again, use --since %s", since);
+}
+
+/* Returns the exit code, or an error. So does the next function. */
+static int verify(struct undo_session *s, bool has_written, struct err *reterr)
+{
+    const int rv = await_controllers(s, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "the result is not verified, so run this again");
+
+    const struct undo_tally t = print(s, undo_print_differences);
+    if (has_written && s->gaps.size > 0)
+        undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
+    else if (t.differences > 0)
+        undo_say(s, "objects that are not as before: %zu", t.differences);
+    else
+        undo_say(s, has_written ? "verified: the objects are as before" : "nothing to undo");
+    return exit_code(s, t);
+}
+
+static int run(struct undo_session *s, struct err *reterr)
+{
+    int rv = parse_scope(s, reterr);
+    const bool is_open_ended = s->plan.scope.until == INT64_MAX;
+    if (rv == 0)
+        rv = undo_read(s, reterr);
+    if (rv != 0)
+        return rv;
+
+    s->plan.now_ms = clock_wall_ms(api_clock(s->api));
+    undo_rehearse(s);
+    rv = s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : undo_check_replacements(s, reterr);
+    if (rv != 0)
+        return rv;
+
+    const struct undo_tally t = print(s, undo_print_plan);
+    print_advice(s, t);
+    if (s->options->dry_run && t.due + t.differences == 0)
+        undo_say(s, "nothing to undo");
+    if (s->options->dry_run)
+        return exit_code(s, t);
+
+    rv = t.due > 0 ? write_plan(s, t.due, is_open_ended, reterr) : 0;
+    return rv != 0 ? rv : verify(s, t.due > 0, reterr);
+}
+
+int undo_run(struct api *api, const struct undo_options *o)
+{
+    struct undo_session s = {.options = o, .api = api};
+    undo_graph_init(&s.graph);
+    undo_forget_discovery(&s);
+    s.plan = (struct undo_plan){.graph = &s.graph,
+                                .now_ms = clock_wall_ms(api_clock(api)),
+                                .overwrites = o->force,
+                                .deletes_data = o->delete_data};
+
+    struct err err;
+    const int result = run(&s, &err);
+    if (result != 0 && s.places.size > 0)
+        print_how_to_continue(&s);
+    (void)fflush(o->out);
+    if (result < 0)
+        (void)fprintf(o->errors, "keelson: %s\n", err.message);
+
+    undo_graph_release(&s.graph);
+    buf_release(&s.places);
+    buf_release(&s.gaps);
+    return result < 0 ? 1 : result;
+}
