@@ -17,6 +17,7 @@ import sys
 LIBRARIES = "common raftstore apiserver controllers scheduler nodeagent netproxy jepsen".split()
 LIBRARIES += ["tests/support", "tests/samples", "tests/sim"]
 CLUSTER_SIM = "tests/sim/cluster"
+UNDO = "tools/keelson/undo"
 
 # The first prefix that matches a file names its scripts in tests/e2e.
 END_TO_END = {
@@ -71,7 +72,7 @@ def programs() -> dict[str, list[pathlib.Path]]:
     found |= {f"fuzz/{path.stem}": [path, fuzz_main] for path in sources("tests/fuzz") if path != fuzz_main}
     found |= {name: sources(f"tests/{name}") for name in ("sim", "explore", "model", "budgets")}
     found["sim"] = [path for path in found["sim"] if not path.is_relative_to(CLUSTER_SIM)]
-    return found | {"cluster-sim": sources(CLUSTER_SIM) + sources("tools/keelson/balancer")}
+    return found | {"cluster-sim": sources(CLUSTER_SIM) + sources("tools/keelson/balancer") + sources(UNDO)}
 
 
 def objects_of(build: str, paths: list[pathlib.Path]) -> set[str]:

@@ -8,6 +8,7 @@
 #include "raftstore/state/apply.h"
 #include "tests/sim/cluster/invariants.h"
 #include "tests/sim/cluster/timeline.h"
+#include "tests/sim/cluster/undo.h"
 
 #define FIRST_REVISION 2
 
@@ -87,7 +88,7 @@ static void observe(int64_t revision, const struct kv_event *events, size_t coun
         if (!record_is(w->record, "Lease"))
             last_write = (struct commit){w->record->title, revision, world_now()};
         timeline_write(w);
-        invariants_check(w);
+        (world.run->script->is_undo ? undo_judge_write : invariants_check)(w);
     }
 
     world.outcome->commits++;

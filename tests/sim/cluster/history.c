@@ -14,6 +14,7 @@
 #include "tests/sim/cluster/programs.h"
 #include "tests/sim/cluster/progress.h"
 #include "tests/sim/cluster/timeline.h"
+#include "tests/sim/cluster/undo.h"
 #include "tests/sim/cluster/users.h"
 
 #define STUCK_US (18 * MINUTE) /* a controller's backoff reaches 1000 seconds, as in Kubernetes */
@@ -172,7 +173,10 @@ void history_run(const struct run *run, struct outcome *outcome)
         "cluster", "masters=%zu nodes=%zu balancers=%d page=%u requests=%u compaction_ms=%u scheduler_calls=%u",
         s->masters, s->nodes, s->has_balancers, s->page_objects, s->requests_max, s->compaction_ms, s->scheduler_calls);
 
-    run_phases(run->script);
+    if (!run->script->is_undo)
+        run_phases(run->script);
+    else if (await(has_booted, MINUTE, "the cluster boots"))
+        undo_history_run();
     outcome->trace = world.sim.trace;
     outcome->simulated_us = world_now();
 }

@@ -4,6 +4,7 @@
 #include "common/process/flags.h"
 #include "tests/sim/cluster/invariants.h"
 #include "tests/sim/cluster/run.h"
+#include "tests/sim/cluster/undo.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@
 struct options {
     const char *seeds, *steps, *focus;
     int64_t seconds, reduce_seconds;
-    bool keeps_going, runs_twice, checks_reach, has_timeline, is_verbose;
+    bool is_undo, keeps_going, runs_twice, checks_reach, has_timeline, is_verbose;
 };
 
 struct totals {
@@ -54,7 +55,8 @@ static void explain(const struct options *o, struct script *s, struct outcome ou
     run_script((struct run){.script = s, .has_timeline = true, .focus = outcome.object});
 
     const char *separator = "";
-    printf("replay: cluster-sim --timeline --seeds %llu --steps=", (unsigned long long)s->seed);
+    printf("replay: cluster-sim%s --timeline --seeds %llu --steps=", o->is_undo ? " --undo" : "",
+           (unsigned long long)s->seed);
     for (size_t i = 0; i < s->step_count; i++) {
         if (s->steps[i].is_dropped)
             continue;
@@ -77,7 +79,7 @@ static void add(struct totals *t, const struct outcome *o)
 static void run_seed(const struct options *o, uint64_t seed, struct totals *t)
 {
     struct script script;
-    script_draw(&script, seed);
+    (o->is_undo ? undo_script_draw : script_draw)(&script, seed);
     if (o->steps != NULL)
         keep_steps(&script, o->steps);
 
@@ -121,7 +123,7 @@ static int search(const struct options *o)
         for (uint64_t seed = first; seed <= last && !should_stop(o, &t); seed++)
             run_seed(o, seed, &t);
 
-    const bool has_reach = !o->checks_reach || report_reach(&t);
+    const bool has_reach = !o->checks_reach || (o->is_undo ? undo_report_reach(&t.sums) : report_reach(&t));
     printf("%u histories, %u violations, %llu commits, %.2f simulated hours in %.1f s of CPU time, trace %016llx\n",
            t.histories, t.violations, (unsigned long long)t.sums.commits, (double)t.sums.simulated_us / (60 * MINUTE),
            run_cpu_seconds(), (unsigned long long)t.sums.trace);
@@ -133,6 +135,7 @@ int main(int argc, char **argv)
     static struct options o = {.seeds = "1", .reduce_seconds = 60};
     static const struct flag flags[] = {
         {"seeds", FLAG_TEXT, &o.seeds, "seeds to run, such as 1,5-9", 0, NULL},
+        {"undo", FLAG_BOOL, &o.is_undo, "make a mistake in each history, and judge keelson undo", 0, NULL},
         {"steps", FLAG_TEXT, &o.steps, "steps of the script to keep, in the same form", 0, NULL},
         {"seconds", FLAG_INT, &o.seconds, "CPU time after which no history begins; 0 is unlimited", 0, NULL},
         {"reduce", FLAG_INT, &o.reduce_seconds, "CPU seconds for the reduction of a failing seed", 0, NULL},

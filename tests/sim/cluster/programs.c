@@ -5,6 +5,7 @@
 
 #include "apiserver/apiserver.h"
 #include "common/kube/client/multiplex.h"
+#include "common/kube/host_names.h"
 #include "controllers/controllers.h"
 #include "nodeagent/nodeagent.h"
 #include "raftstore/client.h"
@@ -130,7 +131,8 @@ static void start_apiserver(struct process *p)
     const struct apiserver_options o = {
         .store = program_store_client(p),
         .advertise = TEXT("%s:" API_PORT, p->host->ip),
-        .archive_directory = world.run->directory, /* so that it records the author of each write */
+        .archive_directory = TEXT("%s/%s", world.run->directory, p->host->name),
+        .archive_key_file = TEXT("%064d", 0), /* the archiver's key itself */
         .compaction_ms = world.shape->compaction_ms,
         .reads_max = 2 * world.shape->requests_max,
         .mutations_max = world.shape->requests_max,
@@ -187,6 +189,7 @@ static void start_agent(struct process *p)
         .endpoint_count = api_endpoints(p, endpoints),
         .tls = world.tls,
         .root = TEXT("/%s", p->host->name),
+        .volumes_folder = HOST_SIMULATED_VOLUMES,
         .pods_max = 110,
         .manifests_every_ms = 20000,
         .pod_cidr = TEXT("10.244.%zu.0/24", p->host->index),

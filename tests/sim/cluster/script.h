@@ -28,6 +28,7 @@ struct step {
 
 struct script {
     uint64_t seed;
+    bool is_undo; /* undo.h; its steps are only the faults */
     struct shape shape;
     struct step steps[STEPS_MAX];
     size_t step_count;
