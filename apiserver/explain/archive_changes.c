@@ -318,7 +318,9 @@ static void read_history(struct archive_query *q)
 static void on_files(struct api_request *r, void *data)
 {
     struct archive_query *q = data;
-    if (q->failure.code != 0) {
+    if (q->failure.code == ERR_CONFLICT) {
+        request_fail_with(r, ERR_CONFLICT, "%s", q->failure.message);
+    } else if (q->failure.code != 0) {
         request_fail_with(r, ERR_INTERNAL, "cannot read the archive: %s", q->failure.message);
     } else if (q->position > q->after) {
         judge(q);

@@ -141,17 +141,18 @@ void archive_query_read_files(struct archive_query *q)
     struct archive a = {0};
     struct err why;
     int rv = archive_index_read(q->directory, q->cluster.data, &a.index, &why);
-    const struct archive_entry *first = archive_index_at(&a.index, q->since_ms),
-                               *newest = archive_index_newest(&a.index);
-    q->position = q->after = q->after >= 0 ? q->after : first != NULL ? first->after : 0;
+    const struct archive_entry *newest = archive_index_newest(&a.index);
+    const bool has_files = rv == 0 && newest != NULL && newest->last > q->after;
+    if (has_files && archive_query_read_key(q, &a, &why) != 0)
+        rv = why.code = ERR_INTERNAL;
+    if (rv == 0 && q->after < 0)
+        rv = archive_revision_since(&a, q->since_ms, &q->after, &why);
+
+    q->position = q->after = MAX(q->after, (int64_t)0);
     q->time_ms = newest != NULL && newest->last == q->after ? newest->end_ms : 0;
-    if (rv == 0 && newest != NULL && newest->last > q->after) {
-        rv = archive_query_read_key(q, &a, &why);
-        q->scan = (struct archive_scan){q->after, page_end(&a.index, q->after), on_change, on_gap};
-        if (rv == 0)
-            rv = archive_scan(&a, &q->scan, &why);
-        else
-            rv = why.code = ERR_INTERNAL;
+    if (rv == 0 && has_files) {
+        q->scan = (struct archive_scan){q->after, page_end(&a.index, q->after), on_change, .on_gap = on_gap};
+        rv = archive_scan(&a, &q->scan, &why);
         q->position = q->scan.position;
     }
     if (rv != 0 && rv != ERR_NOT_FOUND) /* without a directory, the store's own history is all there is */

@@ -36,7 +36,7 @@ static void put_piece(struct slice literal, size_t offset, size_t size, struct b
 
 bool difference_make(struct slice from, struct slice to, struct buf *out)
 {
-    if (from.size < DIFFERENCE_FROM_BYTES || to.size < BLOCK)
+    if (from.size < DIFFERENCE_FROM_BYTES || to.size < DIFFERENCE_FROM_BYTES)
         return false;
 
     /* The first of equal blocks wins, because it starts the longest copy. */

@@ -2,6 +2,8 @@
 #include "common/base.h"
 #include "raftstore/archive/expiry.h"
 
+#include "raftstore/archive/timeline.h"
+
 /* The files of an unrelated cluster that this host had before go with the first of ours. They do not count toward the
  * size limit, so that limit leaves them alone. Abandoned files go with the last ones before the restore. */
 bool archive_expiry_takes(const struct archive_expiry *expiry, const struct archive_index *x, size_t position)
@@ -9,7 +11,9 @@ bool archive_expiry_takes(const struct archive_expiry *expiry, const struct arch
     const struct archive_entry *e = &x->entries[position];
     if (expiry->base == NULL)
         return false;
-    if (position >= x->count && !e->is_related)
+
+    const bool is_abandoned = e->is_related && archive_timeline_bridge(x, e->last) > e->last;
+    if (position >= x->count && !is_abandoned)
         return expiry->cause == ARCHIVE_BY_AGE || expiry->cause == ARCHIVE_BY_SPACE;
     return e->after < expiry->base->last && e->last <= expiry->base->last;
 }

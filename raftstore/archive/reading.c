@@ -4,12 +4,10 @@
 
 #include <inttypes.h>
 
-#define UNMEASURED_MS 240000 /* the longest time between two files of a running master */
-
 void archive_reading_find_step(struct archive_reading *now, const struct archive_reading *before)
 {
     const bool is_measured = now->boot != 0 && now->boot == before->boot && now->monotonic_ms >= before->monotonic_ms;
-    const int64_t elapsed_ms = is_measured ? now->monotonic_ms - before->monotonic_ms : UNMEASURED_MS;
+    const int64_t elapsed_ms = is_measured ? now->monotonic_ms - before->monotonic_ms : ARCHIVE_PAUSE_MS_MAX;
     const int64_t shown_ms = now->wall_ms - before->wall_ms;
 
     if (is_measured ? imaxabs(shown_ms - elapsed_ms) > CLOCK_TOLERANCE_MS : shown_ms < -CLOCK_TOLERANCE_MS) {

@@ -6,7 +6,8 @@
 #include "common/base.h"
 #include "raftstore/archive/scan.h"
 
-#define CLOCK_TOLERANCE_MS 2000 /* a smaller difference is no step */
+#define CLOCK_TOLERANCE_MS 2000     /* a smaller difference is no step */
+#define ARCHIVE_PAUSE_MS_MAX 240000 /* between two files of a running master */
 
 struct archive_reading {
     int64_t revision; /* 0: the file has no reading */

@@ -65,7 +65,8 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "write %s", path);
 }
 
-/* The target of the backup command also has the files that had expired before the list was made. */
+/* The target of the backup command also has the files that had expired before the list was made. Each of those ends
+ * exactly where the next one begins. */
 static void mark_replaced(struct archive_index *x, const char *cluster, const struct json *names)
 {
     struct archive_entry listed, oldest = {0};
@@ -79,11 +80,13 @@ static void mark_replaced(struct archive_index *x, const char *cluster, const st
         (void)map_put(&set, name, x);
     }
 
-    for (size_t i = 0; i < x->total; i++) {
+    for (size_t i = x->total; i-- > 0;) {
         struct archive_entry *e = &x->entries[i];
         char name[ARCHIVE_NAME_MAX];
         archive_entry_name(e, name);
-        const bool had_expired = belongs_to(e, cluster) && e->after < oldest.after && e->end_ms <= oldest.end_ms;
+        const bool had_expired = belongs_to(e, cluster) && e->last == oldest.after && e->end_ms == oldest.begin_ms;
+        if (had_expired)
+            oldest = *e;
         e->is_replaced |= had_expired || map_get(&set, slice_str(name)) != NULL;
     }
     map_release(&set);

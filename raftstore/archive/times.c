@@ -137,13 +137,24 @@ static int refuse_time(int code, const char *text, int64_t time_ms, struct err *
     return err_set(reterr, code, "%s %s", text, when);
 }
 
-/* The last file of the history before the first one that reaches the time; NULL: there is none. */
-static const struct archive_entry *file_before(const struct archive_index *x, int64_t time_ms)
+/* The position of the first file in the history that reaches the time. */
+static size_t first_reaching(const struct archive_index *x, int64_t time_ms)
 {
     size_t i = 0;
     while (i < x->count && x->entries[i].end_ms < time_ms)
         i++;
-    return i == 0 ? NULL : &x->entries[i - 1];
+    return i;
+}
+
+static const struct archive_entry *file_before(const struct archive_index *x, int64_t time_ms)
+{
+    return archive_index_newest(&(struct archive_index){.entries = x->entries, .count = first_reaching(x, time_ms)});
+}
+
+static bool has_jumped_over(const struct archive *a, int64_t time_ms)
+{
+    const size_t next = first_reaching(&a->index, time_ms);
+    return next < a->index.count && is_within(step_of(a, &a->index.entries[next]).from_ms, 1, time_ms);
 }
 
 static int between_files(const struct archive *a, int64_t time_ms, int64_t *ret, struct err *reterr)
@@ -156,10 +167,10 @@ static int between_files(const struct archive *a, int64_t time_ms, int64_t *ret,
     if (e == NULL)
         return refuse_time(ERR_COMPACTED, "the archive begins only at", a->index.entries[0].begin_ms, reterr);
 
-    const struct archive_entry *next = e + 1;
+    const struct archive_entry *next = &a->index.entries[first_reaching(&a->index, time_ms)];
     if (next->after > e->last)
         return refuse_time(ERR_COMPACTED, "that time is in a gap of the archive, which begins at", e->end_ms, reterr);
-    if (step_of(a, next).from_ms != 0)
+    if (has_jumped_over(a, time_ms))
         return refuse_time(ERR_COMPACTED, "the clock has jumped over that time, from", e->end_ms, reterr);
     *ret = e->last;
     return 0;
@@ -178,6 +189,11 @@ int archive_revision_at(const struct archive *a, int64_t time_ms, int64_t *ret, 
 
     if (c.count == 0)
         return between_files(a, time_ms, ret, reterr);
+
+    /* The clock may have shown that time again since the last file. */
+    const struct archive_entry *newest = archive_index_newest(&a->index);
+    if (newest != NULL && c.highest < newest->last && is_within(time_ms - newest->end_ms, 1, ARCHIVE_PAUSE_MS_MAX))
+        candidate_add(&c, newest->last);
     if (c.count > 1 && !candidates_agree(a, &c, time_ms))
         return refuse_candidates(&c, reterr);
     *ret = c.lowest;
@@ -210,8 +226,8 @@ int archive_revision_since(const struct archive *a, int64_t time_ms, int64_t *re
     if (rv == ERR_CONFLICT)
         return err_set(reterr, rv, "%s", why.message);
 
-    const struct archive_entry *before =
-        rv == ERR_FUTURE_REVISION ? archive_index_newest(&a->index) : file_before(&a->index, time_ms);
+    const bool is_recent = rv == ERR_FUTURE_REVISION && has_jumped_over(a, time_ms);
+    const struct archive_entry *before = is_recent ? archive_index_newest(&a->index) : file_before(&a->index, time_ms);
     if (rv != 0 && before != NULL)
         after = before->last;
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/text_file.h"
+#include "raftstore/archive/difference.h"
 #include "raftstore/archive/expiry.h"
 #include "tests/support/scratch_archive.h"
 
@@ -323,6 +324,59 @@ static void the_file_of_another_master_replaces_a_damaged_one(void **state)
     scratch_archive_remove(&a);
 }
 
+static void abandoned_files_stay_as_long_as_their_fork(UNUSED void **state)
+{
+    const struct archive_timeline t = {RESTORED, OURS, .fork = 15, .start = 100};
+    struct archive_index x = {.timelines = mem_dup(&t, sizeof t), .timeline_count = 1};
+    struct archive_entry restored = base(100, NOON);
+    memcpy(restored.cluster, RESTORED, sizeof restored.cluster);
+    add(&x, base(10, NOON));
+    add(&x, entry(10, 20, NOON));
+    add(&x, entry(20, 30, NOON));
+    add(&x, restored);
+
+    assert_int_equal(x.count, 3);
+    assert_false(archive_expiry_takes(&(struct archive_expiry){&x.entries[0], ARCHIVE_BY_AGE}, &x, 3));
+    assert_true(archive_expiry_takes(&(struct archive_expiry){&x.entries[2], ARCHIVE_BY_AGE}, &x, 3));
+    archive_index_release(&x);
+}
+
+static void a_restore_without_a_record_makes_latest_ambiguous(UNUSED void **state)
+{
+    struct archive a;
+    const struct archive_entry *newest;
+    struct archive_entry restored = base(TIMELINE_STEP + 5, NOON + MINUTE);
+    memcpy(restored.cluster, RESTORED, sizeof restored.cluster);
+    scratch_archive_make(&a);
+    mem_free(write_file(&a, base(5, NOON)));
+    mem_free(write_file(&a, restored));
+
+    assert_ok(archive_latest(&a, RESTORED, TIMELINE_STEP + 5, &newest, NULL));
+    archive_index_order(&a.index, OURS);
+    assert_int_equal(archive_latest(&a, OURS, 5, &newest, NULL), ERR_CONFLICT);
+    scratch_archive_remove(&a);
+}
+
+static void a_difference_is_small_and_fits_only_its_value(UNUSED void **state)
+{
+    struct buf from = {0}, to = {0}, difference = {0}, result = {0};
+    for (int i = 0; i < 5000; i++) {
+        buf_printf(&from, "%d,", i);
+        buf_printf(&to, "%d,", i % 2000 == 7 ? -1 : i);
+    }
+    assert_true(difference_make(buf_slice(&from), buf_slice(&to), &difference));
+    assert_true(difference.size < 200);
+    assert_true(difference_apply(buf_slice(&from), buf_slice(&difference), &result));
+    assert_true(slice_equal(buf_slice(&result), buf_slice(&to)));
+
+    assert_false(difference_apply(buf_slice(&to), buf_slice(&difference), &result));
+    assert_false(difference_apply(buf_slice(&from), slice_of(difference.data, difference.size - 1), &result));
+    buf_release(&from);
+    buf_release(&to);
+    buf_release(&difference);
+    buf_release(&result);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +390,9 @@ int main(void)
         cmocka_unit_test(a_time_is_the_last_revision_before_it),
         cmocka_unit_test(every_flipped_bit_and_every_cut_is_named),
         cmocka_unit_test(the_file_of_another_master_replaces_a_damaged_one),
+        cmocka_unit_test(abandoned_files_stay_as_long_as_their_fork),
+        cmocka_unit_test(a_restore_without_a_record_makes_latest_ambiguous),
+        cmocka_unit_test(a_difference_is_small_and_fits_only_its_value),
     };
     return RUN_TESTS(tests);
 }

@@ -1,0 +1,198 @@
+#!/usr/bin/env bash
+# The archive of an installed master across a clock that is set back, restores, a recovery, imports and a busy writer.
+# The rsctl of 1.0.0 reads it too. Needs root, and the history for tests/released/build.sh.
+#   tests/e2e/operations/timelines.sh [CASE...]
+# check-all: lifecycle
+old=$(tests/released/build.sh 7aa37fe2) || exit # before the home directory changes
+. tests/e2e/lib/lib.sh
+hosts=2
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+. tests/e2e/lib/undo.bash
+library=$PWD/build/release/faults/clock.so files=$work/1/backups/archive copies=$work/copies
+[ -e "$library" ] || fail "$library is missing: run make"
+
+host() { on "$1" env LD_PRELOAD="$library" NEMESIS_CONTROL="$work/control" "$bin/keelson" "${@:2}" --dir "$work/$1"; }
+set_clock() { echo "${1}000000000 ${1}000000000" >"$work/control.clock"; } # seconds
+archive() { env -i "${release:-$bin}/rsctl" "${@:2}" --archive "$1" --backup-key "$work/key" 2>&1; }
+configure() { echo "$1" >"$work/change" && succeeds 1 config apply "$work/change"; }
+values() { # directory; prints each value in the history
+    archive "$1" history -k cm app | awk '/data\.v:/ { print $NF }' | xargs
+}
+
+put() { # value, name; sets `revision`
+    must apply --server-side -o 'jsonpath={.metadata.resourceVersion}' -f - <<<"---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: ${2:-app}}, data: {v: '$1'}}"
+    revision=$out
+}
+archived() { # value, name
+    put "$@"
+    until_output 60 "the copies have $1" "\"v\":\"$1\"" archive "$copies" get -k cm "${2:-app}" >/dev/null
+}
+restore() { # backup, flags
+    succeeds 1 down --break-quorum
+    succeeds 1 snapshot restore "$@" --key "$work/key" --host h1 --take-over
+}
+
+case_clock() {
+    local before first
+    archived early && first=$revision
+    before=$(now)
+    archived later
+    set_clock -120
+    until_output 30 "the step" "the clock jumped back" archive "$files" archive status
+    archived behind
+    set_clock 0
+    until_output 30 "the correction" "the clock jumped ahead" host 1 status
+    archived corrected
+
+    # That time may be just before a reading of the clock that showed a step.
+    expect "a time before the step" '"v":"early"|ambiguous.*candidates are [0-9]+, [0-9]+' \
+        "$(archive "$files" get -k cm app --at "$before")"
+    fails_with 1 "ambiguous.*give a revision" -n default --since "$before" --yes
+    undoes cm/app --since "$first" --until "$revision"
+    has early .data.v cm app
+}
+
+case_restores() {
+    local good abandoned highest
+    archived one
+    succeeds 1 snapshot save "$work/first.backup"
+    archived two && good=$revision
+    archived bad
+    abandoned=$(now)
+    archived worse
+
+    restore "$work/first.backup" --archive "$copies" --at "$good"
+    archived new other && highest=$revision
+    expect "doctor" "timeline .* from revision $good of" "$(host 1 doctor)"
+    undo cm/app --dry-run
+    expect "the last change before the restore" '"two" → "one"' "$out"
+    refuse "the plan" GAP "$out"
+    out=$(archive "$copies" archive verify) || fail "verify: $out"
+
+    restore "$work/first.backup" --archive "$copies" --at "$abandoned"
+    has bad .data.v cm app
+    archived third
+    ((revision > highest)) || fail "revision $revision follows $highest"
+
+    restore "$work/first.backup" --archive "$copies" --at latest
+    has third .data.v cm app
+    archived fourth
+    expect "the history" "one two bad third fourth$" "$(values "$copies")"
+}
+
+case_recovery() {
+    archived saved
+    succeeds 1 stop master
+    succeeds 1 recover
+    archived recovered
+    expect "the history" "recovered$" "$(values "$files")"
+
+    new_lines 1
+    succeeds 2 "${master[@]}" --host h2
+    until_output 60 "a new master has the same history" "^$(values "$files")$" values "$work/2/backups/archive"
+    expect "its records" "^timeline .* from revision" "$(archive "$work/2/backups/archive" archive status)"
+    succeeds 2 down
+}
+
+case_old_release() {
+    archived readable
+    expect "1.0.0 reads the state" '"v":"readable"' "$(release=$old archive "$files" get -k cm app)"
+    expect "and each file" '^([0-9]+) of \1 files are intact' "$(release=$old archive "$files" archive verify)"
+}
+
+case_differences() {
+    local before grown i
+    configure '{archive: {differences: true}}'
+    head -c 700000 /dev/urandom >"$work/value"
+    must create configmap large --from-file "$work/value"
+    archived created
+    succeeds 1 snapshot save "$work/large.backup"
+
+    before=$(du -sb "$copies" --exclude '*.backup' | cut -f1)
+    for i in {1..12}; do
+        must label --overwrite configmap large "edit=$i"
+        ((i % 3)) || archived "edit-$i"
+    done
+    grown=$(($(du -sb "$copies" --exclude '*.backup' | cut -f1) - before))
+    echo "twelve edits took $grown bytes"
+    ((grown < 200000)) || fail "the edits were archived whole"
+
+    undoes cm/large
+    has 11 .metadata.labels.edit cm large
+    restore "$work/large.backup" --archive "$copies" --at "$revision"
+    has 12 .metadata.labels.edit cm large
+    field .binaryData.value cm large | base64 -d | cmp - "$work/value" || fail "the restored value differs"
+}
+
+case_newer_backup() {
+    archived older
+    configure '{archive: {keep: 0s}}'
+    put newer
+    succeeds 1 snapshot save "$work/newer.backup"
+
+    restore "$work/newer.backup" --archive "$copies" --at latest
+    expect "the restore" "latest is the backup" "$out"
+    has newer .data.v cm app
+    configure '{archive: {keep: 7d}}'
+}
+
+case_kept_volume() {
+    local kept=$work/1/volumes/.deleted/$((EPOCHSECONDS + 3600))-pvc-only
+    mkdir -p "$kept" && touch "$kept/data"
+    succeeds 1 snapshot save "$work/volume.backup"
+
+    restore "$work/volume.backup"
+    [ -e "$kept/data" ] || fail "the data of a deleted volume is gone"
+}
+
+store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@") >/dev/null || fail "rsctl $*"; }
+# Like an import, it keeps the revisions and the history of a file in etcd's format.
+replace_store() { # file
+    local id member
+    read -r id member < <(jq -r '"\(.id) \(.members[0].storeId)"' "$work/1/cluster.json")
+    succeeds 1 stop master
+    rm -r "$work/1/data/master/store"
+    out=$(env -i "$bin/rsctl" snapshot restore "$1" --data-dir "$work/1/data/master/store" --cluster-id "$id" \
+        --member-id "$member" --members "$member=$network.1:2380" --clients "$member=$network.1:2379" \
+        --bump-revision 0 --mark-compacted=false 2>&1) || fail "replace the store: $out"
+    succeeds 1 start master
+    until_true 60 "the API responds" kubectl get namespace default
+}
+
+case_imports() {
+    local directory i
+    store export "$work/first.db"
+    put yes real
+    for i in {1..100}; do store put filler "$i"; done
+    archived source
+    store export "$work/second.db"
+
+    replace_store "$work/first.db"
+    archived yes rehearsal
+    replace_store "$work/second.db"
+    archived imported
+
+    for directory in "$files" "$copies"; do
+        out=$(archive "$directory" get --prefix /registry/configmaps/default/ --keys-only)
+        expect "the newest state" /real "$out"
+        refuse "the newest state" /rehearsal "$out"
+    done
+    store archive verify --samples 50
+    expect "status" "the store's data was replaced" "$(host 1 status)"
+}
+
+step "a master with the archive of an upgraded cluster"
+mkdir "$copies"
+echo '{archive: {every: 1s, size: 16Mi, differences: false}}' >"$work/config"
+succeeds 1 init --host h1 --config "$work/config" \
+    --backup-command "cp {} $copies/part.\$\$ && mv $copies/part.\$\$ $copies/\$(basename {})"
+use 1
+cp "$work/1/backup.key" "$work/key"
+
+[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup kept_volume clock
+for case in "$@"; do
+    step "$case"
+    "case_$case"
+done

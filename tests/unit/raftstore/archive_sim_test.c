@@ -1,0 +1,531 @@
+/* Seeded chains of writes, backups, restores, imports, compactions, clock jumps and power cuts. The archiver, its files
+ * and its readers are real, and the store is a model. A time must give the state that the store had then, or be refused.
+ * The clock jumps at most once between two files.
+ *
+ *   SEED=1 SEEDS=10000 build/release/unit/archive_sim_test */
+#include "tests/test.h"
+
+#define store_range model_range
+#define store_watch_start model_watch_start
+#define store_watch_stop model_watch_stop
+#define store_client_print_cluster model_print_cluster
+/* They call the model instead of the store's client. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "raftstore/archive/append.c"
+#define finish tail_finish
+#include "raftstore/archive/tail.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+#include <inttypes.h>
+
+#include "raftstore/archive/expiry.h"
+#include "tests/support/scratch_archive.h"
+
+#define KEYS 3 /* the first has large values */
+#define EVENTS 16
+#define REVISIONS_MAX 512
+#define QUESTIONS 6
+#define TICK_MS 10000
+#define NOON 1772366400000
+
+#define REQUIRE(condition)                                                                                             \
+    do {                                                                                                               \
+        if (!(condition))                                                                                              \
+            fail_msg("SEED=%" PRIu64 ": %s", world.seed, #condition);                                                  \
+    } while (0)
+
+struct store {
+    char cluster[ARCHIVE_CLUSTER_TEXT];
+    int64_t compacted, epoch_ms;
+    bool is_replaced;
+};
+
+struct revision {
+    struct store *store;
+    const struct revision *before; /* at a timeline's start, the fork */
+    int64_t number, time_ms;
+    struct kv keys[KEYS + 1]; /* the last is AUTHOR_KEY; version 0: absent */
+    int changed;              /* -1: none */
+};
+
+static struct {
+    uint64_t seed;
+    struct prng prng;
+    struct arena memory;
+    struct archive archive;
+
+    struct revision revisions[REVISIONS_MAX];
+    size_t count;
+    const struct revision *current, *backup;
+    int64_t wall_ms, monotonic_ms, boot;
+    bool has_jumped, has_lost; /* the latter: revisions may be missing */
+
+    struct store_call *call;
+    struct kv_range range;
+    struct store_watch *watch;
+    int64_t watched; /* the next revision; 0: the watch is stopped */
+    struct deferred *deferred;
+    int64_t renames_left; /* before the power fails */
+} world;
+
+static struct {
+    size_t exact, ambiguous, missing, restores, imports, differences;
+} totals;
+
+static int64_t below(size_t limit) { return (int64_t)(prng_next(&world.prng) % limit); }
+
+/* --- the store --- */
+
+static const struct revision *find(const struct store *store, int64_t number)
+{
+    for (const struct revision *r = world.revisions; r < world.revisions + world.count; r++)
+        if (r->number == number && (store == NULL ? !r->store->is_replaced : r->store == store))
+            return r;
+    return NULL;
+}
+
+static struct revision *commit(const struct revision *before, struct store *store, int64_t number)
+{
+    ASSERT(world.count < REVISIONS_MAX);
+    struct revision *r = &world.revisions[world.count++];
+    *r = (struct revision){store, before, number, world.wall_ms, .changed = -1};
+    if (before != NULL)
+        memcpy(r->keys, before->keys, sizeof r->keys);
+
+    world.current = r;
+    world.wall_ms += TICK_MS;
+    world.monotonic_ms += TICK_MS;
+    return r;
+}
+
+static void put(struct revision *r, int key, struct slice value)
+{
+    static const char *const names[] = {"0", "1", "2", AUTHOR_KEY};
+    const struct kv old = r->keys[key];
+    r->keys[key] = (struct kv){.key = slice_str(names[key]),
+                               .value = value,
+                               .create_revision = old.version > 0 ? old.create_revision : r->number,
+                               .mod_revision = r->number,
+                               .version = old.version + 1};
+}
+
+static struct slice value_for(int key)
+{
+    const size_t size = key == 0 && below(8) > 0 ? DIFFERENCE_FROM_BYTES - 4 + (size_t)below(64) : 16;
+    const uint64_t noise = prng_next(&world.prng);
+    char *bytes = memset(arena_alloc(&world.memory, size), 'x', size);
+    memcpy(bytes + below(size - sizeof noise), &noise, sizeof noise);
+    return slice_of(bytes, size);
+}
+
+static void write_some(void)
+{
+    for (int64_t left = 1 + below(3); left > 0; left--) {
+        struct revision *r = commit(world.current, world.current->store, world.current->number + 1);
+        r->changed = (int)below(KEYS);
+        put(r, KEYS,
+            slice_str(arena_printf(&world.memory, "{\"time\":%" PRId64 ",\"user\":\"%zu\"}", r->time_ms, world.count)));
+
+        struct kv *kv = &r->keys[r->changed];
+        if (kv->version > 0 && below(5) == 0)
+            *kv = (struct kv){.key = kv->key, .mod_revision = r->number};
+        else
+            put(r, r->changed, value_for(r->changed));
+    }
+}
+
+static struct store *store_new(void)
+{
+    struct store s = {0};
+    (void)snprintf(s.cluster, sizeof s.cluster, "%032" PRIx64, prng_next(&world.prng));
+    return arena_dup(&world.memory, &s, sizeof s);
+}
+
+void model_print_cluster(UNUSED const struct store_client *c, struct buf *out)
+{
+    buf_append_str(out, world.current->store->cluster);
+}
+
+void model_range(UNUSED struct store_client *c, struct store_call *call, const struct kv_range *range,
+                 UNUSED unsigned timeout_ms)
+{
+    world.call = call;
+    world.range = *range;
+}
+
+void model_watch_start(UNUSED struct store_client *c, struct store_watch *w, const struct store_watch_options *o)
+{
+    world.watch = w;
+    world.watched = MAX(o->start_revision, (int64_t)2);
+}
+
+void model_watch_stop(UNUSED struct store_client *c, UNUSED struct store_watch *w) { world.watched = 0; }
+
+static void serve_range(void)
+{
+    const int64_t number = world.range.revision != 0 ? world.range.revision : world.current->number;
+    struct store_call *call = world.call;
+    world.call = NULL;
+    if (number > world.current->number || number < world.current->store->compacted) {
+        call->done(call, number > world.current->number ? ERR_FUTURE_REVISION : ERR_COMPACTED, NULL);
+        return;
+    }
+
+    const struct revision *r = find(world.current->store, number);
+    struct kv *found = arena_alloc(&world.memory, sizeof r->keys);
+    call->header.revision = world.current->number;
+    call->range = (struct kv_range_result){.kvs = found};
+    for (size_t i = world.range.span.end.size > 0 ? 0 : KEYS; i <= KEYS; i++)
+        if (r->keys[i].version > 0)
+            found[call->range.kv_count++] = r->keys[i];
+    call->done(call, 0, NULL);
+}
+
+static void serve_watch(void)
+{
+    struct store_watch *w = world.watch;
+    const struct store *store = world.current->store;
+    if (world.watched == 0 || world.watched < store->compacted) {
+        world.watch = NULL;
+        w->on_closed(w, world.watched == 0 ? ERR_CANCELED : ERR_COMPACTED, store->compacted, NULL);
+        return;
+    }
+
+    const struct revision *r = find(store, world.watched++);
+    const struct kv now = r->keys[r->changed], old = r->before->keys[r->changed];
+    const struct kv_event events[] = {
+        {.kv = now, .is_delete = now.version == 0, .has_prev = old.version > 0, .prev = old}, {.kv = r->keys[KEYS]}};
+    w->on_events(w, r->number, events, ARRAY_LEN(events));
+}
+
+/* --- the archiver --- */
+
+static void start_no_timer(UNUSED void *impl, UNUSED struct timer *t, UNUSED uint64_t delay_ms) {}
+static void stop_no_timer(UNUSED void *impl, UNUSED struct timer *t) {}
+static void defer(UNUSED void *impl, struct deferred *d) { world.deferred = d; }
+static uint64_t read_monotonic(UNUSED void *impl) { return (uint64_t)world.monotonic_ms * 1000000; }
+static int64_t read_wall(UNUSED void *impl) { return world.wall_ms - 1; }
+
+static void reread(const char *cluster)
+{
+    struct archive_index old = world.archive.index;
+    REQUIRE(archive_index_read(old.directory, cluster, &world.archive.index, NULL) == 0);
+    archive_index_release(&old);
+}
+
+static int publish(UNUSED struct archive_append *a, const struct archive_entry *e, const char *from, const char *to,
+                   struct err *reterr)
+{
+    if (world.renames_left-- <= 0)
+        return err_set(reterr, ERR_IO, "the power has failed");
+    totals.differences += e->has_differences;
+    return rename(from, to);
+}
+
+static void expect_gap(UNUSED struct archive_append *a, UNUSED int64_t first, UNUSED int64_t last)
+{
+    REQUIRE(world.has_lost);
+}
+
+static void expect_success(struct archive_append *a) { REQUIRE(a->failure.code == 0 || world.renames_left < 0); }
+
+static void run_archiver(int64_t renames)
+{
+    static const struct loop_ops loop = {start_no_timer, stop_no_timer, .defer = defer};
+    static const struct clock_ops clocks = {read_monotonic, read_wall};
+    struct env env = {.loop.ops = &loop, .clock.ops = &clocks};
+    struct archive_append a = {.env = &env,
+                               .archive = &world.archive,
+                               .cluster = world.current->store->cluster,
+                               .head = SLICE("{}"),
+                               .limits = {30 * TICK_MS, UINT64_MAX},
+                               .room_bytes = UINT64_MAX,
+                               .publish = publish,
+                               .on_gap = expect_gap,
+                               .done = expect_success,
+                               .boot = world.boot,
+                               .writes_differences = below(4) > 0};
+    write_some();
+    reread(a.cluster);
+    world.renames_left = renames;
+
+    archive_append_start(&a);
+    while (world.call != NULL || world.watch != NULL || world.deferred != NULL) {
+        struct deferred *d = world.deferred;
+        world.deferred = NULL;
+        if (d != NULL)
+            d->run(d);
+        else if (world.call != NULL)
+            serve_range();
+        else
+            serve_watch();
+    }
+}
+
+/* --- the judge --- */
+
+static bool is_same(const struct kv *stored, const struct kv *archived)
+{
+    if (stored->version == 0)
+        return archived == NULL || archived->version == 0;
+    return archived != NULL && archived->mod_revision == stored->mod_revision && archived->version == stored->version &&
+           slice_equal(archived->value, stored->value);
+}
+
+/* Returns NULL if the archive refuses the revision. */
+static const struct revision *check_state(int64_t number)
+{
+    struct archive_state state = {0};
+    const int rv =
+        archive_state_load(&world.archive, &(struct kv_span){SLICE("\0"), SLICE("\0")}, number, &state, NULL);
+    if (rv == ERR_COMPACTED || rv == ERR_FUTURE_REVISION)
+        return NULL;
+
+    const struct revision *r = find(NULL, number);
+    REQUIRE(rv == 0 && r != NULL);
+    for (size_t i = 0; i < KEYS; i++)
+        REQUIRE(is_same(&r->keys[i], map_get(&state.versions, slice_of(&"012"[i], 1))));
+    archive_state_release(&state);
+    return r;
+}
+
+/* Asks for a time at which `then` was the store's revision. If the archive lacks that moment, the time may mean another
+ * one, but only after a jump. */
+static const struct revision *check_time(const struct revision *then)
+{
+    const bool is_archived = !then->store->is_replaced && then->number > 1 && check_state(then->number) != NULL;
+    const int64_t neighbor = then->number + (then->changed >= 0 ? -1 : 1); /* a base alone has only one time */
+    int64_t number = 0;
+    const int rv = archive_revision_at(&world.archive, then->time_ms + TICK_MS / 2, &number, NULL);
+    const struct revision *found = rv == 0 ? check_state(number) : NULL;
+
+    if (rv == ERR_CONFLICT)
+        REQUIRE(world.has_jumped);
+    else if (is_archived && check_state(neighbor) != NULL)
+        REQUIRE(found == then);
+    else if (!world.has_jumped)
+        REQUIRE(found == NULL || found == then);
+
+    totals.exact += found == then;
+    totals.ambiguous += rv == ERR_CONFLICT;
+    totals.missing += rv != ERR_CONFLICT && found == NULL;
+    return found;
+}
+
+static const struct revision *check_latest(void)
+{
+    const struct archive_entry *newest = NULL;
+    if (archive_latest(&world.archive, world.backup->store->cluster, world.backup->number, &newest, NULL) != 0) {
+        REQUIRE(world.revisions[0].store->is_replaced);
+        return NULL;
+    }
+
+    const struct revision *found = newest == NULL ? world.backup : check_state(newest->last);
+    if (found == NULL)
+        return NULL;
+    REQUIRE(found >= world.backup && !found->store->is_replaced);
+    for (const struct revision *later = found + 1; later <= world.current; later++)
+        REQUIRE(check_state(later->number) == NULL);
+    return found;
+}
+
+struct walk {
+    struct archive_scan scan;
+    const struct revision *path[REVISIONS_MAX]; /* the changes still to come, the next one last */
+    size_t count;
+
+    const struct revision *first; /* an undo from `since_ms` on must select it and all later ones; may be NULL */
+    int64_t since_ms, after;
+};
+
+static bool walk_change(struct archive_scan *s, const struct change *c, UNUSED struct slice head)
+{
+    struct walk *w = container_of(s, struct walk, scan);
+    REQUIRE(w->count > 0);
+    const struct revision *r = w->path[--w->count];
+    REQUIRE(c->kv.mod_revision == r->number && is_same(&r->keys[r->changed], &c->kv));
+    REQUIRE(slice_equal(c->previous, r->before->keys[r->changed].value));
+    if (w->first != NULL && r >= w->first)
+        REQUIRE(r->number > w->after && c->author.time_ms >= w->since_ms);
+    return true;
+}
+
+static void walk_gap(struct archive_scan *s, int64_t last, UNUSED const struct err *why)
+{
+    struct walk *w = container_of(s, struct walk, scan);
+    REQUIRE(world.has_lost);
+    while (w->count > 0 && w->path[w->count - 1]->number <= last)
+        w->count--;
+}
+
+/* A scan has exactly the changes that led to the current state, except for the gaps that it names. */
+static void check_history(void)
+{
+    struct walk w = {.scan = {.until = INT64_MAX, .on_change = walk_change, .on_gap = walk_gap}};
+    for (const struct revision *r = world.current; r != NULL; r = r->before)
+        if (r->changed >= 0)
+            w.path[w.count++] = r;
+
+    const struct revision *first = w.path[below(w.count)];
+    w.since_ms = first->time_ms - TICK_MS / 2;
+    if (archive_revision_since(&world.archive, w.since_ms, &w.after, NULL) != 0)
+        REQUIRE(world.has_jumped);
+    else if (!world.has_lost || !world.has_jumped)
+        w.first = first;
+
+    REQUIRE(archive_scan(&world.archive, &w.scan, NULL) == 0 && w.count == 0);
+}
+
+/* --- events --- */
+
+static void append_all(void) { run_archiver(INT64_MAX); }
+
+static void back_up(void)
+{
+    write_some();
+    world.backup = world.current;
+}
+
+static void cut_power(void)
+{
+    run_archiver(below(2));
+    world.boot++;
+    world.monotonic_ms = 0;
+}
+
+static void compact(void)
+{
+    write_some();
+    world.current->store->compacted = world.current->number;
+    world.has_lost = true;
+}
+
+static void jump(void)
+{
+    static const int64_t ticks[] = {-3000000, -30, -12, -4, -1, 1, 4, 12, 30, 3000000};
+    const int64_t by = ticks[below(ARRAY_LEN(ticks))];
+    append_all();
+    write_some();
+
+    world.wall_ms += by * TICK_MS;
+    world.has_jumped = true;
+    if ((by > 0 || by <= -12) && below(3) == 0) /* across a boot, only a clock that shows less than before is noticed */
+        cut_power();
+    append_all();
+}
+
+static void expire(void)
+{
+    const struct archive_index *x = &world.archive.index;
+    reread(world.current->store->cluster);
+    const struct archive_expiry expiry =
+        archive_expiry_decide(x, &(struct archive_demand){{20 * TICK_MS, UINT64_MAX}, .copied = INT64_MAX});
+
+    for (size_t i = 0; i < x->total; i++) {
+        char *path = archive_entry_path(x, &x->entries[i]);
+        if (archive_expiry_takes(&expiry, x, i))
+            world.has_lost |= unlink(path) == 0;
+        mem_free(path);
+    }
+}
+
+static const struct revision *choose_fork(void)
+{
+    reread(world.backup->store->cluster);
+    archive_index_follow(&world.archive.index);
+    if (world.archive.index.count == 0 || below(4) == 0)
+        return world.backup->store->is_replaced ? NULL : world.backup;
+    return below(2) == 0 ? check_latest() : check_time(&world.revisions[below(world.count)]);
+}
+
+static void restore(void)
+{
+    const struct archive_index *x = &world.archive.index;
+    const struct revision *from = choose_fork();
+    if (from == NULL)
+        return;
+    world.has_lost |= check_state(from->number) == NULL;
+
+    struct store *store = store_new();
+    store->epoch_ms = MAX(world.wall_ms, from->store->epoch_ms + 1);
+    store->compacted = archive_timeline_start(x, from->number, store->epoch_ms - from->store->epoch_ms);
+    REQUIRE(store->compacted > world.current->number);
+
+    struct archive_timeline t = {.fork = from->number, .start = store->compacted, .time_ms = world.wall_ms};
+    memcpy(t.cluster, store->cluster, sizeof t.cluster);
+    memcpy(t.parent, from->store->cluster, sizeof t.parent);
+    const struct archive_entry e = archive_timeline_entry(&t);
+    char *path = archive_entry_path(x, &e);
+    REQUIRE(archive_timeline_write(x, &t, path, NULL) == 0);
+    mem_free(path);
+
+    (void)commit(from, store, t.start);
+    totals.restores++;
+}
+
+/* Another store takes the ID of the first cluster's archive, with fewer or more revisions. */
+static void import(void)
+{
+    struct store *old = world.current->store, *store = store_new();
+    reread(old->cluster);
+    if (old->epoch_ms != 0 || world.archive.index.count == 0)
+        return;
+
+    memcpy(store->cluster, old->cluster, sizeof store->cluster);
+    old->is_replaced = true;
+    (void)commit(NULL, store, 1);
+    for (int64_t left = below(6); left > 0; left--)
+        write_some();
+    if (below(2) == 0)
+        cut_power();
+    append_all();
+    totals.imports++;
+}
+
+static void run_seed(uint64_t seed)
+{
+    static void (*const events[])(void) = {append_all, append_all, append_all, write_some, back_up, restore,
+                                           restore,    cut_power,  compact,    expire,     jump,    import};
+    memset(&world, 0, sizeof world);
+    world.seed = seed;
+    world.wall_ms = NOON;
+    world.boot = 1;
+    prng_seed(&world.prng, seed);
+    scratch_archive_make(&world.archive);
+    world.backup = commit(NULL, store_new(), 1);
+
+    for (size_t i = 0; i < EVENTS; i++)
+        events[below(ARRAY_LEN(events))]();
+    append_all();
+
+    reread(NULL);
+    check_history();
+    REQUIRE(check_state(world.current->number) != NULL);
+    for (size_t i = 0; i < QUESTIONS; i++)
+        (void)check_time(&world.revisions[below(world.count)]);
+
+    scratch_archive_remove(&world.archive);
+    arena_clear(&world.memory);
+}
+
+static uint64_t number_from(const char *variable, uint64_t fallback)
+{
+    const char *text = getenv(variable);
+    return text != NULL ? strtoull(text, NULL, 10) : fallback;
+}
+
+static void a_time_gives_the_state_of_that_time(UNUSED void **state)
+{
+    const uint64_t first = number_from("SEED", 1), count = number_from("SEEDS", 100);
+    for (uint64_t seed = first; seed < first + count; seed++)
+        run_seed(seed);
+
+    print_message(
+        "times: %zu exact, %zu ambiguous, %zu not archived; %zu restores, %zu imports, %zu files of differences\n",
+        totals.exact, totals.ambiguous, totals.missing, totals.restores, totals.imports, totals.differences);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_time_gives_the_state_of_that_time)};
+    return RUN_TESTS(tests);
+}
