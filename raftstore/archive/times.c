@@ -101,6 +101,19 @@ static int ask_file(const struct archive *a, struct archive_entry e, int64_t tim
     return rv;
 }
 
+/* The clock has also shown the times just before the first file and after the last one. */
+static void ask_edges(const struct archive_index *x, int64_t time_ms, struct candidates *c)
+{
+    const struct archive_entry *oldest = x->entries, *newest = archive_index_newest(x);
+    if (newest == NULL)
+        return;
+
+    if (c->lowest > oldest->last && is_within(oldest->begin_ms - time_ms, 1, ARCHIVE_PAUSE_MS_MAX))
+        candidate_add(c, MAX(oldest->after, (int64_t)1));
+    if (c->highest < newest->last && is_within(time_ms - newest->end_ms, 1, ARCHIVE_PAUSE_MS_MAX))
+        candidate_add(c, newest->last);
+}
+
 /* The masters' clocks differ a little, so their files may disagree about the changes around that time. */
 static bool candidates_agree(const struct archive *a, const struct candidates *c, int64_t time_ms)
 {
@@ -190,10 +203,7 @@ int archive_revision_at(const struct archive *a, int64_t time_ms, int64_t *ret, 
     if (c.count == 0)
         return between_files(a, time_ms, ret, reterr);
 
-    /* The clock may have shown that time again since the last file. */
-    const struct archive_entry *newest = archive_index_newest(&a->index);
-    if (newest != NULL && c.highest < newest->last && is_within(time_ms - newest->end_ms, 1, ARCHIVE_PAUSE_MS_MAX))
-        candidate_add(&c, newest->last);
+    ask_edges(&a->index, time_ms, &c);
     if (c.count > 1 && !candidates_agree(a, &c, time_ms))
         return refuse_candidates(&c, reterr);
     *ret = c.lowest;

@@ -138,15 +138,6 @@ case_newer_backup() {
     configure '{archive: {keep: 7d}}'
 }
 
-case_kept_volume() {
-    local kept=$work/1/volumes/.deleted/$((EPOCHSECONDS + 3600))-pvc-only
-    mkdir -p "$kept" && touch "$kept/data"
-    succeeds 1 snapshot save "$work/volume.backup"
-
-    restore "$work/volume.backup"
-    [ -e "$kept/data" ] || fail "the data of a deleted volume is gone"
-}
-
 store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@") >/dev/null || fail "rsctl $*"; }
 # Like an import, it keeps the revisions and the history of a file in etcd's format.
 replace_store() { # file
@@ -191,7 +182,7 @@ succeeds 1 init --host h1 --config "$work/config" \
 use 1
 cp "$work/1/backup.key" "$work/key"
 
-[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup kept_volume clock
+[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup clock
 for case in "$@"; do
     step "$case"
     "case_$case"

@@ -524,8 +524,16 @@ static void a_time_gives_the_state_of_that_time(UNUSED void **state)
         totals.exact, totals.ambiguous, totals.missing, totals.restores, totals.imports, totals.differences);
 }
 
+static int remove_failed_archive(UNUSED void **state)
+{
+    if (world.archive.index.directory != NULL)
+        scratch_archive_remove(&world.archive);
+    return 0;
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_time_gives_the_state_of_that_time)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(a_time_gives_the_state_of_that_time, remove_failed_archive)};
     return RUN_TESTS(tests);
 }
