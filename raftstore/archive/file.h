@@ -11,7 +11,7 @@
 
 #define ARCHIVE_PART "unfinished" /* the name of the file that is being written */
 #define ARCHIVE_HEAD_BYTES_MAX (1024 * 1024)
-#define ARCHIVE_READING_BYTES_MAX 512 /* of these, for reading.h */
+#define ARCHIVE_READING_BYTES_MAX 512 /* a reading adds at most so much to a head */
 
 extern const struct sealed_format archive_format;
 

@@ -69,7 +69,7 @@ case_restores() {
     undo cm/app --dry-run
     expect "the last change before the restore" '"two" → "one"' "$out"
     refuse "the plan" GAP "$out"
-    out=$(archive "$copies" archive verify) || fail "verify: $out"
+    until_true 30 "the copies have no gap" archive "$copies" archive verify
 
     restore "$work/first.backup" --archive "$copies" --at "$abandoned"
     has bad .data.v cm app

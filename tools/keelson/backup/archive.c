@@ -15,6 +15,7 @@
 
 #define CONFIGURATIONS_MAX 3 /* a value may have been encrypted before the last two changes of the keys */
 #define FETCH_FOR_MS 600000  /* after a gap, during which the other masters finish their files */
+#define YOUNG_TIMELINE_MS 600000
 
 struct archiver {
     const struct cluster *c;
@@ -77,6 +78,16 @@ static int prepare_head(struct archiver *a, struct err *reterr)
     return rv;
 }
 
+static int mark_records(const struct archiver *a, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < a->archive.index.timeline_count; i++) {
+        const struct archive_entry record = archive_timeline_entry(&a->archive.index.timelines[i]);
+        rv = archive_copy_mark(a->c, &record, reterr);
+    }
+    return rv;
+}
+
 /* The records go with each base, so that a new target of the backup command gets them too. */
 static int publish(struct archive_append *append, const struct archive_entry *e, const char *from, const char *to,
                    struct err *reterr)
@@ -85,14 +96,25 @@ static int publish(struct archive_append *append, const struct archive_entry *e,
     if (e->is_timeline)
         (void)fprintf(stderr, "the archive starts a new timeline, because the store's data was replaced\n");
 
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && e->is_base && i < a->archive.index.timeline_count; i++) {
-        const struct archive_entry record = archive_timeline_entry(&a->archive.index.timelines[i]);
-        rv = archive_copy_mark(a->c, &record, reterr);
-    }
+    int rv = e->is_base ? mark_records(a, reterr) : 0;
     if (rv == 0)
         rv = archive_copy_mark(a->c, e, reterr);
     return rv == 0 ? file_rename(from, to, reterr) : rv;
+}
+
+/* A restore is a trial in its first moments, which copies nothing. Without those files the target would have a gap. */
+static int mark_first_files(const struct archiver *a, struct err *reterr)
+{
+    const struct archive_index *x = &a->archive.index;
+    const struct archive_timeline *t = archive_timeline_of(x, a->c->id);
+    if (t == NULL || x->count == 0 || archive_index_newest(x)->end_ms - t->time_ms > YOUNG_TIMELINE_MS)
+        return 0;
+
+    int rv = mark_records(a, reterr);
+    for (size_t i = x->count; rv == 0 && i-- > 0;) /* the marker of a base ends the retries, so it comes last */
+        if (strcmp(x->entries[i].cluster, a->c->id) == 0)
+            rv = archive_copy_mark(a->c, &x->entries[i], reterr);
+    return rv;
 }
 
 static void on_gap(struct archive_append *append, int64_t first, int64_t last)
@@ -207,8 +229,11 @@ int archive_run(const struct cluster *c, struct err *reterr)
         rv = prepare_head(&a, reterr);
     if (rv == 0)
         rv = archive_copy_prepare(c, reterr);
-    if (rv >= 0)
-        rv = expire_and_append(&a, rv == 1, reterr);
+    const bool is_new_target = rv == 1;
+    if (is_new_target)
+        rv = mark_first_files(&a, reterr);
+    if (rv == 0)
+        rv = expire_and_append(&a, is_new_target, reterr);
     if (rv == 0)
         fill_gaps(&a);
     archive_index_order(&a.archive.index, c->id);

@@ -16,7 +16,6 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/install/install.h"
 
 /* --- files --- */
 
@@ -100,7 +99,6 @@ static int inspect(struct source *s, const char *programs, const char *snapshot,
 {
     struct buf text = {0};
     char *rsctl = mem_printf("%s/rsctl", programs);
-    install_clear_rsctl_env();
     int rv = host_output(&text, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
     if (rv == 0)
         rv = json_parse(s->doc, buf_slice(&text), ret, reterr);

@@ -1,4 +1,5 @@
-/* A backup, and optionally a moment of the archive, from which a cluster is restored or copied. */
+/* A backup, and optionally a moment of the archive, from which a cluster is restored or copied. The calls run rsctl,
+ * whose variables must not be set. */
 #ifndef TOOLS_KEELSON_BACKUP_SOURCE_H
 #define TOOLS_KEELSON_BACKUP_SOURCE_H
 
@@ -31,7 +32,7 @@ int source_open(const struct source_options *o, struct source *ret, struct err *
 void source_close(struct source *s);
 /* Loads the backup's snapshot from a copy in TMPDIR. The result of `rsctl snapshot verify` is in s->doc. */
 int source_verify(struct source *s, struct json **ret, struct err *reterr);
-/* Creates the data directory of the first member of `c`. rsctl's variables must not be set. */
+/* Creates the data directory of the first member of `c`. */
 int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr);
 
 #endif

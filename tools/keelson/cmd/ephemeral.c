@@ -36,6 +36,7 @@
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/settings/settings.h"
+#include "tools/keelson/install/install.h"
 
 #define NAME_PREFIX "keelson-ephemeral-"
 #define MEMORY_DIRECTORY "/dev/shm"
@@ -383,8 +384,10 @@ int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct er
     sweep(choose_base());
     if (rv == 0)
         rv = link_check(kubeconfig, reterr);
-    if (rv == 0 && o->from != NULL)
+    if (rv == 0 && o->from != NULL) {
+        install_clear_rsctl_env();
         rv = source_open(o->from, &source, reterr);
+    }
     if (rv == 0)
         rv = directory_lock(c, &inherited.lock, reterr);
     if (rv < 0) {

@@ -35,7 +35,6 @@ int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)
     char *keys = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory),
          *store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
     int rv = c->has_encryption_key ? file_write(keys, json_string_at(s->handover, "encryption.text"), 0600, reterr) : 0;
-    install_clear_rsctl_env();
     if (rv == 0)
         rv = source_restore(s, c, store, reterr);
     if (rv == 0)

@@ -29,7 +29,7 @@
 struct recovering {
     struct cluster *c;
     char *rsctl, *store, *kept; /* kept: the name that rsctl gives the previous data directory */
-    int64_t revision;           /* of the store before the recovery */
+    int64_t revision;           /* the store's last one before the recovery */
 };
 
 static int refuse_others(const struct members_state *s, const struct own_store *own, struct err *reterr)

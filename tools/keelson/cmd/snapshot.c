@@ -47,7 +47,6 @@ struct restoring {
 static int restore_store(struct restoring *r, struct err *reterr)
 {
     char *data = mem_printf("%s/data/%s", r->c->directory, r->c->members[0].name);
-    install_clear_rsctl_env();
     directory_remove(r->half); /* left by an interrupted restore */
     int rv = directory_make(data, 0755, reterr);
     if (rv == 0)
@@ -151,6 +150,7 @@ static int put_in_place(struct restoring *r, const struct json *all, bool is_new
 static int restore(struct restoring *r, struct err *reterr)
 {
     struct cluster *c = r->c;
+    install_clear_rsctl_env();
     int rv = source_open(&r->given, &r->source, reterr);
     const struct json *all = r->source.handover;
     if (rv == 0)
@@ -205,6 +205,7 @@ static int run_verify(struct restoring *r, struct err *reterr)
                  ? 0
                  : err_set(reterr, ERR_BAD_REQUEST, "cannot read %s: give the backup key with --key", own_key);
     r->given.key = r->given.key != NULL ? r->given.key : own_key;
+    install_clear_rsctl_env();
     if (rv == 0)
         rv = source_open(&r->given, &r->source, reterr);
     if (rv == 0)
