@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The archive of an installed master across a clock that is set back, restores, a recovery, imports and a busy writer.
-# The rsctl of 1.0.0 reads it too. Needs root, and the history for tests/released/build.sh.
+# It survives a rollback to 1.0.0. Needs root, and the history for tests/released/build.sh.
 #   tests/e2e/operations/timelines.sh [CASE...]
 # check-all: lifecycle
 old=$(tests/released/build.sh 7aa37fe2) || exit # before the home directory changes
@@ -96,10 +96,27 @@ case_recovery() {
     succeeds 2 down
 }
 
+switch_to() { # directory of programs
+    cp --remove-destination "$1"/{raftstore,apiserver,controllers,scheduler,netproxy,rsctl,keelson} "$bin" ||
+        fail "install $1"
+    succeeds 1 upgrade
+}
+
 case_old_release() {
+    local kept
+    archived upgraded
+    kept=("$files"/*-*)
+
+    switch_to "$old"
+    expect "the supervisor" "version=1.0.0" "$(grep starting "$work/1/logs/balance.keeper.log" | tail -n 1)"
     archived readable
     expect "1.0.0 reads the state" '"v":"readable"' "$(release=$old archive "$files" get -k cm app)"
     expect "and each file" '^([0-9]+) of \1 files are intact' "$(release=$old archive "$files" archive verify)"
+
+    switch_to "$built"
+    archived again
+    ls "${kept[@]}" >/dev/null || fail "a release has removed files"
+    expect "the history" "readable again$" "$(values "$files")"
 }
 
 case_differences() {
