@@ -12,7 +12,7 @@ struct host_settings;
 /* Strings are borrowed. */
 struct host_settings_options {
     struct env *env;
-    const char *cidr, *cidr6;       /* of pods; NULL: they lack that family */
+    const char *cidr, *cidr6;       /* the pods' ranges; NULL: they lack that family */
     const char *dns_address;        /* empty: none */
     const char *former_dns_address; /* to remove, with its prefix length; may be NULL */
     bool encrypts;                  /* traffic to other nodes' pods must not leave without a tunnel */

@@ -43,6 +43,7 @@ part_sim() {
     builds "CONFIG=$config" "build/$config/sim"
     shown step busy $((seconds / 4 + 30)) "new seeds" tests/sim/search "$seconds"
     shown step busy $((seconds / 4 + 60)) "new seeds of clusters" tests/sim/search "$seconds" build/release/cluster-sim
+    shown step busy 900 "1000 seeds of an undo" build/release/cluster-sim --undo --seeds 1-1000 --reach
     shown step busy 60 "new seeds under valgrind" tests/sim/search 60 valgrind -q --error-exitcode=1 build/release/sim
     shown step busy 60 "new seeds under the sanitizers" tests/sim/search 30 "build/$config/sim"
     step busy 90 "100 seeds of lost records" build/release/sim --seeds 1-100 --scenario lost_record --members 3
@@ -118,8 +119,9 @@ part_replicas() {
 }
 
 part_controllers() {
-    builds build/release/unit/controllers_sim_test
+    builds build/release/unit/{controllers,archive}_sim_test
     tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
+    step busy 60 "10000 seeds of the archive" env SEEDS=10000 build/release/unit/archive_sim_test
     step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
 }
 

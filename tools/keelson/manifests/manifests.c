@@ -61,7 +61,7 @@ struct pass {
     size_t problem_count;
     struct map declared;    /* ID → struct declared, in the order of the files */
     struct json *others;    /* for each other master's name, its report */
-    struct json *reports;   /* of all present and former masters */
+    struct json *reports;   /* from all present and former masters */
     const char *unreported; /* a master whose declarations are unknown; NULL: none */
     const char *directory;
     struct reading reading;
