@@ -109,6 +109,13 @@ static void add_lost_attempt(struct pod_observed_container *c, unsigned attempts
     c->of_earlier_boot = true;
 }
 
+/* A soft reboot keeps the boot ID, so only the status shows that the shutdown has stopped this attempt. */
+static bool was_doubted(const struct json *status, const struct pod_observed_container *c)
+{
+    return c->state == POD_CONTAINER_ENDED && c->exit->code == 0 && c->attempts == reported_attempts(status) &&
+           slice_is(json_string_at(newest_attempt(status), "reason"), "ContainerStatusUnknown");
+}
+
 static void recall_container(const struct pod_container *spec, const struct json *status,
                              struct pod_observed_container *c, int64_t wall_ms)
 {
@@ -118,7 +125,7 @@ static void recall_container(const struct pod_container *spec, const struct json
 
     if (c->attempts < reported)
         add_lost_attempt(c, reported, wall_ms);
-    if (!c->of_earlier_boot)
+    if (!c->of_earlier_boot && !was_doubted(status, c))
         return;
 
     if (c->attempts == reported)

@@ -8,6 +8,7 @@
 #define WAITING "'state': {'waiting': {}}"
 #define RUNNING STARTED "'state': {'running': {}}"
 #define EXITED(code) STARTED "'state': {'terminated': {'exitCode': " #code "}}"
+#define HALTED STARTED "'state': {'terminated': {'exitCode': 137, 'reason': 'ContainerStatusUnknown'}}"
 #define BACKING_OFF(code) STARTED WAITING ", 'lastState': {'terminated': {'exitCode': " #code "}}"
 
 struct record {
@@ -57,6 +58,9 @@ static void records_beside_statuses(UNUSED void **state)
         {"Never", WAITING, {1, 0, true}, "Failed 1 137"},
         {"Never", RUNNING, {1, 3, true}, "Failed 1 3"},
         {"Never", RUNNING, {1, 0, false}, "Succeeded 1 0"},
+        {"Never", HALTED, {1, 0, false}, "Failed 1 137"},
+        {"OnFailure", HALTED, {1, 0, false}, "Running 1 137"},
+        {"OnFailure", HALTED, {2, 0, false}, "Succeeded 2 0"},
         {"OnFailure", RUNNING, {1, 0, true}, "Running 1 137"},
         {"OnFailure", EXITED(1), {2, 0, true}, "Running 2 137"},
         {"OnFailure", BACKING_OFF(0), {0}, "Running 1 137"},
