@@ -185,12 +185,14 @@ stage_rotation() {
     local before
     step "the CAs are rotated"
     before=$(invocations)
+    expect "the units' invocations" '[0-9a-f]{32}' "$before"
     start_writer 0.5
     must keelson pki rotate-ca
     stop_writer
 
     must keelson pki rotate-ca --finish
-    until_output 90 "the old certificate is refused" 'Unauthorized|must be logged in|tls: ' kubectl get nodes
+    until_output 90 "the old certificate is refused" 'Unauthorized|must be logged in|remote error: tls: ' \
+        kubectl --certificate-authority "$root$state/pki/ca.crt" get nodes
     fetch_credentials
     expect "no unit has restarted" "^$before$" "$(invocations)"
 }
