@@ -82,21 +82,6 @@ build_package() { # sets `package`
     package=$(echo "$work"/keelson_*.deb)
 }
 
-# The package with the programs, units and scripts of an older release. tests/released/build.sh builds no ingress.
-package_of_release() { # commit, directory of its programs, the file to write
-    local tree=$work/release units=$work/release/usr/lib/systemd/system script
-    dpkg-deb -R "$package" "$tree" && cp "$2"/* "$tree/usr/lib/keelson/" && rm -r "${units:?}"/* &&
-        git archive "$1:tools/systemd" | tar -x -C "$units" --exclude '*.sysusers' &&
-        sed -i 's|@BIN@|/usr/bin|' "$units"/*.service || fail "the files of $1"
-    git cat-file -e "$1:tools/systemd/keelson.sysusers" 2>/dev/null || rm -r "$tree/usr/lib/sysusers.d"
-
-    for script in postinst prerm postrm; do
-        git show "$1:tools/deb.sh" | sed -n "/$script\" <</,/^SCRIPT/{//!p}" >"$tree/DEBIAN/$script"
-    done
-    sed -i 's/^Version: .*/Version: 0.0.0/' "$tree/DEBIAN/control"
-    dpkg-deb --root-owner-group -Znone --build "$tree" "$3" >/dev/null || fail "the package of $1"
-}
-
 # Debian 13 with systemd, HAProxy and what the package needs. The package itself is in /root, and is not installed.
 new_disk_with_package() {
     [ -n "$package" ] || build_package

@@ -10,6 +10,7 @@ old=$(tests/released/build.sh "$release") || exit # before the home becomes anot
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
+. tests/e2e/lib/older_package.bash
 notes=$root/srv/notes/all
 
 pod() { # name, more fields of its spec, more fields of its container, script
@@ -134,7 +135,7 @@ down() {
 
 step "a host of 1.0.0"
 new_disk_with_package
-package_of_release "$release" "$old" "$root/root/older.deb"
+package_of_release "$release" "$old" "$package" "$root/root/older.deb"
 boot_systemd "$v2"
 must dpkg -i /root/older.deb
 must sh -c 'mkdir -p /srv/node /var/lib/keelson/data && ln -s /srv/node /var/lib/keelson/data/node'

@@ -8,6 +8,7 @@ old=$(tests/released/build.sh 15142c97) || exit # before the home becomes anothe
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
+. tests/e2e/lib/older_package.bash
 . tests/e2e/lib/package_upgrade.bash
 . tests/e2e/lib/package_directory.bash
 
@@ -27,7 +28,7 @@ cluster() { # what a new host's owner does first; yes: pods can run
 
 make deb VERSION=0.0.1 >"$work/log" 2>&1 || fail "make deb: $(tail -n 5 "$work/log")"
 package=keelson_0.0.1_$(dpkg --print-architecture).deb
-package=build/$package package_of_release 15142c97 "$old" "$work/older.deb"
+package_of_release 15142c97 "$old" "build/$package" "$work/older.deb"
 [ $# -gt 0 ] || set -- bookworm trixie
 for suite in "$@"; do
     step "$suite: install the package"

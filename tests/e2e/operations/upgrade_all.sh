@@ -10,7 +10,7 @@ own_mounts=1
 hosts=5 names=('' alpha bravo charlie delta echo)
 . tests/e2e/lib/sshd.bash
 . tests/e2e/lib/hosts.bash
-. tests/e2e/lib/package_upgrade.bash
+. tests/e2e/lib/older_package.bash
 version=$(<VERSION) architecture=$(dpkg --print-architecture)
 new=("$work/keelson_${version/-/\~}_$architecture.deb" "$work/keelson-$version-linux-$architecture.tar.gz")
 older=("$work/older.deb" "$work/older.tar.gz")
@@ -20,7 +20,8 @@ step "the packages"
     fail "$(<"$work/log")"
 dpkg --compare-versions "$(dpkg-deb -f "${new[0]}" Version)" gt 0.1848 || fail "the package does not upgrade that of the last release"
 tree=$work/keelson-0.0.0-linux-$architecture
-{ make_older_package "$old" "${new[0]}" "${older[0]}" && mkdir "$tree" && tar -C "$tree" --strip-components 1 -xzf "${new[1]}" &&
+package_of_release "${RELEASE:-b5602b47}" "$old" "${new[0]}" "${older[0]}"
+{ mkdir "$tree" && tar -C "$tree" --strip-components 1 -xzf "${new[1]}" &&
     cp "$old"/* "$tree/lib/keelson" && tar -C "$work" -I 'gzip -1' -cf "${older[1]}" "${tree##*/}"; } || fail "the older packages"
 
 step "a cluster of ${RELEASE:-b5602b47}"
