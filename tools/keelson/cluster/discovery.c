@@ -96,10 +96,13 @@ int discovery_find(struct discovery *dc, struct slice version, const char *membe
         return rv == ERR_NOT_FOUND ? ERR_CONNECT : rv; /* the server's name was not found */
 
     *ret = json_find(resources, member, value);
-    if (*ret == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "the API has no kind %.*s in %.*s: is its CRD installed?",
-                       SLICE_ARGS(value), SLICE_ARGS(version));
-    return 0;
+    if (*ret != NULL)
+        return 0;
+
+    const struct slice group = group_of(version);
+    const bool may_be_custom = slice_find(group, '.') < group.size; /* the group of a CRD has a dot */
+    return err_set(reterr, ERR_NOT_FOUND, "the API has no kind %.*s in %.*s: check the kind and the apiVersion%s",
+                   SLICE_ARGS(value), SLICE_ARGS(version), may_be_custom ? ", or install its CRD" : "");
 }
 
 int discovery_find_in_group(struct discovery *dc, struct slice version, const char *member, struct slice value,

@@ -5,7 +5,7 @@
  * permission to write a ConfigMap must not be enough to have an object deleted.
  *
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
- *   report.started    for the ID of each object that runs once: the hash of the content that has run
+ *   report.started    for the ID of each object that runs once: the hash of its last run (hash_run)
  *   report.problems   texts for keelson status
  *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
  *                     current, "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
@@ -324,31 +324,45 @@ static void fail(struct pass *p, const char *path, const char *name, const struc
     p->leaves_work = true;
 }
 
-static bool reports_start(const struct json *report, const struct declared *o)
+/* A run's results end with its namespace, so a new namespace of that name needs another run. */
+static int hash_run(struct pass *p, const struct declared *o, char ret[ID_SIZE], struct err *reterr)
 {
-    return slice_is(json_string(json_get(json_get(report, "started"), o->id)), o->hash);
+    struct buf text = {0};
+    buf_append_str(&text, o->hash);
+    const int rv = objects_namespace_uid(&p->objects, o->object, &text, reterr);
+
+    hash_text(p, buf_slice(&text), ret);
+    buf_release(&text);
+    return rv;
+}
+
+static bool reports_start(const struct json *report, const char *id, const char *run)
+{
+    return slice_is(json_string(json_get(json_get(report, "started"), id)), run);
 }
 
 /* Reports of former masters count too, because a restored cluster has only those. */
-static bool has_started(const struct pass *p, const struct declared *o)
+static bool has_started(const struct pass *p, const char *id, const char *run)
 {
-    bool has = reports_start(json_get(p->state, "report"), o);
-    for (struct json_iterator i = json_iterate(p->reports); !has && json_next(&i);)
-        has = reports_start(i.value, o);
-    return has;
+    for (struct json_iterator i = json_iterate(p->reports); json_next(&i);)
+        if (reports_start(i.value, id, run))
+            return true;
+    return false;
 }
 
 /* The record is saved at once, because the rest of the pass may fail. */
 static int apply_once(struct pass *p, const struct declared *o, const struct json *object, struct json *entry,
                       struct err *reterr)
 {
-    if (reports_start(json_get(p->state, "report"), o))
-        return 0;
+    char run[ID_SIZE];
+    int rv = hash_run(p, o, run, reterr);
+    if (rv != 0 || reports_start(json_get(p->state, "report"), o->id, run))
+        return rv;
 
-    const int rv = has_started(p, o) ? 0 : objects_apply(&p->objects, object, entry, reterr);
+    rv = has_started(p, o->id, run) ? 0 : objects_apply(&p->objects, object, entry, reterr);
     if (rv != 0)
         return rv;
-    json_set_str(p->d, json_ensure_object(p->d, p->state, "report.started"), o->id, o->hash);
+    json_set_str(p->d, json_ensure_object(p->d, p->state, "report.started"), o->id, run);
     return save(p, reterr);
 }
 
@@ -362,7 +376,7 @@ static int apply_declaration(struct pass *p, const struct declared *o, struct js
     return rv;
 }
 
-/* A file that is missing for a while must not repeat its Jobs, so only the limit ends a record. */
+/* A file that is missing for a while must not repeat its Jobs, so only pruning and the limit end a record. */
 static void forget_starts(struct pass *p)
 {
     struct json *started = json_at(p->state, "report.started");
@@ -438,9 +452,15 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
 
 static void prune_all(struct pass *p)
 {
-    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
-        if (map_get(&p->declared, i.key) == NULL && prune(p, i.key, i.value))
-            json_iterator_remove(&i);
+    struct json *started = json_at(p->state, "report.started");
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);) {
+        if (map_get(&p->declared, i.key) != NULL || !prune(p, i.key, i.value))
+            continue;
+
+        if (p->c->prune_manifests && started != NULL) /* an add-on that returns needs its Jobs again */
+            (void)json_remove(started, i.key.data);
+        json_iterator_remove(&i);
+    }
 }
 
 /* --- the task --- */

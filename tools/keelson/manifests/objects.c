@@ -71,15 +71,34 @@ static bool refuses_repetition(int status, const struct json *response)
     return status >= 300 && message.size > 0 && strstr(message.data, "duplicate entries for key") != NULL;
 }
 
-int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr)
+static struct slice namespace_of(const struct json *object)
 {
     const struct slice namespace = json_string_at(object, "metadata.namespace");
+    return namespace.size > 0 ? namespace : SLICE("default");
+}
+
+int objects_namespace_uid(struct objects *o, const struct json *object, struct buf *out, struct err *reterr)
+{
+    if (o->is_down)
+        return err_set(reterr, ERR_UNAVAILABLE, "the API does not respond");
+
+    struct json *response = NULL;
+    char *path = kube_path("/api/v1/namespaces/%.*s", SLICE_ARGS(namespace_of(object)));
+    const int status = api_request(o->api, "GET", path, NULL, o->d, &response, reterr);
+    mem_free(path);
+
+    buf_append_slice(out, json_string_at(response, "metadata.uid"));
+    return result_of(o, status, response, reterr);
+}
+
+int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr)
+{
     struct json_doc *d = json_doc_new();
     struct json *response = NULL;
     struct buf path = {0};
     json_set_string(o->d, reference, "apiVersion", json_string_at(object, "apiVersion"));
     json_set_string(o->d, reference, "kind", json_string_at(object, "kind"));
-    json_set_string(o->d, reference, "namespace", namespace.size > 0 ? namespace : SLICE("default"));
+    json_set_string(o->d, reference, "namespace", namespace_of(object));
     json_set_string(o->d, reference, "name", json_string_at(object, "metadata.name"));
     int rv = find_path(o, reference, false, &path, reterr);
     if (rv == 0) {

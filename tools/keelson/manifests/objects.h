@@ -17,6 +17,8 @@ struct objects {
 /* With server-side apply. After a CRD, it waits until the kind is served. Sets "apiVersion", "kind", "namespace",
  * "name" and "uid" in `reference`. */
 int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr);
+/* Appends the UID of the namespace into which the object would be applied. */
+int objects_namespace_uid(struct objects *o, const struct json *object, struct buf *out, struct err *reterr);
 /* Deletes the object only if it still has that UID. Returns 1 if it has, 0 if the object was gone, or an error. */
 int objects_delete(struct objects *o, const struct json *reference, struct err *reterr);
 
