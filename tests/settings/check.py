@@ -44,7 +44,7 @@ def accepted_words(row: Row) -> list[str]:
 
 def refused_values(row: Row) -> set[str]:
     if row.form == "gates":
-        return {"MemoryQoS=true", "MemoryQoS=false,WatchList=false"}
+        return {"MemoryQoS=true", "MemoryQoS=false,WatchList=false", "AllBeta=false"}
     if row.state != "absent" and not row.values:
         return set()
     return {"true", "false"} - set(row.values) if row.is_boolean else {"77"}

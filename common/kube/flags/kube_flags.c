@@ -54,7 +54,7 @@ static int check_gates(const struct kube_flag *given, struct err *reterr)
             return err_set(reterr, ERR_BAD_REQUEST, "--%s: %.*s needs =true or =false", given->name, SLICE_ARGS(gate));
 
         const bool is_on = !flag_table_field("feature-gates", gate, &(struct flag_row){0});
-        if (wanted != is_on)
+        if (wanted != is_on || slice_is(gate, "AllBeta")) /* some beta gates are on, and some are off */
             return err_set(reterr, ERR_BAD_REQUEST, "--%s: %.*s cannot be turned %s: %.*s", given->name,
                            SLICE_ARGS(gate), wanted ? "on" : "off", SLICE_ARGS(given->row.reason));
     }
