@@ -537,6 +537,8 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error");
     ret->service_account_issuer = kube_flags_joined(&ret->given, "service-account-issuer");
     ret->audiences = kube_flags_joined(&ret->given, "api-audiences");
+    ret->auth.oidc_required = kube_flags_joined(&ret->given, "oidc-required-claim");
+    ret->enabled_plugins = kube_flags_joined(&ret->given, "enable-admission-plugins");
     code = component_metrics_check(ret->component_metrics, reterr);
     if (code == 0)
         code = take_advertise_address(ret, reterr);

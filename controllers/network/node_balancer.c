@@ -9,6 +9,7 @@
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "common/kube/network_parts.h"
+#include "common/kube/reserved_ports.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "controllers/framework/shared.h"
@@ -161,25 +162,13 @@ static struct slice port_key(const struct balancing *b, const struct json *port)
 /* What the port is reserved for, or NULL. */
 static const char *reservation(const struct balancing *b, const struct json *port)
 {
-    static const struct {
-        const char *protocol; /* NULL: all */
-        int64_t first, last;
-        const char *purpose;
-    } rows[] = {
-        {"TCP", 22, 22, "ssh"},
-        {"TCP", 2379, 2381, "the store"},
-        {"TCP", 6443, 6443, "the API"},
-        {"UDP", 8472, 8472, "VXLAN"},
-        {"TCP", DNS_ENDPOINT_METRICS_PORT, DNS_ENDPOINT_METRICS_PORT, "the cluster DNS"},
-        {NULL, 10248, 10259, "keelson's components"},
-        {NULL, 30000, 32767, "node ports"},
-        {"UDP", 51820, 51820, "WireGuard"},
-    };
     const int64_t number = json_int_at(port, "port", 0);
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (rows[i].first <= number && number <= rows[i].last &&
-            (rows[i].protocol == NULL || slice_is(protocol_of(port), rows[i].protocol)))
-            return rows[i].purpose;
+    const char *purpose = reserved_port_purpose(number, protocol_of(port));
+    if (purpose != NULL)
+        return purpose;
+    if (number >= 30000 && number <= 32767) /* a wider range would leave no usual port to load balancers */
+        return "node ports";
+
     const bool is_web = (number == 80 || number == 443) && slice_is(protocol_of(port), "TCP");
     return b->has_ingress && is_web ? "the built-in ingress controller" : NULL;
 }

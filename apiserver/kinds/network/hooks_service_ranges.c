@@ -7,6 +7,7 @@
 #include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/kube/reserved_ports.h"
 
 #include <stdio.h>
 
@@ -17,6 +18,7 @@
 #define PORTS_ASKED_MIN 16 /* of ports it is a thirty-second */
 #define PORTS_ASKED_MAX 128
 #define OUTSIDE_PORTS "provided port is not in the valid range. The range of valid ports is %d-%d"
+#define RESERVED_PORT "provided port is reserved for %s"
 
 static bool wants_node_ports(const struct json *spec)
 {
@@ -281,6 +283,9 @@ static bool in_use_here(const struct json *spec, int64_t port)
     return node_port_is_used(json_get(spec, "ports"), port) || json_int_at(spec, "healthCheckNodePort", 0) == port;
 }
 
+/* A Service holds a node port for all protocols. */
+static const char *reservation(int64_t port) { return reserved_port_purpose(port, SLICE("")); }
+
 static int64_t pick_port(const struct allocator *a, const struct json *spec, int64_t low, int64_t high)
 {
     if (high < low)
@@ -291,7 +296,7 @@ static int64_t pick_port(const struct allocator *a, const struct json *spec, int
         char key[CLAIM_KEY_MAX];
         int64_t port = low + (start + i) % size;
         port_key(port, key);
-        if (!in_use_here(spec, port) && !is_taken(a, key))
+        if (reservation(port) == NULL && !in_use_here(spec, port) && !is_taken(a, key))
             return port;
     }
     return 0;
@@ -304,7 +309,7 @@ static int64_t first_dynamic_port(struct node_ports range)
 }
 
 /* 0: the range is full. Its overlap with the default range comes first: a random port of a wide range could be one on
- * which the hosts listen, such as 6443. */
+ * which the hosts' own programs listen. */
 static int64_t free_port(const struct allocator *a, const struct json *spec)
 {
     const struct node_ports range = a->networks->ports;
@@ -379,17 +384,26 @@ static int64_t twin_node_port(const struct json *spec, int64_t number)
     return 0;
 }
 
+static void check_new_port(const struct service_networks *n, const struct json *port, struct check *c)
+{
+    const struct json *asked = json_get(port, "nodePort");
+    const int64_t number = json_int_at(port, "nodePort", 0);
+    if (!port_is_in_range(n, number))
+        check_fail_at(c, "nodePort", CHECK_INVALID, asked, OUTSIDE_PORTS, (int)n->ports.first, (int)n->ports.last);
+    else if (reservation(number) != NULL)
+        check_fail_at(c, "nodePort", CHECK_INVALID, asked, RESERVED_PORT, reservation(number));
+}
+
 static int give_node_ports(struct json_doc *d, struct json *spec, const struct json *was, const struct allocator *a,
                            struct check *c, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
         int64_t asked = json_int_at(i.value, "nodePort", 0), given = 0;
-        if (asked != 0 && !port_is_in_range(a->networks, asked) && !node_port_is_used(json_get(was, "ports"), asked)) {
+        if (asked != 0 && !node_port_is_used(json_get(was, "ports"), asked)) {
             size_t mark = check_enter(c, "spec.ports");
             (void)check_enter_index(c, i.position - 1); /* left with `mark` */
-            check_fail_at(c, "nodePort", CHECK_INVALID, json_get(i.value, "nodePort"),
-                          OUTSIDE_PORTS, (int)a->networks->ports.first, (int)a->networks->ports.last);
+            check_new_port(a->networks, i.value, c);
             check_leave(c, mark);
         }
         if (asked != 0 || !wants_node_ports(spec))
@@ -415,6 +429,9 @@ static int give_health_port(struct json_doc *d, struct json *spec, const struct 
         return err_set(reterr, ERR_INTERNAL,
                        "failed to allocate requested HealthCheck NodePort %d: " OUTSIDE_PORTS,
                        (int)asked, (int)a->networks->ports.first, (int)a->networks->ports.last);
+    if (reservation(asked) != NULL)
+        return err_set(reterr, ERR_INTERNAL, "failed to allocate requested HealthCheck NodePort %d: " RESERVED_PORT,
+                       (int)asked, reservation(asked));
     if (asked == 0 && (asked = free_port(a, spec)) == 0)
         return err_set(reterr, ERR_INTERNAL, "failed to allocate a HealthCheck NodePort 0: range is full");
     json_set_int(d, spec, "healthCheckNodePort", asked);

@@ -80,7 +80,19 @@ step "the changed flags"
 expect "TLS 1.2" 'protocol version' "$(with_tls12 CHACHA20-POLY1305)"
 expect "a wide range spares the hosts' ports" '^3[0-2]...$' "$(service d | jq '.spec.ports[0].nodePort')"
 
+expect "the API's port" 'reserved for the API.* 422$' "$(service e 6443)"
+
+step "automatic ports skip the reserved ones"
+kill "$started" && wait "$started"
+start_ours --service-node-port-range 10248-10260
+until_ready
+expect "the only other one" '^10260$' "$(service e | jq '.spec.ports[0].nodePort')"
+expect "a second" 'range is full' "$(service f)"
+
 step "mistakes"
+refuses_to_start "the first of two claims" 'claim=value pairs' --oidc-issuer-url "https://$(at 8)" --oidc-client-id c \
+    --oidc-required-claim a --oidc-required-claim b=c
+refuses_to_start "the first of two plugins" Unheard --enable-admission-plugins={Unheard,AlwaysPullImages}
 refuses_to_start "a range" 'must be a range of ports' --service-node-port-range 9-8
 refuses_to_start "a suite" '"AES" is not supported' --tls-cipher-suites AES
 refuses_to_start "an address" '--bind-address is "here", but must be an IP address' --bind-address here
