@@ -57,7 +57,7 @@ static const char *check_surge(const struct object_write *w)
     return active <= replicas + (replicas + 3) / 4 ? NULL : TEXT("is pod %ld for %ld replicas", active, replicas);
 }
 
-/* A Deployment may shrink a ReplicaSet by pods that are not ready. They can become ready before their deletion. */
+/* A Deployment may shrink a ReplicaSet by the pods that its status counts as unavailable. That status comes from a cache. */
 static bool served_when_set_shrank(const struct record *pod)
 {
     const struct record *set = record_controller(pod);
@@ -68,8 +68,12 @@ static bool served_when_set_shrank(const struct record *pod)
     while (scaled->previous != NULL && json_same(json_get(scaled->previous->json, "spec"), json_get(set->json, "spec")))
         scaled = scaled->previous;
 
+    const bool keeps_available =
+        json_int_at(scaled->json, "spec.replicas", 0) >= json_int_at(scaled->json, "status.availableReplicas", 0);
+    const uint64_t counted_us = keeps_available ? MIN(scaled->at_us, faults_cache_horizon()) : scaled->at_us;
+
     bool served = false;
-    FOR_EACH_VERSION(v, pod, scaled->at_us) { served = is_serving_pod(v->json); }
+    FOR_EACH_VERSION(v, pod, counted_us) { served = is_serving_pod(v->json); }
     return served;
 }
 
