@@ -283,8 +283,16 @@ static bool in_use_here(const struct json *spec, int64_t port)
     return node_port_is_used(json_get(spec, "ports"), port) || json_int_at(spec, "healthCheckNodePort", 0) == port;
 }
 
-/* A Service holds a node port for all protocols. */
-static const char *reservation(int64_t port) { return reserved_port_purpose(port, SLICE("")); }
+/* A Service holds a node port for all protocols. Unlike a load balancer's port, it also covers 127.0.0.1 and the
+ * address of the cluster DNS, which is local on every node. */
+static const char *reservation(int64_t port)
+{
+    if (port == 53)
+        return "the cluster DNS";
+    if (port == 10241 || port == 10242) /* the health of the API load balancer and of the supervisor */
+        return "keelson's components";
+    return reserved_port_purpose(port, SLICE(""));
+}
 
 static int64_t pick_port(const struct allocator *a, const struct json *spec, int64_t low, int64_t high)
 {

@@ -81,6 +81,11 @@ expect "TLS 1.2" 'protocol version' "$(with_tls12 CHACHA20-POLY1305)"
 expect "a wide range spares the hosts' ports" '^3[0-2]...$' "$(service d | jq '.spec.ports[0].nodePort')"
 
 expect "the API's port" 'reserved for the API.* 422$' "$(service e 6443)"
+for local_port in 53 10241 10242; do
+    expect "port $local_port" 'is reserved for.* 422$' "$(service e "$local_port")"
+done
+expect "a health check port" 'reserved for the API.* 500$' "$(post "$core/services" '{"metadata":{"name":"e"},"spec":
+    {"type":"LoadBalancer","externalTrafficPolicy":"Local","healthCheckNodePort":6443,"ports":[{"port":80}]}}')"
 
 step "automatic ports skip the reserved ones"
 kill "$started" && wait "$started"
