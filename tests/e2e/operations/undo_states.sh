@@ -116,6 +116,39 @@ created_again() {
     undoes "${back[@]}" --force
     until_output 60 "the way back has the newer data" '^newer$' kubectl -n shop exec db-0 -- cat /data/table
 }
+# A CSI provisioner deletes each volume that is Released and has the policy Delete.
+rescued_volume() {
+    local volume began
+    database rescued
+    volume=$(field .spec.volumeName -n rescued pvc data-db-0)
+    began=$(field .metadata.resourceVersion pv "$volume")
+    must -n rescued delete pvc data-db-0 --wait=false
+    undoes_once pvc/data-db-0 -n rescued --force
+    has_rows rescued
+
+    as ida patch pv "$volume" -p '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}'
+    as ida -n rescued delete statefulset db
+    until_output 60 "the volume is released" Released field .status.phase pv "$volume"
+    undoes_once --user ida --since 10min
+    has Delete .spec.persistentVolumeReclaimPolicy pv "$volume"
+
+    must get --raw "/api/v1/persistentvolumes?watch=true&timeoutSeconds=1&resourceVersion=$began"
+    expect "its policies while it was released" '^Retain$' "$(jq -rs --arg name "$volume" '
+        map(.object | select(.metadata.name == $name and .status.phase == "Released")) |
+        map(.spec.persistentVolumeReclaimPolicy) | unique | join(" ")' <<<"$out")"
+}
+hidden_contents() {
+    on 1 "$bin/keelson" kubeconfig --user joe --dir "$work/1" >"$work/joe" 2>/dev/null || fail "kubeconfig"
+    must create clusterrole joe --verb='*' --resource=namespaces
+    must create clusterrolebinding joe --clusterrole=joe --user=joe
+    must create namespace hidden
+    must -n hidden create secret generic password
+    must delete namespace hidden
+
+    fails_with 3 'DIFFERS: namespaces/hidden: .*may not list' namespace/hidden --kubeconfig "$work/joe" --yes
+    undoes_once namespace/hidden
+    stays -n hidden secret password
+}
 consent() {
     database grown
     must -n grown scale statefulset db --replicas 2
@@ -194,7 +227,7 @@ echo '{arguments: {controllers: [--load-balancer-addresses=198.51.100.1-198.51.1
 succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
-for scenario in ${SCENARIOS:-$all}; do
+for scenario in ${SCENARIOS:-$all rescued_volume hidden_contents}; do
     step "$scenario"
     "$scenario"
 done

@@ -45,6 +45,13 @@ int64_t undo_judge_mistake(void) { return mistake_revision; }
 
 /* --- each write --- */
 
+/* A CSI provisioner deletes such a volume, whatever its claimRef says. */
+static bool is_reclaimable(const struct json *volume)
+{
+    return field_is(volume, "status.phase", "Released") &&
+           field_is(volume, "spec.persistentVolumeReclaimPolicy", "Delete");
+}
+
 void undo_judge_write(const struct object_write *w)
 {
     struct record *r = w->record;
@@ -60,6 +67,9 @@ void undo_judge_write(const struct object_write *w)
         map_put(&kept_volumes, json_string_at(w->before, "spec.volumeName"), r);
     if (begins_deletion(w) && map_get(&kept_volumes, slice_str(r->name)) != NULL)
         timeline_violation("a replaced claim's volume is kept", r->title, "%s is deleted", r->title);
+
+    if (is_by_undo && is_reclaimable(w->after) && !is_reclaimable(w->before))
+        timeline_violation("an undo gives no volume to its provisioner", r->title, "%s is Released", r->title);
 }
 
 /* --- states --- */

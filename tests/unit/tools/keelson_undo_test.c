@@ -542,6 +542,57 @@ static void a_last_version_gets_the_finalizer_that_admission_adds(UNUSED void **
                            object("{'metadata':{'finalizers':['a','kubernetes.io/pv-protection']}}")));
 }
 
+static void a_volume_stays_retained_while_its_claim_is_being_deleted(UNUSED void **state)
+{
+    happens("ann", "changed", VOLUMES "//v", VOLUME("Delete", "c"), VOLUME("Retain", "c"));
+    choose_user("ann");
+    is_now(VOLUMES "//v", VOLUME("Retain", "c"));
+    exists(CLAIMS, "{" NAMED("c", "1") "}}");
+    plan.overwrites = true;
+    make_plan(NOON_MS);
+    assert_true(undo_is_due(&plan, at(VOLUMES "//v")));
+
+    exists(CLAIMS, "{" NAMED("c", "1") ",'deletionTimestamp':'2026'}}");
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, at(VOLUMES "//v")));
+}
+
+#define RESERVED(policy, metadata)                                                                                     \
+    "{'metadata':{'uid':'2'" metadata "},"                                                                             \
+    "'spec':{'persistentVolumeReclaimPolicy':'" policy "','claimRef':{'namespace':'n','name':'c'}}}"
+
+static void an_interrupted_undo_still_restores_a_policy(UNUSED void **state)
+{
+    static const char interim[] = RESERVED("Retain", ",'labels':{'" UNFINISHED_LABEL "':'true'}");
+    delete_claim(false);
+    happens("undo", "changed", VOLUMES "//v", VOLUME("Delete", "c"), interim);
+    is_now(VOLUMES "//v", interim);
+    make_plan(NOON_MS);
+
+    const struct undo_object *volume = at(VOLUMES "//v");
+    assert_true(undo_is_due(&plan, volume));
+    assert_true(json_equal(json_get(volume->step.target, "spec"), json_get(object(RESERVED("Delete", "")), "spec")));
+}
+
+static void an_edit_does_not_bring_back_what_a_controller_has_deleted(UNUSED void **state)
+{
+    happens("ann", "changed", "pods/n/p", CLAIM_USER("x"), CLAIM_USER("y"));
+    happens("", "gone", "pods/n/p", CLAIM_USER("y"), NULL);
+    choose_user("ann");
+    assert_plan(NOON_MS, "+ pods/p -n n\n    CONFLICT: a controller has deleted it since\n");
+}
+
+static void no_claim_is_replaced_without_force(UNUSED void **state)
+{
+    static const char other[] = "{" NAMED("c", "3") "},'spec':{'volumeName':'w','storageClassName':'fast'}}";
+    delete_claim(false);
+    happens("ann", "created", CLAIMS "/n/c", NULL, other);
+    exists(CLAIMS, other);
+    at(CLAIMS "/n/c")->is_immutable = true;
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, at(CLAIMS "/n/c")));
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -574,6 +625,10 @@ int main(void)
         CASE(an_object_returns_as_it_was_before_the_teardown),
         CASE(a_version_that_needs_a_webhook_is_not_guessed),
         CASE(a_last_version_gets_the_finalizer_that_admission_adds),
+        CASE(a_volume_stays_retained_while_its_claim_is_being_deleted),
+        CASE(an_interrupted_undo_still_restores_a_policy),
+        CASE(an_edit_does_not_bring_back_what_a_controller_has_deleted),
+        CASE(no_claim_is_replaced_without_force),
     };
     return RUN_TESTS(tests);
 }

@@ -34,6 +34,7 @@ struct undo_object {
     unsigned listed_in, read_in; /* the reader's rounds that have last seen it in these two ways */
     const char *version;         /* the apiVersion of its requests */
     const char *unavailable;     /* why `live` is unknown; NULL: it is known */
+    const char *forbidden;       /* for a namespace: a resource that the caller may not list in it, or NULL */
     bool is_immutable;           /* a dry run has shown that no update can restore it */
 
     struct undo_step step;

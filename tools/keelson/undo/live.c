@@ -87,6 +87,10 @@ static int list_or_note(struct undo_session *s, const struct json *resource, con
     const int status = list_collection(s, resource, namespace, &why);
     if (status != 200 && status != 404)
         note_unlisted(s, json_string_at(resource, "fullName").data, status == 403, why.message);
+
+    struct undo_object *place = undo_graph_find(&s->graph, NAMESPACES, "", slice_str(namespace));
+    if (status == 403 && place != NULL && place->forbidden == NULL)
+        place->forbidden = json_string_at(resource, "fullName").data;
     return status;
 }
 
@@ -119,6 +123,9 @@ static void collect_places(const struct undo_graph *g, struct map *out)
         UNDO_EACH_CHANGE (c, o)
             if (c->cause != 0 && undo_reaches_others(c) && (c->event == EVENT_CREATED || !leaves_nothing))
                 (void)map_put(out, slice_str(o->namespace), out);
+
+        if (undo_is(o, NAMESPACES) && undo_loss(o) != NULL) /* its lists show what the caller may not see */
+            (void)map_put(out, slice_str(o->name), out);
     }
 }
 
@@ -277,6 +284,13 @@ static void get_owner(struct reading *r, struct undo_object *o, const struct jso
     get_once(r, owner);
 }
 
+static void get_claim(struct reading *r, const struct json *reference)
+{
+    const struct slice namespace = json_string_at(reference, "namespace"), name = json_string_at(reference, "name");
+    if (namespace.size > 0 && name.size > 0)
+        get_named(r, CLAIMS, namespace.data, name);
+}
+
 static void get_relatives(struct reading *r, struct undo_object *o, const struct json *version)
 {
     for (struct json_iterator i = json_iterate(object_owners(version)); json_next(&i);)
@@ -285,6 +299,8 @@ static void get_relatives(struct reading *r, struct undo_object *o, const struct
 
     if (undo_is(o, CLAIMS) && json_string_at(version, "spec.volumeName").size > 0)
         get_named(r, VOLUMES, "", json_string_at(version, "spec.volumeName"));
+    if (undo_is(o, VOLUMES) && volume_is_retained(version))
+        get_claim(r, json_at(version, "spec.claimRef"));
     if (undo_is(o, STATEFULSETS) && workload_is_rolling(version))
         get_named(r, "controllerrevisions.apps", o->namespace, json_string_at(version, "status.currentRevision"));
     if (undo_is(o, "secrets") && token_account_name(version).size > 0)

@@ -270,6 +270,11 @@ bool volume_is_local(const struct json *volume)
     return slice_is(annotation_of(volume, "pv.kubernetes.io/provisioned-by"), "keelson.io/local-path");
 }
 
+bool volume_is_released(const struct json *volume)
+{
+    return slice_is(json_string_at(volume, "status.phase"), "Released");
+}
+
 bool volume_is_retained(const struct json *volume)
 {
     return !slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");

@@ -55,6 +55,7 @@ struct slice token_account_uid(const struct json *secret);
 struct slice service_external_address(const struct json *service);
 
 bool volume_is_local(const struct json *volume);
+bool volume_is_released(const struct json *volume);
 bool volume_is_retained(const struct json *volume);
 
 int64_t statefulset_claim_ordinal(const struct json *set, const char *claim); /* -1: the claim is not one of its own */

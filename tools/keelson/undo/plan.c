@@ -299,6 +299,8 @@ static void find_conflict(struct undo_plan *p, struct undo_object *o)
     const bool is_other = undo_is_present(o) && (s->is_lost || s->action == UNDO_DELETE);
     if (s->foreign != NULL)
         undo_hold(o, HOLD_CONFLICT, describe(p, s->foreign));
+    if (s->action == UNDO_CREATE && !s->is_lost)
+        undo_hold(o, HOLD_CONFLICT, "a controller has deleted it since");
     if (is_other && s->creation == NULL && object_role(o->resource, o->live) == ROLE_ORDINARY)
         undo_hold(o, HOLD_CONFLICT, "a controller has created another one");
     if (s->action == UNDO_REPLACE && (s->creation == NULL || s->creation->cause == 0))

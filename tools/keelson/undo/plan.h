@@ -37,6 +37,9 @@ struct json *undo_overlay(struct undo_graph *g, const struct undo_object *o, con
 
 void undo_limit_wanted(struct undo_plan *p);
 void undo_refine_actions(struct undo_plan *p);
+/* Gives the step an interim state with the policy Retain. A CSI provisioner deletes a volume that is Released and has
+ * the policy Delete, even if it is reserved for a claim. */
+void undo_retain_meanwhile(struct undo_graph *g, struct undo_object *volume);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
 
 /* --- relations.c --- */

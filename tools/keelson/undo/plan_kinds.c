@@ -26,6 +26,15 @@ static bool differ_in(const struct json *a, const struct json *b, const char *pa
     return json_at(a, path) != NULL && json_at(b, path) != NULL && !json_same(json_at(a, path), json_at(b, path));
 }
 
+/* --- namespaces --- */
+
+/* The archive shows a user no trace of such objects. */
+static void limit_namespace(struct undo_plan *p, struct undo_object *o)
+{
+    if (o->step.is_lost && o->forbidden != NULL)
+        o->step.shortfall = UNDO_TEXT(p, "objects that you may not list do not return, such as its %s", o->forbidden);
+}
+
 /* --- claims and volumes --- */
 
 static bool has_data(struct undo_plan *p, const struct undo_object *volume)
@@ -47,13 +56,29 @@ static void limit_volume(struct undo_plan *p, struct undo_object *volume)
         volume->step = (struct undo_step){.is_planned = true, .shortfall = "its data has been deleted"};
 }
 
+/* An interrupted undo has reserved the volume, but has not given it its policy back. */
+static void resume_reservation(struct undo_plan *p, struct undo_object *volume)
+{
+    struct json_doc *d = p->graph->doc;
+    const struct json *reference = json_at(volume->live, "spec.claimRef");
+    if (!object_is_unfinished(volume->live) || volume->step.is_lost || reference == NULL)
+        return;
+
+    json_set(d, json_get(volume->step.wanted, "spec"), "claimRef", json_copy(d, reference));
+    volume->step.is_planned = true;
+}
+
 /* The volume is reserved for the claim's name, so any claim of that name gets it. */
 static void reserve_volume(struct undo_plan *p, struct undo_object *claim, struct undo_object *volume)
 {
     const struct json *reference = json_at(volume->live, "spec.claimRef");
     const struct slice uid = json_string_at(reference, "uid");
-    if (uid.size == 0 || slice_equal(uid, object_uid(claim->live)) || volume->step.wanted == NULL)
+    if (volume->step.wanted == NULL)
         return;
+    if (uid.size == 0 || slice_equal(uid, object_uid(claim->live))) {
+        resume_reservation(p, volume);
+        return;
+    }
 
     if (!slice_is(json_string_at(reference, "namespace"), claim->namespace) ||
         !slice_is(json_string_at(reference, "name"), claim->name)) {
@@ -139,19 +164,41 @@ static void refine_claim(struct undo_plan *p, struct undo_object *claim)
     }
 
     if (s->action == UNDO_REPLACE) {
+        undo_hold(claim, HOLD_CONFLICT, "the present claim has to be deleted first");
         keep_present_volume(p, claim);
         restart_users(p, claim);
     }
 }
 
-static void refine_volume(UNUSED struct undo_plan *p, struct undo_object *volume)
+void undo_retain_meanwhile(struct undo_graph *g, struct undo_object *volume)
+{
+    struct undo_step *s = &volume->step;
+    if (volume_is_retained(s->target))
+        return;
+
+    s->interim = json_copy(g->doc, s->target);
+    json_set_str(g->doc, json_get(s->interim, "spec"), "persistentVolumeReclaimPolicy", "Retain");
+}
+
+/* For an update that gives a retained volume the policy Delete. */
+static void guard_policy(struct undo_plan *p, struct undo_object *volume)
+{
+    const struct json *reference = json_at(volume->step.target, "spec.claimRef");
+    const struct undo_object *claim = undo_graph_live_owner(p->graph, reference);
+
+    if (json_get(reference, "uid") == NULL)
+        undo_retain_meanwhile(p->graph, volume);
+    else if (volume_is_released(volume->live) || (claim != NULL && claim->step.action == UNDO_DELETE))
+        volume->step = (struct undo_step){.note = "it has no claim, so its former policy would delete its data"};
+    else if (claim != NULL && object_is_terminating(claim->live))
+        undo_hold(volume, HOLD_BLOCKED, "its claim is being deleted, so its former policy would delete its data");
+}
+
+static void refine_volume(struct undo_plan *p, struct undo_object *volume)
 {
     const struct undo_step *s = &volume->step;
-    const bool stays_released = slice_is(json_string_at(volume->live, "status.phase"), "Released") &&
-                                json_at(s->target, "spec.claimRef.uid") != NULL;
-    if (s->action == UNDO_UPDATE && stays_released && volume_is_retained(volume->live) &&
-        !volume_is_retained(s->target))
-        volume->step = (struct undo_step){.note = "it has no claim, so its former policy would delete its data"};
+    if (s->action == UNDO_UPDATE && volume_is_retained(volume->live) && !volume_is_retained(s->target))
+        guard_policy(p, volume);
 
     const bool is_kept = s->undo != NULL && s->undo->cause == 0 && !volume_is_retained(s->undo->previous);
     if (s->action == UNDO_DELETE && is_kept && volume_is_retained(volume->live))
@@ -378,11 +425,9 @@ static const struct kind_rule {
     void (*limit)(struct undo_plan *p, struct undo_object *o);
     void (*refine)(struct undo_plan *p, struct undo_object *o);
 } kind_rules[] = {
-    {VOLUMES, limit_volume, refine_volume},
-    {CLAIMS, limit_claim, refine_claim},
-    {"services", limit_service, refine_service},
-    {"endpoints", NULL, refine_endpoints},
-    {"secrets", limit_secret, NULL},
+    {NAMESPACES, limit_namespace, NULL},      {VOLUMES, limit_volume, refine_volume},
+    {CLAIMS, limit_claim, refine_claim},      {"services", limit_service, refine_service},
+    {"endpoints", NULL, refine_endpoints},    {"secrets", limit_secret, NULL},
     {STATEFULSETS, NULL, refine_statefulset},
 };
 

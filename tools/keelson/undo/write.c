@@ -170,7 +170,7 @@ static int create(struct writing *w, struct undo_object *o)
 
 /* --- replacing an object --- */
 
-/* The claim's own volume is retained only until the claim is gone. */
+/* The claim's own volume is retained only until the claim is back. */
 static int retain_volume(struct writing *w, const struct undo_object *claim, struct undo_object *volume)
 {
     const int status = refresh(w, volume);
@@ -251,7 +251,10 @@ static int vacate_claim(struct writing *w, struct undo_object *claim, struct und
     status = remove_and_wait(w, claim);
     if (!is_success(status) || volume->step.claim != claim || volume->live == NULL)
         return status;
-    return update(w, volume, object_reborn(w->d, VOLUMES, volume->step.wanted));
+
+    volume->step.target = object_reborn(w->d, VOLUMES, volume->step.wanted);
+    undo_retain_meanwhile(w->g, volume);
+    return update(w, volume, first_body(w, volume));
 }
 
 static int vacate(struct writing *w, struct undo_object *o)
@@ -328,6 +331,8 @@ static int take_step(struct writing *w, struct undo_object *o)
 
 static bool has_settled(const struct undo_object *o)
 {
+    if (undo_is(o, VOLUMES))
+        return !volume_is_released(o->live);
     return undo_has_original_status(o) && json_int_at(o->live, "status.observedGeneration", INT64_MAX) >=
                                               json_int_at(o->live, "metadata.generation", 0);
 }
@@ -344,6 +349,8 @@ static int await_status(struct writing *w, struct undo_object *o, uint64_t deadl
         return OVERTAKEN;
     if (status == 200 && undo_is(o, STATEFULSETS) && !has_settled(o))
         return err_set(&w->last.why, ERR_TIMEOUT, "it keeps its earlier template until its controller has seen that");
+    if (status == 200 && undo_is(o, VOLUMES) && !has_settled(o))
+        return err_set(&w->last.why, ERR_TIMEOUT, "the volume keeps the policy Retain while it is Released");
     return status;
 }
 
@@ -386,6 +393,16 @@ static int finish_object(struct writing *w, struct undo_object *o, uint64_t dead
     if (is_success(status) && object_is_unfinished(o->live))
         status = finish_fields(w, o);
     return is_success(status) ? finish_managers(w, o) : status;
+}
+
+/* The own volume of a replaced claim has no step. */
+static int finish_step(struct writing *w, struct undo_object *o, uint64_t deadline_ms)
+{
+    struct undo_object *volume = undo_is(o, CLAIMS) ? undo_graph_volume(w->g, o->step.target) : NULL;
+    const int status = finish_object(w, o, deadline_ms);
+    if (!is_success(status) || volume == NULL || volume->step.action != UNDO_NOTHING || volume->step.interim == NULL)
+        return status;
+    return finish_object(w, volume, deadline_ms);
 }
 
 /* --- all steps --- */
@@ -442,7 +459,7 @@ size_t undo_write(struct undo_session *s)
     for (size_t i = 0; i < p->steps.count; i++) {
         struct undo_object *o = p->steps.items[i];
         if (o->attempt.result == ATTEMPT_WRITTEN && o->step.action != UNDO_DELETE && o->live != NULL)
-            (void)succeeds(&w, o, finish_object(&w, o, deadline_ms)); /* the verification reports it */
+            (void)succeeds(&w, o, finish_step(&w, o, deadline_ms)); /* the verification reports it */
     }
     return written;
 }
