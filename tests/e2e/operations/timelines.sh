@@ -56,6 +56,7 @@ case_clock() {
 
 case_restores() {
     local good abandoned highest
+    put zero # the history shows no value for a creation
     archived one
     succeeds 1 snapshot save "$work/first.backup"
     archived two && good=$revision
@@ -155,6 +156,17 @@ case_newer_backup() {
     configure '{archive: {keep: 7d}}'
 }
 
+case_damaged_record() {
+    put whole
+    mkdir "$work/damaged"
+    succeeds 1 snapshot save "$work/damaged/whole.backup"
+    touch "$work/damaged/0123456789abcdef0123456789abcdef-0.timeline"
+
+    restore "$work/damaged"
+    expect "the restore" "warning: .*timeline is damaged" "$out"
+    has whole .data.v cm app
+}
+
 store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@") >/dev/null || fail "rsctl $*"; }
 # Like an import, it keeps the revisions and the history of a file in etcd's format.
 replace_store() { # file
@@ -199,7 +211,7 @@ succeeds 1 init --host h1 --config "$work/config" \
 use 1
 cp "$work/1/backup.key" "$work/key"
 
-[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup clock
+[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup damaged_record clock
 for case in "$@"; do
     step "$case"
     "case_$case"

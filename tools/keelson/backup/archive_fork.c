@@ -34,6 +34,14 @@ static int inherit(const struct archive_index *own, const struct archive_index *
     return rv;
 }
 
+/* An intact backup must not depend on an archive. The start of its timeline also follows from the time. */
+static void read_or_warn(const char *directory, const char *cluster, struct archive_index *ret)
+{
+    struct err why;
+    if (archive_index_read(directory, cluster, ret, &why) != 0)
+        (void)fprintf(stderr, "keelson: warning: earlier timelines may be unknown: %s\n", why.message);
+}
+
 int archive_fork(const struct cluster *c, const char *parent, int64_t fork, const char *source, int64_t *ret_bump,
                  struct err *reterr)
 {
@@ -41,9 +49,9 @@ int archive_fork(const struct cluster *c, const char *parent, int64_t fork, cons
     char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     int rv = archive_directory_make(c, reterr);
     if (rv == 0)
-        rv = archive_index_read(directory, parent, &own, reterr);
+        read_or_warn(directory, parent, &own);
     if (rv == 0 && source != NULL)
-        rv = archive_index_read(source, parent, &other, reterr);
+        read_or_warn(source, parent, &other);
 
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now); /* this clock always exists */
