@@ -173,7 +173,7 @@ static void add_change(struct archive_append *a, struct change c)
 static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
 {
     struct archive_append *a = container_of(t, struct archive_append, tail);
-    if (a->entry.begin_ms == 0)
+    if (a->entry.begin_ms == 0 && t->clock.now_ms > a->before_gap_ms)
         a->entry.begin_ms = t->clock.now_ms;
     for (size_t i = 0; a->failure.code == 0 && i < n; i++)
         add_change(a, changes[i]);
@@ -190,6 +190,7 @@ static void on_gap(struct store_tail *t, int64_t last)
     if (a->writer.path != NULL)
         cut_file(a);
     a->is_restorable = false;
+    a->before_gap_ms = t->clock.now_ms;
     a->entry.after = last;
     a->entry.begin_ms = 0;
 }

@@ -264,6 +264,35 @@ static const struct archive_entry *find_successor(const struct archive *a, const
     return found;
 }
 
+/* Returns the cluster's last file, if that is later than `time_ms` and has revisions that the history leaves out. */
+static const struct archive_entry *abandoned_after(const struct archive_index *x, const char *cluster, int64_t time_ms)
+{
+    const struct archive_entry *last = NULL;
+    for (size_t i = 0; i < x->total; i++) {
+        const struct archive_entry *e = &x->entries[i];
+        if (e->is_related && strcmp(e->cluster, cluster) == 0 && (last == NULL || e->last > last->last))
+            last = e;
+    }
+    if (last == NULL || last->end_ms <= time_ms + CLOCK_TOLERANCE_MS)
+        return NULL;
+    return last >= x->entries + x->count || last->fork != 0 ? last : NULL;
+}
+
+/* The original outlives the timeline of a drill, or that of a recovery that was given up. */
+static const struct archive_entry *find_survivor(const struct archive_index *x, const struct archive_entry *newest)
+{
+    const struct archive_entry *found = NULL;
+    for (size_t i = 0; i < x->timeline_count; i++) {
+        const char *const clusters[] = {x->timelines[i].parent, x->timelines[i].cluster};
+        for (size_t k = 0; k < ARRAY_LEN(clusters); k++) {
+            const struct archive_entry *later = abandoned_after(x, clusters[k], newest->end_ms);
+            if (later != NULL && later->last < newest->last && (found == NULL || later->end_ms > found->end_ms))
+                found = later;
+        }
+    }
+    return found;
+}
+
 int archive_latest(const struct archive *a, const char *backup_cluster, int64_t backup_revision,
                    const struct archive_entry **ret, struct err *reterr)
 {
@@ -276,6 +305,13 @@ int archive_latest(const struct archive *a, const char *backup_cluster, int64_t 
                        "latest is ambiguous: the archive has later files of the cluster %s, and no record of its "
                        "origin. Use a backup of that cluster, or the revision %" PRId64 " of this one",
                        successor->cluster, newest->last);
+
+    const struct archive_entry *survivor = find_survivor(&a->index, newest);
+    if (survivor != NULL)
+        return err_set(reterr, ERR_CONFLICT,
+                       "latest is ambiguous: the timeline %.12s began last, and %.12s has later files. Give the "
+                       "revision %" PRId64 " for the former, or %" PRId64 " for the latter",
+                       newest->cluster, survivor->cluster, newest->last, survivor->last);
 
     const struct archive_timeline *t = archive_timeline_of(&a->index, backup_cluster);
     if (backup_revision > newest->last && t != NULL && t->parent[0] == '\0')

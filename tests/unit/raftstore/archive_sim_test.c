@@ -56,6 +56,7 @@ static struct {
     struct revision revisions[REVISIONS_MAX];
     size_t count;
     const struct revision *current, *backup;
+    const struct revision *undated; /* its events have no author, like a renewal of a node's Lease */
     int64_t wall_ms, monotonic_ms, boot;
     bool has_jumped, has_lost; /* the latter: revisions may be missing */
 
@@ -194,7 +195,7 @@ static void serve_watch(void)
     const struct kv now = r->keys[r->changed], old = r->before->keys[r->changed];
     const struct kv_event events[] = {
         {.kv = now, .is_delete = now.version == 0, .has_prev = old.version > 0, .prev = old}, {.kv = r->keys[KEYS]}};
-    w->on_events(w, r->number, events, ARRAY_LEN(events));
+    w->on_events(w, r->number, events, r == world.undated ? 1 : ARRAY_LEN(events));
 }
 
 /* --- the archiver --- */
@@ -315,7 +316,7 @@ static const struct revision *check_latest(void)
 {
     const struct archive_entry *newest = NULL;
     if (archive_latest(&world.archive, world.backup->store->cluster, world.backup->number, &newest, NULL) != 0) {
-        REQUIRE(world.revisions[0].store->is_replaced);
+        REQUIRE(world.revisions[0].store->is_replaced || world.has_jumped);
         return NULL;
     }
 
@@ -437,12 +438,9 @@ static const struct revision *choose_fork(void)
     return below(2) == 0 ? check_latest() : check_time(&world.revisions[below(world.count)]);
 }
 
-static void restore(void)
+static void restore_to(const struct revision *from)
 {
     const struct archive_index *x = &world.archive.index;
-    const struct revision *from = choose_fork();
-    if (from == NULL)
-        return;
     world.has_lost |= check_state(from->number) == NULL;
 
     struct store *store = store_new();
@@ -460,6 +458,13 @@ static void restore(void)
 
     (void)commit(from, store, t.start);
     totals.restores++;
+}
+
+static void restore(void)
+{
+    const struct revision *from = choose_fork();
+    if (from != NULL)
+        restore_to(from);
 }
 
 /* Another store takes the ID of the first cluster's archive, with fewer or more revisions. */
@@ -481,10 +486,8 @@ static void import(void)
     totals.imports++;
 }
 
-static void run_seed(uint64_t seed)
+static void world_begin(uint64_t seed)
 {
-    static void (*const events[])(void) = {append_all, append_all, append_all, write_some, back_up, restore,
-                                           restore,    cut_power,  compact,    expire,     jump,    import};
     memset(&world, 0, sizeof world);
     world.seed = seed;
     world.wall_ms = NOON;
@@ -492,7 +495,19 @@ static void run_seed(uint64_t seed)
     prng_seed(&world.prng, seed);
     scratch_archive_make(&world.archive);
     world.backup = commit(NULL, store_new(), 1);
+}
 
+static void world_end(void)
+{
+    scratch_archive_remove(&world.archive);
+    arena_clear(&world.memory);
+}
+
+static void run_seed(uint64_t seed)
+{
+    static void (*const events[])(void) = {append_all, append_all, append_all, write_some, back_up, restore,
+                                           restore,    cut_power,  compact,    expire,     jump,    import};
+    world_begin(seed);
     for (size_t i = 0; i < EVENTS; i++)
         events[below(ARRAY_LEN(events))]();
     append_all();
@@ -503,8 +518,7 @@ static void run_seed(uint64_t seed)
     for (size_t i = 0; i < QUESTIONS; i++)
         (void)check_time(&world.revisions[below(world.count)]);
 
-    scratch_archive_remove(&world.archive);
-    arena_clear(&world.memory);
+    world_end();
 }
 
 static uint64_t number_from(const char *variable, uint64_t fallback)
@@ -524,6 +538,53 @@ static void a_time_gives_the_state_of_that_time(UNUSED void **state)
         totals.exact, totals.ambiguous, totals.missing, totals.restores, totals.imports, totals.differences);
 }
 
+static void the_file_after_a_gap_has_no_time_of_the_gap(UNUSED void **state)
+{
+    int64_t revision;
+    world_begin(1);
+    append_all();
+    const int64_t archived = world.current->number, lost_ms = world.wall_ms + TICK_MS / 2;
+
+    write_some();
+    compact();
+    world.undated = world.current;
+    append_all();
+
+    assert_int_equal(archive_revision_at(&world.archive, lost_ms, &revision, NULL), ERR_COMPACTED);
+    assert_ok(archive_revision_since(&world.archive, lost_ms, &revision, NULL));
+    assert_int_equal(revision, archived);
+    world_end();
+}
+
+static int latest_of(const struct revision *backup)
+{
+    const struct archive_entry *unused;
+    reread(backup->store->cluster);
+    archive_index_follow(&world.archive.index);
+    return archive_latest(&world.archive, backup->store->cluster, backup->number, &unused, NULL);
+}
+
+static void an_original_that_outlives_a_drill_makes_latest_ambiguous(UNUSED void **state)
+{
+    world_begin(1);
+    append_all();
+    const struct revision *original = world.current;
+
+    restore_to(original);
+    append_all();
+    const struct revision *drill = world.current;
+    assert_ok(latest_of(original));
+
+    world.current = original;
+    append_all();
+    assert_int_equal(latest_of(world.current), ERR_CONFLICT);
+
+    world.current = drill;
+    append_all();
+    assert_ok(latest_of(original));
+    world_end();
+}
+
 static int remove_failed_archive(UNUSED void **state)
 {
     if (world.archive.index.directory != NULL)
@@ -534,6 +595,9 @@ static int remove_failed_archive(UNUSED void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_teardown(a_time_gives_the_state_of_that_time, remove_failed_archive)};
+        cmocka_unit_test_teardown(a_time_gives_the_state_of_that_time, remove_failed_archive),
+        cmocka_unit_test_teardown(the_file_after_a_gap_has_no_time_of_the_gap, remove_failed_archive),
+        cmocka_unit_test_teardown(an_original_that_outlives_a_drill_makes_latest_ambiguous, remove_failed_archive),
+    };
     return RUN_TESTS(tests);
 }
