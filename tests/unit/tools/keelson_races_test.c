@@ -20,7 +20,7 @@
 #include "tools/keelson/upgrade/upgrade.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
-UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_settings_fetch,
+UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_try_lock, cluster_settings_fetch,
          cluster_settings_are_newer, cluster_settings_take_newer, complain, complain_usage, dns_service_print,
          documents_is_crd, host_output, identities_obtain, ingress_objects_publish, install_publish_ca, install_start,
          member_end, member_start, members_fetch, controller_of, object_comparable, object_essence,
@@ -32,8 +32,8 @@ UNLINKED(balancer_replace, ca_make_successor, cluster_admin, cluster_open, clust
          rotation_witness_get, rotation_witness_put, service_drop_addresses, service_drop_node_ports, state_exists,
          state_read, state_remove, state_write, undo_check_relations, undo_graph_crd, undo_graph_namespace,
          undo_graph_object, undo_graph_owner, undo_graph_set_live, undo_has_original_status, undo_hold, undo_is_due,
-         undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim,
-         volume_is_retained);
+         undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume,
+         undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
 #define MAP_KEY "/registry/configmaps/default/m"
