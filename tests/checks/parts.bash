@@ -54,7 +54,8 @@ part_sim() {
 }
 
 part_store() {
-    builds build/release/model
+    builds build/release/{model,unit/archive_sim_test}
+    step busy 60 "10000 seeds of the archive" env SEEDS=10000 build/release/unit/archive_sim_test
     e2e 30 disk_loops ROUNDS=60
     step waits 30 "an acknowledgement before the sync is found" tests/checks/commands early_acknowledgement
     step busy 90 "10 million random requests against the reference" build/release/model --seed 1001 --operations 10000000
@@ -119,9 +120,8 @@ part_replicas() {
 }
 
 part_controllers() {
-    builds build/release/unit/{controllers,archive}_sim_test
+    builds build/release/unit/controllers_sim_test
     tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
-    step busy 60 "10000 seeds of the archive" env SEEDS=10000 build/release/unit/archive_sim_test
     step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
 }
 
