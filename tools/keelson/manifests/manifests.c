@@ -61,7 +61,7 @@ struct pass {
     size_t problem_count;
     struct map declared;    /* ID → struct declared, in the order of the files */
     struct json *others;    /* for each other master's name, its report */
-    struct json *reports;   /* from all present and former masters */
+    struct json *reports;   /* for each present or former master's ID, its whole report; null: unreadable */
     const char *unreported; /* a master whose declarations are unknown; NULL: none */
     const char *directory;
     struct reading reading;
@@ -247,28 +247,27 @@ static int publish_declared(struct pass *p, struct err *reterr)
 }
 
 /* A store that has lost its log once has another ID than its master's report. NULL: there is no readable report. */
-static const struct json *report_of(const struct pass *p, const struct json *reports, const struct member_state *m)
+static const struct json *report_of(const struct pass *p, const struct member_state *m)
 {
-    struct json *report;
     char id[ID_SIZE];
     (void)snprintf(id, sizeof id, "%016" PRIx64, m->id);
-    const bool has_id = json_get(reports, id) != NULL;
+    const struct json *own = json_get(p->reports, id);
+    if (own != NULL)
+        return json_type(own) == JSON_NULL ? NULL : own;
 
-    for (struct json_iterator i = json_iterate(reports); json_next(&i);)
-        if ((!has_id || slice_is(i.key, id)) && json_parse(p->d, json_string(i.value), &report, NULL) == 0 &&
-            (has_id || slice_is(json_string_at(report, "host"), m->name)))
-            return report;
+    for (struct json_iterator i = json_iterate(p->reports); json_next(&i);)
+        if (json_type(i.value) != JSON_NULL && slice_is(json_string_at(i.value, "host"), m->name))
+            return i.value;
     return NULL;
 }
 
-static void keep_reports(struct pass *p, const struct json *texts)
+static void parse_reports(struct pass *p, const struct json *texts)
 {
-    static const char *const paths[] = {"manifests.started"};
-    struct json *report;
-    for (struct json_iterator i = json_iterate(texts); json_next(&i);)
-        if (json_parse_paths(p->d, json_string(i.value), paths, 1, &report, NULL) == 0 &&
-            json_at(report, paths[0]) != NULL)
-            json_append(p->reports, json_share(p->d, json_get(report, "manifests")));
+    for (struct json_iterator i = json_iterate(texts); json_next(&i);) {
+        struct json *report;
+        const bool is_readable = json_parse(p->d, json_string(i.value), &report, NULL) == 0;
+        json_add_slice(p->d, p->reports, i.key, is_readable ? json_share(p->d, report) : json_new_null(p->d));
+    }
 }
 
 /* A restored cluster has reports of masters that are no members. */
@@ -280,11 +279,11 @@ static int fetch_others(struct pass *p, struct err *reterr)
     if (rv != 0)
         return rv;
     const int status = api_request(p->objects.api, "GET", REPORTS_PATH, NULL, p->d, &map, reterr);
-    keep_reports(p, json_get(map, "data"));
+    parse_reports(p, json_get(map, "data"));
     for (const struct member_state *m = masters.list; m < masters.list + masters.count; m++) {
         if (m->witness || strcmp(m->name, p->c->host) == 0)
             continue;
-        const struct json *report = report_of(p, json_get(map, "data"), m);
+        const struct json *report = report_of(p, m);
         if (report == NULL)
             p->unreported = json_string(json_new_str(p->d, m->name)).data;
         else if (json_at(report, "manifests.objects") != NULL)
@@ -345,7 +344,7 @@ static bool reports_start(const struct json *report, const char *id, const char 
 static bool has_started(const struct pass *p, const char *id, const char *run)
 {
     for (struct json_iterator i = json_iterate(p->reports); json_next(&i);)
-        if (reports_start(i.value, id, run))
+        if (reports_start(json_get(i.value, "manifests"), id, run))
             return true;
     return false;
 }
@@ -541,7 +540,7 @@ int manifests_run(const struct cluster *c, struct err *reterr)
     p.applied = json_ensure_object(p.d, p.state, "applied");
     p.problems = json_new_array(p.d);
     p.others = json_new_object(p.d);
-    p.reports = json_new_array(p.d);
+    p.reports = json_new_object(p.d);
     int rv = 0;
     const bool is_used = files != NULL || json_string_at(p.state, "files").size > 0;
     if (is_used && !is_being_written(files, p.now_s) && (rv = backup_key_bytes(c, p.key, reterr)) == 0)
