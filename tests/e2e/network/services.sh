@@ -328,6 +328,8 @@ if [ "$mode" = nftables ]; then # DNS is the same in every mode
     until_output 10 "another one knows the Services" "Address: *$address" look_up "web.$zone" 10.96.0.10
     elsewhere www.example.net 10.96.0.10 >/dev/null || fail "the new DNS process does not forward as configured"
     until_output 10 "its metrics" '^keelson_dns_questions_total [1-9]' curl -sf "http://$network.101:10256/metrics"
+    until_output 10 "they count more than netproxy's own queries" '^keelson_dns_answers_total.from="upstream". [1-9]' \
+        curl -sf "http://$network.101:10256/metrics"
     kubectl delete configmap -n kube-system kube-dns >/dev/null || fail "delete"
 fi
 
