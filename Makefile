@@ -48,7 +48,7 @@ CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
 CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpackc)
-LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllhttp -lyyjson -lyaml -lz -lraft -lnftnl -lmnl -lldns -lnghttp2 -lre2 -lpcre2-8 -lcrypt -lstdc++ -lpthread -lm
+LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllhttp -lyyjson -lyaml -lz -lisal -lraft -lnftnl -lmnl -lldns -lnghttp2 -lre2 -lpcre2-8 -lcrypt -lstdc++ -lpthread -lm
 
 COMPONENTS := raftstore apiserver controllers scheduler nodeagent netproxy ingress
 FOLDERS := common $(COMPONENTS)

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Packages a finished build as DIR/keelson_VERSION_ARCHITECTURE.deb. A package built on Debian 12 installs on 12 and 13: libraries
 # that one of them lacks, or has under another name, are shipped next to the programs, which search there first (RPATH in the Makefile).
+# So is libisal, which 1.0 does not depend on: an upgrade with dpkg alone must not need a further package.
 #   tools/deb.sh BIN IMAGES VERSION DIR
 set -euo pipefail
 [ $# = 4 ] || {
@@ -34,9 +35,9 @@ while read -r library; do
     package=$(target_packages "$sysroot$library")
     cp "$sysroot/usr/share/doc/$package/copyright" "$doc/copyright.$package"
     exclude+=("-x$package")
-done < <(target_libraries "${programs[@]}" | grep -E '/lib(raft|yyjson|re2|llhttp)\.so')
-[ "${#exclude[@]}" = 4 ] || {
-    echo "deb: libraft, libyyjson, libre2 and libllhttp must be next to the programs, but found: ${exclude[*]}" >&2
+done < <(target_libraries "${programs[@]}" | grep -E '/lib(raft|yyjson|re2|llhttp|isal)\.so')
+[ "${#exclude[@]}" = 5 ] || {
+    echo "deb: libraft, libyyjson, libre2, libllhttp and libisal must be next to the programs, but found: ${exclude[*]}" >&2
     exit 1
 }
 

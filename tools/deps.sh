@@ -21,7 +21,7 @@ cross=""
 [ "$what" != arm64 ] || cross=$what what=run
 
 build="gcc g++ make pkg-config dpkg-dev patchelf"
-libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
+libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libisal-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \

@@ -4,63 +4,79 @@
 #include "common/encoding/gzip.h"
 #include "common/mem.h"
 
-#include <zlib.h>
+#include <isa-l/igzip_lib.h>
 
-#define GZIP_WINDOW (15 + 16) /* the largest window, and gzip's header and trailer instead of zlib's */
-#define GZIP_MEMORY 8
 #define GZIP_STEP_BYTES (64 * 1024)
 
 struct gzip {
-    z_stream z;
+    struct isal_zstream z;
+    uint8_t tables[ISAL_DEF_LVL1_SMALL];
 };
 
 struct gzip *gzip_new(void)
 {
     struct gzip *g = NEW(struct gzip);
-    int code = deflateInit2(&g->z, Z_BEST_SPEED, Z_DEFLATED, GZIP_WINDOW, GZIP_MEMORY, Z_DEFAULT_STRATEGY);
-    ASSERT(code == Z_OK); /* only memory can be missing */
+    isal_deflate_init(&g->z);
+    g->z.gzip_flag = IGZIP_GZIP;
+    g->z.level = 1;
+    g->z.level_buf = g->tables;
+    g->z.level_buf_size = sizeof g->tables;
     return g;
 }
 
-void gzip_free(struct gzip *g)
+void gzip_free(struct gzip *g) { mem_free(g); }
+
+static uint8_t *step_begin(struct buf *out, uint32_t *ret_space)
 {
-    if (g == NULL)
-        return;
-    (void)deflateEnd(&g->z); /* says only whether something was left inside */
-    mem_free(g);
+    buf_reserve(out, GZIP_STEP_BYTES);
+    *ret_space = GZIP_STEP_BYTES;
+    return (uint8_t *)out->data + out->size;
+}
+
+static void step_end(struct buf *out, uint32_t space)
+{
+    out->size += GZIP_STEP_BYTES - space;
+    out->data[out->size] = '\0';
+}
+
+/* The library does not write to its input, and computes with the pointer of an empty one too. */
+static uint8_t *input_of(struct slice in)
+{
+    ASSERT(in.size <= UINT32_MAX);
+    return (uint8_t *)(uintptr_t)(in.size == 0 ? "" : in.data);
 }
 
 void gzip_write(struct gzip *g, struct slice in, bool last, struct buf *out)
 {
-    int code;
-    ASSERT(in.size <= UINT32_MAX);
-    g->z.next_in = (Bytef *)(uintptr_t)in.data; /* zlib does not write to it */
-    g->z.avail_in = (uInt)in.size;
+    g->z.next_in = input_of(in);
+    g->z.avail_in = (uint32_t)in.size;
+    g->z.end_of_stream = last;
+
     do {
-        buf_reserve(out, GZIP_STEP_BYTES);
-        g->z.next_out = (Bytef *)out->data + out->size;
-        g->z.avail_out = GZIP_STEP_BYTES;
-        code = deflate(&g->z, last ? Z_FINISH : Z_NO_FLUSH);
-        ASSERT(code == Z_OK || code == Z_STREAM_END || code == Z_BUF_ERROR);
-        out->size += GZIP_STEP_BYTES - g->z.avail_out;
-        out->data[out->size] = '\0';
-    } while (g->z.avail_out == 0);
-    ASSERT(g->z.avail_in == 0);
+        g->z.next_out = step_begin(out, &g->z.avail_out);
+        const int code = isal_deflate(&g->z);
+        ASSERT(code == COMP_OK);
+        step_end(out, g->z.avail_out);
+    } while (g->z.avail_in > 0 || (last && g->z.internal_state.state != ZSTATE_END));
 }
 
 int gzip_read(struct slice in, size_t bytes_max, struct buf *out)
 {
-    z_stream z = {.next_in = (Bytef *)(uintptr_t)in.data, .avail_in = (uInt)in.size};
-    int code = inflateInit2(&z, GZIP_WINDOW);
-    ASSERT(code == Z_OK);
+    struct inflate_state *z = NEW(struct inflate_state);
+    isal_inflate_init(z);
+    z->crc_flag = ISAL_GZIP;
+    z->next_in = input_of(in);
+    z->avail_in = (uint32_t)in.size;
+
+    bool good, ended;
     do {
-        buf_reserve(out, GZIP_STEP_BYTES);
-        z.next_out = (Bytef *)out->data + out->size;
-        z.avail_out = GZIP_STEP_BYTES;
-        code = inflate(&z, Z_NO_FLUSH);
-        out->size += GZIP_STEP_BYTES - z.avail_out;
-        out->data[out->size] = '\0';
-    } while (code == Z_OK && out->size <= bytes_max && (z.avail_in > 0 || z.avail_out == 0));
-    (void)inflateEnd(&z); /* as above */
-    return code == Z_STREAM_END && out->size <= bytes_max ? 0 : ERR_BAD_REQUEST;
+        z->next_out = step_begin(out, &z->avail_out);
+        const int code = isal_inflate(z);
+        step_end(out, z->avail_out);
+        good = code == ISAL_DECOMP_OK && out->size <= bytes_max;
+        ended = z->block_state == ISAL_BLOCK_FINISH;
+    } while (good && !ended && z->avail_out == 0);
+
+    mem_free(z);
+    return good && ended ? 0 : ERR_BAD_REQUEST;
 }

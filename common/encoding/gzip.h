@@ -1,4 +1,4 @@
-/* gzip (RFC 1952) of a stream of bytes, at the speed that answers on a local network need (level 1). The home of zlib. */
+/* gzip (RFC 1952) of a stream of bytes, at the speed that answers on a local network need (level 1). The home of ISA-L. */
 #ifndef COMMON_GZIP_H
 #define COMMON_GZIP_H
 
