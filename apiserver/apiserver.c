@@ -95,6 +95,7 @@ static void finish_close(struct deferred *d)
     counts_release(&a->request_counts);
     metrics_free(a->metrics);
     watch_frames_free(a);
+    ASSERT(a->kept_items.bytes == 0);
     tls_unref(a->any_tls);
     mem_pool_release(&a->blocks);
     closing_free(a->close, a);

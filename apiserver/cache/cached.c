@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/cached_view.h"
+#include "apiserver/cache/kept_items.h"
 #include "apiserver/cache/stored.h"
 #include "apiserver/cache/stored_scan.h"
 #include "apiserver/cache/watch_cache.h"
@@ -41,7 +42,8 @@ void cached_unref(struct cached *o)
     if (o == NULL || --o->references > 0)
         return;
     cached_json_release(o);
-    bytes_unref(*cached_view_slot(o));
+    kept_items_drop(o);
+    bytes_unref(cached_forms(o)->view);
     mem_free(o);
 }
 
@@ -152,13 +154,13 @@ void restamp_revision(struct slice json, int64_t revision, struct buf *out)
 /* --- the index: what an object can be selected by ---
  *
  * It is a sequence of texts: the selectable fields, then the key and the value of each label. Behind the object's key
- * come the pointer to its view (cached_view.h), the texts' offsets, one more than there are texts, and then their bytes.
+ * come its derived forms (cached_view.h), the texts' offsets, one more than there are texts, and then their bytes.
  * It is a copy, because the JSON may be compressed. */
 
-static size_t view_at(size_t key_size) { return (offsetof(struct cached, key) + key_size + sizeof(void *)) & ~(sizeof(void *) - 1); }
-static size_t offsets_at(size_t key_size) { return view_at(key_size) + sizeof(void *); }
+static size_t forms_at(size_t key_size) { return (offsetof(struct cached, key) + key_size + sizeof(void *)) & ~(sizeof(void *) - 1); }
+static size_t offsets_at(size_t key_size) { return forms_at(key_size) + sizeof(struct cached_forms); }
 
-struct bytes **cached_view_slot(struct cached *o) { return (struct bytes **)((uintptr_t)o + view_at(o->key_size)); }
+struct cached_forms *cached_forms(struct cached *o) { return (struct cached_forms *)((uintptr_t)o + forms_at(o->key_size)); }
 
 static uint32_t *offsets_of(const struct cached *o) { return (uint32_t *)((uintptr_t)o + offsets_at(o->key_size)); }
 
@@ -286,7 +288,7 @@ static struct cached *cached_alloc(struct slice key, const struct slice *texts, 
     *o = (struct cached){.references = 1, .key_size = (uint32_t)key.size};
     memcpy(o->key, key.data, key.size);
     o->key[key.size] = '\0';
-    *cached_view_slot(o) = NULL;
+    *cached_forms(o) = (struct cached_forms){0};
     uint32_t *offsets = offsets_of(o);
     for (size_t i = 0; i < count; at += texts[i++].size) {
         offsets[i] = (uint32_t)at;

@@ -23,7 +23,7 @@ cached_view_fn *cached_view_of(const struct kind *k)
 
 struct bytes *cached_view(struct cached *o, cached_view_fn *reduce, size_t *work)
 {
-    struct bytes **slot = cached_view_slot(o);
+    struct bytes **slot = &cached_forms(o)->view;
     if (*slot != NULL)
         return *slot;
     struct buf text = {0};

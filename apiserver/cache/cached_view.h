@@ -17,6 +17,12 @@ struct bytes *cached_view(struct cached *o, cached_view_fn *reduce, size_t *work
 #define CACHED_VIEW_HEAD "{\"metadata\":{\"resourceVersion\":\""
 struct slice cached_view_rest(const struct bytes *view);
 
-struct bytes **cached_view_slot(struct cached *o); /* cached.c, which knows the object's layout */
+/* What lists and watches have derived from a version of an object. */
+struct cached_forms {
+    struct bytes *view;         /* NULL: not yet */
+    struct kept_item *items[2]; /* kept_items.h */
+    uint32_t item_bytes[2];
+};
+struct cached_forms *cached_forms(struct cached *o); /* cached.c, which knows the object's layout */
 
 #endif

@@ -12,6 +12,7 @@
 
 #include "apiserver/cache/cache_feed.h"
 #include "apiserver/cache/fanout.h"
+#include "apiserver/cache/kept_items.h"
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/watcher_index.h"
 #include "apiserver/cache/stored.h"
@@ -246,8 +247,10 @@ static void pack_event(struct watch_cache *c, struct cache_event *e)
 {
     frames_drop(e);
     pack_object(c, e->object);
-    if (e->previous != NULL)
+    if (e->previous != NULL) {
         pack_object(c, e->previous);
+        kept_items_drop(e->previous);
+    }
 }
 
 static uint64_t first_unread(const struct watch_cache *c)

@@ -197,13 +197,31 @@ static int map_entry(struct walker *w, const struct field *f, struct slice in, s
     return 0;
 }
 
-static struct json *container(struct walker *w, const struct field *f, struct json *out)
+/* An object that is being read. Go writes fields in the order of their numbers, which saves all lookups. */
+struct target {
+    struct json *object;
+    const struct field *row; /* of the latest field */
+    struct json *container;  /* its list or map; NULL: not yet known */
+    uint64_t highest;        /* of the earlier fields' numbers */
+};
+
+static void set_member(struct walker *w, const struct field *f, struct json *value, struct target *out)
 {
-    struct json *have = json_get(out, f->name);
-    if (have != NULL)
-        return have;
-    json_set(w->d, out, f->name, f->shape == FIELD_MAP ? json_new_object(w->d) : json_new_array(w->d));
-    return json_get(out, f->name);
+    if (f->proto > out->highest)
+        json_add_named(w->d, out->object, f->name, strlen(f->name), value);
+    else
+        json_set(w->d, out->object, f->name, value);
+}
+
+static struct json *container(struct walker *w, const struct field *f, struct target *out)
+{
+    if (out->container == NULL && f->proto <= out->highest)
+        out->container = json_get(out->object, f->name);
+    if (out->container == NULL) {
+        out->container = f->shape == FIELD_MAP ? json_new_object(w->d) : json_new_array(w->d);
+        json_add_named(w->d, out->object, f->name, strlen(f->name), out->container);
+    }
+    return out->container;
 }
 
 /* Numbers of a repeated field may come packed: many varints in one run of bytes. */
@@ -261,10 +279,10 @@ static int store_schema_union(struct walker *w, const struct type *t, const stru
     return 0;
 }
 
-static int store_token(struct walker *w, const struct field *f, const struct proto_field *k, struct json *out)
+static int store_token(struct walker *w, const struct field *f, const struct proto_field *k, struct target *out)
 {
     if (f->flags & FIELD_INLINE)
-        return k->wire == PROTO_BYTES ? walk(w, f->object, k->bytes, out) : malformed(w, f->object->name);
+        return k->wire == PROTO_BYTES ? walk(w, f->object, k->bytes, out->object) : malformed(w, f->object->name);
     if (f->shape == FIELD_MAP)
         return k->wire == PROTO_BYTES ? map_entry(w, f, k->bytes, container(w, f, out)) : malformed(w, f->name);
     bool number = f->type == FIELD_INT32 || f->type == FIELD_INT64 || f->type == FIELD_BOOL;
@@ -277,27 +295,40 @@ static int store_token(struct walker *w, const struct field *f, const struct pro
     if (f->shape == FIELD_LIST)
         json_append(container(w, f, out), value);
     else
-        json_set(w->d, out, f->name, value);
+        set_member(w, f, value, out);
     return 0;
+}
+
+static const struct field *find_row(const struct type *t, const struct field *from, uint64_t number)
+{
+    for (const struct field *f = from; f->name != NULL; f++)
+        if (f->proto == number)
+            return f;
+    return from == type_fields(t) ? NULL : find_row(t, type_fields(t), number);
 }
 
 static int walk(struct walker *w, const struct type *t, struct slice in, struct json *out)
 {
+    /* The object of an inlined message may have any member already. */
+    struct target target = {.object = out, .row = type_fields(t), .highest = json_size(out) > 0 ? FIELD_NUMBER_MAX : 0};
     if (++w->depth > PROTO_DEPTH_MAX)
         return err_set(w->reterr, ERR_BAD_REQUEST, "protobuf nested deeper than %d levels", PROTO_DEPTH_MAX);
     while (in.size > 0) {
         struct proto_field k;
         if (next_token(&in, &k) != 0)
             return malformed(w, t->name);
-        for (const struct field *f = type_fields(t); f->name != NULL; f++) {
-            if (f->proto != k.number)
-                continue;
-            const bool is_union = (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL)) != 0 && k.wire == PROTO_BYTES;
-            int code = is_union ? store_schema_union(w, t, f, k.bytes, out) : store_token(w, f, &k, out);
-            if (code != 0)
-                return code;
-            break;
-        }
+        const struct field *f = find_row(t, target.row, k.number);
+        if (f == NULL)
+            continue;
+        if (f != target.row)
+            target.container = NULL;
+        target.row = f;
+
+        const bool is_union = (f->flags & (FIELD_SCHEMA_OR_LIST | FIELD_SCHEMA_OR_BOOL)) != 0 && k.wire == PROTO_BYTES;
+        const int code = is_union ? store_schema_union(w, t, f, k.bytes, out) : store_token(w, f, &k, &target);
+        if (code != 0)
+            return code;
+        target.highest = MAX(target.highest, k.number);
     }
     w->depth--;
     return 0;

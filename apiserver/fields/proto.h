@@ -1,4 +1,4 @@
-/* Protobuf messages to JSON trees and back, by the field numbers of the tables. Pure. */
+/* Protobuf messages to JSON trees, and JSON text to messages, by the field numbers of the tables. Pure. */
 #ifndef APISERVER_PROTO_H
 #define APISERVER_PROTO_H
 
@@ -19,8 +19,9 @@ int proto_open(struct slice body, struct proto_envelope *ret, struct err *reterr
  * empty times as null, inlined messages flattened. ERR_BAD_REQUEST on anything malformed, with the message's name. */
 int proto_decode(struct json_doc *d, const struct type *t, struct slice message, struct json **ret, struct err *reterr);
 
-/* Appends the message of a canonical tree. The type is one of our tables, not made of a schema. */
-void proto_encode(const struct type *t, const struct json *v, struct buf *out);
+/* Appends the message of the object that `json` begins with. The type is one of our tables, not made of a schema.
+ * False, with nothing appended, if the text is found to be no JSON. */
+MUST_USE bool proto_encode(const struct type *t, struct slice json, struct buf *out);
 /* Appends the envelope around a message. */
 void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out);
 /* The envelope up to the message, which the caller sends behind it. */

@@ -1,29 +1,27 @@
-/* GET of one object and LISTs. Nothing here decodes an object: bytes of the store or the cache are copied out, long
- * answers in pieces that wait for the client. Only Tables look into objects, one row at a time. */
+/* GET of one object, and the selection of a list's objects from the cache or the store's history. list_send.c writes
+ * them. */
 #include "common/base.h"
 
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/cache/earlier_page.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
-#include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/list_stream.h"
 #include "apiserver/read/read.h"
 #include "apiserver/read/view.h"
 #include "apiserver/request/damaged.h"
-#include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/subresource.h"
 #include "common/mem.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 /* With so many operations of the store under way a GET waits for the next word on how fresh the cache is, which serves
  * all that wait for it, and is answered with the cache's bytes; alone, it is answered sooner by the store. */
 #define GETS_TOGETHER 4
-#define REDUCED_BYTES_MAX (1024 * 1024) /* of objects whose view a list makes at once: about two milliseconds */
+#define HISTORY_PAGE_OBJECTS 500
 
 static void answer_scale(struct api_request *r, const struct kv *objects, size_t count)
 {
@@ -104,30 +102,6 @@ void read_get(struct api_request *r)
         get_from_store(r);
 }
 
-/* A list on its way out: references to its objects and how far it got. One of everything at an old revision comes from
- * the store's history page by page, as the client takes it. */
-struct list_stream {
-    struct cached **objects;
-    size_t count, next; /* objects before next are written, and given back */
-    size_t written;
-    bool is_plain; /* objects go out as the bytes that the cache holds */
-    bool more, fetching; /* of the store's history; a page is under way */
-    struct kv_range_result page; /* of the history, without its objects while they are converted */
-    int64_t revision;
-    struct buf continue_token;
-    int64_t remaining; /* -1: not said */
-    bool begun, headed;
-    /* what was asked */
-    cached_view_fn *view; /* NULL: the standard form */
-    struct selection selection;
-    int64_t limit, wanted;
-    bool has_revision, exact;
-    struct buf *pieces;  /* the items so far, in protobuf; those before `sent` are released */
-    size_t piece_count, piece_capacity, sent, encoded_bytes;
-    struct buf start;    /* key to begin at, from the token */
-    struct buf position; /* key to go on from, once a page of the history is there */
-};
-
 void list_free(struct list_stream *l)
 {
     if (l == NULL)
@@ -138,262 +112,8 @@ void list_free(struct list_stream *l)
     buf_release(&l->continue_token);
     buf_release(&l->start);
     buf_release(&l->position);
-    for (size_t i = l->sent; i < l->piece_count; i++)
-        buf_release(&l->pieces[i]);
-    mem_free(l->pieces);
     selection_release(&l->selection);
     mem_free(l);
-}
-
-static bool is_table(const struct api_request *r) { return r->accept.table; }
-
-/* The format that objects still have to be printed in. A view shows no more than pods/network does. */
-static enum event_format format_of(const struct api_request *r) { return r->list->view != NULL ? EVENT_JSON : r->accept.format; }
-
-static void list_head(struct api_request *r, struct buf *out)
-{
-    const struct list_stream *l = r->list;
-    char version[API_VERSION_MAX];
-    if (is_table(r))
-        buf_append_str(out, "{\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/v1\"");
-    else if (r->accept.format == EVENT_PARTIAL)
-        buf_append_str(out, "{\"kind\":\"PartialObjectMetadataList\",\"apiVersion\":\"meta.k8s.io/v1\"");
-    else
-        buf_printf(out, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\"", KIND_LIST_ARGS(r->route.kind),
-                   kinds_api_version(r->route.kind, version));
-    buf_printf(out, ",\"metadata\":{\"resourceVersion\":\"%" PRId64 "\"", l->revision);
-    if (l->continue_token.size > 0)
-        buf_printf(out, ",\"continue\":\"%s\"", l->continue_token.data);
-    if (l->remaining > 0)
-        buf_printf(out, ",\"remainingItemCount\":%" PRId64, l->remaining);
-    buf_append_char(out, '}');
-    if (is_table(r)) {
-        buf_append_str(out, ",\"columnDefinitions\":");
-        columns_definitions(r->route.kind, out);
-    }
-    buf_append_str(out, is_table(r) ? ",\"rows\":[" : ",\"items\":[");
-}
-
-static void list_exact_more(struct api_request *r);
-
-/* Is it more than fits into one piece? */
-static bool list_is_long(const struct list_stream *l)
-{
-    size_t bytes = 0;
-    for (size_t i = l->next; i < l->count && bytes < RESPONSE_CHUNK_BYTES; i++)
-        bytes += l->objects[i]->json_size;
-    return bytes >= RESPONSE_CHUNK_BYTES || l->more;
-}
-
-static void list_begin(struct api_request *r)
-{
-    struct list_stream *l = r->list;
-    struct buf head = {0};
-    l->begun = true;
-    request_begin_long(r, "application/json");
-    if (r->gzip == NULL && r->pretty == NULL && format_of(r) == EVENT_JSON && !l->headed) {
-        l->is_plain = true;
-        l->headed = true;
-        list_head(r, &head);
-        request_write(r, buf_slice(&head));
-    }
-    buf_release(&head);
-}
-
-/* The next objects, with commas: some RESPONSE_CHUNK_BYTES, as one write costs less than many. */
-static struct bytes *next_piece(struct list_stream *l, size_t *reduced)
-{
-    size_t size = 0, end = l->next;
-    for (; end < l->count && size < RESPONSE_CHUNK_BYTES && *reduced < REDUCED_BYTES_MAX; end++)
-        size += 1 + (l->view != NULL ? cached_view(l->objects[end], l->view, reduced)->size : l->objects[end]->json_size);
-    struct bytes *piece = bytes_alloc(size);
-    char *at = piece->data;
-    for (; l->next < end; l->next++) {
-        struct cached *o = l->objects[l->next];
-        if (l->written++ > 0)
-            *at++ = ',';
-        if (l->view != NULL) {
-            const struct bytes *view = cached_view(o, l->view, reduced);
-            at = mempcpy(at, view->data, view->size);
-        } else {
-            cached_json_copy(o, at);
-            at += o->json_size;
-        }
-        cached_unref(o);
-    }
-    piece->size = (size_t)(at - piece->data);
-    return piece;
-}
-
-/* As many objects as the client's window takes; true when all that are here are written. */
-static bool write_plain(struct api_request *r)
-{
-    struct list_stream *l = r->list;
-    size_t reduced = 0;
-    while (l->next < l->count && r->x->pending_bytes < STREAM_WINDOW_BYTES && reduced < REDUCED_BYTES_MAX) {
-        struct bytes *piece = next_piece(l, &reduced);
-        flow_sends(r, piece->size);
-        http_write(r->x, piece);
-        bytes_unref(piece);
-    }
-    return l->next == l->count;
-}
-
-static void list_finish_encoded(struct api_request *r)
-{
-    struct list_stream *l = r->list;
-    struct buf empty = {0}, head = {0};
-    list_head(r, &empty);
-    buf_append_str(&empty, "]}");
-    protobuf_list_head(buf_slice(&empty), l->encoded_bytes, &head);
-    if (l->piece_count == 1)
-        buf_append_slice(&head, buf_slice(&l->pieces[0]));
-    if (l->piece_count <= 1) {
-        request_answer(r, 200, PROTOBUF_TYPE, buf_slice(&head));
-    } else {
-        l->begun = true;
-        request_begin_long(r, PROTOBUF_TYPE);
-        request_encode(r, &head, false);
-        request_write(r, buf_slice(&head));
-    }
-    buf_release(&empty);
-    buf_release(&head);
-}
-
-/* Some RESPONSE_CHUNK_BYTES of a list, which a job may format and compress. A protobuf message begins with its length, so
- * such a list is first collected piece by piece, and then streamed. */
-struct piece {
-    struct bytes **objects;
-    size_t count, capacity, bytes;
-    bool follows; /* other objects came before */
-    bool streams, last;
-    int64_t now_ms;
-    struct buf out;
-};
-
-static struct piece *piece_take(struct api_request *r)
-{
-    struct list_stream *l = r->list;
-    struct piece *p = NEW(struct piece);
-    *p = (struct piece){.follows = l->written > 0, .streams = l->begun, .now_ms = clock_wall_ms(&r->api->env->clock)};
-    if (r->accept.protobuf && l->begun) {
-        p->out = l->pieces[l->sent++];
-        p->last = l->sent == l->piece_count;
-        return p;
-    }
-    if (!l->headed && !r->accept.protobuf)
-        list_head(r, &p->out);
-    l->headed = true;
-    for (size_t reduced = 0; l->next < l->count && p->bytes < RESPONSE_CHUNK_BYTES;) {
-        struct cached *o = l->objects[l->next++];
-        ARRAY_GROW(p->objects, p->count, p->capacity, 16);
-        p->objects[p->count++] = l->view != NULL ? bytes_ref(cached_view(o, l->view, &reduced)) : cached_json(o);
-        p->bytes += o->json_size;
-        cached_unref(o);
-    }
-    l->written += p->count;
-    p->last = l->next == l->count && !l->more;
-    return p;
-}
-
-static size_t piece_weight(const struct api_request *r, const struct piece *p)
-{
-    const bool parses = r->accept.protobuf || format_of(r) != EVENT_JSON;
-    return r->list->is_plain ? 0 : (parses ? p->bytes / 4 : 0) + request_encoding_weight(r, p->bytes + p->out.size);
-}
-
-static void piece_make(struct api_request *r, void *data)
-{
-    struct piece *p = data;
-    for (size_t i = 0; i < p->count; i++) {
-        const struct slice json = bytes_slice(p->objects[i]);
-        if (!r->accept.protobuf && (i > 0 || p->follows))
-            buf_append_char(&p->out, ',');
-        if (r->accept.protobuf)
-            protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, json, &p->out);
-        else if (is_table(r))
-            format_row(r->route.kind, r->accept.format, json, p->now_ms, &p->out);
-        else
-            format_object(r->route.kind, format_of(r), json, 0, false, &p->out);
-    }
-    if (p->last && !r->accept.protobuf)
-        buf_append_str(&p->out, "]}\n");
-    if (p->streams)
-        request_encode(r, &p->out, p->last);
-}
-
-static void piece_deliver(struct api_request *r, struct piece *p)
-{
-    struct list_stream *l = r->list;
-    if (p->streams) {
-        request_write(r, buf_slice(&p->out));
-        if (p->last)
-            request_end_stream(r, true);
-    } else if (r->accept.protobuf) {
-        ARRAY_GROW(l->pieces, l->piece_count, l->piece_capacity, 4);
-        l->pieces[l->piece_count++] = p->out;
-        l->encoded_bytes += p->out.size;
-        p->out = (struct buf){0};
-        if (p->last)
-            list_finish_encoded(r);
-    } else {
-        ASSERT(p->last); /* list_is_long */
-        request_answer(r, 200, "application/json", buf_slice(&p->out));
-    }
-}
-
-static void piece_free(void *data)
-{
-    struct piece *p = data;
-    for (size_t i = 0; i < p->count; i++)
-        bytes_unref(p->objects[i]);
-    mem_free(p->objects);
-    buf_release(&p->out);
-    mem_free(p);
-}
-
-static bool client_takes_more(const struct api_request *r) { return r->x != NULL && r->x->pending_bytes < STREAM_WINDOW_BYTES; }
-
-static void list_pump(struct api_request *r);
-
-static void piece_done(struct api_request *r, void *data)
-{
-    piece_deliver(r, data);
-    if (client_takes_more(r))
-        flow_work(r, list_pump);
-}
-
-/* As much as the client's window takes; where others want the loop, too, one piece, and the next when it is our turn again. */
-static void list_pump(struct api_request *r)
-{
-    static const struct job_ops ops = {.run = piece_make, .done = piece_done, .release = piece_free};
-    struct list_stream *l = r->list;
-    if (r->x != NULL && !r->accept.protobuf && !l->begun && list_is_long(l))
-        list_begin(r);
-    while (client_takes_more(r)) {
-        if (l->next == l->count && l->more) {
-            list_exact_more(r);
-            return;
-        }
-        if (l->is_plain && !write_plain(r)) {
-            if (client_takes_more(r))
-                flow_work(r, list_pump);
-            return;
-        }
-        struct piece *p = piece_take(r);
-        const size_t weight = piece_weight(r, p);
-        if (request_wants_job(r, weight)) {
-            request_lend(r, &ops, p, weight);
-            return;
-        }
-        piece_make(r, p);
-        piece_deliver(r, p);
-        piece_free(p);
-        if (flow_cuts(r) && client_takes_more(r)) {
-            flow_work(r, list_pump);
-            return;
-        }
-    }
 }
 
 static void list_drained(struct http_exchange *x)
@@ -562,8 +282,16 @@ static bool page_take(struct api_request *r, const struct kv_range_result *range
     return true;
 }
 
+static int64_t history_page_objects(const struct api_request *r)
+{
+    if (r->route.kind->webhook != NULL)
+        return CONVERSION_OBJECTS_MAX;
+    /* A whole list in JSON sends its headers after the first page, and with them the warnings about damaged objects. */
+    return r->list->limit == 0 && !r->accept.protobuf ? CACHE_PAGE_OBJECTS : HISTORY_PAGE_OBJECTS;
+}
+
 /* The store's history of the resource at one revision, page by page until enough is selected. */
-static void list_exact_more(struct api_request *r)
+void list_exact_more(struct api_request *r)
 {
     struct list_stream *l = r->list;
     bool all = l->selection.labels.count + l->selection.fields.count == 0;
@@ -579,7 +307,7 @@ static void list_exact_more(struct api_request *r)
     else if (l->selection.namespace.size > 0)
         buf_printf(&from, "%.*s/", SLICE_ARGS(l->selection.namespace));
     page_end(r, &to);
-    const int64_t most = r->route.kind->webhook != NULL ? CONVERSION_OBJECTS_MAX : CACHE_PAGE_OBJECTS;
+    const int64_t most = history_page_objects(r);
     struct kv_range range = {.span = {buf_slice(&from), buf_slice(&to)},
                              .limit = all && l->limit > 0 ? MIN(l->limit, most) : most,
                              .revision = l->wanted};

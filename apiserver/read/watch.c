@@ -26,6 +26,7 @@
 #include <stdlib.h>
 
 #define FELL_BEHIND "too old resource version: this watch fell behind; list again"
+#define KEPT_EVENTS_MIN 64 /* fewer initial events are not worth the memory of kept items */
 #define VIEW_WINDOW_BYTES (64 * 1024) /* small, because only unwritten changes are merged */
 
 struct watch_stream {
@@ -99,41 +100,42 @@ void watch_frames_free(struct apiserver *a)
     bytes_unref(a->event_end);
 }
 
-static struct bytes *frame_new(struct watch_stream *w, enum event_type type, struct slice json, bool columns)
+/* `object` has the watch's format. */
+static struct bytes *frame_around(const struct watch_stream *w, const char *type, struct slice object)
 {
-    struct api_request *r = w->request;
-    struct buf out = {0};
-    buf_printf(&out, "{\"type\":\"%s\",\"object\":", type_names[type]);
-    format_object(r->route.kind, r->accept.format, json, clock_wall_ms(&r->api->env->clock), columns, &out);
-    buf_append_str(&out, "}\n");
-    struct bytes *frame = bytes_new(buf_slice(&out));
-    buf_release(&out);
+    if (w->request->accept.protobuf)
+        return protobuf_event(type, object, !w->over_socket);
+
+    struct bytes *frame = bytes_alloc(strlen("{\"type\":\"\",\"object\":}\n") + strlen(type) + object.size);
+    char *at = stpcpy(stpcpy(stpcpy(frame->data, "{\"type\":\""), type), "\",\"object\":");
+    stpcpy(mempcpy(at, object.data, object.size), "}\n");
     return frame;
 }
 
-static struct bytes *encode_frame(const struct watch_stream *w, const struct bytes *frame)
+static struct bytes *frame_new(struct watch_stream *w, enum event_type type, struct slice json, bool columns)
 {
-    struct buf out = {0};
-    protobuf_event(bytes_slice(frame), !w->over_socket, &out);
-    struct bytes *encoded = bytes_new(buf_slice(&out));
-    buf_release(&out);
-    return encoded;
+    struct api_request *r = w->request;
+    if (r->accept.format == EVENT_JSON)
+        return frame_around(w, type_names[type], json);
+
+    struct buf object = {0};
+    format_object(r->route.kind, r->accept.format, json, clock_wall_ms(&r->api->env->clock), columns, &object);
+    struct bytes *frame = frame_around(w, type_names[type], buf_slice(&object));
+    buf_release(&object);
+    return frame;
 }
 
-static void write_frame(struct watch_stream *w, struct bytes *frame)
+/* An error or a bookmark, which the metric of events does not count. */
+static void send_notice(struct watch_stream *w, const char *type, struct slice object)
 {
-    if (!w->request->accept.protobuf) {
-        http_write(w->request->x, frame);
-        return;
-    }
-    struct bytes *encoded = encode_frame(w, frame);
-    http_write(w->request->x, encoded);
-    bytes_unref(encoded);
+    struct bytes *frame = frame_around(w, type, object);
+    http_write(w->request->x, frame);
+    bytes_unref(frame);
 }
 
 static void send(struct watch_stream *w, struct bytes *frame)
 {
-    write_frame(w, frame);
+    http_write(w->request->x, frame);
     metric_add(w->request->api->count.watch_events, 1);
 }
 
@@ -142,13 +144,6 @@ static void send_shared(struct watch_stream *w, enum event_type type, const stru
 {
     struct apiserver *a = w->request->api;
     struct bytes *json = cached_json(o);
-    if (w->request->accept.protobuf) {
-        struct bytes *frame = frame_new(w, type, bytes_slice(json), false);
-        send(w, frame);
-        bytes_unref(frame);
-        bytes_unref(json);
-        return;
-    }
     struct bytes *const parts[] = {a->event_heads[type], json, a->event_end};
     http_write_all(w->request->x, parts, ARRAY_LEN(parts));
     bytes_unref(json);
@@ -178,21 +173,6 @@ static struct bytes *event_frame(struct watch_stream *w, const struct cache_even
     return frame;
 }
 
-static void send_encoded(struct watch_stream *w, struct cache_event *e, enum event_type type)
-{
-    if (e->frames == NULL)
-        e->frames = NEW(struct event_frames);
-    struct bytes **shared =
-        &e->frames->of[type][w->request->accept.format == EVENT_PARTIAL ? EVENT_PROTOBUF_PARTIAL : EVENT_PROTOBUF];
-    if (*shared == NULL) {
-        struct bytes *frame = event_frame(w, e, type, false);
-        *shared = encode_frame(w, frame);
-        bytes_unref(frame);
-    }
-    http_write(w->request->x, *shared);
-    metric_add(w->request->api->count.watch_events, 1);
-}
-
 /* The standard form of an addition or a modification needs no frame, so its place is free. */
 static void send_lean(struct watch_stream *w, struct cache_event *e, enum event_type type)
 {
@@ -213,20 +193,25 @@ static void send_lean(struct watch_stream *w, struct cache_event *e, enum event_
     send(w, *shared);
 }
 
-/* JSON goes out as the cache holds it. Other forms are framed once per type and format for all watchers; a Table's
- * first event carries the columns and is one's own. */
+/* The index in struct event_frames. */
+static enum event_format frame_format(const struct watch_stream *w)
+{
+    const struct accepted *a = &w->request->accept;
+    if (!a->protobuf)
+        return a->format;
+    return a->format == EVENT_PARTIAL ? EVENT_PROTOBUF_PARTIAL : EVENT_PROTOBUF;
+}
+
+/* JSON goes out as the cache holds it. Other forms are framed once per type and format for all watchers. Two frames are
+ * not shared: a Table's first event has the columns, and protobuf over a WebSocket has no length. */
 static void send_event(struct watch_stream *w, struct cache_event *e, enum event_type type)
 {
-    enum event_format format = w->request->accept.format;
-    if (w->request->accept.table && !w->described) {
+    const enum event_format format = frame_format(w);
+    if ((w->request->accept.table && !w->described) || (w->request->accept.protobuf && w->over_socket)) {
         struct bytes *frame = event_frame(w, e, type, true);
         send(w, frame);
         bytes_unref(frame);
         w->described = true;
-        return;
-    }
-    if (w->request->accept.protobuf && !w->over_socket) {
-        send_encoded(w, e, type);
         return;
     }
     if (w->is_lean && type != EVENT_DELETED) {
@@ -249,13 +234,9 @@ static void send_error(struct watch_stream *w, struct failure *f)
 {
     struct buf out = {0};
     limit_hit(&w->request->api->count.limits, f->limit);
-    buf_append_str(&out, "{\"type\":\"ERROR\",\"object\":");
     status_failure(f, &out);
     out.size--; /* its newline */
-    buf_append_str(&out, "}\n");
-    struct bytes *frame = bytes_new(buf_slice(&out));
-    write_frame(w, frame);
-    bytes_unref(frame);
+    send_notice(w, "ERROR", buf_slice(&out));
     buf_release(&out);
     failure_release(f);
 }
@@ -324,18 +305,12 @@ static void send_bookmark(struct watch_stream *w, int64_t revision, bool ends_in
     const struct api_request *r = w->request;
     struct buf object = {0}, out = {0};
     bookmark_object(w, revision, ends_initial, &object);
-    buf_append_str(&out, "{\"type\":\"BOOKMARK\",\"object\":");
     if (r->accept.table) {
         format_object(r->route.kind, ends_initial && r->accept.format != EVENT_TABLE_OBJECT ? EVENT_TABLE : r->accept.format,
                       buf_slice(&object), clock_wall_ms(&r->api->env->clock), !w->described, &out);
         w->described = true;
-    } else {
-        buf_append_slice(&out, buf_slice(&object));
     }
-    buf_append_str(&out, "}\n");
-    struct bytes *frame = bytes_new(buf_slice(&out));
-    write_frame(w, frame);
-    bytes_unref(frame);
+    send_notice(w, "BOOKMARK", buf_slice(r->accept.table ? &out : &object));
     buf_release(&object);
     buf_release(&out);
 }
@@ -462,6 +437,31 @@ static void go_live(struct watch_stream *w)
         pump_live(w);
 }
 
+/* A streaming list in protobuf shares its items with other lists. */
+static struct bytes *item_frame(struct watch_stream *w, struct cached *o, size_t *work)
+{
+    struct api_request *r = w->request;
+    const bool partial = r->accept.format == EVENT_PARTIAL;
+    struct buf item = {0};
+
+    if (kept_item_exists(o, partial)) {
+        buf_reserve(&item, kept_item_size(o, partial));
+        kept_item_copy(o, partial, item.data);
+        item.size = kept_item_size(o, partial);
+    } else {
+        struct bytes *json = cached_json(o);
+        protobuf_list_item(r->route.kind, partial, bytes_slice(json), &item);
+        bytes_unref(json);
+        *work += o->json_size - MIN((size_t)o->json_size, item.size); /* the caller counts what is sent */
+        if (w->initial_count >= KEPT_EVENTS_MIN)
+            kept_items_add(&r->api->kept_items, r->route.kind, o, partial, buf_slice(&item));
+    }
+
+    struct bytes *frame = protobuf_item_event(r->route.kind, partial, buf_slice(&item), !w->over_socket);
+    buf_release(&item);
+    return frame;
+}
+
 static void send_initial(struct watch_stream *w, struct cached *o, size_t *work)
 {
     struct apiserver *a = w->request->api;
@@ -471,11 +471,13 @@ static void send_initial(struct watch_stream *w, struct cached *o, size_t *work)
         metric_add(a->count.watch_events, 1);
         return;
     }
-    if (w->request->accept.format == EVENT_JSON) {
+    if (frame_format(w) == EVENT_JSON) {
         send_shared(w, EVENT_ADDED, o);
         return;
     }
-    struct bytes *frame = object_frame(w, EVENT_ADDED, o, w->request->accept.table && !w->described);
+    struct bytes *frame = w->request->accept.protobuf
+                              ? item_frame(w, o, work)
+                              : object_frame(w, EVENT_ADDED, o, w->request->accept.table && !w->described);
     w->described = true;
     send(w, frame);
     bytes_unref(frame);

@@ -5,10 +5,13 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/request/protobuf.h"
+#include "common/encoding/json_member.h"
+#include "common/encoding/json_scan.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
+#define METADATA 1
 #define LIST_ITEMS 2
-#define FRAME_LENGTH_BYTES 4
+#define ENVELOPE_BYTES 128 /* enough for most */
 
 static const struct field fields_shard_info[] = {
     {.name = "selector", .type = FIELD_STRING, .proto = 1},
@@ -25,12 +28,6 @@ static const struct field fields_list_meta[] = {
     {.name = NULL},
 };
 static const struct type type_list_meta = {.fields = fields_list_meta};
-
-static const struct field fields_list[] = {
-    {.name = "metadata", .type = FIELD_OBJECT, .object = &type_list_meta, .proto = 1},
-    {.name = NULL},
-};
-static const struct type type_list = {.fields = fields_list};
 
 static const struct field fields_partial[] = {
     {.name = "metadata", .type = FIELD_OBJECT, .object = &type_object_meta, .proto = 1},
@@ -96,7 +93,40 @@ static const struct type type_resource =
 static const struct type type_resources =
     MESSAGE(TEXT("groupVersion", 1), NESTED("resources", 2, FIELD_LIST, type_resource));
 
-static bool put_discovery(struct json_doc *d, struct json *v, struct buf *out)
+static struct slice text_of(struct slice json, const char *name) { return json_unquoted(json_member(json, name)); }
+
+static bool put_sealed(const struct type *t, struct slice version, struct slice name, struct slice json,
+                       struct buf *out)
+{
+    struct buf message = {0};
+    const bool is_json = proto_encode(t, json, &message);
+    if (is_json) {
+        buf_reserve(out, message.size + ENVELOPE_BYTES);
+        proto_seal(version, name, buf_slice(&message), out);
+    }
+    buf_release(&message);
+    return is_json;
+}
+
+/* In protobuf, the verbs of a resource are a message of their own. */
+static bool nest_verbs(struct slice json, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    const bool is_json = json_parse(d, json, &v, NULL) == 0;
+    for (struct json_iterator i = json_iterate(json_get(v, "resources")); json_next(&i);) {
+        struct json *verbs = json_copy(d, json_get(i.value, "verbs"));
+        if (verbs != NULL)
+            json_set(d, json_ensure_object(d, i.value, "verbs"), "items", verbs);
+    }
+
+    if (is_json)
+        json_print(v, out);
+    json_doc_free(d);
+    return is_json;
+}
+
+static bool put_discovery(struct slice name, struct slice json, struct buf *out)
 {
     static const struct {
         const char *kind;
@@ -106,20 +136,16 @@ static bool put_discovery(struct json_doc *d, struct json *v, struct buf *out)
                      {"APIGroupList", &type_groups},
                      {"APIResourceList", &type_resources}};
     size_t at = 0;
-    while (at < ARRAY_LEN(documents) && !slice_is(json_string_at(v, "kind"), documents[at].kind))
+    while (at < ARRAY_LEN(documents) && !slice_is(name, documents[at].kind))
         at++;
     if (at == ARRAY_LEN(documents))
         return false;
-    for (struct json_iterator i = json_iterate(json_get(v, "resources")); json_next(&i);) {
-        struct json *verbs = json_copy(d, json_get(i.value, "verbs")); /* in protobuf a message of their own */
-        if (verbs != NULL)
-            json_set(d, json_ensure_object(d, i.value, "verbs"), "items", verbs);
-    }
-    struct buf message = {0};
-    proto_encode(documents[at].type, v, &message);
-    proto_seal(SLICE("v1"), slice_str(documents[at].kind), buf_slice(&message), out);
-    buf_release(&message);
-    return true;
+
+    struct buf nested = {0};
+    const bool done =
+        nest_verbs(json, &nested) && put_sealed(documents[at].type, SLICE("v1"), name, buf_slice(&nested), out);
+    buf_release(&nested);
+    return done;
 }
 
 /* NULL: it is no built-in kind. */
@@ -134,77 +160,102 @@ static const struct type *type_named(struct slice version, struct slice name)
     return k == NULL ? NULL : k->type;
 }
 
-static void put_item(const struct type *t, const struct json *item, struct buf *out)
-{
-    const size_t mark = proto_begin(out, LIST_ITEMS);
-    proto_encode(t, item, out);
-    proto_end(out, mark);
-}
-
-static bool put_sealed(const struct json *v, struct buf *out)
-{
-    const struct slice version = json_string_at(v, "apiVersion"), name = json_string_at(v, "kind");
-    const bool list = slice_has_suffix(name, SLICE("List"));
-    const struct type *t = name.size == 0 || version.size == 0
-                               ? NULL
-                               : type_named(version, slice_of(name.data, name.size - (list ? strlen("List") : 0)));
-    struct buf message = {0};
-    if (t == NULL)
-        return false;
-    proto_encode(list ? &type_list : t, v, &message);
-    for (struct json_iterator i = json_iterate(list ? json_get(v, "items") : NULL); json_next(&i);)
-        put_item(t, i.value, &message);
-    proto_seal(version, name, buf_slice(&message), out);
-    buf_release(&message);
-    return true;
-}
-
 bool protobuf_response(struct slice json, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *v = NULL;
-    const bool done = json_parse(d, json, &v, NULL) == 0 && (put_sealed(v, out) || put_discovery(d, v, out));
-    json_doc_free(d);
-    return done;
+    const struct slice version = text_of(json, "apiVersion"), name = text_of(json, "kind");
+    if (name.size == 0)
+        return false;
+
+    const bool is_list = slice_has_suffix(name, SLICE("List"));
+    const struct slice item_name = slice_of(name.data, name.size - (is_list ? strlen("List") : 0));
+    const struct type *t = version.size == 0 ? NULL : type_named(version, item_name);
+    if (t == NULL)
+        return put_discovery(name, json, out);
+    if (!is_list)
+        return put_sealed(t, version, name, json, out);
+
+    const struct type list =
+        MESSAGE(NESTED("metadata", METADATA, FIELD_ONE, type_list_meta), NESTED("items", LIST_ITEMS, FIELD_LIST, *t));
+    return put_sealed(&list, version, name, json, out);
+}
+
+static void put_nested(const struct type *t, unsigned number, struct slice json, struct buf *out)
+{
+    const size_t mark = proto_begin(out, number);
+    const bool is_json = proto_encode(t, json, out);
+    ASSERT(is_json); /* the cache has checked it, or this server has printed it */
+    proto_end(out, mark);
 }
 
 void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *v = NULL;
-    const int code = json_parse(d, json, &v, NULL);
-    ASSERT(code == 0); /* the cache has checked it */
-    put_item(partial ? &type_partial : k->type, v, items);
-    json_doc_free(d);
+    if (!partial) {
+        put_nested(k->type, LIST_ITEMS, json, items);
+        return;
+    }
+
+    const size_t mark = proto_begin(items, LIST_ITEMS);
+    put_nested(&type_object_meta, METADATA, json_from_member(json, "metadata"), items);
+    proto_end(items, mark);
 }
 
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *v = NULL;
     struct buf metadata = {0};
-    const int code = json_parse(d, empty_list, &v, NULL);
-    ASSERT(code == 0); /* this server has printed it */
-    proto_encode(&type_list, v, &metadata);
-    proto_seal_head(json_string_at(v, "apiVersion"), json_string_at(v, "kind"), metadata.size + item_bytes, out);
+    put_nested(&type_list_meta, METADATA, json_member(empty_list, "metadata"), &metadata);
+    proto_seal_head(text_of(empty_list, "apiVersion"), text_of(empty_list, "kind"), metadata.size + item_bytes, out);
     buf_append_slice(out, buf_slice(&metadata));
     buf_release(&metadata);
-    json_doc_free(d);
 }
 
-void protobuf_event(struct slice json, bool framed, struct buf *out)
+/* The size of a field with a length, whose tag has one byte. */
+static size_t field_bytes(size_t size) { return 1 + proto_varint_size(size) + size; }
+
+/* {1: type, 2: {1: the object in its envelope}} */
+static struct bytes *event_around(const char *type, struct slice sealed, bool framed)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *v = NULL;
-    (void)json_parse(d, json, &v, NULL); /* an event without an object makes the client list again */
-    buf_append(out, "\0\0\0", framed ? FRAME_LENGTH_BYTES : 0);
-    const size_t start = out->size;
-    proto_add_bytes(out, 1, json_string_at(v, "type"));
-    const size_t object = proto_begin(out, 2), raw = proto_begin(out, 1);
-    (void)put_sealed(json_get(v, "object"), out); /* as above */
-    proto_end(out, raw);
-    proto_end(out, object);
-    for (size_t i = 0; framed && i < FRAME_LENGTH_BYTES; i++)
-        out->data[start - 1 - i] = (char)((out->size - start) >> 8 * i);
-    json_doc_free(d);
+    struct buf head = {0};
+    if (framed)
+        buf_append_be32(&head, (uint32_t)(field_bytes(strlen(type)) + field_bytes(field_bytes(sealed.size))));
+    proto_add_bytes(&head, 1, slice_str(type));
+    proto_varint(&head, 2 << 3 | PROTO_BYTES);
+    proto_varint(&head, field_bytes(sealed.size));
+    proto_varint(&head, 1 << 3 | PROTO_BYTES);
+    proto_varint(&head, sealed.size);
+
+    struct bytes *event = bytes_alloc(head.size + sealed.size);
+    memcpy(event->data, head.data, head.size);
+    if (sealed.size > 0)
+        memcpy(event->data + head.size, sealed.data, sealed.size);
+    buf_release(&head);
+    return event;
+}
+
+struct bytes *protobuf_event(const char *type, struct slice object, bool framed)
+{
+    struct buf sealed = {0};
+    (void)protobuf_response(object, &sealed); /* an event without an object makes the client list again */
+    struct bytes *event = event_around(type, buf_slice(&sealed), framed);
+    buf_release(&sealed);
+    return event;
+}
+
+struct bytes *protobuf_item_event(const struct kind *k, bool partial, struct slice item, bool framed)
+{
+    struct proto_reader r = proto_reader(item);
+    struct proto_field message;
+    const bool is_item = proto_next(&r, &message);
+    ASSERT(is_item);
+
+    char version[API_VERSION_MAX];
+    struct buf sealed = {0};
+    buf_reserve(&sealed, item.size + ENVELOPE_BYTES);
+    if (partial)
+        proto_seal(SLICE("meta.k8s.io/v1"), SLICE("PartialObjectMetadata"), message.bytes, &sealed);
+    else
+        proto_seal(slice_str(kinds_api_version(k, version)), slice_str(k->name), message.bytes, &sealed);
+
+    struct bytes *event = event_around("ADDED", buf_slice(&sealed), framed);
+    buf_release(&sealed);
+    return event;
 }

@@ -1,4 +1,4 @@
-/* Translates responses from JSON to protobuf as they leave, so nothing is stored in that form. Pure. */
+/* Translates responses from JSON to protobuf as they leave. The store has only JSON. Pure. */
 #ifndef APISERVER_REQUEST_PROTOBUF_H
 #define APISERVER_REQUEST_PROTOBUF_H
 
@@ -7,6 +7,7 @@
 #include "common/buf.h"
 
 #define PROTOBUF_TYPE "application/vnd.kubernetes.protobuf"
+#define PROTOBUF_BYTES_A_WEIGHT 24 /* translating so much JSON has the weight 1 (job.h) */
 
 /* An object, a list, a Status or a discovery document in its envelope. False, with `out` unchanged, if its kind has no message. */
 bool protobuf_response(struct slice json, struct buf *out);
@@ -16,7 +17,10 @@ bool protobuf_response(struct slice json, struct buf *out);
 void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items);
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out);
 
-/* A watch event. `framed`: its length precedes it, as a stream without frames of its own needs. */
-void protobuf_event(struct slice json, bool framed, struct buf *out);
+/* A watch event for an object or a Status. `framed`: its length precedes it, as a stream without frames of its own
+ * needs. */
+struct bytes *protobuf_event(const char *type, struct slice object, bool framed);
+/* The event ADDED for a result of protobuf_list_item. */
+struct bytes *protobuf_item_event(const struct kind *k, bool partial, struct slice item, bool framed);
 
 #endif

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define GZIP_BYTES_A_WEIGHT 8 /* compressing so much noise has the weight 1 (job.h) */
 #define HEADERS_MAX (20 + WARNINGS_MAX)
 _Static_assert(STRICT_ERRORS_MAX == WARNINGS_MAX, "every note must fit into a Warning header");
 
@@ -182,8 +183,8 @@ static struct slice encode(struct encoding *e, struct slice body, struct buf *ou
 
 static size_t weight_of(const struct encoding *e, size_t bytes)
 {
-    return (e->protobuf ? bytes / 4 : 0) + (e->pretty ? bytes / 4 : 0) +
-           (e->gzip && bytes >= GZIP_BYTES_MIN ? bytes / 2 : 0);
+    return (e->protobuf ? bytes / PROTOBUF_BYTES_A_WEIGHT : 0) + (e->pretty ? bytes / 4 : 0) +
+           (e->gzip && bytes >= GZIP_BYTES_MIN ? bytes / GZIP_BYTES_A_WEIGHT : 0);
 }
 
 static void send_whole(struct api_request *r, int status, const char *content_type, const struct encoding *e,
@@ -451,7 +452,7 @@ void request_begin_long(struct api_request *r, const char *content_type)
 
 size_t request_encoding_weight(const struct api_request *r, size_t bytes)
 {
-    return (r->pretty != NULL ? bytes / 4 : 0) + (r->gzip != NULL ? bytes / 2 : 0);
+    return (r->pretty != NULL ? bytes / 4 : 0) + (r->gzip != NULL ? bytes / GZIP_BYTES_A_WEIGHT : 0);
 }
 
 static void replace(struct buf *b, struct buf by)
@@ -460,16 +461,17 @@ static void replace(struct buf *b, struct buf by)
     *b = by;
 }
 
-void request_encode(struct api_request *r, struct buf *piece, bool last)
+void request_encode(struct api_request *r, struct slice piece, bool last, struct buf *out)
 {
     struct buf small = {0}, pretty = {0};
     if (r->pretty != NULL) {
-        pretty_write(r->pretty, buf_slice(piece), &pretty);
-        replace(piece, pretty);
+        pretty_write(r->pretty, piece, &pretty);
+        replace(out, pretty);
+        piece = buf_slice(out);
     }
     if (r->gzip != NULL) {
-        gzip_write(r->gzip, buf_slice(piece), last, &small);
-        replace(piece, small);
+        gzip_write(r->gzip, piece, last, &small);
+        replace(out, small);
     }
 }
 

@@ -54,7 +54,8 @@ void request_begin_relay(struct api_request *r, int status, const struct http_he
  * which a job may call, and then request_write. */
 void request_begin_long(struct api_request *r, const char *content_type);
 size_t request_encoding_weight(const struct api_request *r, size_t bytes);
-void request_encode(struct api_request *r, struct buf *piece, bool last);
+/* Replaces `out`, which may hold `piece`. If r->pretty and r->gzip are NULL, it does nothing. */
+void request_encode(struct api_request *r, struct slice piece, bool last, struct buf *out);
 void request_write(struct api_request *r, struct slice encoded);
 void request_end_stream(struct api_request *r, bool clean);
 

@@ -3,6 +3,7 @@
 #define APISERVER_REQUEST_SERVER_H
 
 #include "apiserver/cache/converter.h"
+#include "apiserver/cache/kept_items.h"
 #include "apiserver/cache/registry.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
@@ -97,6 +98,7 @@ struct apiserver {
     size_t request_count;
     struct metrics *metrics;
     struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */
+    struct kept_items kept_items;
     struct api_metrics count;
     struct request_counts request_counts;
     struct bootstrap *bootstrap;         /* NULL after the bootstrap */

@@ -101,9 +101,8 @@ static struct example *group_example(struct compressor *c, uint64_t group)
     return c->groups[group % GROUPS];
 }
 
-static struct example *example_for(struct compressor *c, struct slice text)
+static struct example *example_for(struct compressor *c, uint64_t kind, struct slice text)
 {
-    const uint64_t kind = hash_bytes(slice_of(text.data, MIN(text.size, (size_t)KIND_BYTES)));
     struct example *e =
         group_example(c, kind + (c->texts++ < TEXTS_UNSIZED ? 0 : size_class(text.size) * GROUP_PROBES));
     if (e->dictionary == NULL || e->texts == TEXTS_PER_EXAMPLE)
@@ -114,9 +113,16 @@ static struct example *example_for(struct compressor *c, struct slice text)
 
 struct slice compressor_run(struct compressor *c, struct slice text, size_t max, struct dictionary **ret)
 {
+    const uint64_t kind = hash_bytes(slice_of(text.data, MIN(text.size, (size_t)KIND_BYTES)));
+    return compressor_run_as(c, kind, text, max, ret);
+}
+
+struct slice compressor_run_as(struct compressor *c, uint64_t kind, struct slice text, size_t max,
+                               struct dictionary **ret)
+{
     ASSERT(text.size > 0 && text.size <= LZ4_MAX_INPUT_SIZE);
     ASSERT(max <= LZ4_MAX_INPUT_SIZE);
-    struct example *e = example_for(c, text);
+    struct example *e = example_for(c, kind, text);
     if (e->refused >= REFUSED_MAX && e->texts % TRIED_EVERY != 0)
         return (struct slice){NULL, 0};
     if (max > c->out_size) {

@@ -15,6 +15,9 @@ void compressor_free(struct compressor *c); /* what was compressed stays readabl
 /* Returns the compressed bytes, valid until the next call, and a reference to their dictionary. If they would be
  * longer than `max`, returns an empty slice and no reference. */
 struct slice compressor_run(struct compressor *c, struct slice text, size_t max, struct dictionary **ret);
+/* The same for a text whose first bytes do not name its kind. Similar texts have the same hash `kind`. */
+struct slice compressor_run_as(struct compressor *c, uint64_t kind, struct slice text, size_t max,
+                               struct dictionary **ret);
 
 /* Decompresses `packed` into its original `size` bytes. If memory is corrupt and that fails, it writes zeros, which
  * a comparison of hashes detects. Any thread may call it. */

@@ -754,14 +754,6 @@ static size_t utf8_length(struct slice s)
     return n;
 }
 
-bool json_utf8(struct slice s)
-{
-    for (size_t n; s.size > 0; s = slice_from(s, n))
-        if ((n = utf8_length(s)) == 0)
-            return false;
-    return true;
-}
-
 static inline bool is_ascii(struct slice s)
 {
     uint64_t bits = 0, word;
@@ -779,6 +771,16 @@ static inline bool is_ascii(struct slice s)
     }
     memcpy(&word, s.data + s.size - sizeof word, sizeof word); /* the last one overlaps */
     return ((bits | word) & 0x8080808080808080u) == 0;
+}
+
+bool json_utf8(struct slice s)
+{
+    if (is_ascii(s))
+        return true;
+    for (size_t n; s.size > 0; s = slice_from(s, n))
+        if ((n = utf8_length(s)) == 0)
+            return false;
+    return true;
 }
 
 /* Appends `s` with every invalid byte replaced by U+FFFD; false (and nothing appended) when it is valid as it is. */

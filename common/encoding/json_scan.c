@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_kept.h"
+#include "common/encoding/json_member.h"
 #include "common/encoding/json_scan.h"
 
 #ifdef __x86_64__
@@ -57,20 +58,15 @@ static uint64_t running_xor(uint64_t bits)
     return bits;
 }
 
-/* Which bytes follow a backslash that is none itself; *carry: does the first one? */
-static uint64_t escaped_by(uint64_t escapes, bool *carry)
+/* Which bytes follow a backslash that is not escaped itself; *carry: does the first one? In a run of backslashes, those
+ * with the parity of its start are escapes. Adding its first bit to a run clears it, which selects the odd runs. */
+static uint64_t escaped_by(uint64_t backslashes, bool *carry)
 {
-    uint64_t escaped = *carry;
-    *carry = false;
-    for (uint64_t left = escapes & ~escaped; left != 0; left &= ~escaped) {
-        unsigned at = (unsigned)__builtin_ctzll(left);
-        left &= left - 1;
-        if (at == BLOCK - 1)
-            *carry = true;
-        else
-            escaped |= (uint64_t)2 << at;
-    }
-    return escaped;
+    const uint64_t odd = 0xaaaaaaaaaaaaaaaau, first = *carry, runs = backslashes & ~first;
+    const uint64_t starts = runs & ~(runs << 1), odd_runs = runs & ~(runs + (starts & odd));
+    const uint64_t escapes = runs & ~(odd_runs ^ odd);
+    *carry = escapes >> (BLOCK - 1) != 0;
+    return escapes << 1 | first;
 }
 
 /* Without the instruction for it, which not every processor has, the compiler would call a function. */
@@ -97,6 +93,9 @@ static inline __attribute__((always_inline)) size_t ends_in(struct walk *w, stru
     uint64_t escaped = m.escapes == 0 && !w->carry ? 0 : escaped_by(m.escapes, &w->carry);
     uint64_t inside = running_xor(m.quotes & ~escaped) ^ w->inside;
     uint64_t opens = m.opens & ~inside, closes = m.closes & ~inside;
+    const uint64_t empty = w->depth == 0 ? 0 : opens & closes >> 1; /* managedFields are full of them */
+    opens ^= empty;
+    closes ^= empty << 1;
     size_t seen = 0;
     w->inside = inside >> 63 == 0 ? 0 : UINT64_MAX;
     size_t closed = BITS(closes);
@@ -339,4 +338,20 @@ bool json_pick_element(struct slice array, size_t *at, struct slice *ret_value)
     *ret_value = slice_of(array.data + from, end - from);
     *at = end;
     return true;
+}
+
+struct slice json_from_member(struct slice object, const char *name)
+{
+    struct slice found;
+    size_t at = slice_has_prefix(object, SLICE("{")) ? 1 : 0, value, end;
+    for (; at > 0 && next_name(object, at, &found, &value, &end) == 1; at = json_skip(object, value))
+        if (slice_is(json_unquoted(found), name))
+            return slice_from(object, value);
+    return SLICE("");
+}
+
+struct slice json_member(struct slice object, const char *name)
+{
+    const struct slice rest = json_from_member(object, name);
+    return slice_of(rest.data, json_skip(rest, 0));
 }

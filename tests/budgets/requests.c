@@ -4,6 +4,7 @@
 #define FIXTURE_JOB_WEIGHT_MIN 0
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/request/protobuf.h"
 #include "tests/cost/steps.h"
 
 #include <stdio.h>
@@ -15,6 +16,7 @@
 #define JSON "application/json"
 #define PROTOBUF "application/vnd.kubernetes.protobuf"
 #define APPLY "application/apply-patch+yaml"
+#define STREAMING "?watch=1&sendInitialEvents=1&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1"
 #define AS(kind) ";as=" kind ";v=v1;g=meta.k8s.io"
 
 static int64_t held_bytes, peak_bytes;
@@ -40,6 +42,14 @@ static void pod(int number, struct buf *out)
     for (int i = 0; i < VARIABLES; i++)
         buf_printf(out, "%s{\"name\":\"SETTING_%d\",\"value\":\"%040d\"}", i == 0 ? "" : ",", i, i);
     buf_append_str(out, "]}]}}");
+}
+
+static void pod_in_protobuf(int number, struct buf *out)
+{
+    struct buf json = {0};
+    pod(number, &json);
+    assert_true(protobuf_response(buf_slice(&json), out));
+    buf_release(&json);
 }
 
 static void binding(int number, struct buf *out)
@@ -69,10 +79,14 @@ static const struct request {
     {"get", "GET " PODS, "", JSON, NULL, NULL, OBJECTS},
     {"get-protobuf", "GET " PODS, "", PROTOBUF, NULL, NULL, OBJECTS},
     {"list", "GET " PODS, NULL, JSON, NULL, NULL, LISTS},
+    {"list-gzip", "GET " PODS, NULL, JSON, NULL, NULL, LISTS},
+    {"first-protobuf", "GET " PODS, NULL, PROTOBUF, NULL, NULL, 1},
     {"list-protobuf", "GET " PODS, NULL, PROTOBUF, NULL, NULL, LISTS},
     {"list-metadata", "GET " PODS, NULL, PROTOBUF AS("PartialObjectMetadataList"), NULL, NULL, LISTS},
     {"list-table", "GET " PODS, NULL, JSON AS("Table"), NULL, NULL, LISTS},
+    {"list-streaming", "GET " PODS STREAMING, NULL, PROTOBUF, NULL, NULL, LISTS},
     {"delete", "DELETE " PODS, "?gracePeriodSeconds=0", JSON, NULL, NULL, OBJECTS},
+    {"create-protobuf", "POST " PODS, NULL, PROTOBUF, PROTOBUF, pod_in_protobuf, OBJECTS},
 };
 
 struct prepared {
@@ -94,11 +108,19 @@ static struct prepared prepare(const struct request *r, int number)
 static int64_t send_one(struct fixture *f, const struct request *r, struct prepared *p)
 {
     struct client c = {.status = 0};
+    const bool watches = strstr(r->line, STREAMING) != NULL;
+    if (strstr(r->name, "gzip") != NULL)
+        c.headers[c.header_count++] = (struct http_header){SLICE("Accept-Encoding"), SLICE("gzip")};
+
     held_bytes = peak_bytes = 0;
     client_send(f, &c, p->line.data, r->accept, r->type, buf_slice(&p->body));
-    if (!c.ended || c.status / 100 != 2)
+    const bool is_whole =
+        watches ? memmem(c.answer.data, c.answer.size, "BOOKMARK", strlen("BOOKMARK")) != NULL : c.ended;
+    if (!is_whole || c.status / 100 != 2)
         fail_msg("%s: %d %s", r->name, c.status, c.answer.data);
 
+    if (watches)
+        c.x.gone(&c.x);
     client_release(&c);
     buf_release(&p->line);
     buf_release(&p->body);

@@ -1,11 +1,12 @@
-/* Bodies of every kind, as JSON, YAML or protobuf: decoded, created, and what is to be stored read again. The first
- * byte says in which form, the second of which kind. */
+/* Bodies of every kind, as JSON, YAML or protobuf: decoded, created, and what is to be stored read again and
+ * translated to protobuf. The first byte says in which form, the second of which kind. */
 #include "tests/fuzz/fuzz.h"
 
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/typed.h"
 #include "common/encoding/yaml.h"
 #include "tests/fuzz/api.h"
+#include "tests/support/api/proto_reference.h"
 
 #include <stdio.h>
 
@@ -29,6 +30,21 @@ static int read_body(struct json_doc *d, const struct kind *k, uint8_t form, str
     }
 }
 
+static void translate(const struct type *t, const struct json *canonical)
+{
+    struct buf text = {0}, message = {0}, expected = {0};
+    json_print(canonical, &text);
+    reference_encode(t, canonical, &expected);
+
+    const bool accepted = proto_encode(t, buf_slice(&text), &message);
+    ASSERT(accepted);
+    /* Decoding does not check the raw values of a CRD's schema, and their meaning is open if their types are wrong. */
+    ASSERT(strcmp(t->name, "CustomResourceDefinition") == 0 || slice_equal(buf_slice(&message), buf_slice(&expected)));
+    buf_release(&text);
+    buf_release(&message);
+    buf_release(&expected);
+}
+
 /* An object has no differences from itself, and none of its fields is left when all of them are taken away. */
 static void walk(const struct kind *k, const struct json *tree)
 {
@@ -39,6 +55,7 @@ static void walk(const struct kind *k, const struct json *tree)
     struct buf text = {0};
     typed_complaints(k->type, tree, &text);
     if (schema_decode(d, k->type, tree, NULL, &canonical, NULL) == 0) {
+        translate(k->type, canonical);
         typed_compare(&a, k->type, NULL, canonical, canonical, &c);
         ASSERT(c.added == NULL && c.removed == NULL && c.modified == NULL);
         const struct field_set *all = typed_fields(&a, k->type, canonical);
@@ -61,6 +78,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct verb_result made = {0};
     struct failure f = {0};
     struct verb_facts v = fuzz_facts(k, &strict);
+    struct buf message = {0};
+    const bool accepted = proto_encode(k->type, slice_of(data + 2, size - 2), &message);
+    ASSERT(accepted || message.size == 0);
+    buf_release(&message);
     if (read_body(d, k, data[0], slice_of(data + 2, size - 2), &tree) == 0) {
         walk(k, tree);
         if (verb_create(&v, d, tree, &made, &f) == 0)

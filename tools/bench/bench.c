@@ -280,6 +280,7 @@ int main(int argc, char **argv)
         {"seconds", FLAG_INT, &b.seconds, "pace: duration in seconds", 0, NULL},
         {"settings", FLAG_INT, &b.settings, "api-*: number of environment variables per pod; a stored pod has 3 KB with none and 5 KB with 16", 0, NULL},
         {"http2", FLAG_BOOL, &b.http2, "api-*: use HTTP/2", 0, NULL},
+        {"protobuf", FLAG_BOOL, &b.protobuf, "api-list: ask for protobuf", 0, NULL},
         {"dry-run", FLAG_BOOL, &b.dry_run, "api-*: send writes as dry runs", 0, NULL},
         {"reconnect", FLAG_BOOL, &b.reconnect, "api-*: open a new connection for each request, without verifying the server", 0, NULL},
         {"limit-ms", FLAG_INT, &b.limit_ms, "api-*: send no request after this many milliseconds; 0 means no limit", 0, NULL},

@@ -28,7 +28,7 @@ struct bench {
     const char *token;        /* of a service account, for apiservers without TLS */
     const char *name;         /* api-lease: whose */
     bool http2;               /* api-*: is spoken */
-    bool dry_run, reconnect;  /* api-*: the flags of these names */
+    bool dry_run, reconnect, protobuf; /* api-*: the flags of these names */
     int64_t limit_ms, pause_ms;
     struct buf variables;     /* api-*: the JSON of a pod's --settings, printed once */
     bool gzip;                /* api-*: answers may come compressed */

@@ -14,6 +14,11 @@ static const char *content_type(const char *method)
     return strcmp(method, "PATCH") == 0 ? "application/apply-patch+yaml" : "application/json";
 }
 
+static const char *accepted_type(const struct bench *b)
+{
+    return b->protobuf ? "application/vnd.kubernetes.protobuf" : "application/json";
+}
+
 static void on_open(struct net_conn *c)
 {
     struct bench_http *h = container_of(c, struct bench_http, conn);
@@ -181,7 +186,7 @@ static void http2_send(struct bench_http *h, const char *method, struct slice pa
     char token[4096];
     struct http2_header headers[] = {
         {SLICE(":method"), slice_str(method)}, {SLICE(":scheme"), SLICE("https")},   {SLICE(":path"), path},
-        {SLICE(":authority"), slice_str(h->host)}, {SLICE("accept"), SLICE("application/json")}, {SLICE("user-agent"), SLICE("bench/1")},
+        {SLICE(":authority"), slice_str(h->host)}, {SLICE("accept"), slice_str(accepted_type(h->b))}, {SLICE("user-agent"), SLICE("bench/1")},
         {{NULL, 0}, {NULL, 0}}, {{NULL, 0}, {NULL, 0}}, {{NULL, 0}, {NULL, 0}}};
     size_t n = 6;
     if (h->b->token != NULL) {
@@ -229,8 +234,8 @@ void bench_http_send(struct bench_http *h, const char *method, struct slice path
         return;
     }
     struct buf head = {0};
-    buf_printf(&head, "%s %.*s HTTP/1.1\r\nHost: %s\r\nAccept: application/json\r\nUser-Agent: bench/1\r\n", method,
-               SLICE_ARGS(path), h->host);
+    buf_printf(&head, "%s %.*s HTTP/1.1\r\nHost: %s\r\nAccept: %s\r\nUser-Agent: bench/1\r\n", method,
+               SLICE_ARGS(path), h->host, accepted_type(h->b));
     if (h->b->token != NULL)
         buf_printf(&head, "Authorization: Bearer %s\r\n", h->b->token);
     if (h->b->gzip)

@@ -6,7 +6,6 @@
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 
 static void comma(struct cells *c)
@@ -36,7 +35,7 @@ void cells_printf(struct cells *c, const char *format, ...)
 void cells_int(struct cells *c, int64_t v)
 {
     comma(c);
-    buf_printf(c->out, "%" PRId64, v);
+    buf_append_int(c->out, v);
 }
 
 void cells_bool(struct cells *c, bool v)
@@ -52,10 +51,14 @@ void cells_or(struct cells *c, struct slice text, const char *fallback)
 
 static void two(char *text, int64_t big, char big_unit, int64_t small, char small_unit)
 {
-    if (small == 0)
-        (void)snprintf(text, AGE_TEXT_MAX, "%" PRId64 "%c", big, big_unit); /* fits by its bound */
-    else
-        (void)snprintf(text, AGE_TEXT_MAX, "%" PRId64 "%c%" PRId64 "%c", big, big_unit, small, small_unit);
+    char digits[DECIMAL_TEXT_SIZE];
+    text = stpcpy(text, decimal_text(big, digits).data);
+    *text++ = big_unit;
+    if (small != 0) { /* both have at most three digits then */
+        text = stpcpy(text, decimal_text(small, digits).data);
+        *text++ = small_unit;
+    }
+    *text = '\0';
 }
 
 void age_text(int64_t s, char text[AGE_TEXT_MAX])

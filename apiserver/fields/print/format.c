@@ -4,13 +4,16 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/print/format.h"
 #include "apiserver/fields/print/pod_network.h"
+#include "apiserver/fields/print/row_fields.h"
+#include "common/encoding/json_member.h"
 
 /* `{"kind":"PartialObjectMetadata",…,"metadata":{…}}` */
-void format_partial(struct slice json, const struct json *tree, struct buf *out)
+static void format_partial(struct slice json, struct buf *out)
 {
-    (void)json;
+    const struct slice metadata = json_member(json, "metadata");
+    ASSERT(metadata.size > 0);
     buf_append_str(out, "{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":");
-    json_print(json_get(tree, "metadata"), out);
+    buf_append_slice(out, metadata);
     buf_append_char(out, '}');
 }
 
@@ -26,9 +29,7 @@ static void row_conditions(const struct kind *k, const struct json *tree, struct
 void format_row(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
-    struct json *tree = NULL;
-    int code = json_parse(d, json, &tree, NULL);
-    ASSERT(code == 0); /* our own bytes, read once already at ingest */
+    const struct json *tree = row_fields_parse(k, json, d);
     buf_append_str(out, "{\"cells\":");
     columns_row(k, tree, &(struct column_now){wall_ms}, out);
     row_conditions(k, tree, out);
@@ -37,7 +38,7 @@ void format_row(const struct kind *k, enum event_format format, struct slice jso
         buf_append_slice(out, json);
     } else if (format == EVENT_TABLE) {
         buf_append_str(out, ",\"object\":");
-        format_partial(json, tree, out);
+        format_partial(json, out);
     } else {
         buf_append_str(out, ",\"object\":null");
     }
@@ -48,12 +49,9 @@ void format_row(const struct kind *k, enum event_format format, struct slice jso
 static void table_of_one(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms,
                          bool columns, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *tree = NULL;
-    int code = json_parse(d, json, &tree, NULL);
-    ASSERT(code == 0);
+    const struct slice version = json_member(json_from_member(json, "metadata"), "resourceVersion");
     buf_append_str(out, "{\"kind\":\"Table\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":{\"resourceVersion\":");
-    json_print_string(json_string_at(tree, "metadata.resourceVersion"), out);
+    buf_append_slice(out, version.size > 0 ? version : SLICE("\"\""));
     buf_append_str(out, "},\"columnDefinitions\":");
     if (columns)
         columns_definitions(k, out);
@@ -62,7 +60,6 @@ static void table_of_one(const struct kind *k, enum event_format format, struct 
     buf_append_str(out, ",\"rows\":[");
     format_row(k, format, json, wall_ms, out);
     buf_append_str(out, "]}");
-    json_doc_free(d);
 }
 
 void format_object(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, bool columns,
@@ -73,12 +70,7 @@ void format_object(const struct kind *k, enum event_format format, struct slice 
     } else if (format == EVENT_POD_NETWORK) {
         pod_network_print(json, out);
     } else if (format == EVENT_PARTIAL) {
-        struct json_doc *d = json_doc_new();
-        struct json *tree = NULL;
-        int code = json_parse(d, json, &tree, NULL);
-        ASSERT(code == 0);
-        format_partial(json, tree, out);
-        json_doc_free(d);
+        format_partial(json, out);
     } else {
         table_of_one(k, format, json, wall_ms, columns, out);
     }

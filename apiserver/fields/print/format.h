@@ -21,6 +21,5 @@ enum event_format {
 void format_object(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, bool columns,
                    struct buf *out);
 void format_row(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, struct buf *out);
-void format_partial(struct slice json, const struct json *tree, struct buf *out);
 
 #endif

@@ -477,7 +477,8 @@ static const struct column columns[] = {
     {.name = NULL},
 };
 
-/* What the Pod row shows, gathered from spec and status; the rules are those of kubectl's documented STATUS column. */
+/* What the Pod row shows, gathered from spec and status; the rules are those of kubectl's documented STATUS column.
+ * A row can read only the fields that fields/print/row_fields.c lists. */
 struct pod_view {
     struct buf reason;
     int64_t restarts, sidecar_restarts;
@@ -636,7 +637,7 @@ static void restarts_cell(const struct pod_view *v, const struct column_now *now
     int64_t us;
     char age[AGE_TEXT_MAX];
     if (v->restarts == 0 || v->last_restart.size == 0 || time_parse(v->last_restart, &us) != 0) {
-        cells_printf(out, "%lld", (long long)v->restarts);
+        cells_add(out, decimal_text(v->restarts, (char[DECIMAL_TEXT_SIZE]){0}));
         return;
     }
     age_text((now->wall_ms - us / 1000) / 1000, age);

@@ -51,6 +51,22 @@ static void finds_what_the_parser_finds(void **state)
     }
 }
 
+static void skips_runs_of_backslashes(void **state)
+{
+    (void)state;
+    for (int pad = 0; pad < 66; pad++) {
+        for (size_t run = 1; run < 132; run++) {
+            struct buf text = {0};
+            buf_printf(&text, "[\"%*s", pad, "");
+            for (size_t i = 0; i < run; i++)
+                buf_append_char(&text, '\\');
+            buf_append_str(&text, run % 2 == 0 ? "\",{},[]]{}" : "\"]\",{},[]]{}");
+            assert_int_equal(json_skip(buf_slice(&text), 0), text.size - 2);
+            buf_release(&text);
+        }
+    }
+}
+
 static void refuses_what_does_not_end(void **state)
 {
     (void)state;
@@ -109,6 +125,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(finds_what_the_parser_finds),
+        cmocka_unit_test(skips_runs_of_backslashes),
         cmocka_unit_test(refuses_what_does_not_end),
         cmocka_unit_test(tells_members),
         cmocka_unit_test(tells_elements),

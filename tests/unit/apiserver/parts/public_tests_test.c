@@ -99,8 +99,10 @@ static bool same(const char *path, const struct buf *json, const struct buf *pro
 /* The canonical form drops the fields of disabled features. This shows that they are decoded too. */
 static bool encodes_again(const struct type *t, const struct json *decoded, struct slice message, const char *path)
 {
-    struct buf again = {0};
-    proto_encode(t, decoded, &again);
+    struct buf text = {0}, again = {0};
+    json_print(decoded, &text);
+    assert_true(proto_encode(t, buf_slice(&text), &again));
+    buf_release(&text);
     const bool equal = slice_equal(buf_slice(&again), message);
     if (!equal)
         print_error("%s: decoding loses something\n", path);

@@ -4,6 +4,8 @@
 #include "apiserver/fields/proto.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/request/protobuf.h"
+#include "apiserver/request/server.h"
+#include "common/encoding/gzip.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
 #define MAPS "/api/v1/namespaces/default/configmaps"
@@ -67,6 +69,115 @@ static void test_objects_and_lists(void **state)
     assert_int_equal(expect(f, "GET /api", PROTOBUF_TYPE, 200, "APIVersions"), 0);
     assert_int_equal(expect(f, "GET /version", PROTOBUF_TYPE ",application/json", 200, NULL), 0);
     assert_int_equal(expect(f, "GET " MAPS, PROTOBUF_TYPE ";as=Table;g=meta.k8s.io;v=v1", 406, NULL), 0);
+}
+
+/* --- long lists --- */
+
+#define MANY 520 /* more than a page of the history */
+
+/* Returns the revision of the last one. */
+static long long create_many(struct fixture *f)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *made = NULL;
+    for (int i = 0; i < MANY; i++) {
+        char *body = mem_printf("{\"metadata\":{\"name\":\"m%d\"},\"data\":{\"a\":\"%0*d\"}}", i, 16 * i, 0);
+        assert_int_equal(ask(f, "POST " MAPS, body, d, &made), 201);
+        mem_free(body);
+    }
+
+    const long long revision = strtoll(json_string_at(made, "metadata.resourceVersion").data, NULL, 10);
+    json_doc_free(d);
+    return revision;
+}
+
+static void write_unread(struct http_exchange *x, struct bytes *chunk)
+{
+    on_write(x, chunk);
+    x->pending_bytes += chunk->size;
+    assert_true(x->pending_bytes < STREAM_WINDOW_BYTES + 2 * RESPONSE_CHUNK_BYTES);
+}
+
+static struct buf read_slowly(struct fixture *f, const char *line, const char *accept, const char *encoding)
+{
+    static const struct http_exchange_ops ops = {
+        .respond = on_respond, .begin = on_begin, .write = write_unread, .end = on_end};
+    struct client c = {.ops = &ops, .headers = {{SLICE("Accept-Encoding"), slice_str(encoding)}}, .header_count = 1};
+    client_send(f, &c, line, accept, NULL, SLICE(""));
+    for (int reads = 0; !c.ended && reads < 100; reads++) {
+        c.x.pending_bytes = 0;
+        if (c.x.drained != NULL)
+            c.x.drained(&c.x);
+        direct_run_ms(&f->d, 10);
+    }
+    assert_int_equal(c.status, 200);
+    assert_true(c.clean);
+
+    struct buf body = {0};
+    if (c.encoding.size > 0)
+        assert_ok(gzip_read(buf_slice(&c.answer), SIZE_MAX, &body));
+    else
+        buf_append_slice(&body, buf_slice(&c.answer));
+    client_release(&c);
+    return body;
+}
+
+/* The first list measures the objects, and the second one knows their sizes. */
+static void expect_as_in_json(struct fixture *f, const char *line, size_t items)
+{
+    static const char *const forms[][3] = {
+        {"application/json", PROTOBUF_TYPE, "ConfigMapList"},
+        {"application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1", METADATA, "PartialObjectMetadataList"},
+    };
+    for (size_t i = 0; i < 2 * ARRAY_LEN(forms); i++) {
+        const char *const *form = forms[i / 2];
+        struct buf json = read_slowly(f, line, form[0], "identity"), expected = {0};
+        struct buf got = read_slowly(f, line, form[1], i % 2 == 0 ? "identity" : "gzip");
+        struct slice ours = {0}, theirs = {0};
+        assert_true(protobuf_response(buf_slice(&json), &expected));
+
+        const struct slice list = opened(buf_slice(&got), form[2]), whole = opened(buf_slice(&expected), form[2]);
+        assert_int_equal(find(list, 2, &ours), items);
+        assert_int_equal(find(list, 1, &ours) + find(whole, 1, &theirs), 2); /* their revisions may differ */
+        assert_true(slice_equal(slice_from(list, 2 + ours.size), slice_from(whole, 2 + theirs.size)));
+        buf_release(&json);
+        buf_release(&expected);
+        buf_release(&got);
+    }
+}
+
+static void test_long_lists(void **state)
+{
+    struct fixture *f = *state;
+    char *old = mem_printf("GET " MAPS "?resourceVersionMatch=Exact&resourceVersion=%lld", create_many(f));
+    char *old_one = mem_printf("%s&fieldSelector=metadata.name=m1", old);
+    expect_as_in_json(f, "GET " MAPS, MANY);
+
+    assert_int_equal(ask(f, "PATCH " MAPS "/m1", "{\"metadata\":{\"labels\":{\"is\":\"longer\"}}}", NULL, NULL), 200);
+    assert_int_equal(ask(f, "DELETE " MAPS "/m2", "", NULL, NULL), 200);
+    direct_run_ms(&f->d, 3000); /* the cache compresses them */
+    expect_as_in_json(f, "GET " MAPS, MANY - 1);
+    expect_as_in_json(f, old, MANY);
+    expect_as_in_json(f, old_one, 1);
+    mem_free(old);
+    mem_free(old_one);
+}
+
+static void test_kept_items_have_a_limit(void **state)
+{
+    struct fixture *f = *state;
+    struct kept_items *kept = &f->api->kept_items;
+    const size_t of_others = KEPT_ITEMS_BYTES_MAX - 20000; /* a part of the list fits */
+    (void)create_many(f);
+
+    kept->bytes += of_others;
+    expect_as_in_json(f, "GET " MAPS, MANY);
+    assert_in_range(kept->bytes, of_others + 1, KEPT_ITEMS_BYTES_MAX);
+    kept->bytes -= of_others;
+
+    assert_int_equal(ask(f, "DELETE " MAPS, "", NULL, NULL), 200);
+    direct_run_ms(&f->d, 5000);
+    assert_int_equal(kept->bytes, 0);
 }
 
 static void test_every_list(void **state)
@@ -134,6 +245,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_objects_and_lists, setup, teardown),
         cmocka_unit_test_setup_teardown(test_custom_resources_have_only_metadata, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_long_lists, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_kept_items_have_a_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(test_every_list, setup, teardown),
         cmocka_unit_test_setup_teardown(test_watch, setup, teardown),
     };
