@@ -153,6 +153,7 @@ static const struct rule ingress[] = {
      "patch", NULL, NULL},
     {"apiextensions.k8s.io", "customresourcedefinitions", "list watch", NULL, NULL},
     {"core", "secrets configmaps nodes namespaces", "list watch", NULL, NULL},
+    {"core", "configmaps", "create patch", NULL, "keelson-ingress-hosts"},
     {"core", "services", "create list patch watch", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "create list patch watch", NULL, NULL},
     {"core", "events", "create", NULL, NULL},

@@ -20,6 +20,7 @@
 #include "netproxy/ingress/gateway/gateway_caches.h"
 #include "netproxy/ingress/ingress.h"
 #include "netproxy/ingress/haproxy/last_good.h"
+#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/nodes.h"
 #include "netproxy/ingress/pass.h"
 #include "netproxy/ingress/quarantine.h"
@@ -40,6 +41,7 @@ enum watched {
     WATCHED_SLICES,
     WATCHED_SECRETS,
     WATCHED_NODES,
+    WATCHED_CLAIMS,
     WATCHED_COUNT
 };
 
@@ -119,6 +121,7 @@ static struct input live_input(const struct ingress *n)
     struct input in = {.objects = {[INPUT_INGRESSES] = informer_objects(n->caches[WATCHED_INGRESSES]),
                                    [INPUT_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
                                    [INPUT_NAMESPACES] = gateway_caches_namespaces(n->gateway_caches),
+                                   [INPUT_CLAIMS] = informer_objects(n->caches[WATCHED_CLAIMS]),
                                    [INPUT_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES]),
                                    [INPUT_SLICES] = informer_objects(n->caches[WATCHED_SLICES])},
                        .certificates = &n->certificates};
@@ -139,6 +142,7 @@ static void report(struct ingress *n, const struct pass *p)
         .addresses = n->addresses.data,
         .model = &p->model,
         .gateways = &p->gateways,
+        .claims_record = p->claims_record,
         .classes = informer_objects(n->caches[WATCHED_CLASSES]),
         .gateway_classes = gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES),
     };
@@ -645,6 +649,9 @@ static void watch_api(struct ingress *n, const char *node_selector)
                            .label_selector = node_selector[0] == '\0' ? NULL : node_selector,
                            .reduce = nodes_reduce,
                            .changed = node_changed},
+        [WATCHED_CLAIMS] = {.path = CLAIMS_COLLECTION,
+                            .field_selector = "metadata.name=" CLAIMS_NAME,
+                            .changed = changed},
     };
     n->unsynced = WATCHED_COUNT;
     for (size_t i = 0; i < WATCHED_COUNT; i++) {

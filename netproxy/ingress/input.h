@@ -20,6 +20,7 @@ enum input_kind {
     INPUT_SERVICES,
     INPUT_SLICES,
     INPUT_NAMESPACES,
+    INPUT_CLAIMS, /* the ConfigMap of claim_order.h */
     INPUT_KINDS
 };
 

@@ -4,6 +4,7 @@
 #include "netproxy/ingress/pass.h"
 
 #include "netproxy/ingress/haproxy/last_good.h"
+#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
@@ -117,8 +118,14 @@ static void add_gateways(struct pass *p, const struct view *view, struct model *
         mem_free((void *)(uintptr_t)in.of[k].all);
 }
 
+static const struct json *stored_claims(struct pass *p)
+{
+    const struct object *o = map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" CLAIMS_NAME));
+    return o == NULL ? NULL : object_tree(o, p->doc);
+}
+
 /* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
-static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in)
+static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in, const struct json *stored)
 {
     struct gateways trial;
     if (!model_make_claims(in, &p->claims))
@@ -126,7 +133,43 @@ static const struct host_owners *settle_claims(struct pass *p, const struct mode
 
     add_gateways(p, &in->view, &p->claims, &trial);
     gateways_release(&trial);
+    claim_order_settle(&p->claims.owners, json_string_at(stored, "data." CLAIMS_KEY));
     return &p->claims.owners;
+}
+
+/* The version keeps a node from overwriting an order that it has not seen. */
+static struct json *claims_object(struct json_doc *d, struct slice version, struct slice text)
+{
+    struct json *object = json_new_object(d), *metadata = json_new_object(d), *data = json_new_object(d);
+
+    json_set_str(d, metadata, "name", CLAIMS_NAME);
+    if (version.size > 0)
+        json_set_string(d, metadata, "resourceVersion", version);
+    json_set_string(d, data, CLAIMS_KEY, text);
+
+    json_set_str(d, object, "apiVersion", "v1");
+    json_set_str(d, object, "kind", "ConfigMap");
+    json_set(d, object, "metadata", metadata);
+    json_set(d, object, "data", data);
+    return object;
+}
+
+static void record_claims(struct pass *p, const struct json *stored)
+{
+    struct buf text = {0};
+    struct map omitted = {0};
+    struct map_entry *e;
+
+    claim_order_print(&p->claims.owners, &text, &omitted);
+    if (!slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
+        p->claims_record = claims_object(p->doc, json_string_at(stored, "metadata.resourceVersion"), buf_slice(&text));
+
+    for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
+        model_problem(&p->model, e->value, "NotSupported",
+                      "the ConfigMap " CLAIMS_NAME
+                      " is full, so other namespaces can take the latest hosts of this one");
+    map_release(&omitted);
+    buf_release(&text);
 }
 
 static void make_files(struct pass *p)
@@ -159,8 +202,11 @@ void pass_run(struct pass *p)
     in.ingresses = trees_of(&p->snapshot.objects[INPUT_INGRESSES], p->doc, &in.ingress_count);
     in.classes = trees_of(&p->snapshot.objects[INPUT_INGRESS_CLASSES], p->doc, &in.class_count);
     in.certificates = &p->snapshot.certificates;
-    in.claims = settle_claims(p, &in);
+    const struct json *stored = stored_claims(p);
+    in.claims = settle_claims(p, &in, stored);
     model_make(&in, &p->model);
+    if (in.claims != NULL)
+        record_claims(p, stored);
     add_gateways(p, &in.view, &p->model, &p->gateways);
     sites_make(&p->model, &p->gateways);
     make_files(p);

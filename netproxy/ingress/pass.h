@@ -22,9 +22,10 @@ struct pass {
     /* These are the results. */
     struct model model;
     struct gateways gateways;
-    struct map referenced; /* the keys of the Services, Secrets and ConfigMaps that it has looked up */
-    struct buf frame;      /* the main file without the backends of Services */
-    struct map files;      /* the other files, except the route table */
+    struct map referenced;            /* the keys of the Services, Secrets and ConfigMaps that it has looked up */
+    struct buf frame;                 /* the main file without the backends of Services */
+    struct map files;                 /* the other files, except the route table */
+    const struct json *claims_record; /* the ConfigMap of claim_order.h, if it must change */
 
     /* These are private. */
     struct map slices;

@@ -7,6 +7,7 @@
 #include "common/kube/object.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/reports.h"
 
 #define GATEWAY_CLASS_PATH "/apis/" GATEWAY_GROUP "/v1/gatewayclasses"
@@ -114,6 +115,20 @@ static void write_class(const struct findings *f)
     mem_free(body);
 }
 
+/* RBAC can limit a creation to one name only if it is an apply. */
+static void write_claims(const struct findings *f)
+{
+    const char *path = CLAIMS_COLLECTION "/" CLAIMS_NAME "?fieldManager=ingress&force=true";
+    struct buf body = {0};
+
+    json_print(f->claims_record, &body);
+    status_writer_add(
+        f->writer,
+        &(struct note){
+            .id = body.data, .path = path, .body = buf_slice(&body), .patch = true, .type = KUBE_PATCH_APPLY});
+    buf_release(&body);
+}
+
 static void write_status(const struct findings *f, struct json_doc *d, const struct gateway_status *s)
 {
     char now[TIME_TEXT_MAX];
@@ -149,6 +164,8 @@ void reports_write(const struct findings *f, struct json_doc *d)
     ASSERT(rv == 0); /* we printed it ourselves */
     status_writer_begin(f->writer, f->rank);
     write_class(f);
+    if (f->claims_record != NULL)
+        write_claims(f);
     if (f->gateway_classes != NULL)
         write_gateway_classes(f);
     for (size_t i = 0; i < f->gateways->write_count; i++)

@@ -20,6 +20,7 @@ struct findings {
     const char *addresses; /* JSON: the addresses for the status of Ingresses */
     const struct model *model;
     const struct gateways *gateways;
+    const struct json *claims_record;            /* as in struct pass */
     const struct map *classes, *gateway_classes; /* name → struct object *; gateway_classes NULL: no CRDs */
 };
 

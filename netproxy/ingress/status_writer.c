@@ -16,6 +16,7 @@ struct entry {
     struct status_writer *writer;
     char *path;
     struct buf body;
+    enum kube_patch type;
     bool patch, is_event, open, written;
     bool wanted; /* in the latest round */
     uint64_t due_ms;
@@ -59,7 +60,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
     /* The write is not needed if the object exists already, or if its subject was deleted. */
     e->written = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
-    if (!e->written && !t->close.begun)
+    if (!e->written && status != ERR_CONFLICT && !t->close.begun) /* the newer version causes another round */
         log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path,
                  why->message, RETRY_MS);
     t->open--;
@@ -75,7 +76,7 @@ static void write_entry(struct status_writer *t, struct entry *e)
     t->open++;
     e->call = (struct kube_call){.done = written, .data = e};
     if (e->patch)
-        kube_patch(t->client, &e->call, e->path, KUBE_PATCH_MERGE, buf_slice(&e->body));
+        kube_patch(t->client, &e->call, e->path, e->type, buf_slice(&e->body));
     else
         kube_create(t->client, &e->call, e->path, buf_slice(&e->body));
 }
@@ -126,6 +127,7 @@ void status_writer_add(struct status_writer *t, const struct note *n)
     *e = (struct entry){.writer = t,
                         .path = mem_strdup(n->path),
                         .patch = n->patch,
+                        .type = n->type,
                         .is_event = n->is_event,
                         .wanted = true,
                         .due_ms = clock_monotonic_ms(&t->env->clock) +

@@ -12,8 +12,9 @@ struct note {
     const char *id;   /* identifies the content; the same ID is written once */
     const char *path; /* where it is written */
     struct slice body;
-    bool patch;    /* otherwise the object is created */
-    bool is_event; /* delayed, because a missing object may appear; only the first node writes it */
+    bool patch;           /* otherwise the object is created */
+    enum kube_patch type; /* of a patch */
+    bool is_event;        /* delayed, because a missing object may appear; only the first node writes it */
 };
 
 struct status_writer *status_writer_new(struct env *env, struct kube_client *client);

@@ -44,7 +44,9 @@ def call(method, made, query="", body=None):
     connection.request(method, path, body, {"Content-Type": "application/apply-patch+yaml"} if body else {})
     response = connection.getresponse()
     assert response.status < 300 or (method, response.status) == ("DELETE", 404), f"{path}: {response.read()}"
+    result = json.load(response)
     connection.close()
+    return result
 
 
 def put(*objects):

@@ -1,16 +1,18 @@
 """Nothing that one namespace writes changes a response for another's host; ingress_traffic.sh runs this.
 
 Each seed has a domain, in which "owner" gets random Ingresses and routes first. "stranger" then adds its own, also with
-wildcards and without hosts. Every response of the owner's hosts must stay the same, with its certificate.
+wildcards and without hosts. Half of those are edits of objects that are older than the owner's.
+Every response of the owner's hosts must stay the same, with its certificate.
 """
 
 import itertools
 import os
 import random
 import ssl
+import time
 
 from fixture import certificate, get, ingress, read, run, secret, serve, service, thing, until
-from guards_cluster import GATEWAY_API, delete, put, route
+from guards_cluster import GATEWAY_API, call, delete, put, route
 
 PATHS = ["/", "/a", "/a/b", "/.*", "/a(/|$)(.*)", "/static/**"]
 SETTINGS = [
@@ -117,18 +119,41 @@ def observe(hosts: list[str]) -> dict[str, tuple]:
     return seen
 
 
+def await_record(hosts: list[str]) -> None:
+    record = thing("v1", "ConfigMap", "keelson-ingress-hosts", "kube-system")
+    lines = {f"owner serves {host}" for host in hosts}
+    until("the record", lambda: lines <= set(call("GET", record)["data"]["claims"].splitlines()))
+
+
+def gateway_for(host: str) -> dict:
+    tls = {"certificateRefs": [{"name": "site"}]}
+    listener = {"name": "https", "port": 443, "protocol": "HTTPS", "hostname": host, "tls": tls}
+    return thing(
+        GATEWAY_API, "Gateway", "second", "stranger", spec={"gatewayClassName": "keelson", "listeners": [listener]}
+    )
+
+
 def seeded(seed: int) -> None:
     dice, domain = random.Random(seed), f"d{seed}.test"
     hosts = [f"{label}.{domain}" for label in ["a", "b", "www"]]
+    older = [named("stranger", "parked.test") for _ in range(5)] + [random_route(dice, "stranger", "parked.test")]
+    publish(*older, gateway_for("parked.test"))
+    second = int(time.time())
+    until("the next creationTimestamp", lambda: int(time.time()) > second)
+
     owned = [random_ingress(dice, "owner", host, [host, f"*.{domain}"], SETTINGS) for host in hosts + hosts[:1]]
     owned.append(random_route(dice, "owner", dice.choice(hosts)))
     publish(*owned)
+    await_record(hosts)
     before = observe(hosts)
 
     names = [*hosts, domain, f"own.{domain}", f"*.{domain}", f"*.{domain}"]
     more = [{"server_alias": dice.choice(names)}, {"from_to_www_redirect": "true"}, {"ssl_passthrough": "true"}]
     added = [random_ingress(dice, "stranger", dice.choice([*names, ""]), names, SETTINGS + more) for _ in range(10)]
     added += [random_route(dice, "stranger", dice.choice([*names, ""])) for _ in range(2)]
+    for edit, old in zip(added[5:], older):
+        edit["metadata"]["name"] = old["metadata"]["name"]
+    added.append(gateway_for(dice.choice(names)))
     publish(*added)
 
     for url, after in observe(hosts).items():

@@ -562,6 +562,7 @@ void kube_patch(struct kube_client *c, struct kube_call *call, const char *path,
         [KUBE_PATCH_MERGE] = "application/merge-patch+json",
         [KUBE_PATCH_STRATEGIC] = "application/strategic-merge-patch+json",
         [KUBE_PATCH_JSON] = "application/json-patch+json",
+        [KUBE_PATCH_APPLY] = "application/apply-patch+yaml",
     };
     start_call(c, call, "PATCH", path, types[type], body, false);
 }

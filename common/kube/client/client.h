@@ -35,7 +35,7 @@ struct kube_informer_counts {
 };
 struct kube_informer_counts *kube_client_informers(struct kube_client *c);
 
-enum kube_patch { KUBE_PATCH_MERGE, KUBE_PATCH_STRATEGIC, KUBE_PATCH_JSON };
+enum kube_patch { KUBE_PATCH_MERGE, KUBE_PATCH_STRATEGIC, KUBE_PATCH_JSON, KUBE_PATCH_APPLY };
 
 /* Answers with no more of each object than its metadata. */
 #define KUBE_METADATA "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"

@@ -122,11 +122,12 @@ static bool add_host(struct gateway_work *w, struct attached *a, const struct li
     if (!l->good || a->rule_count == 0 || listener_cedes(l, host))
         return true;
     const struct host_owner *owner =
-        l->door != 0 ? NULL
-                     : host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, l->gateway});
+        l->door != 0
+            ? NULL
+            : host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, .gateway = l->gateway});
     if (owner != NULL && host.size > 0) {
         if (a->taken == NULL)
-            a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the older %s", SLICE_ARGS(host),
+            a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the %s", SLICE_ARGS(host),
                                     host_owner_name(owner, &m->arena));
         return false;
     }
@@ -157,7 +158,7 @@ static const char *attach(struct gateway_work *w, struct attached *a, struct lis
 /* A rejected route claims no host, so it closes paths only where no other namespace has one. */
 static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
 {
-    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway};
+    const struct host_owner claimant = {OWNER_ROUTE, a->route, .gateway = l->gateway};
     struct slice hosts[HOSTNAMES_MAX];
 
     if (a->rule_count == 0 || l->refusal != NULL || !l->good || !listener_allows(w, l, a))
@@ -248,12 +249,12 @@ static int by_precedence(const void *x, const void *y)
 
 static void claim_for_ingress(struct model *m, struct route *r)
 {
-    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, NULL};
+    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, .gateway = NULL};
     const struct host_owner *owner = host_owners_claim(&m->owners, slice_str(r->host), claimant);
     r->yields = owner != NULL;
     if (owner != NULL && (r == m->routes || r[-1].host != r->host))
         model_problem(m, r->ingress, "Taken",
-                      arena_printf(&m->arena, "the older %s has precedence for %s", host_owner_name(owner, &m->arena),
+                      arena_printf(&m->arena, "the %s has precedence for %s", host_owner_name(owner, &m->arena),
                                    r->host[0] == '\0' ? "all other hosts" : r->host));
 }
 
@@ -264,7 +265,7 @@ static void claim_for_listeners(struct gateway_work *w, const struct json *gatew
     for (size_t i = 0; of != NULL && !of->is_dedicated && i < of->count; i++)
         if (of->all[i].refusal == NULL && of->all[i].hostname.size > 0) /* a conflict is reported for its routes */
             (void)host_owners_claim(&w->model->owners, of->all[i].hostname,
-                                    (struct host_owner){OWNER_LISTENER, gateway, gateway});
+                                    (struct host_owner){OWNER_LISTENER, gateway, .gateway = gateway});
 }
 
 static bool is_next(const struct json *object, const struct json *other)

@@ -89,6 +89,9 @@ static const char *use_certificate(struct gateway_work *w, const struct listener
         if (model_is_host(name))
             use.hosts[use.host_count++] = arena_strdup(&m->arena, name);
     }
+    for (size_t i = 0; l->door == 0 && i < use.host_count; i++)
+        host_owners_note(&m->owners, slice_str(use.hosts[i]),
+                         (struct host_owner){OWNER_CERTIFICATE, .object = l->gateway});
     model_add_use(m, use);
     return NULL;
 }

@@ -94,8 +94,19 @@ const struct host_owner *host_owners_check(const struct host_owners *o, struct s
     return owner != NULL && yields(o, &claimant, owner) ? owner : NULL;
 }
 
+void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant)
+{
+    if (!o->notes_claims || pattern.size == 0)
+        return;
+
+    ARENA_GROW(o->arena, o->claims, o->claim_count, o->claim_capacity, 16);
+    o->claims[o->claim_count++] = (struct host_claim){.pattern = pattern, .claimant = claimant};
+}
+
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)
 {
+    host_owners_note(o, pattern, claimant);
+
     const struct host_owner *equal = map_get(&o->by_pattern, pattern), *owner = host_owners_check(o, pattern, claimant);
     if (owner != NULL)
         return owner;

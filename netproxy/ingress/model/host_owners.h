@@ -1,5 +1,6 @@
 /* Records which namespace has claimed a host first, so that a route takes no requests from the Ingresses or
- * Gateways of other namespaces. Pure. gateway.c makes the claims, oldest object first, and sites.c prints them.
+ * Gateways of other namespaces. Pure. gateway.c makes the claims, oldest object first, and sites.c prints them. With
+ * isolation, claim_order.c then corrects their order.
  *
  * A pattern is a host name, ".example.com" for one more label, "*.example.com" for one or more, or "" for the hosts
  * that no other pattern matches. A request belongs to the owner of its most specific pattern. */
@@ -19,20 +20,36 @@
 /* On the object that owns a host: the namespaces whose Ingresses may use it too, or "*". */
 #define OWNER_SHARES_ANNOTATION "keelson.io/share-hosts"
 
-enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE };
+enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE /* is only noted, and owns nothing */ };
 
 struct host_owner {
     enum owner_kind kind;
     const struct json *object;
     const struct json *gateway; /* NULL for an Ingress */
+    size_t rank;                /* with isolation: its place among all claims */
+};
+
+struct host_claim {
+    struct slice pattern;
+    struct host_owner claimant;
+    struct slice line;  /* of the record */
+    size_t recorded_at; /* the line's offset there, or SIZE_MAX */
 };
 
 struct host_owners {
     struct arena *arena;
     struct map by_pattern; /* → struct host_owner * */
     bool is_exclusive;     /* the Ingresses of several namespaces do not divide a host, unless its owner admits them */
+
+    /* These are for claim_order.c. */
+    bool notes_claims;
+    struct host_claim *claims;
+    size_t claim_count, claim_capacity;
+    struct map by_line; /* → the first struct host_claim * */
 };
 
+/* Only adds to `claims`. The pattern must live as long as `o`. */
+void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* The same result, but the claimant does not become an owner. */

@@ -3,6 +3,7 @@
  * their owners. */
 #include "common/base.h"
 
+#include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/model/model_parts.h"
 
 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB. */
@@ -33,9 +34,11 @@ static bool may_secure(const struct settling *s, const struct json *object, stru
 
     if (owner == NULL || host_owner_admits(owner, object) || model_same_namespace(owner->gateway, object))
         return true;
+    if (m->claims == NULL)
+        return model_by_age(&object, &owner->object) < 0;
 
     const bool is_wildcard = host.data[0] == '.'; /* the hosts of its own namespace may depend on it */
-    return (m->claims == NULL || is_gateway || is_wildcard) && model_by_age(&object, &owner->object) < 0;
+    return (is_gateway || is_wildcard) && claim_order_tls_rank(m->claims, object, host) < owner->rank;
 }
 
 /* A namespace that serves paths of a shared host may do so too, but not by a wildcard. */
@@ -46,6 +49,13 @@ static bool may_name(const struct settling *s, const struct json *object, struct
 
 /* --- certificates --- */
 
+static bool came_first(const struct model *m, struct slice host, const struct json *a, const struct json *b)
+{
+    if (m->claims == NULL || host.data[0] != '.' || model_same_namespace(a, b))
+        return model_is_older(a, b);
+    return claim_order_tls_rank(m->claims, a, host) < claim_order_tls_rank(m->claims, b, host);
+}
+
 static void choose_oldest(struct settling *s)
 {
     map_release(&s->chosen);
@@ -54,7 +64,7 @@ static void choose_oldest(struct settling *s)
         for (size_t k = 0; use->door == 0 && k < use->host_count; k++) {
             const struct slice host = pattern_of(use->hosts[k]);
             const struct certificate_use *other = map_get(&s->chosen, host);
-            if (may_name(s, use->object, host) && (other == NULL || model_is_older(use->object, other->object)))
+            if (may_name(s, use->object, host) && (other == NULL || came_first(s->m, host, use->object, other->object)))
                 map_put(&s->chosen, host, use);
         }
     }

@@ -163,12 +163,11 @@ void model_report_barred(struct work *w, const struct annotated *a, const char *
     if (owner == NULL)
         return;
 
-    model_problem(
-        m, a->ingress, "Taken",
-        arena_printf(&m->arena,
-                     "%s%s is not served: it belongs to the older %s, whose annotation " OWNER_SHARES_ANNOTATION
-                     " does not list this namespace",
-                     host[0] == '.' ? "*" : "", host, host_owner_name(owner, &m->arena)));
+    model_problem(m, a->ingress, "Taken",
+                  arena_printf(&m->arena,
+                               "%s%s is not served: it belongs to the %s, whose annotation " OWNER_SHARES_ANNOTATION
+                               " does not list this namespace",
+                               host[0] == '.' ? "*" : "", host, host_owner_name(owner, &m->arena)));
 }
 
 static struct slice note_key(enum host_note note, const char *host, const struct json *within, struct buf *out)
@@ -488,6 +487,17 @@ static void add_claims(struct work *w, const struct json *ingress)
         add_claim(w, ingress, json_string(rule_lower(w->out->doc, alias)));
 }
 
+/* A certificate for a single name needs no line, because it follows the owner of that host. */
+static void note_wildcard_certificates(struct model *m, const struct json *ingress)
+{
+    for (struct json_iterator tls = json_iterate(json_at(ingress, "spec.tls")); json_next(&tls);)
+        for (struct json_iterator i = json_iterate(json_get(tls.value, "hosts")); json_next(&i);) {
+            const struct slice host = json_string(i.value);
+            if (host.size > 0 && host.data[0] == '*' && model_is_host(host))
+                host_owners_note(&m->owners, host, (struct host_owner){OWNER_CERTIFICATE, .object = ingress});
+        }
+}
+
 bool model_make_claims(const struct model_input *in, struct model *ret)
 {
     struct work w = {.in = in, .out = ret};
@@ -497,8 +507,11 @@ bool model_make_claims(const struct model_input *in, struct model *ret)
 
     begin(&w);
     ret->owners.is_exclusive = true;
-    for (size_t i = 0; i < ret->served_count; i++)
+    ret->owners.notes_claims = true;
+    for (size_t i = 0; i < ret->served_count; i++) {
         add_claims(&w, ret->served[i]);
+        note_wildcard_certificates(ret, ret->served[i]);
+    }
     return true;
 }
 
@@ -507,8 +520,7 @@ static void adopt_claims(struct model *m)
 {
     struct map_entry *e;
     for (size_t at = 0; m->claims != NULL && (e = map_next(&m->claims->by_pattern, &at)) != NULL;)
-        if (map_key(e).size > 0)
-            map_put(&m->owners.by_pattern, map_key(e), e->value);
+        map_put(&m->owners.by_pattern, map_key(e), e->value);
 }
 
 void model_make(const struct model_input *in, struct model *ret)
@@ -545,6 +557,7 @@ void model_release(struct model *m)
     map_release(&m->files);
     map_release(&m->passwords);
     map_release(&m->owners.by_pattern);
+    map_release(&m->owners.by_line);
     arena_clear(&m->arena);
     *m = (struct model){.arena = {.blocks = NULL}};
 }

@@ -62,9 +62,8 @@ static void add_tenants(struct sites *s)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&s->m->claims->by_pattern, &at)) != NULL;)
-        if (map_key(e).size > 0)
-            json_set_str(s->m->doc, site_of(s, 0, false, map_key(e)), "tenants",
-                         host_owner_tenants(e->value, &s->m->arena));
+        json_set_str(s->m->doc, site_of(s, 0, false, map_key(e)), "tenants",
+                     host_owner_tenants(e->value, &s->m->arena));
 }
 
 void sites_make(struct model *m, const struct gateways *g)

@@ -8,6 +8,14 @@
 ingress_cluster
 kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
     kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
+
+apply_as_ingress() {
+    kubectl create configmap "$1" --dry-run=client -o json |
+        kubectl --as keelson-ingress -n kube-system apply --server-side --dry-run=server -f - 2>&1
+}
+expect "the role creates the record of hosts" "serverside-applied" "$(apply_as_ingress keelson-ingress-hosts)"
+expect "and no other ConfigMap" "forbidden" "$(apply_as_ingress other)"
+
 start_ingress "$(api_url)" --address 127.0.0.1 --proxies 127.0.0.9 --max-buffered-bytes 8m --access-log 127.0.0.1:5140
 
 step "uploads and open connections"

@@ -1,0 +1,142 @@
+/* Orders the claims to hosts by their record; see claim_order.h. */
+#include "common/base.h"
+
+#include "netproxy/ingress/model/claim_order.h"
+
+#include <stdlib.h>
+
+static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
+
+/* Ingresses and routes have the same lines, so a namespace keeps its host when it replaces one by the other. */
+static struct slice line_of(struct arena *arena, const struct json *object, enum owner_kind kind, struct slice pattern)
+{
+    static const char *const uses[] = {[OWNER_INGRESS] = "serves",
+                                       [OWNER_ROUTE] = "serves",
+                                       [OWNER_LISTENER] = "listens",
+                                       [OWNER_CERTIFICATE] = "secures"};
+    return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), uses[kind],
+                                  pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
+}
+
+/* --- settling --- */
+
+static int compare_sizes(size_t a, size_t b) { return (a > b) - (a < b); }
+
+static struct slice creation_of(const struct host_claim *c)
+{
+    return json_string_at(c->claimant.object, "metadata.creationTimestamp");
+}
+
+static int by_precedence(const void *x, const void *y)
+{
+    const struct host_claim *a = x, *b = y;
+    int order = compare_sizes(a->recorded_at, b->recorded_at);
+
+    if (order == 0)
+        order = slice_compare(creation_of(a), creation_of(b));
+    if (order == 0)
+        order = compare_sizes(a->claimant.kind == OWNER_CERTIFICATE, b->claimant.kind == OWNER_CERTIFICATE);
+    return order != 0 ? order : compare_sizes(a->claimant.rank, b->claimant.rank);
+}
+
+static void find_in_record(struct host_owners *o, struct slice record)
+{
+    struct map lines = {0}; /* line → its first place in the record */
+
+    for (struct slice rest = record; rest.size > 0;) {
+        const struct slice line = slice_trim(slice_cut(&rest, '\n'));
+        if (line.size > 0 && map_get(&lines, line) == NULL)
+            map_put(&lines, line, (void *)(uintptr_t)line.data);
+    }
+
+    for (size_t i = 0; i < o->claim_count; i++) {
+        struct host_claim *c = &o->claims[i];
+        c->line = line_of(o->arena, c->claimant.object, c->claimant.kind, c->pattern);
+
+        const char *place = map_get(&lines, c->line);
+        c->recorded_at = place == NULL ? SIZE_MAX : (size_t)(place - record.data);
+        c->claimant.rank = i;
+    }
+    map_release(&lines);
+}
+
+void claim_order_settle(struct host_owners *o, struct slice record)
+{
+    ASSERT(o->notes_claims);
+    o->notes_claims = false;
+    map_release(&o->by_pattern);
+
+    find_in_record(o, record);
+    if (o->claim_count > 0)
+        qsort(o->claims, o->claim_count, sizeof *o->claims, by_precedence);
+
+    for (size_t i = 0; i < o->claim_count; i++) {
+        struct host_claim *c = &o->claims[i];
+        c->claimant.rank = i;
+        if (map_get(&o->by_line, c->line) == NULL)
+            map_put(&o->by_line, c->line, c);
+        if (c->claimant.kind != OWNER_CERTIFICATE)
+            (void)host_owners_claim(o, c->pattern, c->claimant);
+    }
+}
+
+static size_t rank_of(const struct host_owners *o, const struct json *object, enum owner_kind kind,
+                      struct slice pattern)
+{
+    if (pattern.size == 0)
+        return SIZE_MAX;
+
+    const struct host_claim *c = map_get(&o->by_line, line_of(o->arena, object, kind, pattern));
+    return c == NULL ? SIZE_MAX : c->claimant.rank;
+}
+
+size_t claim_order_tls_rank(const struct host_owners *o, const struct json *object, struct slice pattern)
+{
+    const struct slice covering[] = {pattern, slice_from(pattern, slice_find(pattern, '.'))};
+    size_t rank = SIZE_MAX;
+
+    for (size_t i = 0; i < ARRAY_LEN(covering); i++) {
+        const size_t listener = rank_of(o, object, OWNER_LISTENER, covering[i]);
+        const size_t certificate = rank_of(o, object, OWNER_CERTIFICATE, covering[i]);
+        const size_t first = MIN(listener, certificate);
+        rank = MIN(rank, first);
+    }
+    return rank;
+}
+
+/* --- printing --- */
+
+static void print_within(const struct host_owners *o, size_t share_bytes, struct buf *out, struct map *omitted)
+{
+    struct map sizes = {0}; /* namespace → size_t *, the bytes of its lines */
+
+    for (size_t i = 0; i < o->claim_count; i++) {
+        const struct host_claim *c = &o->claims[i];
+        const struct slice namespace = namespace_of(c->claimant.object);
+        if (map_get(&o->by_line, c->line) != c)
+            continue;
+
+        if (map_get(&sizes, namespace) == NULL)
+            map_put(&sizes, namespace, NEW(size_t));
+        size_t *size = map_get(&sizes, namespace);
+        *size += c->line.size + 1;
+
+        if (*size <= share_bytes)
+            buf_printf(out, "%.*s\n", SLICE_ARGS(c->line));
+        else if (map_get(omitted, namespace) == NULL)
+            map_put(omitted, namespace, (void *)(uintptr_t)c->claimant.object);
+    }
+    MAP_RELEASE_WITH(&sizes, mem_free);
+}
+
+void claim_order_print(const struct host_owners *o, struct buf *out, struct map *ret_omitted)
+{
+    size_t share_bytes = CLAIMS_BYTES_MAX;
+
+    do {
+        buf_reset(out);
+        map_release(ret_omitted);
+        print_within(o, share_bytes, out, ret_omitted);
+        share_bytes /= 2;
+    } while (out->size > CLAIMS_BYTES_MAX);
+}
