@@ -46,6 +46,7 @@
 #define REST_UNFELT_MS 100
 #define GATHER_MS 250 /* see controller_watch.gathers: about as long as a plan waits in a crowd */
 #define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
+#define CLOCK_STEP_MS 500 /* a smaller step of the wall clock leaves the timers alone */
 #define DISCOVERING_MS_MAX 30000 /* a resource that never loads must not block all foreground deletions */
 #define HURRY_ALL_MS 250 /* between two restarts of all watches that lag */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
@@ -168,6 +169,8 @@ struct controller_runtime {
     struct view view;
     struct timeline timeline;
     unsigned jumps; /* of its clock, at the last resync */
+    int64_t offset_ms; /* of the wall clock at its last reading */
+    bool has_stepped;  /* since the last tick */
     struct timer resync, begin, extras_look, tick;
     uint64_t filling_since_ms; /* when `filling` last rose from 0 */
     uint64_t extras_look_ms; /* not before */
@@ -483,6 +486,16 @@ static void begin_look(struct runner *runner)
     loop_defer(&runner->runtime->env->loop, &runner->look);
 }
 
+static int64_t read_wall_us(struct controller_runtime *r)
+{
+    const int64_t wall_ms = steady_clock_ms(&r->timeline.clock, &r->env->clock);
+    const int64_t offset_ms = r->timeline.clock.offset_ms;
+
+    r->has_stepped |= r->offset_ms != 0 && llabs(offset_ms - r->offset_ms) > CLOCK_STEP_MS;
+    r->offset_ms = offset_ms;
+    return wall_ms * 1000;
+}
+
 static void resync(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, resync);
@@ -491,19 +504,22 @@ static void resync(struct timer *t)
         if (r->runners[i].started)
             begin_look(&r->runners[i]);
     timeline_sweep(&r->timeline);
-    removed_kinds_expire(&r->removed, (steady_clock_ms(&r->timeline.clock, &r->env->clock) - RESYNC_MS) * 1000);
+    removed_kinds_expire(&r->removed, read_wall_us(r) - RESYNC_MS * 1000LL);
     loop_timer_start(&r->env->loop, &r->resync, RESYNC_MS);
 }
 
-/* The timers of schedules are wrong after a jump of the clock. */
+/* Timers count monotonic time, so those that follow times in objects are wrong after a step of the clock. */
 static void tick(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, tick);
-    (void)steady_clock_ms(&r->timeline.clock, &r->env->clock); /* for its state */
+    (void)read_wall_us(r); /* for its state */
     recent_expire(&r->recent, clock_monotonic_ms(&r->env->clock));
     if (r->jumps != r->timeline.clock.jumps) {
         log_warn(r->env->log, "the host's clock has jumped, and the controllers follow it", "jumps=%u", r->timeline.clock.jumps);
         r->jumps = r->timeline.clock.jumps;
+    }
+    if (r->has_stepped) {
+        r->has_stepped = false;
         resync(&r->resync);
     }
     loop_timer_start(&r->env->loop, t, beat_delay_ms(&r->env->clock, CONTROLLER_TICK_MS, 0));
@@ -639,7 +655,7 @@ static void work(void *arg, struct slice key)
     struct plan *plan = plan_new();
     plan->resources = r->view.resources;
     plan->is_terse = executor_is_crowded(r->executor, key);
-    r->view.wall_us = steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000;
+    r->view.wall_us = read_wall_us(r);
     r->view.discovering = is_discovering(r);
     r->view.resources_state = !resource_discovery_rows(r->discovery)->loaded ? RESOURCES_UNKNOWN
                               : resource_discovery_is_due(r->discovery)      ? RESOURCES_OUTDATED
@@ -703,7 +719,7 @@ static void audit_key(void *arg, struct slice key)
 
 void controller_runtime_audit(struct controller_runtime *r, struct buf *out)
 {
-    r->view.wall_us = steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000;
+    r->view.wall_us = read_wall_us(r);
     r->view.failures = SLICE("");
     for (struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(r->runners); runner++) {
         struct audit a = {.runner = runner, .out = out};
@@ -890,7 +906,7 @@ static void resource_removed(void *arg, struct discovered *l)
         note_orphaning(&e->watched, o, NULL);
     }
     if (!r->close.begun && !may_stay) {
-        removed_kinds_add(&r->removed, &l->resource, steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000);
+        removed_kinds_add(&r->removed, &l->resource, read_wall_us(r));
         look_for_extras_soon(r);
     }
     metadata_stream_remove(r->metadata_stream, l->resource.name);
