@@ -23,7 +23,7 @@ struct store_monitor {
     struct deferred notify;
     struct store_call probe;
     bool probing;
-    uint64_t asked_ms, took_ms; /* the start of the last probe, and the duration of the last that succeeded */
+    uint64_t asked_ms; /* the start of the last probe */
     struct patience silence;
 };
 
@@ -49,10 +49,9 @@ static void on_probed(struct store_call *call, int status, const struct err *why
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     a->store_revision = call->header.revision;
 
-    /* A single slow probe may only have waited for an election. The next one may wait behind a write as well. */
+    /* The next probe may wait behind a write as well. */
     const uint64_t took_ms = a->store_seen_ms - m->asked_ms;
-    patience_responded(&m->silence, 2 * MIN(took_ms, m->took_ms));
-    m->took_ms = took_ms;
+    patience_responded(&m->silence, 2 * patience_lasting_ms(&m->silence, took_ms));
 }
 
 static void probe(struct store_monitor *m)

@@ -53,7 +53,6 @@ struct elector {
     char sent_time[TIME_TEXT_MAX]; /* its renewTime */
     bool is_confirmed;    /* the watch has shown it before its response */
     uint64_t called_ms;   /* the start of the call in flight */
-    uint64_t wrote_ms;    /* the duration of the last write */
     uint64_t deadline_ms;
     struct patience reads, writes;
     unsigned lost_reads; /* in a row */
@@ -167,8 +166,7 @@ static struct kube_call new_call(struct elector *e, const struct patience *p,
 /* An API server repeats a write when a guard has changed. So writes that stay rather slow get the first doubling early. */
 static uint64_t with_repetitions_ms(struct elector *e, uint64_t took_ms)
 {
-    const uint64_t repeated_ms = WRITE_ATTEMPTS * MIN(took_ms, e->wrote_ms);
-    e->wrote_ms = took_ms;
+    const uint64_t repeated_ms = WRITE_ATTEMPTS * patience_lasting_ms(&e->writes, took_ms);
     return MAX(took_ms, MIN(repeated_ms, (uint64_t)e->writes.base_ms));
 }
 

@@ -33,3 +33,10 @@ void patience_responded(struct patience *p, uint64_t took_ms)
     while (p->doubts == 0 && p->doublings > 0 && is_quick(p, took_ms))
         p->doublings--;
 }
+
+uint64_t patience_lasting_ms(struct patience *p, uint64_t took_ms)
+{
+    const uint64_t lasting_ms = MIN(took_ms, p->last_ms);
+    p->last_ms = took_ms;
+    return lasting_ms;
+}

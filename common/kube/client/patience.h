@@ -12,7 +12,8 @@ struct patience {
     unsigned base_ms;
     unsigned factor_max; /* 0: PATIENCE_FACTOR_MAX */
     unsigned doublings;
-    unsigned doubts; /* quick responses that must come before it shortens */
+    unsigned doubts;  /* quick responses that must come before it shortens */
+    uint64_t last_ms; /* for patience_lasting_ms */
 };
 
 static inline unsigned patience_factor(const struct patience *p) { return 1u << p->doublings; }
@@ -21,5 +22,7 @@ static inline unsigned patience_ms(const struct patience *p) { return p->base_ms
 /* A wait that began with this factor has expired. Waits that expire together double the timeout once. */
 void patience_expired(struct patience *p, unsigned factor);
 void patience_responded(struct patience *p, uint64_t took_ms);
+/* The lesser of this duration and the previous one, because a single slow response may have waited for an election. */
+uint64_t patience_lasting_ms(struct patience *p, uint64_t took_ms);
 
 #endif
