@@ -557,8 +557,10 @@ static void on_open(struct net_conn *net)
 static bool has_patient_call(const struct server *s)
 {
     const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
-    if (first == NULL || first->call->external)
+    if (first == NULL)
         return false;
+    if (first->call->external && first->call->timeout_ms != 0) /* a webhook has no other server, and its own limit */
+        return true;
     return first->call->timeout_ms == 0 ? first->call->silence_ms == 0 : first->call->timeout_ms >= PATIENT_CALL_MS;
 }
 

@@ -6,10 +6,10 @@ step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 until_true 20 "the API" kubectl get namespace default
 
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=hook -addext "subjectAltName=DNS:hook.example,DNS:hook.default.svc" \
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=hook -addext "subjectAltName=DNS:hook.example,DNS:slow.example,DNS:hook.default.svc" \
     -keyout "$work/hook.key" -out "$work/hook.crt" 2>/dev/null || fail "certificate"
 cat >"$work/hook.py" <<'PYTHON'
-import http.server, json, select, socket, threading
+import http.server, json, select, socket, threading, time
 from https_server import Handler, serve
 
 class Proxy(Handler):
@@ -19,6 +19,7 @@ class Proxy(Handler):
         known = self.headers["Proxy-Authorization"] == "Basic YW5uOnNlc0BtZQ==" and self.path != "blocked.example:443"
         self.send_response(200 if known else 407)
         self.end_headers()
+        time.sleep(4 if self.path == "slow.example:443" else 0)  # delays the TLS handshake
         ends = [self.connection, socket.create_connection(("127.0.0.1", 8443))]
         while known and (data := (source := select.select(ends, [], [])[0][0]).recv(65536)):
             ends[source is ends[0]].sendall(data)
@@ -51,7 +52,7 @@ helpers+=("$!")
 until_true 20 "the API" kubectl create service externalname hook --external-name=localhost
 
 refused_with() { grep -F -- "$1" <<<"$(kubectl create configmap probe --dry-run=server 2>&1)"; }
-route() { # what, member of clientConfig, text of the refusal
+route() { # what, member of clientConfig, text of the refusal, [timeoutSeconds]
     kubectl apply -f - >/dev/null <<YAML || fail "$1: the configuration"
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
@@ -60,7 +61,7 @@ webhooks:
 - name: hook.example.com
   admissionReviewVersions: [v1]
   sideEffects: None
-  timeoutSeconds: 3
+  timeoutSeconds: ${4:-3}
   rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]
   clientConfig: {caBundle: $(base64 -w0 "$work/hook.crt"), $2}
 YAML
@@ -73,3 +74,4 @@ route "the proxy refuses" 'url: "https://blocked.example/"' "proxyconnect: the p
 route "NO_PROXY" 'url: "https://hook.internal/"' "lookup hook.internal"
 route "an ExternalName, then a redirect" 'service: {namespace: default, name: hook, port: 8443, path: /old}' "reached hook.default.svc:8443/new"
 expect "what went to the proxy" '^blocked.example:443 hook.example:443 other.example:443$' "$(sort -u "$work/proxied" | xargs)"
+route "a handshake of 4 s" 'url: "https://slow.example/"' "reached slow.example/" 10
