@@ -195,7 +195,15 @@ const scenarios = {
   'cronjob: history': [create(cronJob({ successfulJobsHistoryLimit: 1 })), lastRanLongAgo, pods.exit(0, 0), ...anotherRun, pods.exit(0, 0)],
   'cronjob: forbid': [create(cronJob({ concurrencyPolicy: 'Forbid' })), lastRanLongAgo, ...anotherRun, pods.exit(0, 1)],
   'cronjob: replace': [create(cronJob({ concurrencyPolicy: 'Replace', timeZone: 'Asia/Kolkata' })), lastRanLongAgo, ...anotherRun],
-  'cronjob: suspended': [create(cronJob({ suspend: true })), lastRanLongAgo, edit('CronJob', { suspend: false }), remove('CronJob', 'w', 'Foreground')],
+  // The finalizer keeps the CronJob until its controller has seen the Job go. Otherwise that races with the garbage collector.
+  'cronjob: suspended': [
+    create(cronJob({ suspend: true })),
+    lastRanLongAgo,
+    edit('CronJob', { suspend: false }),
+    patch('CronJob', 'w', { metadata: { finalizers: ['example.com/hold'] } }),
+    remove('CronJob', 'w', 'Foreground'),
+    patch('CronJob', 'w', { metadata: { finalizers: null } }),
+  ],
   'cronjob: foreign and deleted Jobs': [
     create(cronJob()),
     createOwned(workload('Job'), ['CronJob', 'w', { controller: true }]),
