@@ -148,7 +148,8 @@ until_true 20 "/health" curl -fsS "$etcd/health"
 kube_apiserver=("$assets/kube-apiserver" --allow-privileged=true --authorization-mode=RBAC --bind-address=127.0.0.1 "--cert-dir=$work/certs"
     "--client-ca-file=$work/certs/client-cert-auth-ca.crt" --disable-admission-plugins=ServiceAccount "--secure-port=$api"
     "--service-account-issuer=https://127.0.0.1:$api/" "--service-account-key-file=$work/certs/sa-signer.crt"
-    "--service-account-signing-key-file=$work/certs/sa-signer.key" --service-cluster-ip-range=10.0.0.0/24)
+    "--service-account-signing-key-file=$work/certs/sa-signer.key" --service-cluster-ip-range=10.0.0.0/24
+    --disable-admission-plugins=LimitRanger --default-not-ready-toleration-seconds=17)
 "${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
 server=$!
 helpers+=("$server")
@@ -158,6 +159,7 @@ unset KUBECONFIG
 ask() { "$assets/kubectl" --server "https://127.0.0.1:$api" --certificate-authority "$work/certs/apiserver.crt" --client-certificate "$work/certs/admin.crt" --client-key "$work/certs/admin.key" "$@" 2>&1; }
 expect "once /healthz is good all is there" "^namespace/default$" "$(ask get namespace default -o name)"
 expect "a pod without an account" "created" "$(ask run first --image=x)"
+expect "a flag of the table" "tolerationSeconds: 17" "$(ask get pod first -o yaml)"
 expect "a token" "^ey" "$(ask create serviceaccount robot >/dev/null && ask create token robot)"
 
 step "one variable adds the controllers and simulated nodes, which end with the API server"

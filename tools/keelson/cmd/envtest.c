@@ -13,11 +13,13 @@
 #include <unistd.h>
 
 #include "common/decimal.h"
+#include "common/kube/flags/flag_table.h"
 #include "common/kube/version.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/inherit.h"
+#include "tools/keelson/settings/settings.h"
 
 #define NODES_VARIABLE "KEELSON_ENVTEST_NODES"
 #define GIVEN_MAX 128
@@ -38,83 +40,40 @@ struct given_flags {
 /* Maps a flag to ours. A flag without `ours` is read by name, or needs no translation. */
 struct flag_mapping {
     const char *name, *ours, *help;
-    bool list; /* repeated values accumulate */
 };
 
+/* Suites give every server the range 10.0.0.0/24, and may rely on keelson's. The store of a suite has no TLS. */
+static const char withheld[] = "service-cluster-ip-range etcd-cafile etcd-certfile etcd-keyfile";
+
+/* Suites repeat a flag for each of its values. Of these flags, the apiserver would take only the last. */
+static const char lists[] = "authorization-mode disable-admission-plugins requestheader-allowed-names "
+                            "requestheader-username-headers requestheader-uid-headers requestheader-group-headers "
+                            "requestheader-extra-headers-prefix";
+
+/* The apiserver takes the other supported flags as they are. */
 static const struct flag_mapping api_flags[] = {
-    {"etcd-servers", NULL, "URL of the store, which must be the etcd program of this directory", false},
-    {"bind-address", NULL, "IP address to listen on", false},
-    {"secure-port", NULL, "port to listen on", false},
-    {"advertise-address", NULL, "IP address at which clients reach the server; default: --bind-address", false},
-    {"cert-dir", NULL, "directory with apiserver.crt and apiserver.key", false},
-    {"tls-cert-file", NULL, "serving certificate; default: the one in --cert-dir", false},
-    {"tls-private-key-file", NULL, "private key of --tls-cert-file", false},
-    {"client-ca-file", "client-ca", "CA that signs client certificates", false},
-    {"service-account-signing-key-file", "service-account-key-file", "key that signs ServiceAccount tokens", false},
-    {"service-account-key-file", NULL, "ignored: tokens are verified with the public half of the signing key", false},
-    {"service-account-issuer", "service-account-issuer", "issuer of ServiceAccount tokens", false},
-    {"allow-privileged", NULL, "ignored: privileged containers are always allowed", false},
-    {"kubelet-certificate-authority", "kubelet-ca", "CA that signs the node agents' server certificates", false},
-    {"kubelet-client-certificate", "kubelet-cert", "client certificate for requests to node agents", false},
-    {"kubelet-client-key", "kubelet-key", "private key of --kubelet-client-certificate", false},
-    {"authorization-mode", "authorization-mode", "list of authorizers: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny",
-     true},
-    {"authorization-config", "authorization-config", "file with an AuthorizationConfiguration", false},
-    {"admission-control-config-file", "admission-control-config-file", "file with an AdmissionConfiguration", false},
-    {"authorization-webhook-config-file", "authorization-webhook-config-file",
-     "kubeconfig of the authorization webhook", false},
-    {"authorization-webhook-version", "authorization-webhook-version", "version of SubjectAccessReview: v1 or v1beta1",
-     false},
-    {"enable-admission-plugins", "enable-admission-plugins", "admission plugins to enable in addition to the defaults",
-     true},
-    {"disable-admission-plugins", "disable-admission-plugins", "default admission plugins to disable", true},
-    {"anonymous-auth", "anonymous-auth", "treat requests without credentials as system:anonymous", false},
-    {"token-auth-file", "token-auth-file", "file of static bearer tokens and their users", false},
-    {"enable-bootstrap-token-auth", "enable-bootstrap-token-auth", "accept bootstrap tokens", false},
-    {"authentication-config", "authentication-config", "file with an AuthenticationConfiguration", false},
-    {"authentication-token-webhook-config-file", "authentication-token-webhook-config-file",
-     "kubeconfig of the token authentication webhook", false},
-    {"authentication-token-webhook-version", "authentication-token-webhook-version",
-     "version of TokenReview: v1 or v1beta1", false},
-    {"oidc-issuer-url", "oidc-issuer-url", "URL of the OpenID Connect issuer", false},
-    {"oidc-client-id", "oidc-client-id", "client ID that OIDC tokens must be issued for", false},
-    {"oidc-ca-file", "oidc-ca-file", "CA of the OIDC issuer's server", false},
-    {"oidc-username-claim", "oidc-username-claim", "OIDC claim that holds the user name", false},
-    {"oidc-username-prefix", "oidc-username-prefix", "prefix for OIDC user names", false},
-    {"oidc-groups-claim", "oidc-groups-claim", "OIDC claim that holds the user's groups", false},
-    {"oidc-groups-prefix", "oidc-groups-prefix", "prefix for OIDC group names", false},
-    {"requestheader-client-ca-file", "requestheader-client-ca-file", "CA that signs the certificates of front proxies",
-     false},
-    {"requestheader-allowed-names", "requestheader-allowed-names",
-     "common names allowed in the certificates of front proxies", true},
-    {"requestheader-username-headers", "requestheader-username-headers", "request headers that hold the user name",
-     true},
-    {"requestheader-uid-headers", "requestheader-uid-headers", "request headers that hold the user's UID", true},
-    {"requestheader-group-headers", "requestheader-group-headers", "request headers that hold the user's groups", true},
-    {"requestheader-extra-headers-prefix", "requestheader-extra-headers-prefix",
-     "prefixes of request headers that hold extra user information", true},
-    {"proxy-client-cert-file", "proxy-client-cert-file", "client certificate for requests to aggregated API servers",
-     false},
-    {"proxy-client-key-file", "proxy-client-key-file", "private key of --proxy-client-cert-file", false},
-    {"audit-policy-file", "audit-policy-file", "file with the audit Policy", false},
-    {"audit-log-path", "audit-log-path", "file to write the audit log to", false},
-    {"encryption-provider-config", "encryption-provider-config", "file that configures encryption at rest", false},
-    {"event-ttl", "event-ttl", "how long Events are kept", false},
-    {"max-requests-inflight", "max-requests-inflight", "maximum number of concurrent reads", false},
-    {"max-mutating-requests-inflight", "max-mutating-requests-inflight", "maximum number of concurrent writes", false},
-    {"enable-priority-and-fairness", "enable-priority-and-fairness", "enable API Priority and Fairness", false},
+    {"etcd-servers", NULL, "URL of the store, which must be the etcd program of this directory"},
+    {"bind-address", NULL, "IP address to listen on"},
+    {"secure-port", NULL, "port to listen on"},
+    {"advertise-address", NULL, "IP address at which clients reach the server; default: --bind-address"},
+    {"cert-dir", NULL, "directory with apiserver.crt and apiserver.key"},
+    {"tls-cert-file", NULL, "serving certificate; default: the one in --cert-dir"},
+    {"tls-private-key-file", NULL, "private key of --tls-cert-file"},
+    {"service-account-signing-key-file", "service-account-key-file", "key that signs ServiceAccount tokens"},
+    {"service-account-key-file", NULL, "ignored: tokens are verified with the public half of the signing key"},
+    {"allow-privileged", NULL, "ignored: privileged containers are always allowed"},
     {0},
 };
 
 static const struct flag_mapping etcd_flags[] = {
-    {"data-dir", NULL, "data directory; created if missing", false},
-    {"listen-client-urls", NULL, "http://HOST:PORT that serves /health; pass it to --etcd-servers", false},
-    {"advertise-client-urls", NULL, "ignored: --listen-client-urls is used", false},
-    {"listen-peer-urls", NULL, "ignored: the store has one member", false},
-    {"initial-advertise-peer-urls", NULL, "ignored: the store has one member", false},
-    {"name", "name", "name of the member", false},
-    {"quota-backend-bytes", "quota-bytes", "size of the state in bytes above which only deletions are accepted", false},
-    {"unsafe-no-fsync", "unsafe-no-fsync", "do not sync writes to disk", false},
+    {"data-dir", NULL, "data directory; created if missing"},
+    {"listen-client-urls", NULL, "http://HOST:PORT that serves /health; pass it to --etcd-servers"},
+    {"advertise-client-urls", NULL, "ignored: --listen-client-urls is used"},
+    {"listen-peer-urls", NULL, "ignored: the store has one member"},
+    {"initial-advertise-peer-urls", NULL, "ignored: the store has one member"},
+    {"name", "name", "name of the member"},
+    {"quota-backend-bytes", "quota-bytes", "size of the state in bytes above which only deletions are accepted"},
+    {"unsafe-no-fsync", "unsafe-no-fsync", "do not sync writes to disk"},
     {0},
 };
 
@@ -153,43 +112,62 @@ static void help(const char *program, const struct flag_mapping *rows)
 {
     (void)printf("%s: %s with the flags of %s, for test suites (KUBEBUILDER_ASSETS)\n\n", program,
                  rows == api_flags ? "keelson's apiserver" : "keelson's store", program);
-    for (; rows->name != NULL; rows++)
-        (void)printf("  --%-42s %s\n", rows->name, rows->help);
+    for (const struct flag_mapping *row = rows; row->name != NULL; row++)
+        (void)printf("  --%-42s %s\n", row->name, row->help);
+    if (rows == api_flags)
+        (void)printf("\nThe flags that the manual's reference lists as supported work too, except: %s.", withheld);
     (void)printf("\nOther flags are accepted and ignored, with a warning on standard error.\n");
 }
 
 static void word(struct process_plan *p, const char *name, const char *value)
 {
-    if (p->argc < KEELSON_ARGS_MAX - 1) /* the tables have fewer rows than that */
-        p->argv[p->argc++] = mem_printf("--%s=%s", name, value);
+    ASSERT(p->argc < KEELSON_ARGS_MAX - 1); /* GIVEN_MAX is far below */
+    p->argv[p->argc++] = mem_printf("--%s=%s", name, value);
 }
 
-/* Translates the flags that have an equivalent, and warns about the unknown ones. */
+static const char *our_name(const char *program, const struct flag_mapping *row, const char *name)
+{
+    struct flag_row known;
+    if (row->name != NULL)
+        return row->ours;
+
+    const bool is_supported = flag_table_flag(program, slice_str(name), &known) && known.support == SUPPORT_FULL;
+    return is_supported && !list_has(withheld, slice_str(name)) ? name : NULL;
+}
+
+static void pass_one(const struct given_flags *f, const struct given *g, const char *ours, struct process_plan *p)
+{
+    struct buf value = {0};
+
+    for (const struct given *one = list_has(lists, slice_str(g->name)) ? f->all : g; one <= g; one++)
+        if (strcmp(one->name, g->name) == 0)
+            buf_printf(&value, "%s%s", value.size > 0 ? "," : "", one->value);
+
+    if (value.size > 0)
+        word(p, ours, value.data);
+    buf_release(&value);
+}
+
+/* Translates the flags that have an equivalent, and warns about the others. */
 static void pass_on(struct given_flags *f, const char *program, const struct flag_mapping *rows, struct process_plan *p)
 {
-    struct buf text = {0};
-    for (size_t i = 0; i < f->count; i++) {
+    struct buf ignored = {0};
+
+    for (const struct given *g = f->all; g < f->all + f->count; g++) {
         const struct flag_mapping *row = rows;
-        while (row->name != NULL && strcmp(row->name, f->all[i].name) != 0)
+        while (row->name != NULL && strcmp(row->name, g->name) != 0)
             row++;
-        if (row->name == NULL)
-            buf_printf(&text, " --%s=%s", f->all[i].name, f->all[i].value);
+
+        const char *ours = our_name(program, row, g->name);
+        if (ours != NULL)
+            pass_one(f, g, ours, p);
+        else if (row->name == NULL)
+            buf_printf(&ignored, " --%s=%s", g->name, g->value);
     }
-    if (text.size > 0)
-        (void)fprintf(stderr, "%s: ignoring unsupported flags:%s\n", program, text.data);
-    for (const struct flag_mapping *row = rows; row->name != NULL; row++) {
-        buf_reset(&text);
-        for (size_t i = 0; i < f->count; i++) {
-            if (strcmp(row->name, f->all[i].name) != 0)
-                continue;
-            if (!row->list)
-                buf_reset(&text);
-            buf_printf(&text, "%s%s", text.size > 0 ? "," : "", f->all[i].value);
-        }
-        if (text.size > 0 && row->ours != NULL)
-            word(p, row->ours, text.data);
-    }
-    buf_release(&text);
+
+    if (ignored.size > 0)
+        (void)fprintf(stderr, "%s: ignoring unsupported flags:%s\n", program, ignored.data);
+    buf_release(&ignored);
 }
 
 /* --- addresses --- */
