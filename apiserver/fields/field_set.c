@@ -52,8 +52,10 @@ static void print_sorted(const struct json *object, struct buf *out)
 static bool is_plain(struct slice text)
 {
     bool plain = true;
-    for (size_t i = 0; i < text.size; i++)
-        plain &= text.data[i] >= ' ' && text.data[i] < 0x7f && strchr("\"\\<>&", text.data[i]) == NULL;
+    for (size_t i = 0; plain && i < text.size; i++) {
+        const char c = text.data[i];
+        plain = c > '>' ? c < 0x7f && c != '\\' : c >= ' ' && c != '"' && c != '&' && c != '<' && c != '>';
+    }
     return plain;
 }
 
@@ -121,8 +123,21 @@ static int by_name(const void *a, const void *b)
     return slice_compare(((const struct field_key *)a)->name, ((const struct field_key *)b)->name);
 }
 
+/* The usual element, k:{"name":"value"}, without a buffer. */
+static struct slice plain_key(struct arena *a, struct slice name, struct slice value)
+{
+    char *text = arena_alloc(a, sizeof "k:{\"\":\"\"}" + name.size + value.size);
+    char *end = mempcpy(stpcpy(text, "k:{\""), name.data, name.size);
+    end = mempcpy(stpcpy(end, "\":\""), value.data, value.size);
+    return slice_of(text, (size_t)(stpcpy(end, "\"}") - text));
+}
+
 struct slice field_element_keys(struct arena *a, struct field_key *keys, size_t n)
 {
+    const struct slice only = json_string(n == 1 ? keys[0].value : NULL);
+    if (only.data != NULL && is_plain(only) && is_plain(keys[0].name))
+        return plain_key(a, keys[0].name, only);
+
     struct buf text = {0};
     if (n > 1)
         qsort(keys, n, sizeof *keys, by_name);
@@ -443,6 +458,25 @@ int field_set_parse(struct arena *a, const struct json *v, const struct field_se
     bool self;
     return parse_level(a, v, ret, &self, reterr);
 }
+
+static bool level_is_written(const struct field_set *s, bool has_self, const struct json *fields)
+{
+    const size_t count = s == NULL ? 0 : s->count;
+    if (json_type(fields) != JSON_OBJECT || json_size(fields) != count + has_self)
+        return false;
+
+    struct json_iterator i = json_iterate(fields);
+    if (has_self && !(json_next(&i) && slice_is(i.key, ".")))
+        return false;
+    for (size_t k = 0; k < count && json_next(&i); k++) {
+        const struct field_node *n = &s->nodes[k];
+        if (!slice_equal(i.key, n->element) || !level_is_written(n->children, n->member && n->children != NULL, i.value))
+            return false;
+    }
+    return true;
+}
+
+bool field_set_is_written(const struct field_set *s, const struct json *fields) { return level_is_written(s, false, fields); }
 
 static bool node_touches(const struct json *inner, const struct field_node *n)
 {

@@ -71,6 +71,7 @@ const struct field_set *field_set_path(struct arena *a, const char *path);
 /* FieldsV1. ERR_BAD_REQUEST on what is none; kinds of elements from the future are dropped. */
 int field_set_parse(struct arena *a, const struct json *v, const struct field_set **ret, struct err *reterr);
 struct json *field_set_json(struct json_doc *d, const struct field_set *s);
+bool field_set_is_written(const struct field_set *s, const struct json *fields); /* exactly as by field_set_json */
 
 /* Every member in order, as people read it: `.spec.ports[port=80,protocol="TCP"].name`. */
 void field_set_each(const struct field_set *s, void (*each)(void *arg, struct slice path), void *arg);

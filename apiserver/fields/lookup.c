@@ -15,9 +15,27 @@ void members_fill(struct json_doc *d, struct json *to, const struct json *from)
             json_add_slice(d, to, i.key, json_copy(d, i.value));
 }
 
+static struct json *aliased_members(struct json_doc *d, const struct json *object)
+{
+    struct json *copy = json_new_object(d);
+    for (struct json_iterator i = json_iterate(object); json_next(&i);)
+        json_add_slice(d, copy, i.key, json_alias(d, i.value));
+    return copy;
+}
+
+struct json *object_shallow_copy(struct json_doc *d, const struct json *object)
+{
+    struct json *copy = aliased_members(d, object);
+    if (json_type(json_get(object, "metadata")) == JSON_OBJECT)
+        json_set(d, copy, "metadata", aliased_members(d, json_get(object, "metadata")));
+    return copy;
+}
+
 void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name)
 {
     const struct json *value = json_get(from, name);
+    if (json_same(value, json_get(to, name)))
+        return;
     if (value != NULL)
         json_set(d, to, name, json_share(d, value));
     else

@@ -14,6 +14,8 @@
 /* Copies the members of `from` that `to` lacks. */
 void members_fill(struct json_doc *d, struct json *to, const struct json *from);
 
+/* A copy in which only the members of the root and of its metadata may be set or removed. The rest is shared. */
+struct json *object_shallow_copy(struct json_doc *d, const struct json *object);
 /* Sets `to`'s member to `from`'s, or removes it if `from` has none. The strings are shared. */
 void member_keep(struct json_doc *d, struct json *to, const struct json *from, const char *name);
 /* Appends to the list `name`, which is made if `to` has none. */

@@ -105,19 +105,42 @@ static bool item_element(struct arena *a, struct spot list, const struct json *i
 
 #define COMPLAINTS_BYTES_MAX (64 * 1024) /* each repeats its path, which may be long */
 
+/* One step from the root. The path is printed only for a complaint. */
+struct step {
+    const struct step *outer;
+    struct slice name, element; /* of a member, or of an item; `index` counts if both are NULL */
+    size_t index;
+};
+
 struct complaints {
-    struct buf path, *out;
+    const struct step *at;
+    struct buf *out;
     struct arena arena;
 };
 
-static void complain(struct complaints *c, const struct buf *what)
+static void print_path(const struct step *s, struct buf *out)
+{
+    if (s == NULL)
+        return;
+
+    print_path(s->outer, out);
+    if (s->name.data != NULL)
+        buf_printf(out, ".%.*s", SLICE_ARGS(s->name));
+    else if (s->element.data != NULL)
+        field_element_text(s->element, out);
+    else
+        buf_printf(out, "[%zu]", s->index);
+}
+
+static void complain(struct complaints *c, struct slice what)
 {
     if (c->out->size > COMPLAINTS_BYTES_MAX)
         return;
     if (c->out->size > 0)
         buf_append_char(c->out, '\n');
-    buf_printf(c->out, "%s%s", c->path.data, c->path.size == 0 ? "" : ": ");
-    buf_append_slice(c->out, buf_slice(what));
+    print_path(c->at, c->out);
+    buf_append_str(c->out, c->at == NULL ? "" : ": ");
+    buf_append_slice(c->out, what);
 }
 
 static const char *go_name(const struct json *v)
@@ -146,23 +169,29 @@ static void complain_type(struct complaints *c, const char *wanted, const struct
         go_text(v, &text);
     }
     buf_append_str(&text, number ? "" : "}");
-    complain(c, &text);
+    complain(c, buf_slice(&text));
     buf_release(&text);
 }
 
 static void complain_value(struct complaints *c, struct spot s, const struct json *v);
 static void complain_members(struct complaints *c, struct spot s, const struct json *v);
 
+/* A spot without a field is a member that the table does not know. */
+static void complain_below(struct complaints *c, struct step step, struct spot s, const struct json *v)
+{
+    step.outer = c->at;
+    c->at = &step;
+    if (s.field == NULL)
+        complain(c, SLICE("field not declared in schema"));
+    else
+        complain_value(c, s, v);
+    c->at = step.outer;
+}
+
 static void complain_elements(struct complaints *c, struct spot list, const struct json *v)
 {
-    const size_t mark = c->path.size;
-    struct json_iterator i = json_iterate(v);
-    while (json_next(&i)) {
-        buf_printf(&c->path, "[%zu]", i.position - 1);
-        complain_value(c, spot_element(list), i.value);
-        c->path.size = mark;
-        c->path.data[mark] = '\0';
-    }
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        complain_below(c, (struct step){.index = i.position - 1}, spot_element(list), i.value);
 }
 
 /* An atomic value has one owner, but its contents must still fit the schema: decoding would drop what does not. */
@@ -204,15 +233,6 @@ static void complain_leaf(struct complaints *c, struct spot s, const struct json
     }
 }
 
-static void complain_below(struct complaints *c, struct slice element, struct spot s, const struct json *v)
-{
-    size_t mark = c->path.size;
-    field_element_text(element, &c->path);
-    complain_value(c, s, v);
-    c->path.size = mark;
-    c->path.data[mark] = '\0';
-}
-
 static void complain_items(struct complaints *c, struct spot list, const struct json *v)
 {
     struct map seen = {0};
@@ -226,13 +246,13 @@ static void complain_items(struct complaints *c, struct spot list, const struct 
                        "doesn't have "
                        "default value)",
                        i.position - 1, SLICE_ARGS(missing));
-            complain(c, &text);
+            complain(c, buf_slice(&text));
         } else if (map_put(&seen, element, c) != NULL) {
             buf_append_str(&text, "duplicate entries for key ");
             field_element_text(element, &text);
-            complain(c, &text);
+            complain(c, buf_slice(&text));
         } else {
-            complain_below(c, element, spot_element(list), i.value);
+            complain_below(c, (struct step){.element = element}, spot_element(list), i.value);
         }
         buf_release(&text);
     }
@@ -244,19 +264,8 @@ static void complain_members(struct complaints *c, struct spot s, const struct j
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
         struct spot member;
-        struct slice element = field_element_name(&c->arena, i.key);
-        if (spot_member(s, i.key, &member)) {
-            complain_below(c, element, member, i.value);
-            continue;
-        }
-        size_t mark = c->path.size;
-        field_element_text(element, &c->path);
-        struct buf text = {0};
-        buf_append_str(&text, "field not declared in schema");
-        complain(c, &text);
-        buf_release(&text);
-        c->path.size = mark;
-        c->path.data[mark] = '\0';
+        (void)spot_member(s, i.key, &member);
+        complain_below(c, (struct step){.name = i.key}, member, i.value);
     }
 }
 
@@ -281,9 +290,7 @@ static void complain_value(struct complaints *c, struct spot s, const struct jso
 void typed_complaints(const struct type *t, const struct json *v, struct buf *out)
 {
     struct complaints c = {.out = out};
-    buf_append(&c.path, "", 0);
     complain_value(&c, spot_root(t), v);
-    buf_release(&c.path);
     arena_clear(&c.arena);
 }
 
@@ -392,7 +399,7 @@ static void compare_members(struct comparer *x, struct comparison *c, struct spo
     struct spot inner;
     while (json_next(&i)) {
         const struct json *other = json_get_slice(after, i.key);
-        if (!skipped(x, s, i.key) && spot_member(s, i.key, &inner))
+        if (!skipped(x, s, i.key) && !json_same(i.value, other) && spot_member(s, i.key, &inner))
             compare_one(x, c, field_element_name(x->arena, i.key), inner, i.value,
                         other == NULL ? absent(x, inner, after) : other);
     }
@@ -592,7 +599,7 @@ struct weaver {
     struct json *made;
 };
 
-static struct item *items_of(struct weaver *w, const struct json *side)
+static struct item *items_of(struct weaver *w, const struct json *side, struct map *index)
 {
     struct item *items = mem_alloc((json_size(side) + 1) * sizeof *items);
     struct json_iterator i = json_iterate(side);
@@ -601,6 +608,7 @@ static struct item *items_of(struct weaver *w, const struct json *side)
         struct item *item = &items[i.position - 1];
         item->value = i.value;
         (void)item_element(&w->arena, w->list, i.value, &item->element, &missing); /* what keys it has */
+        (void)map_put(index, item->element, i.value); /* the last of a key counts */
     }
     return items;
 }
@@ -627,7 +635,7 @@ static void weave(struct weaver *w, const struct item *live, size_t n)
     size_t shared = next_shared(w);
     for (size_t i = 0; i < n; i++) {
         if (map_get(&w->of_config, live[i].element) == NULL)
-            json_append(w->made, json_copy(w->d, live[i].value));
+            json_append(w->made, json_alias(w->d, live[i].value));
         if (shared == w->config_count || !slice_equal(w->config[shared].element, live[i].element))
             continue;
         for (; w->next <= shared; w->next++)
@@ -641,10 +649,8 @@ static void weave(struct weaver *w, const struct item *live, size_t n)
 static struct json *merge_items(struct json_doc *d, struct spot s, const struct json *live, const struct json *config)
 {
     struct weaver w = {.d = d, .list = s, .made = json_new_array(d), .config_count = json_size(config)};
-    struct item *items = items_of(&w, live);
-    w.config = items_of(&w, config);
-    index_items(&w.arena, s, live, &w.of_live);
-    index_items(&w.arena, s, config, &w.of_config);
+    struct item *items = items_of(&w, live, &w.of_live);
+    w.config = items_of(&w, config, &w.of_config);
     weave(&w, items, json_size(live));
     mem_free(items);
     mem_free(w.config);
@@ -659,9 +665,9 @@ static struct json *merge(struct json_doc *d, struct spot s, const struct json *
 {
     enum spot_kind kind = spot_kind(s);
     if (config == NULL || live == NULL || is_whole(s, live) || is_whole(s, config) || (is_empty(live) && is_empty(config)))
-        return json_copy(d, config == NULL ? live : config);
-    if (json_type(config) == JSON_NULL)
-        return json_copy(d, live); /* nothing of it is said */
+        return json_alias(d, config == NULL ? live : config);
+    if (json_type(config) == JSON_NULL || json_same(live, config))
+        return json_alias(d, live);
     if (kind == SPOT_MAP)
         return merge_map(d, s, live, config);
     return kind == SPOT_OBJECT ? merge_members(d, s, live, config) : merge_items(d, s, live, config);

@@ -30,7 +30,7 @@ void typed_differences(const struct type *t, const struct json *before, const st
                        typed_difference_fn *tell, void *arg);
 
 /* `config` over `live`: keyed lists and sets are united, in the order of `config`, with the others' items at their
- * places. */
+ * places. The result shares values with both, so it must not be changed. */
 struct json *typed_merge(struct json_doc *d, const struct type *t, const struct json *live, const struct json *config);
 
 /* `v` without the members of `s` and what is below them. What becomes empty by that is null. */

@@ -4,6 +4,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/managed/apply.h"
@@ -378,7 +379,7 @@ int patch_tree(struct json_doc *d, enum patch_type type, const struct type *t, c
 int verb_patch(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                enum patch_type type, const struct json *patch, struct verb_result *ret, struct failure *f)
 {
-    struct json *target = json_share(d, old), *patched = NULL, *o = NULL;
+    struct json *target = object_shallow_copy(d, old), *patched = NULL, *o = NULL;
     struct err why;
     char revision[24];
     if (verb_stored_kind(v) != v->kind && convert_from_stored(v->kind, d, old, &target, &why) != 0)

@@ -39,6 +39,20 @@ static int fail_repeated_keys(struct api_request *r)
     return code;
 }
 
+/* Most clients send JSON, for which the YAML parser takes twenty times as long. */
+static int parse_yaml(struct json_doc *d, struct slice body, struct json **ret, struct err *reterr)
+{
+    if (yaml_reads_as_json(body) && json_parse(d, body, ret, NULL) == 0)
+        return 0;
+
+    struct buf text = {0};
+    int code = yaml_to_json(body, &text, reterr);
+    if (code == 0)
+        code = json_parse(d, buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return code;
+}
+
 /* The configuration that is applied: YAML, and so JSON, of exactly the kind that the endpoint takes. */
 static int parse_apply(struct api_request *r)
 {
@@ -54,10 +68,7 @@ static int parse_apply(struct api_request *r)
     }
     r->write->force = query_bool(request_http(r)->query, "force");
     buf_reset(&text);
-    int code = yaml_to_json(request_http(r)->body, &text, &why);
-    if (code == 0)
-        code = json_parse(r->doc, buf_slice(&text), &tree, &why);
-    buf_reset(&text);
+    int code = parse_yaml(r->doc, request_http(r)->body, &tree, &why);
     if (code != 0)
         code = failure_set(&r->failure, ERR_BAD_REQUEST, "error decoding YAML: %s", why.message);
     else if (json_type(tree) != JSON_OBJECT)

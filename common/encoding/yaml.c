@@ -453,3 +453,51 @@ void yaml_repeated_keys(struct slice text, struct buf *out)
     yaml_event_delete(&w.event);
     yaml_parser_delete(&w.parser);
 }
+
+/* --- JSON, which YAML nearly includes --- */
+
+#define INTEGER_DIGITS_MAX 18
+#define SIMPLE_KEY_BYTES_MAX 1000 /* libyaml looks 1024 characters ahead for a key's colon */
+
+/* Returns the position after the closing quote, or 0. YAML folds or refuses some characters, and refuses surrogates. */
+static size_t plain_string_end(struct slice text, size_t begin)
+{
+    for (size_t at = begin + 1; at + 1 < text.size; at++) {
+        const unsigned char c = (unsigned char)text.data[at];
+        if (c == '"')
+            return text.data[at + 1] == ':' && at - begin > SIMPLE_KEY_BYTES_MAX ? 0 : at + 1;
+        if (c >= 0x7f || (c == '\\' && text.data[++at] == 'u' && !slice_has_prefix(slice_from(text, at), SLICE("u00"))))
+            return 0;
+    }
+    return 0;
+}
+
+/* The same for a number. YAML writes fractions, exponents, -0 and long integers in another way. */
+static size_t plain_integer_end(struct slice text, size_t begin)
+{
+    size_t at = begin;
+    while (at < text.size && text.data[at] >= '0' && text.data[at] <= '9')
+        at++;
+
+    const bool is_negative_zero = text.data[begin - 1] == '-' && text.data[begin] == '0';
+    const bool continues = at < text.size && strchr(".eE", text.data[at]) != NULL;
+    return is_negative_zero || continues || at - begin > INTEGER_DIGITS_MAX ? 0 : at;
+}
+
+bool yaml_reads_as_json(struct slice text)
+{
+    size_t at = slice_has_prefix(text, SLICE("{")) ? 1 : 0;
+
+    while (at != 0 && at < text.size) {
+        const char c = text.data[at];
+        if (c == '"')
+            at = plain_string_end(text, at);
+        else if (c >= '0' && c <= '9')
+            at = plain_integer_end(text, at);
+        else if (c == '\t' || (c == ':' && text.data[at - 1] != '"'))
+            at = 0;
+        else
+            at++;
+    }
+    return at != 0;
+}

@@ -15,6 +15,8 @@
 /* Appends the JSON of the first document to `out`; an empty text is "null". ERR_BAD_REQUEST with the parser's complaint,
  * "yaml: line 2: mapping values are not allowed in this context"; ERR_TOO_LARGE beyond the bounds. */
 int yaml_to_json(struct slice text, struct buf *out, struct err *reterr);
+/* True: if the text is valid JSON, yaml_to_json gives the same values. False says nothing. */
+bool yaml_reads_as_json(struct slice text);
 /* Appends a JSON array of all documents. The limit on the work applies to each of them. */
 int yaml_documents_to_json(struct slice text, struct buf *out, struct err *reterr);
 /* As yaml_to_json for a configuration file, whose reader knows the types: every scalar but null stays the string that it is,

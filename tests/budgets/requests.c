@@ -107,6 +107,7 @@ static int64_t send_one(struct fixture *f, const struct request *r, struct prepa
 
 static void measure(void **state)
 {
+    direct_run_ms(&((struct fixture *)*state)->d, 10000); /* a new server prepares its OpenAPI documents */
     for (const struct request *r = requests; r < requests + ARRAY_LEN(requests); r++) {
         struct prepared prepared[OBJECTS];
         int64_t bytes = 0;

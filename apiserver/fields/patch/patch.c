@@ -22,7 +22,7 @@ struct json *patch_merge(struct json_doc *d, const struct json *target, const st
     while (json_next(&i)) {
         const struct json *change = json_get_slice(patch, i.key);
         if (json_type(change) != JSON_NULL)
-            json_add_slice(d, out, i.key, change == NULL ? json_copy(d, i.value) : patch_merge(d, i.value, change));
+            json_add_slice(d, out, i.key, change == NULL ? json_alias(d, i.value) : patch_merge(d, i.value, change));
     }
     i = json_iterate(patch);
     while (json_next(&i))
@@ -283,7 +283,7 @@ static int merge_member(struct merger *m, struct merging *x, struct slice key, c
     if (json_type(change) == JSON_NULL || (x->kept != NULL && json_get_slice(x->kept, key) == NULL))
         return 0;
     if (change == NULL)
-        made = json_copy(m->d, target);
+        made = x->directed ? json_copy(m->d, target) : json_alias(m->d, target);
     else
         code = merge_field(m, x->type, key, target, change, &made);
     if (code == 0)

@@ -7,7 +7,7 @@
 #include "common/err.h"
 #include "common/encoding/json.h"
 
-/* RFC 7386. The result is a fresh tree in `d`. */
+/* RFC 7386. The result shares the members that the patch leaves alone with `target`, as that of patch_strategic does. */
 struct json *patch_merge(struct json_doc *d, const struct json *target, const struct json *patch);
 
 /* Strategic merge by the strategies of `t`, with $patch, $setElementOrder, $deleteFromPrimitiveList and $retainKeys.

@@ -150,7 +150,7 @@ static const struct json *merge(const struct review *q, struct cel_run *r, const
     const struct json *config = json_of(r, v, q->d, why);
     if (config == NULL || !literal_fits(r, v, why) || !config_fits(t, config, why))
         return NULL;
-    return typed_merge(q->d, t, q->object, config);
+    return json_copy(q->d, typed_merge(q->d, t, q->object, config));
 }
 
 /* --- JSONPatch --- */

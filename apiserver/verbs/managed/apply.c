@@ -2,6 +2,7 @@
 
 #include "apiserver/verbs/managed/apply.h"
 #include "apiserver/fields/convert.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 
@@ -99,7 +100,7 @@ static const struct field_set *owned_in(struct applying *x, const struct kind *v
     size_t count = 0;
     for (size_t i = 0; i < x->managed.count; i++)
         if (version->versions == NULL || slice_equal(x->managed.list[i].api_version, name))
-            sets[count++] = x->managed.list[i].fields;
+            sets[count++] = managed_fields(&x->managed, &x->managed.list[i]);
     const struct field_set *owned = field_set_union_all(a, sets, count);
     mem_free(sets);
     return owned == NULL ? NULL : typed_named(a, version->type, owned);
@@ -253,7 +254,7 @@ static int take_over(struct applying *x, const struct json *object, struct failu
         struct managed_entry *e = &x->managed.list[i];
         if (i == x->own)
             continue;
-        const struct field_set *both = field_set_intersection(a, e->fields, losses.of_entry[i].changed);
+        const struct field_set *both = managed_owned(&x->managed, e, losses.of_entry[i].changed);
         const struct field_set *real = field_set_difference(a, both, allowed);
         if (real != NULL && !x->o->force)
             conflicts[n++] = (struct conflict){e, managed_told(&x->managed, e, real)};
@@ -262,9 +263,10 @@ static int take_over(struct applying *x, const struct json *object, struct failu
     mem_free(conflicts);
     for (size_t i = 0; i < x->managed.count && code == 0; i++) {
         struct managed_entry *e = &x->managed.list[i];
-        if (i != x->own)
-            e->fields = field_set_difference(a, field_set_difference(a, e->fields, losses.of_entry[i].changed),
-                                             losses.of_entry[i].removed);
+        if (i == x->own)
+            continue;
+        managed_subtract(&x->managed, e, losses.of_entry[i].changed);
+        managed_subtract(&x->managed, e, losses.of_entry[i].removed);
     }
     return code;
 }
@@ -273,11 +275,11 @@ static int take_over(struct applying *x, const struct json *object, struct failu
 static void follow_annotation(struct applying *x, struct json *object)
 {
     struct json *annotations = json_at(object, "metadata.annotations");
-    struct json *config = json_copy(x->d, x->config);
     struct buf text = {0};
     if (!slice_is(slice_str(x->o->writer.manager), "kubectl") ||
         json_string(json_get(annotations, LAST_APPLIED)).size == 0)
         return;
+    struct json *config = json_copy(x->d, x->config);
     (void)json_remove(json_at(config, "metadata.annotations"), LAST_APPLIED); /* absent is as good */
     field_value_print(config, &text);
     buf_append_char(&text, '\n');
@@ -291,7 +293,7 @@ static bool changes_nothing(struct applying *x, struct json *object)
     struct json *metadata = json_get(object, "metadata"), *version = json_get(metadata, "resourceVersion");
     if (version == NULL || json_at(x->live, "metadata.resourceVersion") != NULL)
         return json_equal(object, x->live);
-    struct json *bare = json_share(x->d, object);
+    struct json *bare = object_shallow_copy(x->d, object);
     (void)json_remove(json_get(bare, "metadata"), "resourceVersion"); /* it is there */
     return json_equal(bare, x->live);
 }
@@ -310,21 +312,50 @@ static const struct json *with_emptied_metadata(struct applying *x, const struct
     return copy != NULL ? copy : decoded;
 }
 
-static int merge(struct applying *x, const struct managed_entry *previous, struct json **ret, struct failure *f)
+/* Pruning converts the object to the version of each manager, and a conversion may lose fields. */
+static bool needs_conversion(const struct applying *x, const struct managed_entry *previous)
+{
+    const struct managed_writer *w = &x->o->writer;
+    bool differs = managed_version(w, previous) != w->stored;
+    for (size_t i = 0; i < x->managed.count; i++)
+        differs |= managed_version(w, &x->managed.list[i]) != w->stored;
+    return differs;
+}
+
+/* Gives the applier the fields of its configuration, and prunes those that it has given up. */
+static int replace_own_fields(struct applying *x, struct managed_entry *previous, struct versioned *merged, struct err *reterr)
+{
+    struct managed *m = &x->managed;
+    struct managed_entry *own = &m->list[x->own];
+    const struct field_set *all = typed_fields(&m->arena, x->type, x->config);
+    const struct field_set *counted = managed_countable(m, &x->o->writer, all);
+
+    /* Most applies name the same fields as the last one. The entry then stays as it is written. */
+    if (slice_equal(own->api_version, previous->api_version) && field_set_is_written(managed_told(m, own, counted), own->unread))
+        return 0;
+
+    /* Also what is not tracked, such as the name: what holds it must not go with what the applier gave up beside it. */
+    own->unread = NULL;
+    own->fields = all;
+    const struct field_set *before = managed_fields(m, previous);
+    const bool prunes = before != NULL && (field_set_difference(&m->arena, before, all) != NULL || needs_conversion(x, previous));
+    const int code = prunes ? prune(x, merged, previous, reterr) : 0;
+    own->fields = counted;
+    return code;
+}
+
+static int merge(struct applying *x, struct managed_entry *previous, struct json **ret, struct failure *f)
 {
     const struct managed_writer *w = &x->o->writer;
     struct managed_entry *own = &x->managed.list[x->own];
     struct err why;
-    struct json *live = json_share(x->d, x->live), *object = NULL;
+    struct json *live = object_shallow_copy(x->d, x->live), *object = NULL;
     (void)json_remove(json_get(live, "metadata"), "managedFields"); /* absent is as good */
     x->live = live;
     struct versioned merged = {w->stored, typed_merge(x->d, x->type, live, x->config)};
-    /* Also what is not tracked, such as the name: what holds it must not go with what the applier gave up beside it. */
-    own->fields = typed_fields(&x->managed.arena, x->type, x->config);
-    if (previous->fields != NULL && prune(x, &merged, previous, &why) != 0)
+    if (replace_own_fields(x, previous, &merged, &why) != 0)
         return failure_set(f, ERR_UNEXPLAINED, "failed to prune fields: %s", why.message);
-    own->fields = managed_countable(&x->managed, w, own->fields);
-    if (schema_decode(x->d, x->type, merged.object, NULL, &object, &why) != 0)
+    if (schema_decode_next(x->d, x->type, live, merged.object, NULL, &object, &why) != 0)
         return failure_set(f, ERR_BAD_REQUEST, "%s", why.message);
     int code = take_over(x, with_emptied_metadata(x, object, merged.object), f);
     if (code != 0)
@@ -349,7 +380,7 @@ static int apply(struct applying *x, struct json **ret, struct failure *f)
     int code = check_config(x, f);
     if (code != 0)
         return code;
-    if (managed_read(&x->managed, json_at(x->live, "metadata.managedFields"), &why) != 0)
+    if (managed_read_stored(&x->managed, json_at(x->live, "metadata.managedFields"), &why) != 0)
         return failure_set(f, ERR_UNEXPLAINED, "failed to decode managed fields: %s", why.message);
     if (x->live == NULL) {
         code = schema_decode(x->d, x->type, json_new_object(x->d), NULL, &empty, &why);
@@ -360,7 +391,7 @@ static int apply(struct applying *x, struct json **ret, struct failure *f)
     }
     managed_fit(&x->managed, w);
     const struct managed_entry *found = managed_applier(&x->managed, w);
-    const struct managed_entry previous = found != NULL ? *found : (struct managed_entry){.apply = true};
+    struct managed_entry previous = found != NULL ? *found : (struct managed_entry){.apply = true};
     x->own = managed_entry_of(&x->managed, w, true);
     return merge(x, &previous, ret, f);
 }

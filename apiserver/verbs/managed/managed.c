@@ -150,10 +150,20 @@ const struct field_set *managed_fields(struct managed *m, struct managed_entry *
     return e->fields;
 }
 
-/* Takes from an entry; one that owns nothing of it is not even read. */
-static void subtract(struct managed *m, struct managed_entry *e, const struct field_set *s)
+/* An entry that owns nothing of the set is not even read. */
+static bool may_own(struct managed *m, const struct managed_entry *e, const struct field_set *s)
 {
-    if (e->unread == NULL || field_set_touches(e->unread, s))
+    return e->unread == NULL || field_set_touches(e->unread, managed_told(m, e, s));
+}
+
+const struct field_set *managed_owned(struct managed *m, struct managed_entry *e, const struct field_set *s)
+{
+    return may_own(m, e, s) ? field_set_intersection(&m->arena, managed_fields(m, e), s) : NULL;
+}
+
+void managed_subtract(struct managed *m, struct managed_entry *e, const struct field_set *s)
+{
+    if (may_own(m, e, s))
         e->fields = field_set_difference(&m->arena, managed_fields(m, e), s);
 }
 
@@ -200,7 +210,7 @@ static struct json *entry_json(struct managed *m, struct json_doc *d, const stru
     if (e->time.size > 0)
         json_set_string(d, o, "time", e->time);
     json_set_str(d, o, "fieldsType", "FieldsV1");
-    json_set(d, o, "fieldsV1", e->unread != NULL ? json_share(d, e->unread)
+    json_set(d, o, "fieldsV1", e->unread != NULL ? json_alias(d, e->unread)
                                              : field_set_json(d, managed_told(m, e, e->fields)));
     if (e->subresource.size > 0)
         json_set_string(d, o, "subresource", e->subresource);
@@ -450,7 +460,7 @@ static void begin(struct managed *m, const struct managed_writer *w, const struc
     const struct json *stored = json_at(live, "metadata.managedFields");
     if (w->subresource == NULL && is_reset(given))
         return;
-    if (w->subresource == NULL && managed_read(m, given, NULL) == 0 && m->count > 0)
+    if (w->subresource == NULL && !json_same(given, stored) && managed_read(m, given, NULL) == 0 && m->count > 0)
         return;
     if (managed_read_stored(m, stored, NULL) != 0)
         ASSERT(m->count == 0);
@@ -463,8 +473,8 @@ static void take(struct managed *m, const struct managed_writer *w, const struct
     /* A conversion webhook that is down must not stop writes that need it only for this. */
     (void)managed_losses(m, w, live, object, &losses, NULL);
     for (size_t i = 0; i < m->count; i++) {
-        subtract(m, &m->list[i], losses.of_entry[i].changed);
-        subtract(m, &m->list[i], losses.of_entry[i].removed);
+        managed_subtract(m, &m->list[i], losses.of_entry[i].changed);
+        managed_subtract(m, &m->list[i], losses.of_entry[i].removed);
     }
     const struct field_set *set = managed_countable(m, w, losses.own.changed);
     if (set != NULL) {

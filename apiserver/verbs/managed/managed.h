@@ -50,6 +50,8 @@ int managed_read(struct managed *m, const struct json *list, struct err *reterr)
 int managed_read_stored(struct managed *m, const struct json *list, struct err *reterr);
 /* What an entry owns; a damaged set counts as none. */
 const struct field_set *managed_fields(struct managed *m, struct managed_entry *e);
+const struct field_set *managed_owned(struct managed *m, struct managed_entry *e, const struct field_set *s); /* its part of `s` */
+void managed_subtract(struct managed *m, struct managed_entry *e, const struct field_set *s);
 /* Fields of an entry by the names of the version that its owner speaks. */
 const struct field_set *managed_told(struct managed *m, const struct managed_entry *e, const struct field_set *s);
 /* Sorted, without entries that own nothing; NULL when none is left. */

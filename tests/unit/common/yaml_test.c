@@ -118,6 +118,49 @@ static void many_nodes_may_not_be_deep(void **state)
     }
 }
 
+/* Returns whether the shortcut applies. */
+static bool expect_same_as_json(struct slice text)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *direct = NULL, *converted = NULL;
+    struct buf out = {0};
+
+    const bool is_json = yaml_reads_as_json(text) && json_parse(d, text, &direct, NULL) == 0;
+    if (is_json && (yaml_to_json(text, &out, NULL) != 0 || json_parse(d, buf_slice(&out), &converted, NULL) != 0 || !json_same(direct, converted)))
+        fail_msg("%s is read as %s", text.data, out.data);
+
+    buf_release(&out);
+    json_doc_free(d);
+    return is_json;
+}
+
+static void the_shortcut_for_json_changes_no_value(void **state)
+{
+    static const char *const values[] = {
+        "0", "-0", "-7", "1.0", "1e3", "999999999999999999", "99999999999999999999", "null", "true", "[]", "{\"a\":[1,{}]}", "\"\"", "\"<<\"", "\"yes\"",
+        "\"1\"", "\"a: #b\"", "\" \\\\\\\"\\/\\b\\f\\n\\r\\t \"", "\"\\u003c\\u0000\\u0085\"", "\"\\ud83d\\ude00\"", "\"\xc2\x85\"", "\"\x7f\""};
+    static const char *const spaces[] = {"", " ", "\n", "\r\n", "\n\t"};
+    const size_t n = ARRAY_LEN(values), m = ARRAY_LEN(spaces);
+    struct buf text = {0};
+    unsigned taken = 0;
+    (void)state;
+
+    for (size_t i = 0; i < n * n * m * m; i++) {
+        const char *before = spaces[i / n / n % m], *after = spaces[i / n / n / m];
+        buf_reset(&text);
+        buf_printf(&text, "{%s%s%s:%s%s}%s", after, values[i % n], before, after, values[i / n % n], after);
+        taken += expect_same_as_json(buf_slice(&text));
+    }
+    assert_true(taken > 300);
+
+    for (int size = 990; size < 1030; size++) {
+        buf_reset(&text);
+        buf_printf(&text, "{\"%0*d\":1}", size, 0);
+        (void)expect_same_as_json(buf_slice(&text));
+    }
+    buf_release(&text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -125,6 +168,7 @@ int main(void)
         cmocka_unit_test(structure_and_aliases),
         cmocka_unit_test(complaints_name_the_line),
         cmocka_unit_test(laughter_is_bounded),
+        cmocka_unit_test(the_shortcut_for_json_changes_no_value),
         cmocka_unit_test(time_is_linear),
         cmocka_unit_test(many_nodes_may_not_be_deep),
     };
