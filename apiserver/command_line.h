@@ -28,6 +28,7 @@ struct command_line {
     bool fairness;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */
     int64_t processes, workers, worker_threshold;
+    bool processes_on_demand;
     int64_t history_versions;
     enum log_level level;
     struct auth_flags auth;

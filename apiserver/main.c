@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/apiserver.h"
+#include "apiserver/auth/servers.h"
 #include "apiserver/proxy/pod_routes.h"
 #include "apiserver/command_line.h"
 #include "apiserver/encryption/vault.h"
@@ -41,7 +42,8 @@ struct process {
     struct timer listen;
     struct err failure; /* code 0: none */
     struct health *health; /* may be NULL */
-    struct apiserver *api;
+    struct apiserver *api; /* NULL in a spare, and after its close */
+    struct apiserver_options api_options;
     struct store_client *store;
     struct tls *store_tls, *server_tls, *kubelet_tls;
     struct pod_routes pod_routes;
@@ -108,6 +110,10 @@ static void on_signal(void *arg)
     if (p->stopping && (!waits || !siblings_is_first(p->siblings.shared)))
         return;
     p->stopping = true;
+    if (p->api == NULL) {
+        close_if_last(p);
+        return;
+    }
     uv_siblings_stop(&p->siblings);
     loop_timer_stop(&uv_env_env(p->uv)->loop, &p->listen);
     apiserver_leave(p->api);
@@ -125,19 +131,37 @@ static void on_sibling_exit(void *arg)
     close_if_last(p);
 }
 
+/* A spare has read the configuration together with the first process, so that a later edit cannot make them differ. */
+static int open_api(struct process *p, struct err *why)
+{
+    p->api_options.client_ca = p->client_ca.data;
+    p->api_options.proxy_ca = p->proxy_ca.data;
+
+    const int code = apiserver_new(uv_env_env(p->uv), &p->api_options, &p->api, why);
+    if (code == 0 && !siblings_is_first(p->siblings.shared))
+        loop_timer_start(&uv_env_env(p->uv)->loop, &p->listen, 0);
+    return code;
+}
+
 static void on_sibling_wake(void *arg)
 {
     struct process *p = arg;
+    const bool is_needed = p->api == NULL && !p->stopping && !siblings_is_spare(p->siblings.shared);
+    if (is_needed && open_api(p, &p->failure) != 0) {
+        on_signal(p);
+        return;
+    }
     audit_collect(p->audit);
     if (p->api != NULL)
         apiserver_wake(p->api);
 }
 
-/* A further process gets no connections before it is ready, because /readyz could not tell of it. */
+/* A further process gets no connections before it is ready, because /readyz could not tell of it. A former spare
+ * must also catch up with the reloads that it has missed. */
 static void listen_when_ready(struct timer *t)
 {
     struct process *p = container_of(t, struct process, listen);
-    if (!apiserver_ready(p->api))
+    if (!apiserver_ready(p->api) || !auth_is_current(p->api))
         loop_timer_start(&uv_env_env(p->uv)->loop, t, READY_LOOK_MS);
     else if (http_server_new(p->uv, &p->http_options, &p->http, &p->failure) != 0)
         on_signal(p);
@@ -198,7 +222,8 @@ static void trust_anew(void *arg)
         const struct buf old[] = {p->client_ca, p->proxy_ca};
         p->client_ca = client_ca;
         p->proxy_ca = proxy_ca;
-        apiserver_trust(p->api, client_ca.data, proxy_ca.data);
+        if (p->api != NULL)
+            apiserver_trust(p->api, client_ca.data, proxy_ca.data);
         client_ca = old[0];
         proxy_ca = old[1];
     }
@@ -210,7 +235,7 @@ static void trust_anew(void *arg)
 static bool list_again(void *arg)
 {
     struct process *p = arg;
-    if (p->stopping || apiserver_loads_missed(p->api))
+    if (p->stopping || (p->api != NULL && apiserver_loads_missed(p->api)))
         return false;
     store_watches_stop(p->store);
     return true;
@@ -305,8 +330,6 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .archive_directory = slice_str(o->archive_directory).size > 0 ? o->archive_directory : NULL,
                                     .archive_key_file = o->archive_key_file,
                                     .service_networks = o->service_networks,
-                                    .client_ca = p->client_ca.data,
-                                    .proxy_ca = p->proxy_ca.data,
                                     .proxy_certificate_file = o->proxy_cert,
                                     .proxy_key_file = o->proxy_key,
                                     .repair_ms = o->service_repair_interval,
@@ -332,7 +355,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .audiences = o->audiences,
                                     .jwks_uri = o->jwks_uri,
                                     .issuer = o->service_account_issuer};
-    if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
+    p->api_options = api;
+    if (!siblings_is_spare(p->siblings.shared) && (code = open_api(p, why)) != 0)
         return code;
     p->http_options = (struct http_server_options){
         .address = o->listen, .shared = p->siblings.shared != NULL, .siblings = p->siblings.shared,
@@ -341,10 +365,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     tls_watch_on_change(&p->credentials, trust_anew, p);
     static const struct uv_siblings_callbacks sibling_callbacks = {on_sibling_exit, on_sibling_wake};
     uv_siblings_start(&p->siblings, p->uv, &sibling_callbacks, p);
-    if (!siblings_is_first(p->siblings.shared)) {
-        listen_when_ready(&p->listen);
+    if (!siblings_is_first(p->siblings.shared))
         return 0;
-    }
     if ((code = http_server_new(p->uv, &p->http_options, &p->http, why)) != 0 || o->listen_http == NULL || o->listen_http[0] == '\0')
         return code;
     const struct health_options health = {.address = o->listen_http, .ready = is_ready, .metrics = loop_metrics, .arg = p};
@@ -371,7 +393,7 @@ int main(int argc, char **argv)
     p.shutdown_delay = o.shutdown_delay;
     const struct cgroup_limits resources = uv_siblings_resources();
     if (code == 0)
-        code = uv_siblings_fork(&p.siblings, o.processes > 0 ? (size_t)o.processes : process_count_default(resources), &why);
+        code = uv_siblings_fork(&p.siblings, o.processes > 0 ? (size_t)o.processes : process_count_default(resources), o.processes == 0 || o.processes_on_demand, &why);
     if (o.workers == 0 && p.siblings.shared != NULL)
         o.workers = (int64_t)worker_count_default(resources, p.siblings.shared->count);
     o.audit.siblings = p.siblings.shared;

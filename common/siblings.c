@@ -26,6 +26,7 @@ struct process_memory {
 
 struct siblings_memory {
     _Atomic uint32_t exited; /* a bit for each process */
+    _Atomic size_t spares;
     _Atomic uint64_t requests;
     _Atomic uint64_t board_names[SIBLINGS_BOARDS_MAX]; /* hashes; 0: unused */
     struct process_memory processes[];
@@ -47,6 +48,14 @@ bool siblings_has_exited(const struct siblings *s, size_t process)
 {
     return (atomic_load(&s->memory->exited) >> process & 1U) != 0;
 }
+
+void siblings_set_serving(struct siblings *s, size_t count)
+{
+    ASSERT(s->own == 0 && count >= 1 && count <= s->count);
+    atomic_store(&s->memory->spares, s->count - count);
+}
+
+size_t siblings_serving(const struct siblings *s) { return s->count - atomic_load(&s->memory->spares); }
 
 /* --- boards --- */
 

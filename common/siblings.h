@@ -35,6 +35,11 @@ static inline bool siblings_is_first(const struct siblings *s) { return s == NUL
 void siblings_mark_exited(struct siblings *s, size_t process); /* its pages count no longer */
 bool siblings_has_exited(const struct siblings *s, size_t process);
 
+/* The last processes may be spares, which hold no caches and serve nothing. Only the first process sets their number. */
+void siblings_set_serving(struct siblings *s, size_t count);
+size_t siblings_serving(const struct siblings *s);
+static inline bool siblings_is_spare(const struct siblings *s) { return s != NULL && s->own >= siblings_serving(s); }
+
 /* Every process gets the same board for the same name. NULL if `s` is. */
 const struct board *siblings_board(struct siblings *s, const char *name);
 void *board_own(const struct board *b);

@@ -211,6 +211,12 @@ struct oidc *auth_issuer(const struct apiserver *a, size_t index)
     return a->auth_servers->authentication->issuers[index];
 }
 
+bool auth_is_current(const struct apiserver *a)
+{
+    const struct auth_servers *s = a->auth_servers;
+    return config_watch_is_current(&s->authentication_file) && config_watch_is_current(&s->authorization_file);
+}
+
 bool auth_open(const struct apiserver *a)
 {
     struct auth_servers *s = a->auth_servers;

@@ -13,6 +13,7 @@ struct oidc;
 void auth_make(struct apiserver *a, const struct auth_settings *s); /* `s` NULL: the defaults */
 void auth_close(struct apiserver *a);                               /* a->finish runs when no call is in flight */
 bool auth_open(const struct apiserver *a);
+bool auth_is_current(const struct apiserver *a); /* no change of either file is pending or was refused */
 void auth_free(struct apiserver *a);
 
 /* What is in use now, until the next event-loop iteration. There is a client for each of its issuers. */

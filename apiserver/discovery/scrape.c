@@ -35,6 +35,7 @@ struct scrapes {
     enum { SCRAPES_IDLE, SCRAPES_WAITING, SCRAPES_MERGING } state;
     struct list served, queued; /* struct scrape: by this round, and for the next */
     uint64_t request, deadline_ms;
+    size_t serving; /* processes when the round began */
     size_t merged, unresponsive, rereads;
     struct metrics_merge merge;
     struct timer next;
@@ -116,6 +117,7 @@ static void begin_round(struct scrapes *s)
 {
     TRANSITION(s->state, FROM(SCRAPES_IDLE), SCRAPES_WAITING);
     list_splice(&s->served, &s->queued);
+    s->serving = siblings_serving(s->api->siblings);
     s->request = siblings_request_reports(s->api->siblings);
     s->deadline_ms = clock_monotonic_ms(&s->api->env->clock) + SCRAPE_WAIT_MS;
     s->merged = s->unresponsive = s->rereads = 0;
@@ -147,7 +149,7 @@ static void look_for_reports(struct scrapes *s)
     const struct siblings *all = s->api->siblings;
     bool is_complete = true;
     scrape_report(s->api);
-    for (size_t i = 0; i < all->count; i++)
+    for (size_t i = 0; i < s->serving; i++)
         is_complete = is_complete && (siblings_has_reported(all, i, s->request) || siblings_has_exited(all, i));
     if (is_complete || clock_monotonic_ms(&s->api->env->clock) >= s->deadline_ms)
         s->state = SCRAPES_MERGING;
@@ -186,7 +188,7 @@ static void advance(struct timer *t)
         end_round(s, SLICE(""));
     else if (s->state == SCRAPES_WAITING)
         look_for_reports(s);
-    else if (s->merged < s->api->siblings->count)
+    else if (s->merged < s->serving)
         merge_next(s);
     else
         respond(s);

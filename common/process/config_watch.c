@@ -31,6 +31,7 @@ static void look(struct timer *t)
     if (code == CONFIG_WATCH_LATER)
         return;
     w->stamp = stamp;
+    w->has_failed = code != 0;
     count(w, code == 0 ? "success" : "failure");
     (void)snprintf(message, sizeof message, "%s the %s configuration%s", code == 0 ? "reloaded" : "cannot reload",
                    w->topic, code == 0 ? "" : "; the previous one stays in use"); /* fits */
@@ -45,6 +46,11 @@ void config_watch_start(struct config_watch *w, struct env *env)
     w->env = env;
     timer_init(&w->timer, look);
     loop_timer_start(&env->loop, &w->timer, CONFIG_WATCH_MS);
+}
+
+bool config_watch_is_current(const struct config_watch *w)
+{
+    return w->env == NULL || (!w->has_failed && file_stamp_same(w->stamp, file_stamp(w->file)));
 }
 
 void config_watch_stop(struct config_watch *w)

@@ -20,9 +20,11 @@ struct config_watch {
 
     struct env *env; /* private from here on */
     struct timer timer;
+    bool has_failed; /* the last reload */
 };
 
 void config_watch_start(struct config_watch *w, struct env *env);
+bool config_watch_is_current(const struct config_watch *w); /* the settings in use are those of the file */
 void config_watch_stop(struct config_watch *w);
 
 #endif

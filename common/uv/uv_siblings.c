@@ -12,9 +12,12 @@
 #include "common/env/beat.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_fd.h"
+#include "common/uv/uv_share.h"
 
 #define STUCK_S 60 /* as the watchdog of the systemd units */
 #define ALIVE_MS 10000
+#define SAMPLE_MS 1000
+#define BUSY_CPU_MS 3000 /* not real time: a loop that only waits for a core gains nothing from another process */
 
 struct cgroup_limits uv_siblings_resources(void)
 {
@@ -45,13 +48,15 @@ static int share(struct uv_siblings *s, size_t count, struct err *reterr)
     return 0;
 }
 
-int uv_siblings_fork(struct uv_siblings *s, size_t count, struct err *reterr)
+int uv_siblings_fork(struct uv_siblings *s, size_t count, bool on_demand, struct err *reterr)
 {
     const pid_t first = getpid();
     ASSERT(count >= 1 && count <= SIBLINGS_MAX);
     const int code = count == 1 ? 0 : share(s, count, reterr);
     if (code != 0)
         return code;
+    if (count > 1 && on_demand)
+        siblings_set_serving(s->shared, 1);
     for (size_t number = 1; number < count; number++) {
         const pid_t pid = fork();
         if (pid < 0)
@@ -106,12 +111,53 @@ static void postpone_alarm(struct timer *t)
     loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, ALIVE_MS, 0));
 }
 
+static bool was_busy(struct uv_siblings *s)
+{
+    const uint64_t now_ns = uv_hrtime(), idle_ns = uv_metrics_idle_time(uv_env_loop(s->uv));
+    const bool is_busy = s->sampled_ns != 0 && idle_ns - s->idle_ns < (now_ns - s->sampled_ns) / 2;
+
+    s->sampled_ns = now_ns;
+    s->idle_ns = idle_ns;
+    return is_busy;
+}
+
+static void follow_demand(struct timer *t)
+{
+    struct uv_siblings *s = container_of(t, struct uv_siblings, demand);
+    const size_t serving = siblings_serving(s->shared);
+    if (s->stopping || serving == s->view.count)
+        return;
+
+    const uint64_t cpu_ms = uv_share_cpu_ns() / 1000000;
+    if (!was_busy(s))
+        s->calm_cpu_ms = cpu_ms;
+
+    if (cpu_ms - s->calm_cpu_ms >= BUSY_CPU_MS) {
+        log_info(s->env->log, "this server is busy, so a further process begins to serve", "processes=%zu",
+                 serving + 1);
+        siblings_set_serving(s->shared, serving + 1);
+        wake(s, serving);
+        s->calm_cpu_ms = cpu_ms;
+    }
+    loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, SAMPLE_MS, 0));
+}
+
+static void watch_demand(struct uv_siblings *s)
+{
+    const int rv = uv_loop_configure(uv_env_loop(s->uv), UV_METRICS_IDLE_TIME);
+    ASSERT(rv == 0); /* it only sets a flag */
+
+    timer_init(&s->demand, follow_demand);
+    follow_demand(&s->demand);
+}
+
 void uv_siblings_start(struct uv_siblings *s, struct uv_env *uv, const struct uv_siblings_callbacks *callbacks,
                        void *arg)
 {
     static const struct uv_fd_callbacks woken = {.on_read = on_woken, .on_end = on_wake_failed};
     if (s->shared == NULL)
         return;
+    s->uv = uv;
     s->env = uv_env_env(uv);
     s->callbacks = callbacks;
     s->arg = arg;
@@ -120,6 +166,8 @@ void uv_siblings_start(struct uv_siblings *s, struct uv_env *uv, const struct uv
     ASSERT(s->woken != NULL); /* an eventfd can be polled */
     if (s->view.own > 0)
         postpone_alarm(&s->alive);
+    else
+        watch_demand(s);
     if (s->running > 0)
         uv_env_add_proc(uv);
     for (size_t i = 0; i < s->running; i++) {

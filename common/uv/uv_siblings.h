@@ -28,15 +28,19 @@ struct uv_siblings {
     struct proc_watch others[SIBLINGS_MAX - 1]; /* pid 0: none */
     int wake_fds[SIBLINGS_MAX];
     struct uv_fd *woken;
-    struct timer alive;
+    struct timer alive, demand;
+    struct uv_env *uv;
+    uint64_t sampled_ns, idle_ns; /* the last sample of the loop */
+    uint64_t calm_cpu_ms;         /* its CPU time at the last sample that was not busy */
     const struct uv_siblings_callbacks *callbacks;
     void *arg;
 };
 
 /* The cores and the memory that this process may use, by its affinity, its cgroups and the machine. */
 struct cgroup_limits uv_siblings_resources(void);
-/* Returns in each of `count` processes. Call it before any thread or event loop exists. */
-int uv_siblings_fork(struct uv_siblings *s, size_t count, struct err *reterr);
+/* Returns in each of `count` processes. Call it before any thread or event loop exists. With `on_demand`, the others
+ * begin as spares, and one more is woken to serve whenever the first one's loop stays busy. */
+int uv_siblings_fork(struct uv_siblings *s, size_t count, bool on_demand, struct err *reterr);
 /* A process other than the first exits if its loop is stuck for a minute, because no supervisor watches it. */
 void uv_siblings_start(struct uv_siblings *s, struct uv_env *uv, const struct uv_siblings_callbacks *callbacks,
                        void *arg);

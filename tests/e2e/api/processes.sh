@@ -71,6 +71,34 @@ client seats
 until_true 20 "their end" have_ended
 expect "the log" "a process of this server has exited.* pid=${others[0]} .*signal=9" "$(cat "$CLUSTER_DIR/logs/master-1.apiserver.log")"
 
+step "on demand, a further process serves only once the first stays busy"
+keelson down >/dev/null || fail "keelson down"
+authentication() { echo "{apiVersion: apiserver.config.k8s.io/v1, kind: $1, jwt: []}" >"$work/new" && mv "$work/new" "$work/authentication.yaml"; }
+authentication AuthenticationConfiguration
+out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "--processes 2 --processes-on-demand --worker-threshold 1000000000 \
+    --authentication-config $work/authentication.yaml" 2>&1) || fail "keelson up: $out"
+address=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json")
+serving() {
+    read -r first _ <"$CLUSTER_DIR/pids/master-1.apiserver"
+    read -ra others <"/proc/$first/task/$first/children"
+    [ "$(nsenter -t "$first" -n ss -Hltn 'sport = 6443' | wc -l)" = "$1" ] &&
+        [ "$(kubectl get --raw /metrics | awk '/^apiserver_(unresponsive_)?processes/ { printf "%s ", $2 }')" = "$1 0 " ]
+}
+serving 1 || fail "an idle server has more than one process that serves"
+kill "$first"
+until_true 20 "their end" test ! -e "/proc/${others[0]}" -a ! -e "/proc/$first"
+refuse_output "the log" 'a process of this server has exited' cat "$CLUSTER_DIR/logs/master-1.apiserver.log"
+
+keelson start master-1 >/dev/null || fail "keelson start"
+until_true 30 "the API" serving 1
+authentication Mistyped
+client demand
+both_have_refused() { [ "$(grep -c 'cannot reload the authentication' "$CLUSTER_DIR/logs/master-1.apiserver.log")" = 2 ]; }
+until_true 30 "both processes refuse the file" both_have_refused
+! serving 2 || fail "a process serves with settings that may be outdated"
+authentication AuthenticationConfiguration
+until_true 30 "two processes serve" serving 2
+
 step "refusals"
 expect "too many" 'must be 0 to 16' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 17 2>&1)"
 expect "a port that the kernel chooses" 'needs a fixed port' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 2 --listen 127.0.0.1:0 2>&1)"

@@ -16,8 +16,8 @@ const pids = first && [first, ...fs.readFileSync(`/proc/${first}/task/${first}/c
 const MAPS = '/api/v1/namespaces/default/configmaps';
 const WAIT_MS = 20000 * Number(process.env.E2E_PATIENCE ?? 1);
 
-async function until(what, condition) {
-  for (const end = Date.now() + WAIT_MS; !(await condition()); await pause(50)) assert(Date.now() < end, `not in time: ${what}`);
+async function until(what, condition, waitMs = WAIT_MS) {
+  for (const end = Date.now() + waitMs; !(await condition()); await pause(50)) assert(Date.now() < end, `not in time: ${what}`);
 }
 
 function ask(session, path, { user, body } = {}) {
@@ -183,7 +183,22 @@ function webhooks() {
   return new Promise(() => {});
 }
 
-({ metrics, seats, shares, connections, audited, webhooks })[step]().then(
+// These bodies cost the server far more than this client.
+async function demand() {
+  const session = connect({ cert: read('admin.crt'), key: read('admin.key') });
+  const body = { metadata: { name: 'large' }, data: Object.fromEntries(Array.from({ length: 2000 }, (_, i) => [`k${i}`, ''])) };
+  const text = JSON.stringify(body);
+  const send = () =>
+    session
+      .request({ ':path': `${MAPS}?dryRun=All`, ':method': 'POST', 'content-type': 'application/yaml' })
+      .on('end', send)
+      .resume()
+      .end(text);
+  for (let i = 0; i < 32; i++) send();
+  await until('a second process', async () => (await ask(session, '/metrics')).text.includes('\napiserver_processes 2'), 6 * WAIT_MS);
+}
+
+({ metrics, seats, shares, connections, audited, demand, webhooks })[step]().then(
   () => process.exit(0),
   error => {
     console.error(error.message);
