@@ -31,7 +31,7 @@
 #define RING_AGE_MS 300000   /* older events go, so that memory is level after some minutes of a steady load */
 #define RING_EVENTS_KEPT 100 /* however old they are, as in Kubernetes */
 #define DORMANT_AFTER_MS 600000 /* far longer than a request reads a cache that it has waited for */
-#define PACK_SOON_MS 2
+#define PACK_SOON_MS 10 /* while the object is still in the CPU's cache */
 #define SHRINK_OBJECTS 8192
 #define PLAIN_BYTES (32 * 1024) /* the first objects stay as they are: a compressor takes more, and most resources have few */
 _Static_assert((RING_EVENTS_MAX & (RING_EVENTS_MAX - 1)) == 0 && RING_EVENTS_MAX >= RING_BEGIN, "it doubles up to there");
@@ -81,7 +81,6 @@ struct watch_cache {
     struct compressor *compressor; /* NULL: there were too few bytes so far */
     size_t plain_bytes;
     struct timer pack;
-    bool packs_soon;       /* an event is compressed as soon as all watchers have read it */
     uint64_t packed;       /* events before it, and their objects, are compressed */
     struct opened *opened; /* for callers who have their `json` until they return */
     struct cache_feed *feed; /* of a foreign kind: everything comes through it; NULL: straight */
@@ -261,12 +260,12 @@ static uint64_t first_unread(const struct watch_cache *c)
 static void pack_fire(struct timer *t)
 {
     struct watch_cache *c = container_of(t, struct watch_cache, pack);
-    uint64_t now = clock_monotonic_ms(&c->env->clock), pause = PACK_PAUSE_MS;
-    const uint64_t unread = c->packs_soon ? first_unread(c) : 0;
+    uint64_t now = clock_monotonic_ms(&c->env->clock), pause = PACK_SOON_MS;
+    const uint64_t unread = first_unread(c);
     for (int i = 0; i < PACK_EVENTS && c->packed < c->head; i++) {
         struct cache_event *e = *ring_slot(c, c->packed);
         if (c->packed >= unread && e->seen_ms + PACK_AFTER_MS > now) {
-            pause = c->packs_soon ? pause : MAX(pause, e->seen_ms + PACK_AFTER_MS - now);
+            pause = PACK_PAUSE_MS;
             break;
         }
         pack_event(c, e);
@@ -318,7 +317,7 @@ static void push_event(struct watch_cache *c, struct cache_event *e)
     *ring_slot(c, c->head++) = e;
     c->ring_bytes += held_by(e);
     if (!timer_armed(&c->pack))
-        loop_timer_start(&c->env->loop, &c->pack, c->packs_soon ? PACK_SOON_MS : PACK_AFTER_MS);
+        loop_timer_start(&c->env->loop, &c->pack, PACK_SOON_MS);
 }
 
 static void clear_listed(struct watch_cache *c)
@@ -349,7 +348,6 @@ static struct slice key_of(const struct watch_cache *c, struct slice key)
 void watch_cache_share(struct watch_cache *c, struct siblings *s)
 {
     c->written.board = siblings_board(s, "written");
-    c->packs_soon = s != NULL;
 }
 
 void watch_cache_wrote(struct watch_cache *c, struct slice stored)

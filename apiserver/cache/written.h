@@ -22,7 +22,7 @@ struct written {
 void written_add(struct written *w, struct slice value);
 bool written_has(const struct written *w, struct slice value); /* false says nothing */
 
-/* The cache also trusts what these processes have written, and compresses sooner. `s` may be NULL. */
+/* The cache also trusts what these processes have written. `s` may be NULL. */
 void watch_cache_share(struct watch_cache *c, struct siblings *s);
 
 #endif
