@@ -111,19 +111,23 @@ static bool is_guarded_eviction(const struct object_write *w)
            budget_of(w->record, w->before) != NULL;
 }
 
-static bool is_evicted_under(const struct record *pod, const struct record *budget)
+/* As in Kubernetes, an eviction changes the budget's status only if the pod is ready and still has its labels. */
+static bool is_charged_to(const struct record *pod, const struct record *budget)
 {
     const struct version *first = pod->newest;
     while (first->previous != NULL && is_evicted(first->previous->json))
         first = first->previous;
-    return is_evicted(first->json) && first->at_us >= budget->created_us;
+    if (!is_evicted(first->json) || first->previous == NULL || first->at_us < budget->created_us)
+        return false;
+
+    return is_serving_pod(first->previous->json) && budget_of(pod, first->previous->json) == budget;
 }
 
 /* Evictions see each other through the budget's status. Other losses count once its controller has seen them. */
 static bool may_count_as_healthy(const struct record *pod, const struct record *budget)
 {
     const uint64_t since_us = faults_cache_horizon();
-    if (is_evicted_under(pod, budget) || (pod->gone_us != 0 && pod->gone_us < since_us))
+    if (is_charged_to(pod, budget) || (pod->gone_us != 0 && pod->gone_us < since_us))
         return false;
 
     FOR_EACH_VERSION(v, pod, since_us)
