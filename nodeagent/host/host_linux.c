@@ -73,10 +73,23 @@ int host_private_mounts(struct err *reterr)
 
 /* --- files --- */
 
+/* The position after the deepest ancestor that exists. That is nearly always the parent. */
+static char *existing_end(char *path)
+{
+    for (char *at = strrchr(path, '/'); at != NULL && at > path; at = memrchr(path, '/', (size_t)(at - path))) {
+        *at = '\0';
+        const bool exists = access(path, F_OK) == 0;
+        *at = '/';
+        if (exists)
+            return at + 1;
+    }
+    return path + (path[0] == '/');
+}
+
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
 {
     char *copy SCOPED_TEXT = mem_strdup(path);
-    for (char *at = copy + 1; *at != '\0'; at++) {
+    for (char *at = existing_end(copy); *at != '\0'; at++) {
         if (*at != '/')
             continue;
         *at = '\0';
