@@ -51,6 +51,20 @@ static void a_slow_link_ends_no_server(void **state UNUSED)
     }
 }
 
+static void an_open_connection_outdoes_no_new_one(void **state UNUSED)
+{
+    struct liveness connecting = liveness_new(), open = liveness_new();
+    uint64_t now_ms = 1;
+    patience_responded(&open.timeout, 2000);
+
+    for (int i = 0; i < 5; i++) {
+        probe(&open, now_ms, 1300);
+        now_ms = probe(&connecting, now_ms, 4200);
+        assert_false(liveness_is_outdone(&connecting, &open));
+    }
+    assert_int_equal(connecting.failures, 0);
+}
+
 static void the_end_of_a_delay_ends_no_server(void **state UNUSED)
 {
     struct liveness chosen = liveness_new(), spare = liveness_new();
@@ -82,9 +96,9 @@ static void only_silence_ends_the_last_server(void **state UNUSED)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
-                                       cmocka_unit_test(a_slow_link_ends_no_server),
-                                       cmocka_unit_test(the_end_of_a_delay_ends_no_server),
-                                       cmocka_unit_test(only_silence_ends_the_last_server)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
+        cmocka_unit_test(a_slow_link_ends_no_server), cmocka_unit_test(an_open_connection_outdoes_no_new_one),
+        cmocka_unit_test(the_end_of_a_delay_ends_no_server), cmocka_unit_test(only_silence_ends_the_last_server)};
     return RUN_TESTS(tests);
 }

@@ -35,10 +35,14 @@ void liveness_fail(struct liveness *l, uint64_t now_ms)
 
     if (l->failures++ == 0) {
         l->failed_ms = now_ms;
-        l->waited_ms = 0;
+        l->waited_ms = l->longest_ms = 0;
     }
     l->unanswered_ms = l->asked_ms;
-    l->waited_ms += MIN(now_ms - l->asked_ms, (uint64_t)liveness_timeout_ms(l)); /* this process may have paused */
+
+    /* This process may have paused. */
+    const uint64_t took_ms = MIN(now_ms - l->asked_ms, (uint64_t)liveness_timeout_ms(l));
+    l->waited_ms += took_ms;
+    l->longest_ms = MAX(l->longest_ms, took_ms);
 }
 
 void liveness_time_out(struct liveness *l, uint64_t now_ms)
@@ -74,5 +78,5 @@ bool liveness_is_outdone(const struct liveness *l, const struct liveness *other)
         return false;
 
     return liveness_is_failing(l) && other->failures == 0 && other->responded_ms - other->took_ms >= l->failed_ms &&
-           MARGIN * other->took_ms <= l->waited_ms;
+           MARGIN * other->took_ms <= l->longest_ms;
 }

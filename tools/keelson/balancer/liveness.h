@@ -16,6 +16,7 @@ struct liveness {
     struct patience timeout;        /* the limit for the next probe */
     unsigned failures;              /* consecutive probes during which nothing arrived */
     uint64_t failed_ms, waited_ms;  /* when the first of those ended, and their total duration */
+    uint64_t longest_ms;            /* the longest of those, because each begins again with a new connection */
     uint64_t unanswered_ms;         /* when the last of those began */
     uint64_t recovered_ms;          /* the start of the last probe that ended a time of failures or slow responses */
     uint64_t asked_ms;              /* when the last probe began */
