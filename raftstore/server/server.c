@@ -288,7 +288,7 @@ int server_new(struct env *env, const struct server_options *o, struct server **
 
 void server_finish_close(struct server *s)
 {
-    if (!s->close.begun || s->frames != NULL || s->proposals > 0 || s->reads_waiting > 0 || s->snapshot_count > 0 || s->hashing)
+    if (!s->close.begun || s->frames != NULL || s->proposals + s->member_proposals > 0 || s->reads_waiting > 0 || s->snapshot_count > 0 || s->hashing)
         return;
     writes_release(s);
     watches_release(s);

@@ -118,6 +118,7 @@ struct server {
     struct buf batch;           /* commands of this turn, without the entry's head */
     unsigned batch_formats;     /* the newest that one of them needs */
     size_t proposals, reads_waiting;
+    size_t member_proposals; /* apart from those of writes, whose group commit must not wait for them */
     struct list passed_on;      /* of struct link_caller: members that pass on what their clients ask */
     struct {
         uint64_t cluster_ms, own_ms; /* it was this cluster time, then by our own clock */

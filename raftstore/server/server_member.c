@@ -81,7 +81,7 @@ static void proposed(struct proposal *p, int status, uint64_t index)
     struct server *s = k->server;
     (void)index;
     k->proposing = false;
-    s->proposals--;
+    s->member_proposals--;
     if (s->close.begun || k->caller == NULL)
         call_free(k);
     else if (status == 0 && k->refusal.code != 0)
@@ -183,7 +183,7 @@ static void propose(struct member_call *k)
     k->refusal = rv != 0 ? why : (struct err){0};
     k->attempts += rv == 0 || k->attempts > 0; /* a refusal alone has changed nothing */
     k->proposing = true;
-    s->proposals++;
+    s->member_proposals++;
     k->proposal = (struct proposal){.done = proposed};
     s->options.consensus.propose_configuration(s->options.consensus.impl, &k->proposal, &c);
 }

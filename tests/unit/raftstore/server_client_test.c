@@ -48,6 +48,8 @@ struct cluster {
     bool (*ready)(void *arg);
     void *ready_arg;
     struct deferred look;
+    bool holds_change;
+    struct proposal *held;
     bool timed_out, drop_answers, etcd;
     uint64_t compact_age_ms, compact_bytes;
     int64_t compact_revisions;
@@ -135,8 +137,12 @@ static void propose(void *impl, struct proposal *p)
 static void propose_configuration(void *impl, struct proposal *p, const struct configuration *c)
 {
     assert_int_equal(c->count, ((struct node *)impl)->cluster->members.count);
+    struct cluster *k = ((struct node *)impl)->cluster;
     p->change = true;
-    propose(impl, p);
+    if (k->holds_change)
+        k->held = p;
+    else
+        propose(impl, p);
 }
 
 static void read_index(void *impl, struct read_index *r)
@@ -1265,6 +1271,23 @@ static void absence_is_reported_when_committed(void **state)
     close_client(k, c);
 }
 
+static void writes_do_not_wait_for_a_change_of_members(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 0, 1);
+    struct addition a = {.call = {.done = added}};
+
+    k->holds_change = true;
+    store_member_change(c, &a.call, &(struct store_member_request){.verb = STORE_MEMBER_REMOVE, .id = 99}, 60000);
+    put(k, c, "a", "1");
+    assert_non_null(k->held);
+
+    k->holds_change = false;
+    propose(&k->nodes[0], k->held);
+    wait_for(k, is_set, &a.done);
+    close_client(k, c);
+}
+
 static uint64_t formats_of(struct cluster *k, struct store_client *c)
 {
     struct call call = {.call = {.done = finish}};
@@ -1804,6 +1827,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         STORY(put_get),       STORY(transactions),        STORY(long_answers),   STORY(watches),
         STORY(big_revision),  STORY(compaction),          STORY(executed_once),  STORY(failover),
+        STORY(writes_do_not_wait_for_a_change_of_members),
         STORY(time_outs),     STORY(about_members),       STORY(garbage),        STORY(snapshots),
         STORY(addition_is_answered_when_committed),
         STORY(absence_is_reported_when_committed), STORY(formats_of_clients),
