@@ -11,7 +11,9 @@
 #define FRAME_BYTES (16 * 1024)
 #define SMALL_RESPONSE_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
 #define LATE_ACK_MS 100                  /* see estimating_ping */
-#define SETTINGS_COST 16                 /* in idle frames: a new window size updates every stream */
+#define LATE_FLUSH_MS 5                  /* see gathers_credit */
+#define WIDE_WINDOW_BYTES (4 * 1024 * 1024)
+#define SETTINGS_COST 16 /* in idle frames: a new window size updates every stream */
 
 static void flush_soon(struct http2_serving *s) { loop_defer(&s->env->loop, &s->flush); }
 
@@ -230,6 +232,17 @@ static void run_flush(struct deferred *d)
     }
 }
 
+static void flush_late(struct timer *t) { flush_soon(container_of(t, struct http2_serving, late_flush)); }
+
+/* Go's client returns credit for each object that it decodes. A write for each would cost more than the objects, and
+ * a client that has used up a wide window has enough to read meanwhile. */
+static bool gathers_credit(const struct http2_serving *s)
+{
+    return s->has_only_credit && s->copied + s->shared > 0 &&
+           nghttp2_session_get_remote_settings(s->session, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE) >= WIDE_WINDOW_BYTES &&
+           nghttp2_session_get_remote_window_size(s->session) >= WIDE_WINDOW_BYTES;
+}
+
 /* --- pings --- */
 
 /* grpc-go estimates its window with this PING, and repeats it with the first data after each acknowledgment. Prompt
@@ -323,6 +336,7 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct http2_serving *s = arg;
     struct http2_exchange *x = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     const uint8_t type = frame->hd.type;
+    s->has_only_credit &= type == NGHTTP2_WINDOW_UPDATE && frame->window_update.window_size_increment < 4 * FRAME_BYTES;
     if (type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0)
         take_ping(s, frame->ping.opaque_data);
     if (x != NULL && (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA))
@@ -437,6 +451,7 @@ void http2_serving_begin(struct http2_serving *s, struct env *env, struct net_co
     http2_guard_begin(s);
     deferred_init(&s->flush, run_flush);
     timer_init(&s->late_ack, acknowledge_late);
+    timer_init(&s->late_flush, flush_late);
     s->session = session_new(s);
     flush_soon(s);
 }
@@ -445,7 +460,7 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
 {
     if (s->is_over)
         return;
-    s->heard = true;
+    s->heard = s->has_only_credit = true;
     const ssize_t taken = nghttp2_session_mem_recv(s->session, (const uint8_t *)bytes.data, bytes.size);
     if (taken == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
         http2_give_up(s, HTTP2_LIMIT_CONTINUATIONS, NGHTTP2_ENHANCE_YOUR_CALM);
@@ -453,7 +468,11 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
         http2_give_up(s, HTTP2_LIMIT_PROTOCOL, NGHTTP2_PROTOCOL_ERROR);
     else if (taken < 0 || nghttp2_session_get_outbound_queue_size(s->session) > HTTP2_UNREAD_FRAMES_MAX)
         http2_give_up(s, HTTP2_LIMIT_UNREAD_FRAMES, NGHTTP2_ENHANCE_YOUR_CALM);
-    flush_soon(s);
+
+    if (s->is_over || !gathers_credit(s))
+        flush_soon(s);
+    else if (!timer_armed(&s->late_flush))
+        loop_timer_start(&s->env->loop, &s->late_flush, LATE_FLUSH_MS);
 }
 
 /* Most writes leave nothing waiting. */
@@ -470,6 +489,7 @@ void http2_serving_end(struct http2_serving *s)
     drop(container_of(at, struct http2_exchange, link));
     loop_undefer(&s->env->loop, &s->flush); /* only now: a `gone` callback may write to another stream */
     loop_timer_stop(&s->env->loop, &s->late_ack);
+    loop_timer_stop(&s->env->loop, &s->late_flush);
     nghttp2_session_del(s->session);
     buf_release(&s->wire);
 }
