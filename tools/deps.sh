@@ -71,6 +71,7 @@ clients() {
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&
+        { [ "$what" != long ] || "$here/deps_operator.sh"; } &&
         { [ "$what" != long ] && [ "$what" != bench ] || "$here/deps_ingress.sh"; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         "$here/../tests/released/build.sh" >/dev/null

@@ -2,9 +2,11 @@
 # On installed hosts, a namespace has examples/postgres.yaml with rows, an Ingress, a Helm release and a custom resource. One
 # keelson undo brings all of it back within a minute, after the namespace is deleted and after the CRD is. The rows also
 # survive an undo that comes too soon, after a new installation, or while a pod holds its claim.
+# Kubernetes' sample-controller is the operator of another namespace, and runs during each undo.
 # check-all: clients
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
-programs=$(tools/deps_kube.sh folder)
+tools/deps_operator.sh || exit 1
+programs=$(tools/deps_kube.sh folder) operator=$(tools/deps_operator.sh folder)/sample-controller
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
@@ -50,6 +52,29 @@ install() {
 {apiVersion: v1, kind: Secret, stringData: {password: p$SRANDOM}, metadata: {name: generated, ownerReferences: [
   {apiVersion: example.com/v1, kind: Greeting, name: own, uid: $(field .metadata.uid -n shop greeting own)}]}}
 END
+}
+
+create_foo() { # replicas
+    must -n operated create -f - <<<"---
+{apiVersion: samplecontroller.k8s.io/v1alpha1, kind: Foo, metadata: {name: foo},
+ spec: {deploymentName: child, replicas: $1}}"
+    child_has "$1"
+}
+scale_foo() { must -n operated patch foo foo --type merge -p "{\"spec\": {\"replicas\": $1}}" && child_has "$1"; }
+child_has() { until_output 90 "the operator scales to $1" "^$1$" field .spec.replicas -n operated deployment child; }
+# The operator would not write the label, and it scales only a Deployment that has its Foo's present UID.
+undo_and_operate() { # arguments of undo
+    undoes "$@"
+    echo "$out"
+    undoes "$@"
+    expect "a second run" "^nothing to undo" "$out"
+    child_has 1
+    has yes .metadata.labels.original -n operated deployment child
+
+    scale_foo 2
+    undoes foo/foo -n operated
+    child_has 1
+    must -n operated label --overwrite deployment child original=yes
 }
 
 chart=$work/chart
@@ -100,6 +125,49 @@ install
 password=$(field .data.password -n shop secret generated)
 for pod in db-{0,1,2}; do sql "$pod" "create table t(n text); insert into t values ('$pod')" >/dev/null || fail "rows in $pod"; done
 until_true 30 "it serves" serves
+
+step "an operator and its custom resource"
+# Its pods have an image from the internet, so their namespace admits none of them.
+must create -f - <<'END'
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: operated, labels: {pod-security.kubernetes.io/enforce: restricted}}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: foos.samplecontroller.k8s.io, annotations: {api-approved.kubernetes.io: unapproved}}
+spec:
+  group: samplecontroller.k8s.io
+  scope: Namespaced
+  names: {plural: foos, kind: Foo}
+  versions:
+  - {name: v1alpha1, served: true, storage: true,
+     schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}
+END
+must wait --for=condition=Established crd/foos.samplecontroller.k8s.io
+must create clusterrolebinding operator --clusterrole cluster-admin --user operator
+host 1 kubeconfig --user operator >"$work/operator" 2>/dev/null || fail "kubeconfig"
+on 1 "$operator" -kubeconfig "$work/operator" >"$work/operator.log" 2>&1 & # it ends with its host
+create_foo 1
+must -n operated label deployment child original=yes
+
+step "its custom resource, its namespace and its CRD are deleted; each undo follows at once"
+for object in foo/foo namespace/operated crd/foos.samplecontroller.k8s.io; do
+    must -n operated delete "$object" --wait=false
+    undo_and_operate -n operated "$object"
+done
+
+step "the operator has created a deleted Deployment again"
+as ann -n operated delete deployment child
+child_has 1
+fails_with 1 "was deleted and created again" deployment/child -n operated --yes
+fails_with 3 'created again by "operator"' --user ann --since 10m --yes
+undo_and_operate --user ann --since 10m --force
+
+step "its custom resource was deleted and created again"
+as bob -n operated delete foo foo
+until_true 30 "the garbage collector" is_gone -n operated deployment child
+create_foo 1
+undo_and_operate --user bob --since 10m --force
 
 step "the namespace is deleted"
 must delete namespace shop --timeout=120s
