@@ -36,6 +36,7 @@ void archive_query_free(struct archive_query *q)
     buf_release(&q->cluster);
     buf_release(&q->selectors);
     buf_release(&q->user);
+    buf_release(&q->owners);
     buf_release(&q->gaps);
     map_release(&q->access);
     map_release(&q->created);
@@ -196,6 +197,46 @@ static void print_version(struct archive_query *q, const struct archive_item *it
         buf_append_str(out, ",\"unreadable\":true}");
 }
 
+/* `owners` is a JSON array, or empty. The UID is whole, so a caller cannot find one out piece by piece. */
+static void print_asked_owners(const struct map *asked, const struct archive_item *item, struct slice owners,
+                               struct buf *out)
+{
+    static const char *const path = "uid";
+    struct slice reference, uid;
+    for (size_t at = 0; slice_has_prefix(owners, SLICE("[")) && json_pick_element(owners, &at, &reference);) {
+        if (json_pick(reference, &path, 1, &uid, NULL) != 0 || uid.size <= 2 ||
+            map_get(asked, slice_of(uid.data + 1, uid.size - 2)) == NULL)
+            continue;
+
+        buf_printf(out, "%s{\"revision\":%" PRId64 ",\"owner\":%.*s", out->data[out->size - 1] == '[' ? "" : ",",
+                   item->change.kv.mod_revision, SLICE_ARGS(uid));
+        print_text("group", item->key.group, out);
+        print_text("resource", item->key.resource, out);
+        buf_append_char(out, '}');
+    }
+}
+
+/* A caller who knows an object's UID learns the resources of its deleted dependents, so that an undo can say that it
+ * is incomplete. */
+static void print_hidden(struct archive_query *q, struct buf *out, bool *ret_waits)
+{
+    static const char *const path = "metadata.ownerReferences";
+    struct map asked = {0};
+    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
+        (void)map_put(&asked, slice_cut(&rest, ','), q);
+
+    buf_append_str(out, ",\"hidden\":[");
+    for (size_t i = 0; i < q->count; i++) {
+        const struct archive_item *item = &q->items[i];
+        struct slice owners;
+        if (item->change.is_delete && !is_visible(q, item) &&
+            json_pick(readable(q, item, item->change.previous, ret_waits), &path, 1, &owners, NULL) == 0)
+            print_asked_owners(&asked, item, owners, out);
+    }
+    buf_append_char(out, ']');
+    map_release(&asked);
+}
+
 static void respond(struct archive_query *q)
 {
     struct buf out = {0};
@@ -213,6 +254,10 @@ static void respond(struct archive_query *q)
     buf_append_char(&out, ']');
     if (q->at > 0)
         print_text("next", q->next, &out);
+    else
+        buf_printf(&out, ",\"after\":%" PRId64, MAX(q->after, (int64_t)0));
+    if (q->owners.size > 0)
+        print_hidden(q, &out, &waits);
     buf_append_str(&out, "}\n");
     if (waits)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
@@ -404,6 +449,18 @@ static int parse_state(struct api_request *r, struct archive_query *q)
     return 0;
 }
 
+/* A selected name or user would show whether a hidden dependent has it. */
+static int check_owners(struct api_request *r, const struct archive_query *q)
+{
+    bool is_narrow = q->user.size > 0;
+    for (struct slice rest = buf_slice(&q->selectors); rest.size > 0;)
+        is_narrow |= !slice_is(selector_parse(slice_cut(&rest, ',')).name, "*");
+
+    if (q->owners.size > 0 && is_narrow)
+        return failure_set(&r->failure, ERR_BAD_REQUEST, "owners cannot be combined with a user or a name");
+    return 0;
+}
+
 static void authorize_changes(struct archive_query *q)
 {
     static const struct job_ops ops = {.run = read_files, .done = on_files};
@@ -428,6 +485,7 @@ static int parse_query(struct api_request *r, struct archive_query *q)
     buf_release(&since);
     (void)request_query(r, "select", &q->selectors); /* absent is empty */
     (void)request_query(r, "user", &q->user);
+    (void)request_query(r, "owners", &q->owners);
     q->since_ms = since_us / 1000;
     q->wants_objects = query_bool(r->x->request.query, "objects");
     q->wants_deliberate = query_bool(r->x->request.query, "deliberate");
@@ -457,7 +515,7 @@ bool archive_changes_serve(struct api_request *r)
     store_client_print_cluster(r->api->store, &q->cluster);
     if (q->directory == NULL)
         request_fail_with(r, ERR_NOT_FOUND, "this API server records no changes, because it has no --archive-dir");
-    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0)
+    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0 || check_owners(r, q) != 0)
         request_fail(r);
     else if (q->at > 0)
         authorize_state(q);

@@ -26,6 +26,7 @@ struct archive_query {
     struct buf cluster;
 
     struct buf selectors, user; /* the parameters; empty: any */
+    struct buf owners;          /* the UIDs whose hidden dependents are reported, separated by commas */
     int64_t after, since_ms;    /* `after` -1: the page begins at `since_ms` */
     bool wants_objects, wants_deliberate;
 

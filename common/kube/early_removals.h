@@ -11,6 +11,9 @@
 #define EARLY_REMOVALS_OF_NODE EARLY_REMOVALS_FILE "volumes" /* in the node agent's directory */
 #define EARLY_REMOVALS_MAX 5                                 /* in one file; the log has all */
 
+/* The volume's name and a comma follow. An undo reads them. */
+#define EARLY_REMOVAL_OF_VOLUME "the data of the deleted volume "
+
 /* Pure. Adds an entry to a file's content, which may be empty or damaged. */
 void early_removals_add(struct buf *content, int64_t now_s, const char *text);
 

@@ -317,7 +317,7 @@ static int doom_kept(struct volume_reclaim *r, const struct json *volume, struct
         log_warn(r->env->log, "the disk is short of space, so the data of a deleted volume is removed early",
                  "volume=%s", name);
         mem_free(r->unrecorded);
-        r->unrecorded = mem_printf("the data of the deleted volume %s, because the disk was nearly full", name);
+        r->unrecorded = mem_printf(EARLY_REMOVAL_OF_VOLUME "%s, because the disk was nearly full", name);
     } else if (volume == NULL) {
         unmark(r, name);
     }

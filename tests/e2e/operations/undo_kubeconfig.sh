@@ -53,6 +53,7 @@ with_plugin missing
 fails_with 1 'user.exec: .*plugin has failed' configmap/subject --kubeconfig "$work/config"
 rm "$work/plugin"
 fails_with 1 'Get the plugin' configmap/subject --kubeconfig "$work/config"
+KEELSON_TOKEN=$(jq -r .token "$work/token") undoes configmap/subject --kubeconfig "$work/config" # needs no plugin
 
 step "impersonation, and the server's name"
 write_config '.users[0].user += {as: "ann", "as-groups": ["system:masters"], "as-user-extra": {"a.io/b": ["c"]}} |

@@ -148,6 +148,86 @@ hidden_contents() {
     fails_with 3 'DIFFERS: namespaces/hidden: .*may not list' namespace/hidden --kubeconfig "$work/joe" --yes
     undoes_once namespace/hidden
     stays -n hidden secret password
+
+    must -n hidden create rolebinding joe --clusterrole=cluster-admin --user=joe
+    must delete namespace hidden
+    undoes namespace/hidden
+    fails_with 3 'DIFFERS: namespaces/hidden: .*may not list' namespace/hidden --kubeconfig "$work/joe" --yes
+}
+hidden_dependents() {
+    local feed
+    on 1 "$bin/keelson" kubeconfig --user kim --dir "$work/1" >"$work/kim" 2>/dev/null || fail "kubeconfig"
+    must create clusterrole kim --verb='*' --resource=configmaps,deployments,customresourcedefinitions
+    must create clusterrolebinding kim --clusterrole=kim --user=kim
+    must create configmap parent
+    feed=/keelson.io/v1/archive/changes?owners=$(field .metadata.uid configmap parent)
+    must create -f - <<END
+$(owned default Secret child ConfigMap parent)
+$(workload Deployment plain 'replicas: 0')
+---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: cogs.example.com},
+ spec: {group: example.com, scope: Cluster, names: {plural: cogs, kind: Cog},
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]}}
+END
+    must delete configmap/parent deployment/plain crd/cogs.example.com --cascade=foreground
+    until_true 30 "the garbage collector" is_gone secret child
+
+    fails_with 3 'may not list .* its secrets$' configmap/parent --kubeconfig "$work/kim" --yes
+    fails_with 3 'may not list .* its cogs.example.com$' crd/cogs.example.com --kubeconfig "$work/kim" --yes
+    undoes_once deployment/plain --kubeconfig "$work/kim"
+    expect "a name" BadRequest "$(kubectl --as kim get --raw "$feed&select=*/*/*/child" 2>&1)"
+    undoes_once configmap/parent
+    stays secret child
+}
+# No driver runs, so the volume stays as it is while a driver deletes it.
+released_volume() {
+    local modes='accessModes: [ReadWriteOnce], storageClassName: disks'
+    must create -f - <<END
+---
+{apiVersion: v1, kind: PersistentVolume,
+ metadata: {name: disk, annotations: {pv.kubernetes.io/provisioned-by: disks.example.com}},
+ spec: {$modes, capacity: {storage: 1Mi}, persistentVolumeReclaimPolicy: Delete,
+  csi: {driver: disks.example.com, volumeHandle: one}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: disk},
+ spec: {$modes, volumeName: disk, resources: {requests: {storage: 1Mi}}}}
+END
+    until_output 30 "the claim is bound" Bound field .status.phase pvc disk
+    must delete pvc disk
+    until_output 30 "the volume is released" Released field .status.phase pv disk
+
+    fails_with 3 '^DIFFERS: persistentvolumeclaims/disk .*the driver may be deleting it' pvc/disk --yes
+    until_output 30 "the claim is bound again" Bound field .status.phase pvc disk
+    has Delete .spec.persistentVolumeReclaimPolicy pv disk
+}
+later_dependent() {
+    local began
+    must create secret generic fixed --type example.com/old
+    began=$(now)
+    must delete secret fixed
+    must create secret generic fixed --type example.com/new
+    as bob create -f <(owned default ConfigMap later Secret fixed)
+
+    undoes secret/fixed --since "$began" --until "$(now)"
+    expect "the plan" "also orphans configmaps/later" "$out"
+    stays configmap later
+}
+replaced_by_force() {
+    local deletion
+    must create -f <(workload Deployment forced 'replicas: 0, minReadySeconds: 1')
+    must replace --force -f - < <(workload Deployment forced 'replicas: 0, minReadySeconds: 2')
+    fails_with 1 'was deleted and created again' deployment/forced --yes
+    read -ra deletion <<<"$(grep -oE -- '--revision [0-9]+ --force' <<<"$out")"
+    undoes_once deployment/forced "${deletion[@]}"
+    has 1 .spec.minReadySeconds deployment forced
+}
+scaled_claim() {
+    database shrunk
+    must -n shrunk scale statefulset db --replicas 0
+    until_true 30 "the claim is deleted" is_gone -n shrunk pvc data-db-0
+    undoes_once pvc/data-db-0 -n shrunk
+    must -n shrunk scale statefulset db --replicas 1
+    has_rows shrunk
 }
 consent() {
     database grown
@@ -227,7 +307,8 @@ echo '{arguments: {controllers: [--load-balancer-addresses=198.51.100.1-198.51.1
 succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
-for scenario in ${SCENARIOS:-$all rescued_volume hidden_contents}; do
+all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
+for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"
 done

@@ -255,6 +255,34 @@ static void an_owner_takes_along_what_it_made_but_no_claim(UNUSED void **state)
             TAKES(CLAIMS "/c") "    CONFLICT: this would also delete persistentvolumeclaims/c -n n\n" NO_CONSENT("c"));
 }
 
+static void a_child_from_a_stale_cache_is_no_conflict(UNUSED void **state)
+{
+#define CHILD(uid, owner) "{" NAMED("s", uid) "," OWNED("example.com/v1", "Db", owner) "},'type':'" uid "'}"
+    happens("ann", "deleted", "dbs.example.com/n/db", "{" NAMED("db", "1") "}}", NULL);
+    happens("", "deleted", "secrets/n/s", CHILD("2", "1"), NULL);
+    happens("operator", "created", "secrets/n/s", NULL, CHILD("3", "1"));
+    happens("", "deleted", "secrets/n/s", CHILD("3", "1"), NULL);
+    choose_user("ann");
+    assert_plan(NOON_MS, "+ secrets/s -n n\n+ dbs.example.com/db -n n\n");
+    assert_slice_equal(json_string_at(at("secrets/n/s")->step.target, "type"), "2");
+
+    happens("operator", "created", "secrets/n/s", NULL, CHILD("4", "another"));
+    make_plan(NOON_MS);
+    assert_int_equal(at("secrets/n/s")->step.hold, HOLD_CONFLICT);
+}
+
+static void such_a_child_is_saved_before_its_crd_returns(UNUSED void **state)
+{
+    happens("ann", "deleted", CRDS "//dbs.example.com", "{'metadata':{'uid':'0'}}", NULL);
+    happens("", "deleted", "dbs.example.com/n/db", "{" NAMED("db", "1") "}}", NULL);
+    happens("", "deleted", "configmaps/n/s", CHILD("2", "1"), NULL);
+    happens("operator", "created", "configmaps/n/s", NULL, CHILD("3", "1"));
+    exists("configmaps", CHILD("3", "1"));
+    choose_user("ann");
+    assert_plan(NOON_MS, "~ configmaps/s -n n\n    type: \"3\" → \"2\"\n"
+                         "+ " CRDS "/dbs.example.com\n+ dbs.example.com/db -n n\n");
+}
+
 static void a_list_that_fails_is_not_empty(UNUSED void **state)
 {
     char cause[] = "secrets cannot be listed";
@@ -464,10 +492,44 @@ static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
     assert_plan(NOON_MS, "~ secrets/s -n n\n    metadata.annotations.copy: \"*** (now)\" → \"*** (before)\"\n");
 }
 
+/* Each letter names a volume. */
+static void removed_early(const char *names, int64_t time_ms)
+{
+    struct buf list = {0};
+    for (const char *name = names; *name != '\0'; name++)
+        early_removals_add(&list, time_ms / 1000,
+                           UNDO_TEXT(&plan, "the data of the deleted volume %c, because", *name));
+    undo_graph_add_report(&graph, slice_str(UNDO_TEXT(&plan, "{\"removedEarly\":%s}", list.data)));
+    buf_release(&list);
+}
+
+static void a_full_report_of_removals_promises_nothing(UNUSED void **state)
+{
+    delete_claim(true);
+    removed_early("abcdef", NOON_MS - 1000);
+    removed_early("abcd", NOON_MS + 1000);
+    assert_plan(NOON_MS, "+ " VOLUMES "/v\n+ " CLAIMS "/c -n n\n");
+
+    removed_early("vabcde", NOON_MS + 1000);
+    assert_plan(NOON_MS,
+                "+ " VOLUMES "/v\n+ " CLAIMS "/c -n n\n"
+                "    DIFFERS: a node may have removed more volumes early than it reports: check that the pod starts\n");
+}
+
+static void a_clock_that_was_ahead_takes_no_change_out_of_a_span(UNUSED void **state)
+{
+    happens("ann", "deleted", "secrets/n/before", "{}", NULL);
+    happens("ann", "deleted", "secrets/n/after", "{}", NULL);
+    choose_user("ann");
+    plan.scope.until_ms = NOON_MS - 1;
+    plan.scope.reached = revision - 1;
+    assert_plan(NOON_MS, "+ secrets/before -n n\n");
+}
+
 static void data_that_was_removed_early_is_not_promised(UNUSED void **state)
 {
     delete_claim(true);
-    buf_append_str(&graph.removals, "the data of the deleted volume v, because the disk was nearly full");
+    removed_early("v", NOON_MS);
     make_plan(NOON_MS);
     assert_string_equal(at("persistentvolumes//v")->step.shortfall, "its data has been deleted");
 }
@@ -607,6 +669,8 @@ int main(void)
         CASE(the_volume_of_another_claim_is_a_conflict),
         CASE(a_name_cannot_control_the_terminal),
         CASE(an_owner_takes_along_what_it_made_but_no_claim),
+        CASE(a_child_from_a_stale_cache_is_no_conflict),
+        CASE(such_a_child_is_saved_before_its_crd_returns),
         CASE(a_list_that_fails_is_not_empty),
         CASE(a_claim_is_awaited_before_its_deletion_begins),
         CASE(deleting_older_data_is_a_conflict),
@@ -619,6 +683,8 @@ int main(void)
         CASE(an_interrupted_undo_still_adds_owners),
         CASE(no_time_overrides_an_earlier_undo),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
+        CASE(a_full_report_of_removals_promises_nothing),
+        CASE(a_clock_that_was_ahead_takes_no_change_out_of_a_span),
         CASE(data_that_was_removed_early_is_not_promised),
         CASE(a_claim_is_verified_only_when_it_is_bound),
         CASE(force_is_no_consent_to_delete_a_claim),

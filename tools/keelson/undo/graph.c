@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "common/env/clock.h"
+#include "common/kube/early_removals.h"
 
 /* Beyond this, changes of rebuilt objects are dropped. The plan would only name them. */
 #define REBUILT_CHANGES_MAX (UNDO_CHANGES_MAX / 4)
@@ -19,7 +20,7 @@ void undo_graph_release(struct undo_graph *g)
     map_release(&g->by_name);
     map_release(&g->by_uid);
     map_release(&g->unlisted);
-    buf_release(&g->removals);
+    map_release(&g->removed);
     json_doc_free(g->doc);
     arena_clear(&g->memory);
     *g = (struct undo_graph){0};
@@ -108,11 +109,16 @@ static const struct json *keep_version(struct undo_graph *g, struct undo_object 
     return c->role == ROLE_REBUILT ? object_outline(g->doc, version) : json_copy(g->doc, version);
 }
 
-void undo_graph_add_change(struct undo_graph *g, const struct json *item)
+char *undo_item_resource(const struct json *item)
 {
     const struct slice group = json_string_at(item, "group");
-    char *resource = mem_printf("%.*s%s%.*s", SLICE_ARGS(json_string_at(item, "resource")), group.size > 0 ? "." : "",
-                                SLICE_ARGS(group));
+    return mem_printf("%.*s%s%.*s", SLICE_ARGS(json_string_at(item, "resource")), group.size > 0 ? "." : "",
+                      SLICE_ARGS(group));
+}
+
+void undo_graph_add_change(struct undo_graph *g, const struct json *item)
+{
+    char *resource = undo_item_resource(item);
     struct undo_change c = change_of(resource, item);
     if (matters(g, &c)) {
         struct undo_object *o =
@@ -136,6 +142,32 @@ const struct json *undo_last_version(const struct undo_object *o)
             return c->object != NULL ? c->object : c->previous;
     }
     return NULL;
+}
+
+/* --- early removals --- */
+
+void undo_graph_add_report(struct undo_graph *g, struct slice text)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *report = NULL;
+    (void)json_parse(d, text, &report, NULL); /* not every host has one */
+
+    size_t count = 0;
+    int64_t oldest_s = INT64_MAX / 2000;
+    for (struct json_iterator i = json_iterate(json_get(report, "removedEarly")); json_next(&i);) {
+        struct slice rest = json_string_at(i.value, "text");
+        if (!slice_has_prefix(rest, SLICE(EARLY_REMOVAL_OF_VOLUME)))
+            continue;
+
+        rest = slice_from(rest, strlen(EARLY_REMOVAL_OF_VOLUME));
+        (void)map_put(&g->removed, slice_cut(&rest, ','), g);
+        oldest_s = MIN(oldest_s, json_int_at(i.value, "time", 0));
+        count++;
+    }
+
+    if (count >= EARLY_REMOVALS_MAX && oldest_s > 0)
+        g->forgotten_ms = MAX(g->forgotten_ms, (oldest_s + 1) * 1000);
+    json_doc_free(d);
 }
 
 /* --- states --- */

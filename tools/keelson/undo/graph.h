@@ -34,7 +34,7 @@ struct undo_object {
     unsigned listed_in, read_in; /* the reader's rounds that have last seen it in these two ways */
     const char *version;         /* the apiVersion of its requests */
     const char *unavailable;     /* why `live` is unknown; NULL: it is known */
-    const char *forbidden;       /* for a namespace: a resource that the caller may not list in it, or NULL */
+    const char *forbidden;       /* a resource that the caller may not list, of objects that went with it; or NULL */
     bool is_immutable;           /* a dry run has shown that no update can restore it */
 
     struct undo_step step;
@@ -51,7 +51,9 @@ struct undo_graph {
     struct map by_uid;   /* each UID that an object of that name has had → struct undo_object */
     struct map states;   /* "RESOURCE/NAMESPACE/REVISION" → struct undo_state */
     struct map unlisted; /* resource or group → why its live objects are unknown */
-    struct buf removals; /* the hosts' reports of data that they have removed early */
+
+    struct map removed;   /* the names of the volumes whose data a host has removed early */
+    int64_t forgotten_ms; /* a host's report may lack such removals before this time */
 };
 
 /* A collection at a past revision. */
@@ -72,8 +74,11 @@ void undo_graph_release(struct undo_graph *g);
 /* Finds the object, or adds it. */
 struct undo_object *undo_graph_object(struct undo_graph *g, const char *resource, struct slice namespace,
                                       struct slice name);
+char *undo_item_resource(const struct json *item); /* the caller frees it */
 /* Items come in order of revisions, and are copied. */
 void undo_graph_add_change(struct undo_graph *g, const struct json *item);
+/* Takes the early removals from a host's report (health/report.h), which may be empty. */
+void undo_graph_add_report(struct undo_graph *g, struct slice text);
 /* `live` must last as long as the graph, and may be NULL. */
 void undo_graph_set_live(struct undo_graph *g, struct undo_object *o, const struct json *live);
 /* Adds an empty state of the collection of `o`, which must be new. */

@@ -88,9 +88,7 @@ static int list_or_note(struct undo_session *s, const struct json *resource, con
     if (status != 200 && status != 404)
         note_unlisted(s, json_string_at(resource, "fullName").data, status == 403, why.message);
 
-    struct undo_object *place = undo_graph_find(&s->graph, NAMESPACES, "", slice_str(namespace));
-    if (status == 403 && place != NULL && place->forbidden == NULL)
-        place->forbidden = json_string_at(resource, "fullName").data;
+    s->is_limited |= status == 403;
     return status;
 }
 
@@ -107,13 +105,6 @@ static void list_resource(struct undo_session *s, const struct json *resource, c
             (void)list_or_note(s, resource, e->key); /* it has noted a failure */
 }
 
-/* The garbage collector and the namespace controller need both verbs too. */
-static bool can_be_collected(const struct json *resource)
-{
-    return json_has(json_get(resource, "verbs"), "list") && json_has(json_get(resource, "verbs"), "delete") &&
-           !list_has("events events.events.k8s.io", json_string_at(resource, "fullName"));
-}
-
 /* The empty key stands for the whole cluster. A namespace is gone only after its objects, and a volume has no
  * dependents that hold data. */
 static void collect_places(const struct undo_graph *g, struct map *out)
@@ -123,9 +114,6 @@ static void collect_places(const struct undo_graph *g, struct map *out)
         UNDO_EACH_CHANGE (c, o)
             if (c->cause != 0 && undo_reaches_others(c) && (c->event == EVENT_CREATED || !leaves_nothing))
                 (void)map_put(out, slice_str(o->namespace), out);
-
-        if (undo_is(o, NAMESPACES) && undo_loss(o) != NULL) /* its lists show what the caller may not see */
-            (void)map_put(out, slice_str(o->name), out);
     }
 }
 
@@ -159,7 +147,7 @@ static void list_places(struct undo_session *s, const struct discovered *all, co
         const bool is_everywhere = map_get(places, SLICE("")) != NULL ||
                                    (slice_is(name, "services") && has_undone(&s->graph, "services")) ||
                                    (slice_is(name, "nodes") && has_undone(&s->graph, VOLUMES));
-        if (can_be_collected(i.value))
+        if (resource_is_collected(i.value))
             list_resource(s, i.value, places, is_everywhere);
     }
 
@@ -329,14 +317,12 @@ static void get_undone(struct reading *r, struct undo_object *o)
 static void collect_removals(struct reading *r)
 {
     const struct undo_object *masters = get_named(r, "configmaps", "kube-system", SLICE("keelson-reports"));
-    struct buf *out = &r->graph->removals;
-    buf_reset(out);
-
     for (struct json_iterator i = json_iterate(json_get(masters->live, "data")); json_next(&i);)
-        buf_append_slice(out, json_string(i.value));
+        undo_graph_add_report(r->graph, json_string(i.value));
     UNDO_EACH (o, r->graph)
         if (undo_is(o, "nodes"))
-            buf_append_slice(out, json_string(json_get(json_at(o->live, "metadata.annotations"), REPORT_ANNOTATION)));
+            undo_graph_add_report(r->graph,
+                                  json_string(json_get(json_at(o->live, "metadata.annotations"), REPORT_ANNOTATION)));
 }
 
 static int get_objects(struct undo_session *s, struct err *reterr)
@@ -392,7 +378,7 @@ int undo_read_again(struct undo_session *s, struct err *reterr)
         if (rv == 0)
             rv = undo_read_past(s, reterr);
     }
-    return rv;
+    return rv == 0 && s->is_limited ? undo_find_hidden_dependents(s, reterr) : rv;
 }
 
 static int read_all(struct undo_session *s, struct err *reterr)
@@ -400,6 +386,8 @@ static int read_all(struct undo_session *s, struct err *reterr)
     int rv = undo_read_past(s, reterr);
     if (rv == 0)
         rv = undo_list_surroundings(s, reterr);
+    if (rv == 0)
+        rv = undo_find_hidden_contents(s, reterr);
     if (rv == 0)
         rv = undo_find_orphans(s, reterr);
     return rv != 0 ? rv : undo_read_again(s, reterr);

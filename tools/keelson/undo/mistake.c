@@ -38,7 +38,9 @@ static bool has_object(const struct undo_scope *s, const struct undo_object *o)
 /* The user who removes the last finalizer has not deleted the object. */
 static bool has_change(const struct undo_scope *s, const struct undo_object *o, const struct undo_change *c)
 {
-    if (c->revision <= s->after || c->revision > s->until || c->time_ms < s->since_ms || c->time_ms > s->until_ms)
+    if (c->revision <= s->after || c->revision > s->until || c->time_ms < s->since_ms)
+        return false;
+    if (c->time_ms > s->until_ms && c->revision > s->reached)
         return false;
     if (s->user[0] != '\0' && (strcmp(s->user, c->user) != 0 || c->event == EVENT_GONE))
         return false;
@@ -110,6 +112,21 @@ static int64_t cause_by_uid(const struct undo_graph *g, struct slice uid)
 bool undo_has_lost_owner(const struct undo_graph *g, const struct json *reference)
 {
     return cause_by_uid(g, json_string_at(reference, "uid")) != 0;
+}
+
+bool undo_is_stray(const struct undo_graph *g, const struct undo_object *o, const struct json *version)
+{
+    return undo_loss(o) != NULL && !object_is_same(version, undo_loss(o)->previous) &&
+           json_size(object_owners(version)) == 1 && undo_has_lost_owner(g, controller_of(version));
+}
+
+bool undo_is_stranded(const struct undo_graph *g, const struct undo_object *o)
+{
+    if (!undo_is_present(o) || !undo_is_stray(g, o, o->live))
+        return false;
+
+    const struct undo_object *crd = undo_graph_crd(g, undo_graph_owner(g, controller_of(o->live)));
+    return undo_loss(crd) != NULL && crd->live == NULL;
 }
 
 static int64_t earlier(int64_t a, int64_t b) { return a == 0 || b == 0 ? a + b : MIN(a, b); }
@@ -264,7 +281,7 @@ static bool is_being_reclaimed(const struct undo_graph *g, const struct undo_obj
 
 bool undo_is_doomed(const struct undo_graph *g, const struct undo_object *o)
 {
-    if (o->live == NULL)
+    if (o->live == NULL || undo_is_stranded(g, o))
         return false;
 
     const enum object_role role = object_role(o->resource, o->live);

@@ -12,6 +12,7 @@ struct undo_scope {
     bool has_contents;          /* it is a namespace with all objects in it */
     int64_t after, until;       /* revisions */
     int64_t since_ms, until_ms; /* times */
+    int64_t reached;            /* the revisions up to this one are before `until_ms`, whatever their times say */
     int64_t age_ms;             /* the age that `since_ms` was given as; 0: it was not */
 };
 
@@ -33,6 +34,10 @@ const struct undo_change *undo_first_undone(const struct undo_object *o);
 const struct undo_change *undo_loss(const struct undo_object *o);
 /* True if the mistake has deleted the object that an owner reference names. */
 bool undo_has_lost_owner(const struct undo_graph *g, const struct json *reference);
+/* True for a later object of a lost one's name that an operator has made for a deleted owner, from a stale cache. */
+bool undo_is_stray(const struct undo_graph *g, const struct undo_object *o, const struct json *version);
+/* True for a live one that the garbage collector leaves until its owner's CRD returns. */
+bool undo_is_stranded(const struct undo_graph *g, const struct undo_object *o);
 /* The object just before the mistake that led to this deletion. NULL: it did not exist, or was going already. */
 const struct json *undo_version_before(const struct undo_graph *g, const struct undo_object *o,
                                        const struct undo_change *deletion);

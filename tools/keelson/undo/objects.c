@@ -178,6 +178,13 @@ int resource_rank(const char *resource) { return rule_of(resource)->rank; }
 bool resource_admits(const char *resource) { return rule_of(resource)->admits; }
 bool resource_is_custom(const char *resource) { return resource_rank(resource) == RANK_CUSTOM; }
 
+/* The garbage collector and the namespace controller need both verbs too. */
+bool resource_is_collected(const struct json *resource)
+{
+    return json_has(json_get(resource, "verbs"), "list") && json_has(json_get(resource, "verbs"), "delete") &&
+           !list_has("events events.events.k8s.io", json_string_at(resource, "fullName"));
+}
+
 /* --- fields --- */
 
 const struct json *controller_of(const struct json *object)

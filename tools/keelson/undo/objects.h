@@ -29,6 +29,7 @@ enum object_role object_role(const char *resource, const struct json *object);
 int resource_rank(const char *resource);    /* lower ones are created first */
 bool resource_admits(const char *resource); /* its objects can decide whether another write is accepted */
 bool resource_is_custom(const char *resource);
+bool resource_is_collected(const struct json *resource); /* from discovery; its objects go with an owner or namespace */
 
 /* --- fields; each accepts NULL --- */
 

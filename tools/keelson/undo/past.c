@@ -10,7 +10,8 @@
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
 
-#define PLACES_MAX 50 /* with more, all changes are read */
+#define PLACES_MAX 50         /* with more, all changes are read */
+#define OWNERS_BYTES_MAX 3000 /* of UIDs, in one request */
 #define BEYOND_ALL_REVISIONS "576460752303423488"
 
 /* Takes `query`. */
@@ -41,6 +42,18 @@ int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *rete
     const int rv = get_page(s, mem_strdup("?after=" BEYOND_ALL_REVISIONS), s->graph.doc, &page, reterr);
     *ret = json_int_at(page, "revision", 0);
     return rv;
+}
+
+/* The end of a span is as ambiguous as the beginning of the next one. No object has the selected name. */
+int undo_locate_end(struct undo_session *s, struct err *reterr)
+{
+    char next[TIME_TEXT_MAX];
+    struct json *page;
+    time_format((s->plan.scope.until_ms + 1) * 1000, 3, next);
+
+    const int rv = get_page(s, kube_path("?select=*/*/*/.&since=%s", next), s->graph.doc, &page, reterr);
+    s->plan.scope.reached = json_int_at(page, "after", 0);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "--until");
 }
 
 /* --- selectors --- */
@@ -101,6 +114,7 @@ struct query {
     const char *select, *user; /* may be empty */
     int64_t after, until;      /* `after` -1: from `since_ms`. It advances with each page */
     int64_t since_ms;
+    struct buf owners;
     bool ignores_gaps;
 };
 
@@ -112,6 +126,31 @@ static void note_gaps(struct undo_session *s, const struct json *page)
                                    SLICE_ARGS(json_string_at(i.value, "reason"))));
 }
 
+/* Only its resource is known, so the owner counts as its controller. */
+static enum object_role role_of_dependent(struct json_doc *d, const char *resource, const struct json *owner)
+{
+    struct json *dependent = json_new_object(d), *reference = json_new_object(d);
+    json_set_string(d, reference, "apiVersion", json_string_at(owner, "apiVersion"));
+    json_set_string(d, reference, "kind", json_string_at(owner, "kind"));
+    json_set_bool(d, reference, "controller", true);
+    json_append(json_ensure_array(d, json_ensure_object(d, dependent, "metadata"), "ownerReferences"), reference);
+    return object_role(resource, dependent);
+}
+
+static void note_hidden(struct undo_graph *g, const struct json *item)
+{
+    struct undo_object *owner = undo_graph_with_uid(g, json_string_at(item, "owner"));
+    const struct undo_change *loss = undo_loss(owner);
+    if (loss == NULL || json_int_at(item, "revision", 0) < loss->cause)
+        return;
+
+    char *resource = undo_item_resource(item);
+    if (role_of_dependent(g->doc, resource, loss->previous) == ROLE_ORDINARY)
+        owner->forbidden = arena_strdup(&g->memory, slice_str(resource));
+    mem_free(resource);
+}
+
+/* `g` gets the changes, and may be NULL. */
 static int read_changes(struct undo_session *s, struct query *q, struct undo_graph *g, struct err *reterr)
 {
     char since[TIME_TEXT_MAX], room[DECIMAL_TEXT_SIZE];
@@ -121,11 +160,13 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
     for (bool more = true; rv == 0 && more && q->after < q->until;) {
         struct json_doc *d = json_doc_new();
         struct json *page;
-        char *query = kube_path("?select=%s&user=%s&after=%s&since=%s", q->select, q->user,
-                                decimal_text(q->after, room).data, since);
+        char *query = kube_path("?select=%s&user=%s&after=%s&since=%s&owners=%.*s", q->select, q->user,
+                                decimal_text(q->after, room).data, since, SLICE_ARGS(buf_slice(&q->owners)));
         rv = get_page(s, query, d, &page, reterr);
-        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); g != NULL && json_next(&i);)
             undo_graph_add_change(g, i.value);
+        for (struct json_iterator i = json_iterate(json_get(page, "hidden")); json_next(&i);)
+            note_hidden(&s->graph, i.value);
         if (!q->ignores_gaps)
             note_gaps(s, page);
 
@@ -133,7 +174,7 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
         q->after = MAX(q->after, json_int_at(page, "revision", 0));
         json_doc_free(d);
 
-        if (rv == 0 && g->change_count > UNDO_CHANGES_MAX)
+        if (rv == 0 && g != NULL && g->change_count > UNDO_CHANGES_MAX)
             rv = err_set(reterr, ERR_TOO_LARGE,
                          "there are more than %d changes to consider: undo one namespace at a time, or use keelson "
                          "snapshot restore --at",
@@ -317,6 +358,31 @@ int undo_read_past(struct undo_session *s, struct err *reterr)
         UNDO_EACH_CHANGE (c, o)
             if (rv == 0 && c->cause != 0 && c->cause != c->revision && c->role == ROLE_ORDINARY)
                 rv = read_state(s, o, c->cause - 1, reterr);
+    return rv;
+}
+
+/* --- dependents that the caller may not list --- */
+
+/* Appends the UIDs of the next lost objects. `*at` starts as 0. */
+static void collect_owners(const struct undo_graph *g, size_t *at, struct buf *out)
+{
+    for (; *at < g->count && out->size < OWNERS_BYTES_MAX; ++*at) {
+        const struct undo_change *loss = undo_loss(g->objects[*at]);
+        if (loss != NULL && loss->role == ROLE_ORDINARY)
+            buf_printf(out, "%s%.*s", out->size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous)));
+    }
+}
+
+int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t at = 0; rv == 0 && at < s->graph.count;) {
+        struct query q = {s->places.data, "", s->mistake.first_revision, INT64_MAX, .ignores_gaps = true};
+        collect_owners(&s->graph, &at, &q.owners);
+        if (q.owners.size > 0)
+            rv = read_changes(s, &q, NULL, reterr);
+        buf_release(&q.owners);
+    }
     return rv;
 }
 

@@ -57,7 +57,7 @@ static void find_first(const struct undo_plan *p, struct undo_object *o)
     }
 }
 
-static void find_later(struct undo_object *o)
+static void find_later(const struct undo_graph *g, struct undo_object *o)
 {
     struct undo_step *s = &o->step;
     for (const struct undo_change *c = s->first; c < o->changes + o->count; c++) {
@@ -68,7 +68,7 @@ static void find_later(struct undo_object *o)
             s->undo = c;
         else if (c->cause != 0)
             s->undo = NULL;
-        else if (c->event != EVENT_GONE)
+        else if (c->event != EVENT_GONE && !undo_is_stray(g, o, c->object))
             s->foreign = c;
 
         if (c->cause != 0 && c->is_unreadable && c->event != EVENT_CREATED)
@@ -149,7 +149,7 @@ static void want(struct undo_plan *p, struct undo_object *o)
     find_first(p, o);
 
     if (s->first != NULL)
-        find_later(o);
+        find_later(g, o);
     if (s->first != NULL && o->unavailable != NULL)
         undo_hold(o, HOLD_BLOCKED, o->unavailable);
     if (s->hold != HOLD_NONE) {
@@ -171,6 +171,8 @@ static void want(struct undo_plan *p, struct undo_object *o)
         *s = (struct undo_step){.note = "it had finished, and would run again"};
     if (o->former_owners != NULL && s->wanted != NULL && undo_is_present(o))
         want_former_owners(g, o);
+    if (s->is_lost && o->forbidden != NULL)
+        s->shortfall = UNDO_TEXT(p, "objects that you may not list do not return, such as its %s", o->forbidden);
 }
 
 /* A reference gets the UID that its owner has now. The writer does that for an owner that has yet to return. */
@@ -242,7 +244,9 @@ static void compare(struct undo_graph *g, struct undo_object *o)
         s->action = UNDO_CREATE;
     } else {
         s->target = s->is_lost ? undo_overlay(g, o, as_written(g->doc, o)) : s->wanted;
-        s->action = json_equal(s->target, object_essence(g->doc, o->live)) ? UNDO_NOTHING : UNDO_UPDATE;
+        s->is_stranded = undo_is_stranded(g, o);
+        s->action =
+            json_equal(s->target, object_essence(g->doc, o->live)) && !s->is_stranded ? UNDO_NOTHING : UNDO_UPDATE;
     }
 
     if (s->action != UNDO_UPDATE || !o->is_immutable)
@@ -335,7 +339,8 @@ static int step_rank(const struct undo_object *o)
 {
     const int rank = resource_rank(o->resource);
     const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
-    if (o->step.action == UNDO_UPDATE && (rank == RANK_LAST || drops_owner) && !o->step.is_lost)
+    const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
+    if (o->step.action == UNDO_UPDATE && is_urgent)
         return -2 - RANK_LAST;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }

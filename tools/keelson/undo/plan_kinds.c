@@ -26,24 +26,14 @@ static bool differ_in(const struct json *a, const struct json *b, const char *pa
     return json_at(a, path) != NULL && json_at(b, path) != NULL && !json_same(json_at(a, path), json_at(b, path));
 }
 
-/* --- namespaces --- */
-
-/* The archive shows a user no trace of such objects. */
-static void limit_namespace(struct undo_plan *p, struct undo_object *o)
-{
-    if (o->step.is_lost && o->forbidden != NULL)
-        o->step.shortfall = UNDO_TEXT(p, "objects that you may not list do not return, such as its %s", o->forbidden);
-}
-
 /* --- claims and volumes --- */
 
 static bool has_data(struct undo_plan *p, const struct undo_object *volume)
 {
     const struct undo_change *deletion = &volume->changes[volume->count - 1];
-    const struct buf *removals = &p->graph->removals;
     if (volume_is_retained(deletion->previous))
         return true;
-    if (removals->size > 0 && strstr(removals->data, UNDO_TEXT(p, "deleted volume %s,", volume->name)) != NULL)
+    if (map_get(&p->graph->removed, slice_str(volume->name)) != NULL)
         return false;
 
     const int64_t keep_s = volume_is_local(deletion->previous) ? volume_keep_deleted_s(deletion->previous) : 0;
@@ -54,6 +44,31 @@ static void limit_volume(struct undo_plan *p, struct undo_object *volume)
 {
     if (volume->live == NULL && !has_data(p, volume))
         volume->step = (struct undo_step){.is_planned = true, .shortfall = "its data has been deleted"};
+}
+
+/* A provisioner does not stop a deletion that it has begun, and nothing in the API shows whether it has. */
+static bool is_offered_for_deletion(const struct json *volume)
+{
+    return volume_is_released(volume) && !volume_is_retained(volume) && !volume_is_local(volume);
+}
+
+/* Returns why a volume that exists or returns may lack its data, or NULL. */
+static const char *find_doubt(const struct undo_graph *g, const struct undo_object *volume)
+{
+    bool was_offered = is_offered_for_deletion(volume->live);
+    UNDO_EACH_CHANGE (c, volume)
+        was_offered |= is_offered_for_deletion(c->previous);
+    if (was_offered)
+        return "its volume was Released with the policy Delete, so the driver may be deleting it: check the data";
+
+    const struct undo_change *loss = undo_loss(volume);
+    if (loss == NULL || volume_is_retained(loss->previous))
+        return NULL;
+    if (map_get(&g->removed, slice_str(volume->name)) != NULL)
+        return "its node has removed its volume's data early";
+    if (loss->time_ms < g->forgotten_ms)
+        return "a node may have removed more volumes early than it reports: check that the pod starts";
+    return NULL;
 }
 
 /* An interrupted undo has reserved the volume, but has not given it its policy back. */
@@ -109,6 +124,8 @@ static void limit_claim(struct undo_plan *p, struct undo_object *claim)
         s->shortfall = "its volume is gone, so it gets a new, empty one";
     } else {
         reserve_volume(p, claim, volume);
+        if (s->shortfall == NULL)
+            s->shortfall = find_doubt(p->graph, volume);
     }
 }
 
@@ -199,6 +216,8 @@ static void refine_volume(struct undo_plan *p, struct undo_object *volume)
     const struct undo_step *s = &volume->step;
     if (s->action == UNDO_UPDATE && volume_is_retained(volume->live) && !volume_is_retained(s->target))
         guard_policy(p, volume);
+    if (s->action == UNDO_UPDATE && s->claim != NULL && is_offered_for_deletion(volume->live))
+        undo_retain_meanwhile(p->graph, volume);
 
     const bool is_kept = s->undo != NULL && s->undo->cause == 0 && !volume_is_retained(s->undo->previous);
     if (s->action == UNDO_DELETE && is_kept && volume_is_retained(volume->live))
@@ -425,9 +444,11 @@ static const struct kind_rule {
     void (*limit)(struct undo_plan *p, struct undo_object *o);
     void (*refine)(struct undo_plan *p, struct undo_object *o);
 } kind_rules[] = {
-    {NAMESPACES, limit_namespace, NULL},      {VOLUMES, limit_volume, refine_volume},
-    {CLAIMS, limit_claim, refine_claim},      {"services", limit_service, refine_service},
-    {"endpoints", NULL, refine_endpoints},    {"secrets", limit_secret, NULL},
+    {VOLUMES, limit_volume, refine_volume},
+    {CLAIMS, limit_claim, refine_claim},
+    {"services", limit_service, refine_service},
+    {"endpoints", NULL, refine_endpoints},
+    {"secrets", limit_secret, NULL},
     {STATEFULSETS, NULL, refine_statefulset},
 };
 

@@ -3,6 +3,7 @@
 #include "tools/keelson/undo/plan.h"
 
 #include "common/kube/changes.h"
+#include "common/kube/fields.h"
 
 #define NAMES_MAX 5 /* rebuilt objects that are named for one resource */
 
@@ -72,6 +73,25 @@ static void print_takes(struct undo_plan *p, const struct undo_list *takes, stru
     }
 }
 
+static bool names_owner(const struct json *version, const struct undo_object *owner)
+{
+    return json_find(object_owners(version), "uid", object_uid(owner->live)) != NULL;
+}
+
+/* Workloads adopt their own objects again, and a step gives its object the new UID. */
+static void print_orphans(struct undo_plan *p, const struct undo_object *owner, struct buf *out)
+{
+    for (size_t i = 0; i < owner->step.dependents.count; i++) {
+        const struct undo_object *o = owner->step.dependents.items[i];
+        const bool is_adopted =
+            object_role(o->resource, o->live) != ROLE_ORDINARY && !resource_is_custom(owner->resource);
+        if (is_adopted || undo_graph_statefulset(p->graph, o) == owner || o->step.action > UNDO_REPAIR)
+            continue;
+        if (names_owner(o->live, owner))
+            buf_printf(out, "    also orphans %s\n", undo_title(p->graph, o));
+    }
+}
+
 static void print_step(struct undo_plan *p, const struct undo_object *o, struct buf *out)
 {
     static const char *const marks[] = {[UNDO_NOTHING] = " ", [UNDO_REPAIR] = "~",    [UNDO_CREATE] = "+",
@@ -88,6 +108,8 @@ static void print_step(struct undo_plan *p, const struct undo_object *o, struct 
     if (s->note != NULL)
         buf_printf(out, "    %s: %s\n", s->action == UNDO_NOTHING ? "not restored" : "note", s->note);
     print_takes(p, &s->takes, out);
+    if (s->orphans)
+        print_orphans(p, o, out);
 
     if (s->shortfall != NULL)
         buf_printf(out, "    DIFFERS: %s\n", s->shortfall);

@@ -22,6 +22,7 @@ struct undo_session {
     int64_t position;  /* the last revision that they were read for */
     unsigned round;    /* counts the reads of the live objects */
     struct buf gaps;   /* a line for each thing that may hide a part of the mistake */
+    bool is_limited;   /* the caller may not list some resource in those places */
     bool lacks_states; /* an API server of an earlier release has responded */
 };
 
@@ -54,6 +55,8 @@ void undo_forget_discovery(struct undo_session *s);
 
 /* --- past.c --- */
 
+/* Sets the scope's `reached`, or refuses an `until_ms` that is ambiguous. */
+int undo_locate_end(struct undo_session *s, struct err *reterr);
 /* Narrows the scope of one object to its last change, or that of a namespace to its last deletion. */
 int undo_find_last_change(struct undo_session *s, struct err *reterr);
 /* Reads only the scope, which shows where the consequences and the later changes can be. It ends the scope now. */
@@ -62,6 +65,8 @@ int undo_survey(struct undo_session *s, struct err *reterr);
 int undo_read_past(struct undo_session *s, struct err *reterr);
 /* Finds the live objects that the mistake has deprived of an owner. */
 int undo_find_orphans(struct undo_session *s, struct err *reterr);
+/* Sets `forbidden` for the lost objects whose deleted dependents the caller may not list. */
+int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr);
 /* Refuses an age if an earlier run of the same command may have kept an object that this one deletes. */
 int undo_check_replacements(struct undo_session *s, struct err *reterr);
 int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *reterr);
@@ -74,6 +79,11 @@ int undo_list_pods(struct undo_session *s, const char *namespace, struct err *re
 int undo_read(struct undo_session *s, struct err *reterr);
 /* Brings the graph up to date, without new lists. */
 int undo_read_again(struct undo_session *s, struct err *reterr);
+
+/* --- access.c --- */
+
+/* Sets `forbidden` for the lost namespaces and CRDs whose former objects the caller may not list. */
+int undo_find_hidden_contents(struct undo_session *s, struct err *reterr);
 
 /* --- write.c --- */
 

@@ -48,6 +48,7 @@ struct undo_step {
     struct json *target;  /* `wanted`, with what the cluster has given to the live object */
     struct json *interim; /* written first, until the status is the original's; NULL: not needed */
     bool orphans;         /* its replacement keeps the dependents */
+    bool is_stranded;     /* see undo_is_stranded */
     bool restores_managers;
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */

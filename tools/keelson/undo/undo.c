@@ -62,7 +62,7 @@ static int parse_span(struct undo_session *s, struct undo_scope *scope, struct e
     scope->until_ms = until.revision != 0 ? INT64_MAX : until.time_ms;
     if (scope->until < scope->after || scope->until_ms < scope->since_ms)
         return err_set(reterr, ERR_BAD_REQUEST, "--until is before --since");
-    return 0;
+    return until.revision == 0 ? undo_locate_end(s, reterr) : 0;
 }
 
 /* A full name needs no discovery, because its CRD may be gone. */
@@ -295,6 +295,8 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
     else if (t.differences > 0)
         undo_say(s, "objects that are not as before: %zu", t.differences);
+    else if (has_written && s->is_limited)
+        undo_say(s, "verified: the objects that you may list are as before");
     else
         undo_say(s, has_written ? "verified: the objects are as before" : "nothing to undo");
     return exit_code(s, t);

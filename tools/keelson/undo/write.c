@@ -278,7 +278,7 @@ static bool is_own_creation(struct writing *w, const struct undo_object *o)
 static int take_over(struct writing *w, struct undo_object *o)
 {
     const bool replaces = o->step.action == UNDO_REPLACE;
-    if (!replaces && object_role(o->resource, o->live) == ROLE_ORDINARY)
+    if (!replaces && object_role(o->resource, o->live) == ROLE_ORDINARY && !undo_is_stray(w->g, o, o->live))
         return OVERTAKEN;
     if (o->step.first->role == ROLE_MEMBER || undo_is(o, STATEFULSETS)) /* its pods need a new plan */
         return OVERTAKEN;
