@@ -18,6 +18,7 @@ static struct archive_reading reading_now(const struct archive_append *a)
 {
     const struct store_tail *t = &a->tail;
     struct archive_reading now = {t->current, t->author, t->clock.limit_ms, (int64_t)t->monotonic_ms, .boot = a->boot};
+    now.monotonic_ms += a->slept_ms;
     archive_reading_find_step(&now, &a->before);
     return now;
 }

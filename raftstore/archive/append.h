@@ -20,13 +20,14 @@ struct archive_append {
     struct slice head;
     struct archive_limits limits;
     uint64_t room_bytes; /* that it may still write */
-    bool needs_base;
+    bool needs_base;     /* `publish` may set it too */
     /* Renames a finished file durably. */
     int (*publish)(struct archive_append *a, const struct archive_entry *e, const char *from, const char *to,
                    struct err *reterr);
     void (*on_gap)(struct archive_append *a, int64_t first, int64_t last);
     void (*done)(struct archive_append *a); /* `failure` has the result */
     int64_t boot;                           /* see archive_reading */
+    int64_t slept_ms;                       /* since the boot; the monotonic clock has not counted it */
     bool writes_differences;
 
     struct err failure;

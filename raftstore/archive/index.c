@@ -33,6 +33,10 @@ static const char *suffix_of(const struct archive_entry *e)
 
 void archive_entry_name(const struct archive_entry *e, char ret[ARCHIVE_NAME_MAX])
 {
+    if (e->is_timeline && e->copy != 0) {
+        (void)snprintf(ret, ARCHIVE_NAME_MAX, "%.32s-%" PRId64 "-%" PRId64 ".timeline", e->cluster, e->end_ms, e->copy);
+        return;
+    }
     if (e->is_timeline) {
         (void)snprintf(ret, ARCHIVE_NAME_MAX, "%.32s-%" PRId64 ".timeline", e->cluster, e->end_ms);
         return;
@@ -71,8 +75,11 @@ static bool cluster_parse(struct slice text, struct archive_entry *e)
 static bool record_name_parse(struct slice rest, struct archive_entry *e)
 {
     const struct slice cluster = slice_cut(&rest, '-');
-    *e = (struct archive_entry){.is_timeline = true, .end_ms = decimal_parse(slice_cut(&rest, '.'), INT64_MAX / 2)};
-    return e->end_ms >= 0 && cluster_parse(cluster, e);
+    struct slice numbers = slice_cut(&rest, '.');
+    *e = (struct archive_entry){.is_timeline = true, .end_ms = decimal_parse(slice_cut(&numbers, '-'), INT64_MAX / 2)};
+    if (numbers.size > 0)
+        e->copy = decimal_parse(numbers, INT64_MAX / 2);
+    return e->end_ms >= 0 && e->copy >= 0 && cluster_parse(cluster, e);
 }
 
 static bool file_name_parse(struct slice rest, struct archive_entry *e)
@@ -121,12 +128,19 @@ void archive_index_add(struct archive_index *x, const struct archive_entry *e)
 
 static int order(int64_t a, int64_t b) { return (a > b) - (a < b); }
 
+static bool is_same_record(const struct archive_entry *a, const struct archive_entry *b)
+{
+    return a->is_timeline && b->is_timeline && a->end_ms == b->end_ms && strcmp(a->cluster, b->cluster) == 0;
+}
+
 /* Records come first, and a base comes before the changes that follow it. */
 static int by_revision(const void *left, const void *right)
 {
     const struct archive_entry *a = left, *b = right;
     if (a->is_timeline != b->is_timeline)
         return a->is_timeline ? -1 : 1;
+    if (is_same_record(a, b))
+        return order(a->copy, b->copy);
     if (a->is_timeline && a->end_ms == b->end_ms)
         return strcmp(a->cluster, b->cluster);
     if (a->after != b->after)
@@ -165,6 +179,22 @@ int archive_index_list(const char *directory, struct archive_index *ret, struct 
     return 0;
 }
 
+/* Loads the first intact copy of the record at `*at`, and moves on to the next record. */
+static int load_record(struct archive_index *x, const struct archive_index *names, size_t *at, struct err *reterr)
+{
+    const struct archive_entry *first = &names->entries[*at];
+    struct err why = {0};
+    int rv = ERR_NOT_FOUND;
+    for (; *at < names->count && is_same_record(first, &names->entries[*at]); ++*at) {
+        if (rv == 0)
+            continue;
+        char *path = archive_entry_path(x, &names->entries[*at]);
+        rv = archive_timeline_load(x, &names->entries[*at], path, &why);
+        mem_free(path);
+    }
+    return rv == 0 ? 0 : err_set(reterr, rv, "%s", why.message);
+}
+
 int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr)
 {
     struct archive_index names;
@@ -174,11 +204,8 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
         if (!names.entries[i].is_timeline)
             archive_index_add(ret, &names.entries[i]);
 
-    for (size_t i = 0; rv == 0 && i < names.count && names.entries[i].is_timeline; i++) {
-        char *path = archive_entry_path(ret, &names.entries[i]);
-        rv = archive_timeline_load(ret, &names.entries[i], path, reterr);
-        mem_free(path);
-    }
+    for (size_t i = 0; rv == 0 && i < names.count && names.entries[i].is_timeline;)
+        rv = load_record(ret, &names, &i, reterr);
 
     if (rv == 0)
         archive_index_order(ret, cluster);

@@ -23,7 +23,8 @@ struct archive_entry {
     int64_t begin_ms, end_ms; /* by the clock of the master that wrote it */
     uint64_t bytes;           /* 0 until archive_index_measure */
     bool has_differences;     /* it has another suffix then, because 1.0 cannot read it */
-    bool is_timeline;         /* a record of timeline.h, whose name has only `cluster` and `end_ms` */
+    bool is_timeline;         /* a record of timeline.h, whose name has only `cluster`, `end_ms` and `copy` */
+    int64_t copy;             /* tells the copies of one record apart; 0: it is the original */
 
     bool is_replaced; /* it is from another store with the same ID */
     bool is_related;  /* it is in the history, or on another branch from the same root */

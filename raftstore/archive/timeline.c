@@ -15,8 +15,6 @@
 #include "common/text_file.h"
 #include "raftstore/archive/file.h"
 
-#define RECORD_BYTES_MAX ((size_t)ARCHIVE_FILES_MAX * ARCHIVE_NAME_MAX)
-
 static bool is_restore(const struct archive_timeline *t) { return t != NULL && t->parent[0] != '\0'; }
 
 static bool belongs_to(const struct archive_entry *e, const char *cluster)
@@ -118,7 +116,7 @@ int archive_timeline_load(struct archive_index *x, const struct archive_entry *e
         return err_set_errno(reterr, errno, "read %s", path);
 
     struct buf text = {0};
-    const int failure = fd_read_all(fd, RECORD_BYTES_MAX, &text);
+    const int failure = fd_read_all(fd, TIMELINE_BYTES_MAX, &text);
     (void)close(fd);
     int rv = failure == 0 ? 0 : err_set_errno(reterr, failure, "read %s", path);
 

@@ -12,6 +12,7 @@
 #include "raftstore/archive/index.h"
 
 #define TIMELINE_STEP 1000000000 /* the least distance from a fork to its start */
+#define TIMELINE_BYTES_MAX ((size_t)ARCHIVE_FILES_MAX * ARCHIVE_NAME_MAX)
 
 struct archive_timeline {
     char cluster[ARCHIVE_CLUSTER_TEXT];

@@ -278,10 +278,11 @@ static const struct archive_entry *abandoned_after(const struct archive_index *x
     return last >= x->entries + x->count || last->fork != 0 ? last : NULL;
 }
 
-/* The original outlives the timeline of a drill, or that of a recovery that was given up. */
-static const struct archive_entry *find_survivor(const struct archive_index *x, const struct archive_entry *newest)
+const struct archive_entry *archive_survivor(const struct archive_index *x)
 {
-    const struct archive_entry *found = NULL;
+    const struct archive_entry *newest = archive_index_newest(x), *found = NULL;
+    ASSERT(newest != NULL);
+
     for (size_t i = 0; i < x->timeline_count; i++) {
         const char *const clusters[] = {x->timelines[i].parent, x->timelines[i].cluster};
         for (size_t k = 0; k < ARRAY_LEN(clusters); k++) {
@@ -306,7 +307,7 @@ int archive_latest(const struct archive *a, const char *backup_cluster, int64_t 
                        "origin. Use a backup of that cluster, or the revision %" PRId64 " of this one",
                        successor->cluster, newest->last);
 
-    const struct archive_entry *survivor = find_survivor(&a->index, newest);
+    const struct archive_entry *survivor = archive_survivor(&a->index);
     if (survivor != NULL)
         return err_set(reterr, ERR_CONFLICT,
                        "latest is ambiguous: the timeline %.12s began last, and %.12s has later files. Give the "

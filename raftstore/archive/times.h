@@ -16,6 +16,9 @@ int archive_revision_since(const struct archive *a, int64_t time_ms, int64_t *re
  * ERR_CONFLICT: the records do not say which state is the newest. */
 int archive_latest(const struct archive *a, const char *backup_cluster, int64_t backup_revision,
                    const struct archive_entry **ret, struct err *reterr);
+/* The last file of an earlier timeline that has outlived the history, as the original does after a drill or after a
+ * recovery that was given up. NULL: there is none. */
+const struct archive_entry *archive_survivor(const struct archive_index *x);
 
 /* Appends a line for each of the last steps of the clock. */
 void archive_steps_print(const struct archive *a, const char *indent, struct buf *out);

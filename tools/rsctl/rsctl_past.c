@@ -15,6 +15,34 @@
 
 static void on_damage(const struct err *why) { rsctl_warn("%s; other files take its place", why->message); }
 
+/* Leaves `ret` as it is if the store does not respond. */
+static void ask_for_cluster(struct rsctl *r, char ret[ARCHIVE_CLUSTER_TEXT])
+{
+    struct rsctl_call c;
+    rsctl_call_init(&c, r, NULL);
+    store_status(rsctl_client(r), &c.call, r->flags.timeout_ms);
+    rsctl_wait(&c);
+    if (c.status == 0)
+        hex_print(c.call.header.cluster_id, sizeof c.call.header.cluster_id, ret);
+}
+
+/* The timeline that began last may be a drill's. The store knows its own, and without one the latest file decides. */
+static void choose_timeline(struct rsctl *r, struct archive_index *x)
+{
+    const struct archive_entry *survivor = archive_survivor(x), *last = archive_index_newest(x);
+    if (survivor == NULL)
+        return;
+
+    char chosen[ARCHIVE_CLUSTER_TEXT];
+    memcpy(chosen, survivor->cluster, sizeof chosen);
+    if (!r->is_offline)
+        ask_for_cluster(r, chosen);
+
+    rsctl_warn("the timeline %.12s began last, and %.12s has later files: reading %.12s", last->cluster,
+               survivor->cluster, chosen);
+    archive_index_order(x, chosen);
+}
+
 int rsctl_past_open(struct rsctl *r, const char *cluster, struct archive **ret)
 {
     struct archive a = {.on_damage = on_damage};
@@ -26,6 +54,8 @@ int rsctl_past_open(struct rsctl *r, const char *cluster, struct archive **ret)
     int rv = archive_index_read(r->flags.archive, cluster, &a.index, &why);
     if (rv == 0)
         archive_index_follow(&a.index);
+    if (rv == 0 && cluster == NULL && a.index.count > 0)
+        choose_timeline(r, &a.index);
     if (rv == 0 && a.index.count == 0)
         rv = err_set(&why, ERR_NOT_FOUND, "%s has no files of %s archive", r->flags.archive,
                      a.index.total > 0 ? "this cluster's" : "an");

@@ -18,8 +18,7 @@ password() { kubectl get secret db -o 'jsonpath={.data.password}' | base64 -d; }
 
 step "three masters with the default settings ship a write within a minute"
 echo '{encryptSecrets: true}' >"$work/config"
-# shellcheck disable=SC2016 # the command's own
-succeeds 1 init --host h1 --config "$work/config" --backup-command 'test -d "$COPIES" && cp {} "$COPIES"'
+succeeds 1 init --host h1 --config "$work/config" --backup-command "$PWD/tests/e2e/lib/copy_once {} \$COPIES"
 use 1
 cp "$work/1/backup.key" "$work/key"
 new_lines 1
@@ -90,6 +89,7 @@ last=$(mark last)
 umount -l "$work/2/backups/archive" || fail "unmount"
 until_true 120 "h2 catches up" reaches "$work/2/backups/archive" "$last"
 until_true 120 "the copies catch up" reaches "$COPIES" "$last"
+[ ! -e "$COPIES.refused" ] || fail "the backup command got a name twice: $(<"$COPIES.refused")"
 until_true 60 "a backup is among them" compgen -G "$COPIES/*.backup"
 
 step "a copy without root simulates the nodes, and connects only to itself"

@@ -10,6 +10,7 @@ hosts=2
 . tests/e2e/lib/lifecycle.bash
 . tests/e2e/lib/undo.bash
 library=$PWD/build/release/faults/clock.so files=$work/1/backups/archive copies=$work/copies
+copy_command="$PWD/tests/e2e/lib/copy_once {} $copies"
 [ -e "$library" ] || fail "$library is missing: run make"
 
 host() { on "$1" env LD_PRELOAD="$library" NEMESIS_CONTROL="$work/control" "$bin/keelson" "${@:2}" --dir "$work/$1"; }
@@ -27,7 +28,7 @@ put() { # value, name; sets `revision`
 }
 archived() { # value, name
     put "$@"
-    until_output 60 "the copies have $1" "\"v\":\"$1\"" archive "$copies" get -k cm "${2:-app}" >/dev/null
+    until_output 60 "the copies have $1" "\"v\":\"$1\"" archive "$copies" get -k cm "${2:-app}"
 }
 restore() { # backup, flags
     succeeds 1 down --break-quorum
@@ -50,6 +51,7 @@ case_clock() {
     expect "a time before the step" '"v":"early"|ambiguous.*candidates are [0-9]+, [0-9]+' \
         "$(archive "$files" get -k cm app --at "$before")"
     fails_with 1 "ambiguous.*give a revision" -n default --since "$before" --yes
+    fails_with 1 "until: .*ambiguous.*give a revision" cm/app --since "$first" --until "$before" --dry-run
     undoes cm/app --since "$first" --until "$revision"
     has early .data.v cm app
 }
@@ -94,7 +96,27 @@ case_recovery() {
     succeeds 2 "${master[@]}" --host h2
     until_output 60 "a new master has the same history" "^$(values "$files")$" values "$work/2/backups/archive"
     expect "its records" "^timeline .* from revision" "$(archive "$work/2/backups/archive" archive status)"
+
+    configure "{backup: {command: 'exec $copy_command'}}"
+    archived resent
     succeeds 2 down
+}
+
+case_drill() {
+    local mixed=$work/mixed
+    archived drilled
+    succeeds 1 snapshot save "$work/drill.backup"
+    succeeds 2 snapshot restore "$work/drill.backup" --key "$work/key" --host h2 --trial
+    until_output 60 "the drill has an archive" drilled archive "$work/2/backups/archive" get -k cm app
+    mkdir "$mixed" && cp "$work"/2/backups/archive/*-* "$mixed" || fail "copy the drill's files"
+    succeeds 2 down --break-quorum
+
+    sleep 2 # by so much, the clocks of two masters may differ
+    archived original
+    cp "$copies"/*-* "$mixed"
+    expect "without the store" '"v":"original"' "$(archive "$mixed" get -k cm app)"
+    expect "the warning" "began last, and .* has later files" "$(archive "$mixed" archive verify)"
+    store archive verify --samples 10 --archive "$mixed"
 }
 
 switch_to() { # directory of programs
@@ -144,6 +166,31 @@ case_differences() {
     field .binaryData.value cm large | base64 -d | cmp - "$work/value" || fail "the restored value differs"
 }
 
+case_old_release_with_differences() {
+    local edited
+    configure '{archive: {differences: true}}'
+    must create configmap wide --from-literal "value=$(head -c 30000 /dev/urandom | base64 -w 0)"
+    archived wide
+    must label configmap wide edit=1
+    archived edited && edited=$revision
+    compgen -G "$files/*.differences" >/dev/null || fail "no file has a difference"
+    archived afterwards
+
+    switch_to "$old"
+    must label --overwrite configmap wide edit=2
+    release=$old archived rolled-back
+    expect "1.0.0 restores the present" '"edit":"2"' "$(release=$old archive "$copies" get -k cm wide)"
+    expect "it names what it cannot read" "GAP from" "$(host 1 status)"
+    out=$(release=$old archive "$files" get -k cm wide --at "$edited") && fail "1.0.0 has read across the gap"
+    undoes cm/wide
+    has 1 .metadata.labels.edit cm wide
+
+    switch_to "$built"
+    archived forward
+    expect "the gap is closed" '"edit":"1"' "$(archive "$files" get -k cm wide --at "$edited")"
+    expect "the history" "edited afterwards rolled-back forward$" "$(values "$files")"
+}
+
 case_newer_backup() {
     archived older
     configure '{archive: {keep: 0s}}'
@@ -157,6 +204,7 @@ case_newer_backup() {
 }
 
 case_damaged_record() {
+    local record
     put whole
     mkdir "$work/damaged"
     succeeds 1 snapshot save "$work/damaged/whole.backup"
@@ -165,6 +213,10 @@ case_damaged_record() {
     restore "$work/damaged"
     expect "the restore" "warning: .*timeline is damaged" "$out"
     has whole .data.v cm app
+
+    archived copied
+    for record in "$files"/*-0.timeline; do touch "$copies/$(basename "$record" .timeline)-1.timeline"; done
+    expect "a copy that was cut short" "copied$" "$(values "$copies")"
 }
 
 store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@") >/dev/null || fail "rsctl $*"; }
@@ -206,13 +258,14 @@ case_imports() {
 step "a master with the archive of an upgraded cluster"
 mkdir "$copies"
 echo '{archive: {every: 1s, size: 16Mi, differences: false}}' >"$work/config"
-succeeds 1 init --host h1 --config "$work/config" \
-    --backup-command "cp {} $copies/part.\$\$ && mv $copies/part.\$\$ $copies/\$(basename {})"
+succeeds 1 init --host h1 --config "$work/config" --backup-command "$copy_command"
 use 1
 cp "$work/1/backup.key" "$work/key"
 
-[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup damaged_record clock
+[ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
+    newer_backup damaged_record drill clock
 for case in "$@"; do
     step "$case"
     "case_$case"
+    [ ! -e "$copies.refused" ] || fail "the backup command got a name twice: $(<"$copies.refused")"
 done

@@ -57,7 +57,7 @@ static struct {
     size_t count;
     const struct revision *current, *backup;
     const struct revision *undated; /* its events have no author, like a renewal of a node's Lease */
-    int64_t wall_ms, monotonic_ms, boot;
+    int64_t wall_ms, monotonic_ms, slept_ms, boot;
     bool has_jumped, has_lost; /* the latter: revisions may be missing */
 
     struct store_call *call;
@@ -244,6 +244,7 @@ static void run_archiver(int64_t renames)
                                .on_gap = expect_gap,
                                .done = expect_success,
                                .boot = world.boot,
+                               .slept_ms = world.slept_ms,
                                .writes_differences = below(4) > 0};
     write_some();
     reread(a.cluster);
@@ -556,6 +557,22 @@ static void the_file_after_a_gap_has_no_time_of_the_gap(UNUSED void **state)
     world_end();
 }
 
+static void a_sleep_of_the_host_is_no_jump(UNUSED void **state)
+{
+    int64_t revision;
+    world_begin(1);
+    append_all();
+    const int64_t last = world.current->number, midnight_ms = world.wall_ms + 500 * TICK_MS;
+
+    world.slept_ms = 1000 * TICK_MS;
+    world.wall_ms += world.slept_ms;
+    append_all();
+
+    assert_ok(archive_revision_at(&world.archive, midnight_ms, &revision, NULL));
+    assert_int_equal(revision, last);
+    world_end();
+}
+
 static int latest_of(const struct revision *backup)
 {
     const struct archive_entry *unused;
@@ -597,6 +614,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(a_time_gives_the_state_of_that_time, remove_failed_archive),
         cmocka_unit_test_teardown(the_file_after_a_gap_has_no_time_of_the_gap, remove_failed_archive),
+        cmocka_unit_test_teardown(a_sleep_of_the_host_is_no_jump, remove_failed_archive),
         cmocka_unit_test_teardown(an_original_that_outlives_a_drill_makes_latest_ambiguous, remove_failed_archive),
     };
     return RUN_TESTS(tests);

@@ -78,6 +78,8 @@ static int prepare_head(struct archiver *a, struct err *reterr)
     return rv;
 }
 
+static bool has_joined(const struct cluster *c) { return c->stores[0] != '\0'; }
+
 static int mark_records(const struct archiver *a, struct err *reterr)
 {
     int rv = 0;
@@ -88,32 +90,50 @@ static int mark_records(const struct archiver *a, struct err *reterr)
     return rv;
 }
 
+/* The base of the empty store has the same name on each master, and again after an import of the same history. */
+static bool may_be_sent_already(const struct archiver *a, const struct archive_entry *e)
+{
+    return e->is_base && e->last == 1 && archive_is_copied(a->c) &&
+           (has_joined(a->c) || archive_timeline_of(&a->archive.index, a->c->id) != NULL);
+}
+
 /* The records go with each base, so that a new target of the backup command gets them too. */
+static int mark(struct archiver *a, const struct archive_entry *e, struct err *reterr)
+{
+    if (may_be_sent_already(a, e)) {
+        a->append.needs_base = true;
+        return 0;
+    }
+
+    const int rv = e->is_base ? mark_records(a, reterr) : 0;
+    return rv == 0 ? archive_copy_mark(a->c, e, reterr) : rv;
+}
+
 static int publish(struct archive_append *append, const struct archive_entry *e, const char *from, const char *to,
                    struct err *reterr)
 {
-    const struct archiver *a = container_of(append, struct archiver, append);
     if (e->is_timeline)
         (void)fprintf(stderr, "the archive starts a new timeline, because the store's data was replaced\n");
 
-    int rv = e->is_base ? mark_records(a, reterr) : 0;
-    if (rv == 0)
-        rv = archive_copy_mark(a->c, e, reterr);
+    const int rv = mark(container_of(append, struct archiver, append), e, reterr);
     return rv == 0 ? file_rename(from, to, reterr) : rv;
 }
 
-/* A restore is a trial in its first moments, which copies nothing. Without those files the target would have a gap. */
-static int mark_first_files(const struct archiver *a, struct err *reterr)
+/* A restore is a trial in its first moments, which copies nothing. Without those files the target would have a gap.
+ * Other masters have fetched them under the same names, and an earlier command may have had the same target. */
+static int mark_first_files(struct archiver *a, struct err *reterr)
 {
     const struct archive_index *x = &a->archive.index;
     const struct archive_timeline *t = archive_timeline_of(x, a->c->id);
     if (t == NULL || x->count == 0 || archive_index_newest(x)->end_ms - t->time_ms > YOUNG_TIMELINE_MS)
         return 0;
+    if (has_joined(a->c) || archive_copy_has_begun(a->c))
+        return 0;
 
-    int rv = mark_records(a, reterr);
+    int rv = 0;
     for (size_t i = x->count; rv == 0 && i-- > 0;) /* the marker of a base ends the retries, so it comes last */
         if (strcmp(x->entries[i].cluster, a->c->id) == 0)
-            rv = archive_copy_mark(a->c, &x->entries[i], reterr);
+            rv = mark(a, &x->entries[i], reterr);
     return rv;
 }
 
@@ -138,6 +158,14 @@ static int64_t boot_number(void)
     const int64_t number = is_known ? (int64_t)(hash_bytes(buf_slice(&id)) >> 1) : 0;
     buf_release(&id);
     return number;
+}
+
+static int64_t slept_ms(void)
+{
+    struct timespec awake, all;
+    (void)clock_gettime(CLOCK_MONOTONIC, &awake); /* both clocks always exist */
+    (void)clock_gettime(CLOCK_BOOTTIME, &all);
+    return (all.tv_sec - awake.tv_sec) * 1000 + (all.tv_nsec - awake.tv_nsec) / 1000000;
 }
 
 /* An installed master reads from its own store, so that it sends nothing over the network. */
@@ -166,6 +194,7 @@ static int append(struct archiver *a, bool needs_base, struct err *reterr)
                                         .on_gap = on_gap,
                                         .done = on_appended,
                                         .boot = boot_number(),
+                                        .slept_ms = slept_ms(),
                                         .writes_differences = a->c->archive_differences};
     archive_append_start(&a->append);
     uv_env_run(a->uv, NULL, NULL);

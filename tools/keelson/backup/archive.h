@@ -25,6 +25,7 @@ void archive_leave(const struct cluster *c, bool is_wanted);
 int64_t archive_copy_due_s(const struct cluster *c);
 int archive_copy_run(const struct cluster *c, struct err *reterr);
 bool archive_is_copied(const struct cluster *c);
+bool archive_copy_has_begun(const struct cluster *c); /* with this command or an earlier one */
 /* Returns 1 if the command is new, so that its target needs a base. */
 int archive_copy_prepare(const struct cluster *c, struct err *reterr);
 int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, struct err *reterr);

@@ -4,6 +4,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -73,6 +74,14 @@ static char *file_path(const struct cluster *c, const struct archive_entry *e)
     return mem_printf(KEELSON_ARCHIVE_DIR "/%s", c->directory, name);
 }
 
+bool archive_copy_has_begun(const struct cluster *c)
+{
+    char *path = mem_printf(COMMAND_FILE, c->directory);
+    const bool has = !is_missing(path);
+    mem_free(path);
+    return has;
+}
+
 int64_t archive_copied_revision(const struct cluster *c)
 {
     if (!archive_is_copied(c))
@@ -135,13 +144,48 @@ int64_t archive_copy_due_s(const struct cluster *c)
     return has_marker ? time(NULL) + 1 : 0;
 }
 
+static int duplicate(const char *from, const char *to, struct err *reterr)
+{
+    const int fd = open(from, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return err_set_errno(reterr, errno, "read %s", from);
+
+    struct buf text = {0};
+    const int failure = fd_read_all(fd, TIMELINE_BYTES_MAX, &text);
+    (void)close(fd);
+
+    const int rv = failure == 0 ? file_write(to, buf_slice(&text), archive_format.mode, reterr)
+                                : err_set_errno(reterr, failure, "read %s", from);
+    buf_release(&text);
+    return rv;
+}
+
+/* Each master sends a record many times, and the command may refuse to overwrite a file. So each attempt has a name of
+ * its own, which exists here only meanwhile. A link needs no space, but not every disk has links. */
+static int send_record(const struct cluster *c, struct archive_entry e, const char *original, struct err *reterr)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_REALTIME, &now); /* this clock always exists */
+    e.copy = now.tv_sec * 1000000 + now.tv_nsec / 1000;
+    ASSERT(e.is_timeline && e.copy != 0);
+
+    char *path = file_path(c, &e);
+    int rv = link(original, path) == 0 ? 0 : duplicate(original, path, reterr);
+    if (rv == 0)
+        rv = backup_command_run(c, path, reterr);
+
+    (void)unlink(path); /* readers ignore a leftover */
+    mem_free(path);
+    return rv;
+}
+
 int archive_copy_run(const struct cluster *c, struct err *reterr)
 {
     struct archive_entry e;
     int rv = 0;
     char *path;
     for (int i = 0; rv == 0 && i < FILES_IN_A_RUN && archive_is_copied(c) && (path = next_file(c, &e)) != NULL; i++) {
-        rv = backup_command_run(c, path, reterr);
+        rv = e.is_timeline ? send_record(c, e, path, reterr) : backup_command_run(c, path, reterr);
         if (rv == 0)
             marker_remove(c, &e);
         mem_free(path);

@@ -22,13 +22,14 @@ static int record(const struct archive_index *own, const struct archive_timeline
     return rv;
 }
 
-/* The earlier restores connect this timeline to older backups. */
+/* The earlier restores connect this timeline to older backups. An archive that was filled from the target of the
+ * backup command has only copies of them, and other masters ask for the originals. */
 static int inherit(const struct archive_index *own, const struct archive_index *source, struct err *reterr)
 {
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < source->timeline_count; i++) {
         const struct archive_timeline *t = &source->timelines[i];
-        if (t->parent[0] != '\0' && archive_timeline_of(own, t->cluster) == NULL)
+        if (t->parent[0] != '\0')
             rv = record(own, t, reterr);
     }
     return rv;
