@@ -116,7 +116,8 @@ case_drill() {
     cp "$copies"/*-* "$mixed"
     expect "without the store" '"v":"original"' "$(archive "$mixed" get -k cm app)"
     expect "the warning" "began last, and .* has later files" "$(archive "$mixed" archive verify)"
-    store archive verify --samples 10 --archive "$mixed"
+    expect "with the store" "reading $(jq -r '.id[:12]' "$work/1/cluster.json")" \
+        "$(store archive status --archive "$mixed" 2>&1)"
 }
 
 switch_to() { # directory of programs
@@ -124,14 +125,15 @@ switch_to() { # directory of programs
         fail "install $1"
     succeeds 1 upgrade
 }
+last_start() { grep starting "$work/1/logs/balance.keeper.log" | tail -n 1; }
+roll_back() { switch_to "$old" && until_output 60 "the supervisor is of 1.0.0" "version=1.0.0" last_start; }
 
 case_old_release() {
     local kept
     archived upgraded
     kept=("$files"/*-*)
 
-    switch_to "$old"
-    expect "the supervisor" "version=1.0.0" "$(grep starting "$work/1/logs/balance.keeper.log" | tail -n 1)"
+    roll_back
     archived readable
     expect "1.0.0 reads the state" '"v":"readable"' "$(release=$old archive "$files" get -k cm app)"
     expect "and each file" '^([0-9]+) of \1 files are intact' "$(release=$old archive "$files" archive verify)"
@@ -176,7 +178,7 @@ case_old_release_with_differences() {
     compgen -G "$files/*.differences" >/dev/null || fail "no file has a difference"
     archived afterwards
 
-    switch_to "$old"
+    roll_back
     must label --overwrite configmap wide edit=2
     release=$old archived rolled-back
     expect "1.0.0 restores the present" '"edit":"2"' "$(release=$old archive "$copies" get -k cm wide)"
