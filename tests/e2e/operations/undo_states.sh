@@ -160,7 +160,7 @@ hidden_dependents() {
     must create clusterrole kim --verb='*' --resource=configmaps,deployments,customresourcedefinitions
     must create clusterrolebinding kim --clusterrole=kim --user=kim
     must create configmap parent
-    feed=/keelson.io/v1/archive/changes?owners=$(field .metadata.uid configmap parent)
+    feed="/keelson.io/v1/archive/changes?owners=$(field .metadata.uid configmap parent)"
     must create -f - <<END
 $(owned default Secret child ConfigMap parent)
 $(workload Deployment plain 'replicas: 0')

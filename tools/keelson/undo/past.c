@@ -11,7 +11,7 @@
 #include "common/kube/path.h"
 
 #define PLACES_MAX 50         /* with more, all changes are read */
-#define OWNERS_BYTES_MAX 3000 /* of UIDs, in one request */
+#define OWNERS_BYTES_MAX 3000 /* the UIDs in one request */
 #define BEYOND_ALL_REVISIONS "576460752303423488"
 
 /* Takes `query`. */
