@@ -126,14 +126,13 @@ static bool may_see_changes(struct archive_query *q)
 
 /* --- the response --- */
 
-/* Empty: the value cannot be decrypted, or is damaged. Sets *ret_waits if a KMS plugin has yet to respond. */
-static struct slice readable(struct archive_query *q, const struct archive_item *item, struct slice stored,
-                             bool *ret_waits)
+/* Empty: the value cannot be decrypted, or is damaged. Sets `waits` if a KMS plugin has yet to respond. */
+static struct slice readable(struct archive_query *q, const struct archive_item *item, struct slice stored)
 {
     struct slice value = stored;
     if (item->head.size > 0)
         value =
-            vault_open_archived(q->request->api->vault, item->change.kv.key, stored, item->head, &q->memory, ret_waits);
+            vault_open_archived(q->request->api->vault, item->change.kv.key, stored, item->head, &q->memory, &q->waits);
     return slice_has_prefix(value, SLICE("{")) && json_check(value, NULL) == 0 ? value : SLICE("");
 }
 
@@ -160,11 +159,10 @@ static void print_text(const char *name, struct slice text, struct buf *out)
     json_print_string(text, out);
 }
 
-static void print_item(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+static void print_item(struct archive_query *q, const struct archive_item *item, struct buf *out)
 {
     const struct change *c = &item->change;
-    const struct slice now = readable(q, item, c->kv.value, ret_waits),
-                       before = readable(q, item, c->previous, ret_waits);
+    const struct slice now = readable(q, item, c->kv.value), before = readable(q, item, c->previous);
     char when[TIME_TEXT_MAX];
     time_format(c->author.time_ms * 1000, 3, when);
     buf_printf(out, "{\"revision\":%" PRId64 ",\"event\":\"%s\"", c->kv.mod_revision, event_of(c, now, before));
@@ -186,9 +184,9 @@ static void print_item(struct archive_query *q, const struct archive_item *item,
     buf_append_char(out, '}');
 }
 
-static void print_version(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+static void print_version(struct archive_query *q, const struct archive_item *item, struct buf *out)
 {
-    const struct slice object = readable(q, item, item->change.kv.value, ret_waits);
+    const struct slice object = readable(q, item, item->change.kv.value);
     buf_printf(out, "{\"revision\":%" PRId64, item->change.kv.mod_revision);
     print_text("name", item->key.name, out);
     if (object.size > 0)
@@ -197,59 +195,37 @@ static void print_version(struct archive_query *q, const struct archive_item *it
         buf_append_str(out, ",\"unreadable\":true}");
 }
 
-/* `owners` is a JSON array, or empty. The UID is whole, so a caller cannot find one out piece by piece. */
-static void print_asked_owners(const struct map *asked, const struct archive_item *item, struct slice owners,
-                               struct buf *out)
+/* A caller who may list an object learns the resources of its deleted dependents, so that an undo can say that it is
+ * incomplete. */
+static void print_hidden(struct archive_query *q, struct buf *out)
 {
-    static const char *const path = "uid";
-    struct slice reference, uid;
-    for (size_t at = 0; slice_has_prefix(owners, SLICE("[")) && json_pick_element(owners, &at, &reference);) {
-        if (json_pick(reference, &path, 1, &uid, NULL) != 0 || uid.size <= 2 ||
-            map_get(asked, slice_of(uid.data + 1, uid.size - 2)) == NULL)
+    buf_append_str(out, ",\"hidden\":[");
+    for (size_t i = 0, shown = 0; i < q->count; i++) {
+        const struct archive_item *item = &q->items[i], *dependent = &q->items[item->dependent];
+        if (item->owner.size == 0 || !is_visible(q, item) || is_visible(q, dependent))
             continue;
 
-        buf_printf(out, "%s{\"revision\":%" PRId64 ",\"owner\":%.*s", out->data[out->size - 1] == '[' ? "" : ",",
-                   item->change.kv.mod_revision, SLICE_ARGS(uid));
-        print_text("group", item->key.group, out);
-        print_text("resource", item->key.resource, out);
+        buf_printf(out, "%s{\"revision\":%" PRId64, shown++ > 0 ? "," : "", item->change.kv.mod_revision);
+        print_text("owner", item->owner, out);
+        print_text("group", dependent->key.group, out);
+        print_text("resource", dependent->key.resource, out);
         buf_append_char(out, '}');
     }
-}
-
-/* A caller who knows an object's UID learns the resources of its deleted dependents, so that an undo can say that it
- * is incomplete. */
-static void print_hidden(struct archive_query *q, struct buf *out, bool *ret_waits)
-{
-    static const char *const path = "metadata.ownerReferences";
-    struct map asked = {0};
-    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
-        (void)map_put(&asked, slice_cut(&rest, ','), q);
-
-    buf_append_str(out, ",\"hidden\":[");
-    for (size_t i = 0; i < q->count; i++) {
-        const struct archive_item *item = &q->items[i];
-        struct slice owners;
-        if (item->change.is_delete && !is_visible(q, item) &&
-            json_pick(readable(q, item, item->change.previous, ret_waits), &path, 1, &owners, NULL) == 0)
-            print_asked_owners(&asked, item, owners, out);
-    }
     buf_append_char(out, ']');
-    map_release(&asked);
 }
 
 static void respond(struct archive_query *q)
 {
     struct buf out = {0};
-    bool waits = false;
     buf_printf(&out,
                "{\"kind\":\"ArchivedChangeList\",\"apiVersion\":\"keelson.io/v1\",\"revision\":%" PRId64
                ",\"more\":%s,\"gaps\":[%s],\"items\":[",
                q->position, q->is_last ? "false" : "true", q->gaps.size > 0 ? q->gaps.data : "");
     for (size_t i = 0, shown = 0; i < q->count; i++) {
-        if (!is_visible(q, &q->items[i]))
+        if (q->items[i].owner.size > 0 || !is_visible(q, &q->items[i]))
             continue;
         buf_append_str(&out, shown++ > 0 ? "," : "");
-        (q->at > 0 ? print_version : print_item)(q, &q->items[i], &out, &waits);
+        (q->at > 0 ? print_version : print_item)(q, &q->items[i], &out);
     }
     buf_append_char(&out, ']');
     if (q->at > 0)
@@ -257,9 +233,9 @@ static void respond(struct archive_query *q)
     else
         buf_printf(&out, ",\"after\":%" PRId64, MAX(q->after, (int64_t)0));
     if (q->owners.size > 0)
-        print_hidden(q, &out, &waits);
+        print_hidden(q, &out);
     buf_append_str(&out, "}\n");
-    if (waits)
+    if (q->waits)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
     else
         request_answer(q->request, 200, "application/json", buf_slice(&out));
@@ -308,6 +284,20 @@ static void judge(struct archive_query *q)
     respond(q);
 }
 
+static void judge_changes(struct archive_query *q)
+{
+    struct map asked = {0};
+    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
+        (void)map_put(&asked, slice_cut(&rest, ','), q);
+
+    for (size_t i = 0; asked.size > 0 && i < q->count; i++)
+        if (q->items[i].change.is_delete)
+            archive_query_add_owners(q, &asked, i, readable(q, &q->items[i], q->items[i].change.previous));
+    map_release(&asked);
+
+    judge(q);
+}
+
 /* --- the store's history --- */
 
 static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
@@ -334,7 +324,7 @@ static void on_tail(struct store_tail *t, int status, const struct err *why)
     if (r->x != NULL && status != 0)
         request_fail_store(r, status, why);
     else if (r->x != NULL)
-        judge(q);
+        judge_changes(q);
     request_let_go(r);
 }
 
@@ -368,7 +358,7 @@ static void on_files(struct api_request *r, void *data)
     } else if (q->failure.code != 0) {
         request_fail_with(r, ERR_INTERNAL, "cannot read the archive: %s", q->failure.message);
     } else if (q->position > q->after) {
-        judge(q);
+        judge_changes(q);
     } else {
         read_history(q);
     }

@@ -1,5 +1,5 @@
 /* One page of the archive's changes while it is made. Private to archive_changes.c, which serves it, and
- * archive_select.c and archive_state.c, which fill it. */
+ * archive_select.c, archive_state.c and archive_owners.c, which fill it. */
 #ifndef APISERVER_EXPLAIN_ARCHIVE_QUERY_H
 #define APISERVER_EXPLAIN_ARCHIVE_QUERY_H
 
@@ -18,6 +18,9 @@ struct archive_item {
     struct change change; /* a copy */
     struct object_key key;
     struct slice head; /* that of its file; empty: it came from the store, whose client has decrypted it */
+
+    struct slice owner; /* not empty: the item is only the owner with this UID of the item `dependent` */
+    size_t dependent;
 };
 
 struct archive_query {
@@ -38,6 +41,7 @@ struct archive_query {
     struct store_tail tail;
     int64_t position; /* the last revision on the page */
     int64_t time_ms;  /* the archive's end; 0: there is none */
+    bool waits;       /* for a KMS plugin */
     bool is_last;     /* the page ends at the store's current revision */
     struct err failure;
 
@@ -69,5 +73,8 @@ void archive_query_set_span(struct archive_query *q, const struct object_key *co
 void archive_query_take_versions(struct archive_query *q, const struct kv *sorted, size_t count, bool has_more,
                                  struct slice head);
 void archive_query_read_state(struct archive_query *q);
+
+/* Adds an item for each owner of a deleted object whose UID is in `asked`, so that it is authorized like the others. */
+void archive_query_add_owners(struct archive_query *q, const struct map *asked, size_t dependent, struct slice object);
 
 #endif
