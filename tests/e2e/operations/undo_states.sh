@@ -179,6 +179,43 @@ END
     undoes_once configmap/parent
     stays secret child
 }
+hidden_from() { # user, UID
+    kubectl --as "$1" get --raw "/keelson.io/v1/archive/changes?after=$began&owners=$2" | jq -c '[.hidden[].resource]'
+}
+tenant() { # namespace, user
+    must create namespace "$1"
+    must -n "$1" create role maps --verb='*' --resource=configmaps
+    must -n "$1" create rolebinding maps --role=maps --user="$2"
+}
+foreign_owner() {
+    local began uid
+    tenant left lea
+    tenant right max
+    must -n left create configmap parent
+    read -r began uid <<<"$(field '.metadata.resourceVersion} {.metadata.uid' -n left configmap parent)"
+    must create -f <(owned left Secret child ConfigMap parent)
+    must -n left delete secret child
+    until_output 60 "its tenant" secrets hidden_from lea "$uid"
+    expect "another tenant" '^\[\]$' "$(hidden_from max "$uid")"
+
+    must delete namespace left
+    tenant left max
+    expect "the next tenant" '^\[\]$' "$(hidden_from max "$uid")"
+}
+hidden_scope() {
+    local flags
+    on 1 "$bin/keelson" kubeconfig --user ned --dir "$work/1" >"$work/ned" 2>/dev/null || fail "kubeconfig"
+    tenant rented ned
+    must -n rented create secret generic password
+    flags=(-n rented --since "$(now)" --kubeconfig "$work/ned" --yes)
+
+    must -n rented delete secret password
+    fails_with 1 'you may not list secrets/password' secret/password "${flags[@]}"
+    fails_with 0 '^nothing to undo among the objects that you may list' "${flags[@]}"
+
+    must delete namespace rented
+    fails_with 1 'you may not list the objects in namespaces/rented' "${flags[@]}"
+}
 # No driver runs, so the volume stays as it is while a driver deletes it.
 released_volume() {
     local modes='accessModes: [ReadWriteOnce], storageClassName: disks'
@@ -308,6 +345,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
+all+=" foreign_owner hidden_scope"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

@@ -492,6 +492,17 @@ static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
     assert_plan(NOON_MS, "~ secrets/s -n n\n    metadata.annotations.copy: \"*** (now)\" → \"*** (before)\"\n");
 }
 
+static void a_snapshot_returns_without_its_content(UNUSED void **state)
+{
+#define SNAPSHOT "volumesnapshots.snapshot.storage.k8s.io/n/"
+    happens("ann", "deleted", SNAPSHOT "taken", "{'status':{'boundVolumeSnapshotContentName':'c'}}", NULL);
+    happens("ann", "deleted", SNAPSHOT "pending", "{}", NULL);
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_non_null(at(SNAPSHOT "taken")->step.shortfall);
+    assert_null(at(SNAPSHOT "pending")->step.shortfall);
+}
+
 /* Each letter names a volume. */
 static void removed_early(const char *names, int64_t time_ms)
 {
@@ -683,6 +694,7 @@ int main(void)
         CASE(an_interrupted_undo_still_adds_owners),
         CASE(no_time_overrides_an_earlier_undo),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
+        CASE(a_snapshot_returns_without_its_content),
         CASE(a_full_report_of_removals_promises_nothing),
         CASE(a_clock_that_was_ahead_takes_no_change_out_of_a_span),
         CASE(data_that_was_removed_early_is_not_promised),

@@ -1,10 +1,15 @@
-/* Asks what the caller may list in all namespaces. The archive shows no trace of other objects of a deleted namespace
- * or CRD, whatever a RoleBinding allows now; see session.h. */
+/* Asks what the caller may list, because the archive shows no trace of other objects; see session.h. */
 #include "common/base.h"
 #include "tools/keelson/undo/session.h"
 
-/* Sets `*ret` to `resource` if the caller may not list it. */
-static int review(struct undo_session *s, const char *resource, const char **ret, struct err *reterr)
+struct rights {
+    const char *forbidden; /* the first resource that the caller may not list, or NULL */
+    bool has_any;
+};
+
+/* Adds to `rights`, as the next function does. An empty namespace stands for all. */
+static int review(struct undo_session *s, const char *resource, const char *namespace, struct rights *rights,
+                  struct err *reterr)
 {
     struct json_doc *d = s->graph.doc;
     struct json *body = json_new_object(d), *attributes = json_ensure_object(d, body, "spec.resourceAttributes");
@@ -12,6 +17,7 @@ static int review(struct undo_session *s, const char *resource, const char **ret
     json_set_str(d, body, "apiVersion", "authorization.k8s.io/v1");
     json_set_str(d, body, "kind", "SelfSubjectAccessReview");
     json_set_str(d, attributes, "verb", "list");
+    json_set_str(d, attributes, "namespace", namespace);
     json_set_string(d, attributes, "resource", slice_cut(&rest, '.'));
     json_set_string(d, attributes, "group", rest);
 
@@ -21,36 +27,67 @@ static int review(struct undo_session *s, const char *resource, const char **ret
     if (rv != 0)
         return err_set(reterr, rv, "ask for your permissions: %s", r.why.message);
 
-    if (!json_bool_at(r.response, "status.allowed", false))
-        *ret = resource;
+    if (json_bool_at(r.response, "status.allowed", false))
+        rights->has_any = true;
+    else if (rights->forbidden == NULL)
+        rights->forbidden = resource;
     return 0;
 }
 
-static int review_namespaced(struct undo_session *s, const char **ret, struct err *reterr)
+static int review_namespaced(struct undo_session *s, const char *namespace, struct rights *rights, struct err *reterr)
 {
-    const char *wildcard = NULL;
-    int rv = review(s, "*.*", &wildcard, reterr);
-    if (rv != 0 || wildcard == NULL)
+    struct rights wildcard = {0};
+    int rv = review(s, "*.*", namespace, &wildcard, reterr);
+    rights->has_any |= wildcard.has_any;
+    if (rv != 0 || wildcard.has_any)
         return rv;
 
     struct discovered all = {0};
     rv = discovery_list(&s->discovery, &all, reterr);
-    for (struct json_iterator i = json_iterate(all.resources); rv == 0 && *ret == NULL && json_next(&i);)
+    for (struct json_iterator i = json_iterate(all.resources); rv == 0 && json_next(&i);) {
+        if (rights->has_any && rights->forbidden != NULL)
+            break;
         if (json_bool_at(i.value, "namespaced", false) && resource_is_collected(i.value))
-            rv = review(s, json_string_at(i.value, "fullName").data, ret, reterr);
+            rv = review(s, json_string_at(i.value, "fullName").data, namespace, rights, reterr);
+    }
     return rv;
 }
 
+int undo_check_access(struct undo_session *s, struct err *reterr)
+{
+    const struct undo_scope *scope = &s->plan.scope;
+    const bool is_named = scope->name[0] != '\0', is_empty = s->places.size == 0;
+    struct rights rights = {0};
+    int rv = 0;
+    if (scope->has_contents)
+        rv = review_namespaced(s, scope->name, &rights, reterr);
+    else if (!is_named)
+        rv = review(s, "*.*", "", &rights, reterr);
+    else if (is_empty)
+        rv = review(s, scope->resource, scope->namespace, &rights, reterr);
+
+    s->is_limited |= rights.forbidden != NULL;
+    if (rv != 0 || !is_named || !is_empty || rights.has_any)
+        return rv;
+    return err_set(reterr, ERR_FORBIDDEN,
+                   "you may not list %s%s/%.100s, so the archive shows you no changes: ask an administrator",
+                   scope->has_contents ? "the objects in " : "", scope->resource, scope->name);
+}
+
+/* A RoleBinding of a restored namespace does not show the former objects. */
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr)
 {
     int rv = 0;
     UNDO_EACH (o, &s->graph) {
         if (rv != 0 || undo_loss(o) == NULL)
             continue;
+
+        struct rights rights = {.forbidden = o->forbidden};
         if (undo_is(o, NAMESPACES))
-            rv = review_namespaced(s, &o->forbidden, reterr);
+            rv = review_namespaced(s, "", &rights, reterr);
         else if (undo_is(o, CRDS))
-            rv = review(s, o->name, &o->forbidden, reterr);
+            rv = review(s, o->name, "", &rights, reterr);
+        o->forbidden = rights.forbidden;
     }
     return rv;
 }

@@ -397,6 +397,8 @@ int undo_read(struct undo_session *s, struct err *reterr)
 {
     const uint64_t deadline_ms = undo_deadline(s);
     int rv = undo_survey(s, reterr);
+    if (rv == 0)
+        rv = undo_check_access(s, reterr);
     if (rv != 0 || s->places.size == 0)
         return rv;
 

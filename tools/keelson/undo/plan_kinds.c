@@ -224,6 +224,13 @@ static void refine_volume(struct undo_plan *p, struct undo_object *volume)
         volume->step = (struct undo_step){.note = "it keeps the data of a replaced claim"};
 }
 
+/* Only its status names the content, and that is bound to the former UID. */
+static void limit_snapshot(UNUSED struct undo_plan *p, struct undo_object *o)
+{
+    if (o->step.is_lost && json_at(o->step.original, "status.boundVolumeSnapshotContentName") != NULL)
+        o->step.shortfall = "it does not get its former content back, and may take a new snapshot under the old name";
+}
+
 /* --- Services --- */
 
 static bool has_cluster_ip(const struct json *service, const struct json *address)
@@ -446,6 +453,7 @@ static const struct kind_rule {
 } kind_rules[] = {
     {VOLUMES, limit_volume, refine_volume},
     {CLAIMS, limit_claim, refine_claim},
+    {"volumesnapshots.snapshot.storage.k8s.io", limit_snapshot, NULL},
     {"services", limit_service, refine_service},
     {"endpoints", NULL, refine_endpoints},
     {"secrets", limit_secret, NULL},

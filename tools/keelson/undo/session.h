@@ -22,7 +22,7 @@ struct undo_session {
     int64_t position;  /* the last revision that they were read for */
     unsigned round;    /* counts the reads of the live objects */
     struct buf gaps;   /* a line for each thing that may hide a part of the mistake */
-    bool is_limited;   /* the caller may not list some resource in those places */
+    bool is_limited;   /* the caller may not list some resource in the scope or in those places */
     bool lacks_states; /* an API server of an earlier release has responded */
 };
 
@@ -82,6 +82,8 @@ int undo_read_again(struct undo_session *s, struct err *reterr);
 
 /* --- access.c --- */
 
+/* After the survey. Sets `is_limited`, and fails if the scope looks unchanged only because all of it is hidden. */
+int undo_check_access(struct undo_session *s, struct err *reterr);
 /* Sets `forbidden` for the lost namespaces and CRDs whose former objects the caller may not list. */
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr);
 

@@ -283,6 +283,14 @@ static void print_how_to_continue(const struct undo_session *s)
         undo_say(s, "when you run this again, use --since %s", since);
 }
 
+static void print_success(const struct undo_session *s, bool has_written)
+{
+    if (has_written)
+        undo_say(s, "verified: the objects%s are as before", s->is_limited ? " that you may list" : "");
+    else
+        undo_say(s, "nothing to undo%s", s->is_limited ? " among the objects that you may list" : "");
+}
+
 /* Returns the exit code, or an error. So does the next function. */
 static int verify(struct undo_session *s, bool has_written, struct err *reterr)
 {
@@ -295,10 +303,8 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
     else if (t.differences > 0)
         undo_say(s, "objects that are not as before: %zu", t.differences);
-    else if (has_written && s->is_limited)
-        undo_say(s, "verified: the objects that you may list are as before");
     else
-        undo_say(s, has_written ? "verified: the objects are as before" : "nothing to undo");
+        print_success(s, has_written);
     return exit_code(s, t);
 }
 
@@ -320,7 +326,7 @@ static int run(struct undo_session *s, struct err *reterr)
     const struct undo_tally t = print(s, undo_print_plan);
     print_advice(s, t);
     if (s->options->dry_run && t.due + t.differences == 0)
-        undo_say(s, "nothing to undo");
+        print_success(s, false);
     if (s->options->dry_run)
         return exit_code(s, t);
 
