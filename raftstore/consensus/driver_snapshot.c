@@ -294,6 +294,8 @@ static bool is_due(struct driver *d, uint64_t index)
         return false;
     if (index == 1) /* libraft would send an empty follower neither that snapshot nor the entry */
         return false;
+    if (d->snapshot.index == 1 && d->snapshot_retry_bytes == 0) /* an import can have left such a snapshot */
+        return true;
     return driver_log_bytes(d) >= driver_snapshot_threshold(d) || (d->short_of_space && frees_space(d, index));
 }
 

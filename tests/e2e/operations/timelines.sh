@@ -34,6 +34,13 @@ restore() { # backup, flags
     succeeds 1 down --break-quorum
     succeeds 1 snapshot restore "$@" --key "$work/key" --host h1 --take-over
 }
+a_master_joins() {
+    new_lines 1
+    succeeds 2 "${master[@]}" --host h2
+    archived "$SRANDOM" joined
+    succeeds 2 down
+    rm -rf "$work/2/backups"
+}
 
 case_clock() {
     local before first
@@ -83,6 +90,7 @@ case_restores() {
     has third .data.v cm app
     archived fourth
     expect "the history" "one two bad third fourth$" "$(values "$copies")"
+    a_master_joins
 }
 
 case_recovery() {
@@ -228,9 +236,10 @@ replace_store() { # file
     read -r id member < <(jq -r '"\(.id) \(.members[0].storeId)"' "$work/1/cluster.json")
     succeeds 1 stop master
     rm -r "$work/1/data/master/store"
-    out=$(env -i "$bin/rsctl" snapshot restore "$1" --data-dir "$work/1/data/master/store" --cluster-id "$id" \
-        --member-id "$member" --members "$member=$network.1:2380" --clients "$member=$network.1:2379" \
-        --bump-revision 0 --mark-compacted=false 2>&1) || fail "replace the store: $out"
+    out=$(env -i "${release:-$bin}/rsctl" snapshot restore "$1" --data-dir "$work/1/data/master/store" \
+        --cluster-id "$id" --member-id "$member" --members "$member=$network.1:2380" \
+        --clients "$member=$network.1:2379" --bump-revision 0 --mark-compacted=false 2>&1) ||
+        fail "replace the store: $out"
     succeeds 1 start master
     until_true 60 "the API responds" kubectl get namespace default
 }
@@ -245,7 +254,7 @@ case_imports() {
 
     replace_store "$work/first.db"
     archived yes rehearsal
-    replace_store "$work/second.db"
+    release=$old replace_store "$work/second.db" # its snapshot has the index 1
     archived imported
 
     for directory in "$files" "$copies"; do
@@ -255,6 +264,7 @@ case_imports() {
     done
     store archive verify --samples 50
     expect "status" "the store's data was replaced" "$(host 1 status)"
+    a_master_joins
 }
 
 step "a master with the archive of an upgraded cluster"
