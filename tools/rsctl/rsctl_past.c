@@ -26,6 +26,15 @@ static void ask_for_cluster(struct rsctl *r, char ret[ARCHIVE_CLUSTER_TEXT])
         hex_print(c.call.header.cluster_id, sizeof c.call.header.cluster_id, ret);
 }
 
+/* After a clock was set back, a timeline's last file does not have its latest time. */
+static bool has_reached(const struct archive_index *x, const char *cluster, int64_t time_ms)
+{
+    for (size_t i = 0; i < x->count; i++)
+        if (x->entries[i].end_ms >= time_ms && strcmp(x->entries[i].cluster, cluster) == 0)
+            return true;
+    return false;
+}
+
 /* The timeline that began last may be a drill's. The store knows its own, and without one the latest file decides. */
 static void choose_timeline(struct rsctl *r, struct archive_index *x)
 {
@@ -34,7 +43,7 @@ static void choose_timeline(struct rsctl *r, struct archive_index *x)
         return;
 
     char chosen[ARCHIVE_CLUSTER_TEXT];
-    memcpy(chosen, survivor->cluster, sizeof chosen);
+    memcpy(chosen, has_reached(x, last->cluster, survivor->end_ms) ? last->cluster : survivor->cluster, sizeof chosen);
     if (!r->is_offline)
         ask_for_cluster(r, chosen);
 
