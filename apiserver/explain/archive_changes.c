@@ -36,6 +36,7 @@ void archive_query_free(struct archive_query *q)
     buf_release(&q->cluster);
     buf_release(&q->selectors);
     buf_release(&q->user);
+    buf_release(&q->owners);
     buf_release(&q->gaps);
     map_release(&q->access);
     map_release(&q->created);
@@ -125,14 +126,13 @@ static bool may_see_changes(struct archive_query *q)
 
 /* --- the response --- */
 
-/* Empty: the value cannot be decrypted, or is damaged. Sets *ret_waits if a KMS plugin has yet to respond. */
-static struct slice readable(struct archive_query *q, const struct archive_item *item, struct slice stored,
-                             bool *ret_waits)
+/* Empty: the value cannot be decrypted, or is damaged. Sets `waits` if a KMS plugin has yet to respond. */
+static struct slice readable(struct archive_query *q, const struct archive_item *item, struct slice stored)
 {
     struct slice value = stored;
     if (item->head.size > 0)
         value =
-            vault_open_archived(q->request->api->vault, item->change.kv.key, stored, item->head, &q->memory, ret_waits);
+            vault_open_archived(q->request->api->vault, item->change.kv.key, stored, item->head, &q->memory, &q->waits);
     return slice_has_prefix(value, SLICE("{")) && json_check(value, NULL) == 0 ? value : SLICE("");
 }
 
@@ -159,11 +159,10 @@ static void print_text(const char *name, struct slice text, struct buf *out)
     json_print_string(text, out);
 }
 
-static void print_item(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+static void print_item(struct archive_query *q, const struct archive_item *item, struct buf *out)
 {
     const struct change *c = &item->change;
-    const struct slice now = readable(q, item, c->kv.value, ret_waits),
-                       before = readable(q, item, c->previous, ret_waits);
+    const struct slice now = readable(q, item, c->kv.value), before = readable(q, item, c->previous);
     char when[TIME_TEXT_MAX];
     time_format(c->author.time_ms * 1000, 3, when);
     buf_printf(out, "{\"revision\":%" PRId64 ",\"event\":\"%s\"", c->kv.mod_revision, event_of(c, now, before));
@@ -185,9 +184,9 @@ static void print_item(struct archive_query *q, const struct archive_item *item,
     buf_append_char(out, '}');
 }
 
-static void print_version(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+static void print_version(struct archive_query *q, const struct archive_item *item, struct buf *out)
 {
-    const struct slice object = readable(q, item, item->change.kv.value, ret_waits);
+    const struct slice object = readable(q, item, item->change.kv.value);
     buf_printf(out, "{\"revision\":%" PRId64, item->change.kv.mod_revision);
     print_text("name", item->key.name, out);
     if (object.size > 0)
@@ -196,25 +195,47 @@ static void print_version(struct archive_query *q, const struct archive_item *it
         buf_append_str(out, ",\"unreadable\":true}");
 }
 
+/* A caller who may list an object learns the resources of its deleted dependents, so that an undo can say that it is
+ * incomplete. */
+static void print_hidden(struct archive_query *q, struct buf *out)
+{
+    buf_append_str(out, ",\"hidden\":[");
+    for (size_t i = 0, shown = 0; i < q->count; i++) {
+        const struct archive_item *item = &q->items[i], *dependent = &q->items[item->dependent];
+        if (item->owner.size == 0 || !is_visible(q, item) || is_visible(q, dependent))
+            continue;
+
+        buf_printf(out, "%s{\"revision\":%" PRId64, shown++ > 0 ? "," : "", item->change.kv.mod_revision);
+        print_text("owner", item->owner, out);
+        print_text("group", dependent->key.group, out);
+        print_text("resource", dependent->key.resource, out);
+        buf_append_char(out, '}');
+    }
+    buf_append_char(out, ']');
+}
+
 static void respond(struct archive_query *q)
 {
     struct buf out = {0};
-    bool waits = false;
     buf_printf(&out,
                "{\"kind\":\"ArchivedChangeList\",\"apiVersion\":\"keelson.io/v1\",\"revision\":%" PRId64
                ",\"more\":%s,\"gaps\":[%s],\"items\":[",
                q->position, q->is_last ? "false" : "true", q->gaps.size > 0 ? q->gaps.data : "");
     for (size_t i = 0, shown = 0; i < q->count; i++) {
-        if (!is_visible(q, &q->items[i]))
+        if (q->items[i].owner.size > 0 || !is_visible(q, &q->items[i]))
             continue;
         buf_append_str(&out, shown++ > 0 ? "," : "");
-        (q->at > 0 ? print_version : print_item)(q, &q->items[i], &out, &waits);
+        (q->at > 0 ? print_version : print_item)(q, &q->items[i], &out);
     }
     buf_append_char(&out, ']');
     if (q->at > 0)
         print_text("next", q->next, &out);
+    else
+        buf_printf(&out, ",\"after\":%" PRId64, MAX(q->after, (int64_t)0));
+    if (q->owners.size > 0)
+        print_hidden(q, &out);
     buf_append_str(&out, "}\n");
-    if (waits)
+    if (q->waits)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
     else
         request_answer(q->request, 200, "application/json", buf_slice(&out));
@@ -263,6 +284,20 @@ static void judge(struct archive_query *q)
     respond(q);
 }
 
+static void judge_changes(struct archive_query *q)
+{
+    struct map asked = {0};
+    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
+        (void)map_put(&asked, slice_cut(&rest, ','), q);
+
+    for (size_t i = 0; asked.size > 0 && i < q->count; i++)
+        if (q->items[i].change.is_delete)
+            archive_query_add_owners(q, &asked, i, readable(q, &q->items[i], q->items[i].change.previous));
+    map_release(&asked);
+
+    judge(q);
+}
+
 /* --- the store's history --- */
 
 static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
@@ -289,7 +324,7 @@ static void on_tail(struct store_tail *t, int status, const struct err *why)
     if (r->x != NULL && status != 0)
         request_fail_store(r, status, why);
     else if (r->x != NULL)
-        judge(q);
+        judge_changes(q);
     request_let_go(r);
 }
 
@@ -323,7 +358,7 @@ static void on_files(struct api_request *r, void *data)
     } else if (q->failure.code != 0) {
         request_fail_with(r, ERR_INTERNAL, "cannot read the archive: %s", q->failure.message);
     } else if (q->position > q->after) {
-        judge(q);
+        judge_changes(q);
     } else {
         read_history(q);
     }
@@ -404,6 +439,18 @@ static int parse_state(struct api_request *r, struct archive_query *q)
     return 0;
 }
 
+/* A selected name or user would show whether a hidden dependent has it. */
+static int check_owners(struct api_request *r, const struct archive_query *q)
+{
+    bool is_narrow = q->user.size > 0;
+    for (struct slice rest = buf_slice(&q->selectors); rest.size > 0;)
+        is_narrow |= !slice_is(selector_parse(slice_cut(&rest, ',')).name, "*");
+
+    if (q->owners.size > 0 && is_narrow)
+        return failure_set(&r->failure, ERR_BAD_REQUEST, "owners cannot be combined with a user or a name");
+    return 0;
+}
+
 static void authorize_changes(struct archive_query *q)
 {
     static const struct job_ops ops = {.run = read_files, .done = on_files};
@@ -428,6 +475,7 @@ static int parse_query(struct api_request *r, struct archive_query *q)
     buf_release(&since);
     (void)request_query(r, "select", &q->selectors); /* absent is empty */
     (void)request_query(r, "user", &q->user);
+    (void)request_query(r, "owners", &q->owners);
     q->since_ms = since_us / 1000;
     q->wants_objects = query_bool(r->x->request.query, "objects");
     q->wants_deliberate = query_bool(r->x->request.query, "deliberate");
@@ -457,7 +505,7 @@ bool archive_changes_serve(struct api_request *r)
     store_client_print_cluster(r->api->store, &q->cluster);
     if (q->directory == NULL)
         request_fail_with(r, ERR_NOT_FOUND, "this API server records no changes, because it has no --archive-dir");
-    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0)
+    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0 || check_owners(r, q) != 0)
         request_fail(r);
     else if (q->at > 0)
         authorize_state(q);

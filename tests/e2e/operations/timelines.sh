@@ -10,6 +10,7 @@ hosts=2
 . tests/e2e/lib/lifecycle.bash
 . tests/e2e/lib/undo.bash
 library=$PWD/build/release/faults/clock.so files=$work/1/backups/archive copies=$work/copies
+copy_command="$PWD/tests/e2e/lib/copy_once {} $copies"
 [ -e "$library" ] || fail "$library is missing: run make"
 
 host() { on "$1" env LD_PRELOAD="$library" NEMESIS_CONTROL="$work/control" "$bin/keelson" "${@:2}" --dir "$work/$1"; }
@@ -27,11 +28,18 @@ put() { # value, name; sets `revision`
 }
 archived() { # value, name
     put "$@"
-    until_output 60 "the copies have $1" "\"v\":\"$1\"" archive "$copies" get -k cm "${2:-app}" >/dev/null
+    until_output 60 "the copies have $1" "\"v\":\"$1\"" archive "$copies" get -k cm "${2:-app}"
 }
 restore() { # backup, flags
     succeeds 1 down --break-quorum
     succeeds 1 snapshot restore "$@" --key "$work/key" --host h1 --take-over
+}
+a_master_joins() {
+    new_lines 1
+    succeeds 2 "${master[@]}" --host h2
+    archived "$SRANDOM" joined
+    succeeds 2 down
+    rm -rf "$work/2/backups"
 }
 
 case_clock() {
@@ -50,6 +58,7 @@ case_clock() {
     expect "a time before the step" '"v":"early"|ambiguous.*candidates are [0-9]+, [0-9]+' \
         "$(archive "$files" get -k cm app --at "$before")"
     fails_with 1 "ambiguous.*give a revision" -n default --since "$before" --yes
+    fails_with 1 "until: .*ambiguous.*give a revision" cm/app --since "$first" --until "$before" --dry-run
     undoes cm/app --since "$first" --until "$revision"
     has early .data.v cm app
 }
@@ -81,6 +90,7 @@ case_restores() {
     has third .data.v cm app
     archived fourth
     expect "the history" "one two bad third fourth$" "$(values "$copies")"
+    a_master_joins
 }
 
 case_recovery() {
@@ -94,7 +104,28 @@ case_recovery() {
     succeeds 2 "${master[@]}" --host h2
     until_output 60 "a new master has the same history" "^$(values "$files")$" values "$work/2/backups/archive"
     expect "its records" "^timeline .* from revision" "$(archive "$work/2/backups/archive" archive status)"
+
+    configure "{backup: {command: 'exec $copy_command'}}"
+    archived resent
     succeeds 2 down
+}
+
+case_drill() {
+    local mixed=$work/mixed
+    archived drilled
+    succeeds 1 snapshot save "$work/drill.backup"
+    succeeds 2 snapshot restore "$work/drill.backup" --key "$work/key" --host h2 --trial
+    until_output 60 "the drill has an archive" drilled archive "$work/2/backups/archive" get -k cm app
+    mkdir "$mixed" && cp "$work"/2/backups/archive/*-* "$mixed" || fail "copy the drill's files"
+    succeeds 2 down --break-quorum
+
+    sleep 2 # by so much, the clocks of two masters may differ
+    archived original
+    cp "$copies"/*-* "$mixed"
+    expect "without the store" '"v":"original"' "$(archive "$mixed" get -k cm app)"
+    expect "the warning" "began last, and .* has later files" "$(archive "$mixed" archive verify)"
+    expect "with the store" "reading $(jq -r '.id[:12]' "$work/1/cluster.json")" \
+        "$(store archive status --archive "$mixed" 2>&1)"
 }
 
 switch_to() { # directory of programs
@@ -102,14 +133,15 @@ switch_to() { # directory of programs
         fail "install $1"
     succeeds 1 upgrade
 }
+last_start() { grep starting "$work/1/logs/balance.keeper.log" | tail -n 1; }
+roll_back() { switch_to "$old" && until_output 60 "the supervisor is of 1.0.0" "version=1.0.0" last_start; }
 
 case_old_release() {
     local kept
     archived upgraded
     kept=("$files"/*-*)
 
-    switch_to "$old"
-    expect "the supervisor" "version=1.0.0" "$(grep starting "$work/1/logs/balance.keeper.log" | tail -n 1)"
+    roll_back
     archived readable
     expect "1.0.0 reads the state" '"v":"readable"' "$(release=$old archive "$files" get -k cm app)"
     expect "and each file" '^([0-9]+) of \1 files are intact' "$(release=$old archive "$files" archive verify)"
@@ -144,6 +176,31 @@ case_differences() {
     field .binaryData.value cm large | base64 -d | cmp - "$work/value" || fail "the restored value differs"
 }
 
+case_old_release_with_differences() {
+    local edited
+    configure '{archive: {differences: true}}'
+    must create configmap wide --from-literal "value=$(head -c 30000 /dev/urandom | base64 -w 0)"
+    archived wide
+    must label configmap wide edit=1
+    archived edited && edited=$revision
+    compgen -G "$files/*.differences" >/dev/null || fail "no file has a difference"
+    archived afterwards
+
+    roll_back
+    must label --overwrite configmap wide edit=2
+    release=$old archived rolled-back
+    expect "1.0.0 restores the present" '"edit":"2"' "$(release=$old archive "$copies" get -k cm wide)"
+    expect "it names what it cannot read" "GAP from" "$(host 1 status)"
+    out=$(release=$old archive "$files" get -k cm wide --at "$edited") && fail "1.0.0 has read across the gap"
+    undoes cm/wide
+    has 1 .metadata.labels.edit cm wide
+
+    switch_to "$built"
+    archived forward
+    expect "the gap is closed" '"edit":"1"' "$(archive "$files" get -k cm wide --at "$edited")"
+    expect "the history" "edited afterwards rolled-back forward$" "$(values "$files")"
+}
+
 case_newer_backup() {
     archived older
     configure '{archive: {keep: 0s}}'
@@ -157,6 +214,7 @@ case_newer_backup() {
 }
 
 case_damaged_record() {
+    local record
     put whole
     mkdir "$work/damaged"
     succeeds 1 snapshot save "$work/damaged/whole.backup"
@@ -165,6 +223,10 @@ case_damaged_record() {
     restore "$work/damaged"
     expect "the restore" "warning: .*timeline is damaged" "$out"
     has whole .data.v cm app
+
+    archived copied
+    for record in "$files"/*-0.timeline; do touch "$copies/$(basename "$record" .timeline)-1.timeline"; done
+    expect "a copy that was cut short" "copied$" "$(values "$copies")"
 }
 
 store() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@") >/dev/null || fail "rsctl $*"; }
@@ -174,9 +236,10 @@ replace_store() { # file
     read -r id member < <(jq -r '"\(.id) \(.members[0].storeId)"' "$work/1/cluster.json")
     succeeds 1 stop master
     rm -r "$work/1/data/master/store"
-    out=$(env -i "$bin/rsctl" snapshot restore "$1" --data-dir "$work/1/data/master/store" --cluster-id "$id" \
-        --member-id "$member" --members "$member=$network.1:2380" --clients "$member=$network.1:2379" \
-        --bump-revision 0 --mark-compacted=false 2>&1) || fail "replace the store: $out"
+    out=$(env -i "${release:-$bin}/rsctl" snapshot restore "$1" --data-dir "$work/1/data/master/store" \
+        --cluster-id "$id" --member-id "$member" --members "$member=$network.1:2380" \
+        --clients "$member=$network.1:2379" --bump-revision 0 --mark-compacted=false 2>&1) ||
+        fail "replace the store: $out"
     succeeds 1 start master
     until_true 60 "the API responds" kubectl get namespace default
 }
@@ -191,7 +254,7 @@ case_imports() {
 
     replace_store "$work/first.db"
     archived yes rehearsal
-    replace_store "$work/second.db"
+    release=$old replace_store "$work/second.db" # its snapshot has the index 1
     archived imported
 
     for directory in "$files" "$copies"; do
@@ -201,18 +264,20 @@ case_imports() {
     done
     store archive verify --samples 50
     expect "status" "the store's data was replaced" "$(host 1 status)"
+    a_master_joins
 }
 
 step "a master with the archive of an upgraded cluster"
 mkdir "$copies"
 echo '{archive: {every: 1s, size: 16Mi, differences: false}}' >"$work/config"
-succeeds 1 init --host h1 --config "$work/config" \
-    --backup-command "cp {} $copies/part.\$\$ && mv $copies/part.\$\$ $copies/\$(basename {})"
+succeeds 1 init --host h1 --config "$work/config" --backup-command "$copy_command"
 use 1
 cp "$work/1/backup.key" "$work/key"
 
-[ $# -gt 0 ] || set -- imports restores recovery old_release differences newer_backup damaged_record clock
+[ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
+    newer_backup damaged_record drill clock
 for case in "$@"; do
     step "$case"
     "case_$case"
+    [ ! -e "$copies.refused" ] || fail "the backup command got a name twice: $(<"$copies.refused")"
 done

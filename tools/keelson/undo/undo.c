@@ -62,7 +62,7 @@ static int parse_span(struct undo_session *s, struct undo_scope *scope, struct e
     scope->until_ms = until.revision != 0 ? INT64_MAX : until.time_ms;
     if (scope->until < scope->after || scope->until_ms < scope->since_ms)
         return err_set(reterr, ERR_BAD_REQUEST, "--until is before --since");
-    return 0;
+    return until.revision == 0 ? undo_locate_end(s, reterr) : 0;
 }
 
 /* A full name needs no discovery, because its CRD may be gone. */
@@ -283,6 +283,14 @@ static void print_how_to_continue(const struct undo_session *s)
         undo_say(s, "when you run this again, use --since %s", since);
 }
 
+static void print_success(const struct undo_session *s, bool has_written)
+{
+    if (has_written)
+        undo_say(s, "verified: the objects%s are as before", s->is_limited ? " that you may list" : "");
+    else
+        undo_say(s, "nothing to undo%s", s->is_limited ? " among the objects that you may list" : "");
+}
+
 /* Returns the exit code, or an error. So does the next function. */
 static int verify(struct undo_session *s, bool has_written, struct err *reterr)
 {
@@ -296,7 +304,7 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
     else if (t.differences > 0)
         undo_say(s, "objects that are not as before: %zu", t.differences);
     else
-        undo_say(s, has_written ? "verified: the objects are as before" : "nothing to undo");
+        print_success(s, has_written);
     return exit_code(s, t);
 }
 
@@ -318,7 +326,7 @@ static int run(struct undo_session *s, struct err *reterr)
     const struct undo_tally t = print(s, undo_print_plan);
     print_advice(s, t);
     if (s->options->dry_run && t.due + t.differences == 0)
-        undo_say(s, "nothing to undo");
+        print_success(s, false);
     if (s->options->dry_run)
         return exit_code(s, t);
 
