@@ -241,6 +241,9 @@ bool application_is_ready(void)
         const struct record *r = in_shop(p->kind, p->name);
         if (r == NULL || json_int_at(r->json, "status.readyReplicas", 0) != json_int_at(r->json, "spec.replicas", 0))
             return false;
+        if (json_int_at(r->json, "status.observedGeneration", INT64_MAX) <
+            json_int_at(r->json, "metadata.generation", 0))
+            return false;
     }
 
     FOR_EACH(pod, "Pod")

@@ -269,6 +269,10 @@ static void compare_managers(struct undo_object *o)
     s->restores_managers = s->wanted != NULL && (s->is_lost || (s->foreign == NULL && s->claim == NULL)) &&
                            json_at(s->original, "metadata.managedFields") != NULL;
 
+    /* An undo that only gave an orphan its owner knew no earlier managers, so it has left nothing to repair. */
+    if (o->former_owners != NULL && s->first != NULL && s->first->is_undo)
+        return;
+
     const bool is_last_writer = s->undo != NULL && (s->foreign == NULL || s->foreign < s->undo);
     if (s->action == UNDO_NOTHING && s->restores_managers && is_last_writer && object_is_managed_by_undo(o->live) &&
         !object_is_managed_by_undo(s->original))
