@@ -66,6 +66,7 @@ struct ingress {
     bool is_live;          /* the latest pass has read the caches, and not the snapshot of a search */
     bool has_changes;      /* since the last such pass began */
     bool lacks_references; /* the pass began before all of them were listed */
+    bool lags;             /* as in the last struct pass: then even a status may be the awaited version */
     struct map touched;    /* keys that have changed during the pass, and that it may look up */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
@@ -309,6 +310,8 @@ static void use_pass(struct ingress *n, struct pass *p)
     p->referenced = (struct map){.entries = NULL};
     for (size_t at = 0; (e = map_next(&n->touched, &at)) != NULL;)
         n->again |= map_get(&n->referenced, map_key(e)) != NULL;
+    n->lags = p->lags;
+    n->again |= p->lags && p->versions[INPUT_INGRESSES] != informer_version(n->caches[WATCHED_INGRESSES]);
     n->routes = p->model.route_count + p->gateways.match_count;
     n->backends = p->model.backends.by_name.size;
     n->problems = p->model.problem_count;
@@ -394,6 +397,9 @@ static void settle(struct timer *t)
                        .default_certificate = usual.size > 0 ? usual : buf_slice(&n->own_certificate)};
     p->addresses = tree_of(&n->addresses, p->doc);
     p->nodes = tree_of(&n->endpoints, p->doc);
+    p->versions[INPUT_INGRESSES] = informer_version(n->caches[WATCHED_INGRESSES]);
+    for (unsigned k = 0; k < GATEWAY_KINDS; k++)
+        p->versions[pass_gateway_kinds[k]] = gateway_caches_version(n->gateway_caches, k);
     snapshot_take(&in, &p->snapshot);
     references_copy(n->references, &p->referents);
     n->lacks_references = references_are_pending(n->references);
@@ -533,8 +539,9 @@ static bool is_our_doing(const struct ingress *n, const struct object *old, cons
 
 static void ingress_changed(void *arg, struct object *old, struct object *new)
 {
-    if (!is_our_doing(arg, old, new))
-        note_change(arg);
+    struct ingress *n = arg;
+    if (n->lags || !is_our_doing(n, old, new))
+        note_change(n);
 }
 
 static void changed(void *arg, struct object *old, struct object *new)

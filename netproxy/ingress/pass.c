@@ -3,11 +3,14 @@
 
 #include "netproxy/ingress/pass.h"
 
+#include "common/decimal.h"
 #include "netproxy/ingress/haproxy/last_good.h"
 #include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
+#define CLAIMING_KINDS (INPUT_TLS_ROUTES + 1)
+#define SEEN_KEY "seen" /* in the record of claims: for each of those kinds, the newest version that its writer had */
 
 const enum input_kind pass_gateway_kinds[GATEWAY_KINDS] = {
     [GATEWAY_CLASSES] = INPUT_GATEWAY_CLASSES,   [GATEWAY_GATEWAYS] = INPUT_GATEWAYS,
@@ -137,20 +140,60 @@ static const struct host_owners *settle_claims(struct pass *p, const struct mode
     return &p->claims.owners;
 }
 
-/* The version keeps a node from overwriting an order that it has not seen. */
-static struct json *claims_object(struct json_doc *d, struct slice version, struct slice text)
+static uint64_t version_of(struct slice text)
 {
-    struct json *object = json_new_object(d), *metadata = json_new_object(d), *data = json_new_object(d);
+    const int64_t version = decimal_parse(text, INT64_MAX);
+    return version < 0 ? 0 : (uint64_t)version;
+}
 
-    json_set_str(d, metadata, "name", CLAIMS_NAME);
-    if (version.size > 0)
-        json_set_string(d, metadata, "resourceVersion", version);
-    json_set_string(d, data, CLAIMS_KEY, text);
+static void print_seen(const struct pass *p, struct buf *out)
+{
+    struct map_entry *e;
+
+    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
+        uint64_t newest = 0;
+        for (size_t at = 0; (e = map_next(&p->snapshot.objects[k], &at)) != NULL;) {
+            const uint64_t version = version_of(slice_str(((struct object *)e->value)->resource_version));
+            newest = MAX(newest, version);
+        }
+        buf_printf(out, "%s%llu", k > 0 ? " " : "", (unsigned long long)newest);
+    }
+}
+
+/* Versions beyond the record's own are those of another cluster, from which it was copied. */
+static bool lags_behind(const struct pass *p, const struct json *stored)
+{
+    const uint64_t own = version_of(json_string_at(stored, "metadata.resourceVersion"));
+    struct slice rest = json_string_at(stored, "data." SEEN_KEY);
+
+    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
+        const uint64_t seen = rest.size == 0 ? 0 : version_of(slice_cut(&rest, ' '));
+        if (p->versions[k] == 0 || (p->versions[k] < seen && seen < own))
+            return true;
+    }
+    return false;
+}
+
+/* The version keeps a node from overwriting an order that it has not seen. So the record is created without data. */
+static struct json *claims_patch(struct pass *p, const struct json *stored, struct slice text)
+{
+    struct json_doc *d = p->doc;
+    struct json *object = json_new_object(d), *metadata = json_new_object(d), *data = json_new_object(d);
+    struct buf seen = {0};
 
     json_set_str(d, object, "apiVersion", "v1");
     json_set_str(d, object, "kind", "ConfigMap");
+    json_set_str(d, metadata, "name", CLAIMS_NAME);
     json_set(d, object, "metadata", metadata);
+    if (stored == NULL)
+        return object;
+
+    print_seen(p, &seen);
+    json_set_string(d, metadata, "resourceVersion", json_string_at(stored, "metadata.resourceVersion"));
+    json_set_string(d, data, CLAIMS_KEY, text);
+    json_set_string(d, data, SEEN_KEY, buf_slice(&seen));
     json_set(d, object, "data", data);
+    buf_release(&seen);
     return object;
 }
 
@@ -161,8 +204,9 @@ static void record_claims(struct pass *p, const struct json *stored)
     struct map_entry *e;
 
     claim_order_print(&p->claims.owners, &text, &omitted);
-    if (!slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
-        p->claims_record = claims_object(p->doc, json_string_at(stored, "metadata.resourceVersion"), buf_slice(&text));
+    p->lags = lags_behind(p, stored);
+    if (!p->lags && !slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
+        p->claims_record = claims_patch(p, stored, buf_slice(&text));
 
     for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
         model_problem(&p->model, e->value, "NotSupported",

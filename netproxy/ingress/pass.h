@@ -18,6 +18,7 @@ struct pass {
     struct map excluded;                  /* as in struct model_input */
     const struct json *addresses, *nodes; /* as in struct gateway_input */
     struct slice default_certificate;     /* PEM */
+    uint64_t versions[INPUT_KINDS];       /* of the caches of Ingresses and the Gateway API; 0: not listed yet */
 
     /* These are the results. */
     struct model model;
@@ -25,7 +26,8 @@ struct pass {
     struct map referenced;            /* the keys of the Services, Secrets and ConfigMaps that it has looked up */
     struct buf frame;                 /* the main file without the backends of Services */
     struct map files;                 /* the other files, except the route table */
-    const struct json *claims_record; /* the ConfigMap of claim_order.h, if it must change */
+    const struct json *claims_record; /* a patch for the ConfigMap of claim_order.h, or NULL */
+    bool lags;                        /* the record must not change, because a cache may lack its objects */
 
     /* These are private. */
     struct map slices;

@@ -118,14 +118,14 @@ static void write_class(const struct findings *f)
 /* RBAC can limit a creation to one name only if it is an apply. */
 static void write_claims(const struct findings *f)
 {
-    const char *path = CLAIMS_COLLECTION "/" CLAIMS_NAME "?fieldManager=ingress&force=true";
+    const char *path = CLAIMS_COLLECTION "/" CLAIMS_NAME "?fieldManager=ingress";
+    const enum kube_patch type = json_get(f->claims_record, "data") == NULL ? KUBE_PATCH_APPLY : KUBE_PATCH_MERGE;
     struct buf body = {0};
 
     json_print(f->claims_record, &body);
     status_writer_add(
         f->writer,
-        &(struct note){
-            .id = body.data, .path = path, .body = buf_slice(&body), .patch = true, .type = KUBE_PATCH_APPLY});
+        &(struct note){.id = body.data, .path = path, .body = buf_slice(&body), .patch = true, .type = type});
     buf_release(&body);
 }
 

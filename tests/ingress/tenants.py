@@ -122,7 +122,7 @@ def observe(hosts: list[str]) -> dict[str, tuple]:
 def await_record(hosts: list[str]) -> None:
     record = thing("v1", "ConfigMap", "keelson-ingress-hosts", "kube-system")
     lines = {f"owner serves {host}" for host in hosts}
-    until("the record", lambda: lines <= set(call("GET", record)["data"]["claims"].splitlines()))
+    until("the record", lambda: lines <= set(call("GET", record).get("data", {}).get("claims", "").splitlines()))
 
 
 def gateway_for(host: str) -> dict:

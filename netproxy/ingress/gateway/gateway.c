@@ -5,6 +5,7 @@
 
 #include <stdlib.h>
 
+#define HELD_MAX 64    /* claims of a route that is not served, for which its namespace is not charged */
 #define PARENTS_MAX 32 /* these two are limits of the Gateway API, which a CRD may lack */
 #define HOSTNAMES_MAX 16
 
@@ -155,7 +156,24 @@ static const char *attach(struct gateway_work *w, struct attached *a, struct lis
     return any ? NULL : a->taken;
 }
 
-/* A rejected route claims no host, so it closes paths only where no other namespace has one. */
+/* A mistake in a route, or a listener without its certificate, must not hand the hosts to another namespace. */
+static void hold_hosts(struct gateway_work *w, struct attached *a, const struct listeners *of, const struct listener *l)
+{
+    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .state = CLAIM_BROKEN};
+    const bool is_served = a->invalid == NULL && l->good && a->rule_count > 0;
+    struct slice hosts[HOSTNAMES_MAX];
+
+    if (is_served || !w->model->owners.notes_claims || of->is_dedicated || l->refusal != NULL ||
+        !listener_allows(w, l, a))
+        return;
+
+    const size_t count = common_hosts(l, a->route, hosts);
+    for (size_t i = 0; i < count && a->held_count < HELD_MAX; i++, a->held_count++)
+        if (!listener_cedes(l, hosts[i]))
+            host_owners_note(&w->model->owners, hosts[i], claimant);
+}
+
+/* A rejected route claims no new host, so it closes paths only where no other namespace has one. */
 static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
 {
     const struct host_owner claimant = {OWNER_ROUTE, a->route, .gateway = l->gateway};
@@ -178,6 +196,9 @@ static void add_parent(struct gateway_work *w, struct attached *a, const struct 
     struct listeners *of = listeners_of(w, parent, a->route);
     const char *reason = "NoMatchingParent", *message = "the Gateway has no such listener";
     bool accepted = false;
+    for (size_t i = 0; i < of->count; i++)
+        if (selects(&of->all[i], parent))
+            hold_hosts(w, a, of, &of->all[i]);
     for (size_t i = 0; i < of->count && a->invalid == NULL; i++)
         if (selects(&of->all[i], parent)) {
             message = attach(w, a, &of->all[i], &reason);
@@ -220,6 +241,9 @@ static void add_route(struct gateway_work *w, struct attached *a)
             gateway_read_rules(w, a);
         add_parent(w, a, i.value, parents);
     }
+    for (i = json_iterate(json_at(a->route, "spec.hostnames")); json_next(&i);)
+        host_owners_note(&w->model->owners, json_string(i.value),
+                         (struct host_owner){OWNER_ROUTE, a->route, .state = CLAIM_DETACHED});
     if (a->taken != NULL)
         model_problem(w->model, a->route, "Taken", a->taken);
     if (a->rules != NULL || was_ours)
@@ -266,6 +290,10 @@ static void claim_for_listeners(struct gateway_work *w, const struct json *gatew
         if (of->all[i].refusal == NULL && of->all[i].hostname.size > 0) /* a conflict is reported for its routes */
             (void)host_owners_claim(&w->model->owners, of->all[i].hostname,
                                     (struct host_owner){OWNER_LISTENER, gateway, .gateway = gateway});
+
+    for (struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners")); json_next(&i);)
+        host_owners_note(&w->model->owners, json_string_at(i.value, "hostname"),
+                         (struct host_owner){OWNER_LISTENER, gateway, .state = CLAIM_DETACHED});
 }
 
 static bool is_next(const struct json *object, const struct json *other)

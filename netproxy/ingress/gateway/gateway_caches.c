@@ -46,6 +46,14 @@ const struct map *gateway_caches_of(const struct gateway_caches *g, enum gateway
     return i == NULL || !informer_synced(i) ? NULL : informer_objects(i);
 }
 
+uint64_t gateway_caches_version(const struct gateway_caches *g, enum gateway_kind kind)
+{
+    const struct kind_cache *c = &g->of[kind];
+    if (c->objects != NULL)
+        return informer_version(c->objects);
+    return informer_synced(c->definition) ? UINT64_MAX : 0;
+}
+
 const struct map *gateway_caches_namespaces(const struct gateway_caches *g)
 {
     return g->namespaces == NULL ? NULL : informer_objects(g->namespaces);

@@ -73,6 +73,7 @@ struct attached {
     /* Each match is written once for each host and listener, so a small route can expand to gigabytes. */
     size_t copies, copies_bytes; /* their number, and the names that they add to a match */
     struct work_budget budget;   /* a unit of work is a copy of a match */
+    size_t held_count;
 };
 
 /* gateway_status.c. A condition that holds without a message has its type as the reason. */

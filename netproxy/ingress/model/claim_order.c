@@ -7,14 +7,17 @@
 
 static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
 
-/* Ingresses and routes have the same lines, so a namespace keeps its host when it replaces one by the other. */
+/* Ingresses and routes have the same lines, so a namespace keeps its host when it replaces one by the other. But a
+ * route's wildcard covers more hosts than an Ingress's. */
 static struct slice line_of(struct arena *arena, const struct json *object, enum owner_kind kind, struct slice pattern)
 {
     static const char *const uses[] = {[OWNER_INGRESS] = "serves",
                                        [OWNER_ROUTE] = "serves",
                                        [OWNER_LISTENER] = "listens",
                                        [OWNER_CERTIFICATE] = "secures"};
-    return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), uses[kind],
+    const char *use = kind == OWNER_ROUTE && pattern.data[0] == '*' ? "routes" : uses[kind];
+
+    return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), use,
                                   pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
 }
 
@@ -32,6 +35,8 @@ static int by_precedence(const void *x, const void *y)
     const struct host_claim *a = x, *b = y;
     int order = compare_sizes(a->recorded_at, b->recorded_at);
 
+    if (order == 0)
+        order = compare_sizes(a->claimant.state, b->claimant.state);
     if (order == 0)
         order = slice_compare(creation_of(a), creation_of(b));
     if (order == 0)
@@ -73,9 +78,12 @@ void claim_order_settle(struct host_owners *o, struct slice record)
     for (size_t i = 0; i < o->claim_count; i++) {
         struct host_claim *c = &o->claims[i];
         c->claimant.rank = i;
+        if (c->claimant.state != CLAIM_SERVED && c->recorded_at == SIZE_MAX)
+            continue;
+
         if (map_get(&o->by_line, c->line) == NULL)
             map_put(&o->by_line, c->line, c);
-        if (c->claimant.kind != OWNER_CERTIFICATE)
+        if (c->claimant.kind != OWNER_CERTIFICATE && c->claimant.state != CLAIM_DETACHED)
             (void)host_owners_claim(o, c->pattern, c->claimant);
     }
 }
@@ -92,16 +100,9 @@ static size_t rank_of(const struct host_owners *o, const struct json *object, en
 
 size_t claim_order_tls_rank(const struct host_owners *o, const struct json *object, struct slice pattern)
 {
-    const struct slice covering[] = {pattern, slice_from(pattern, slice_find(pattern, '.'))};
-    size_t rank = SIZE_MAX;
-
-    for (size_t i = 0; i < ARRAY_LEN(covering); i++) {
-        const size_t listener = rank_of(o, object, OWNER_LISTENER, covering[i]);
-        const size_t certificate = rank_of(o, object, OWNER_CERTIFICATE, covering[i]);
-        const size_t first = MIN(listener, certificate);
-        rank = MIN(rank, first);
-    }
-    return rank;
+    const size_t listener = rank_of(o, object, OWNER_LISTENER, pattern);
+    const size_t certificate = rank_of(o, object, OWNER_CERTIFICATE, pattern);
+    return MIN(listener, certificate);
 }
 
 /* --- printing --- */

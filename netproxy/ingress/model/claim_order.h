@@ -20,7 +20,7 @@ void claim_order_settle(struct host_owners *o, struct slice record);
  * `ret_omitted` maps each of them to the object of its first missing line. */
 void claim_order_print(const struct host_owners *o, struct buf *out, struct map *ret_omitted);
 
-/* The rank of the first listener or certificate of the object's namespace that covers the pattern, or SIZE_MAX. */
+/* The rank of the first listener or certificate of the object's namespace with that pattern, or SIZE_MAX. */
 size_t claim_order_tls_rank(const struct host_owners *o, const struct json *object, struct slice pattern);
 
 #endif

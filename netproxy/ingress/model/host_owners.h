@@ -22,11 +22,19 @@
 
 enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE /* is only noted, and owns nothing */ };
 
+/* A claim that is not served gets no new line in the record of claim_order.h. */
+enum claim_state {
+    CLAIM_SERVED,
+    CLAIM_BROKEN,   /* it keeps its line and its host */
+    CLAIM_DETACHED, /* it keeps only its line, because no Gateway says who may share the host */
+};
+
 struct host_owner {
     enum owner_kind kind;
     const struct json *object;
     const struct json *gateway; /* NULL for an Ingress */
     size_t rank;                /* with isolation: its place among all claims */
+    enum claim_state state;
 };
 
 struct host_claim {

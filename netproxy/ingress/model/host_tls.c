@@ -25,8 +25,8 @@ static struct slice domain_of(struct slice host)
     return is_name ? slice_from(host, slice_find(host, '.')) : SLICE("");
 }
 
-/* Whether an Ingress or a Gateway may set the certificate or the redirect of a host. */
-static bool may_secure(const struct settling *s, const struct json *object, struct slice host)
+/* Whether an Ingress or a Gateway may set the certificate or the redirect of a host, by the pattern `named`. */
+static bool may_secure(const struct settling *s, const struct json *object, struct slice host, struct slice named)
 {
     struct model *m = s->m;
     const struct host_owner *owner = host_owners_find(&m->owners, host);
@@ -38,13 +38,13 @@ static bool may_secure(const struct settling *s, const struct json *object, stru
         return model_by_age(&object, &owner->object) < 0;
 
     const bool is_wildcard = host.data[0] == '.'; /* the hosts of its own namespace may depend on it */
-    return (is_gateway || is_wildcard) && claim_order_tls_rank(m->claims, object, host) < owner->rank;
+    return (is_gateway || is_wildcard) && claim_order_tls_rank(m->claims, object, named) < owner->rank;
 }
 
 /* A namespace that serves paths of a shared host may do so too, but not by a wildcard. */
 static bool may_name(const struct settling *s, const struct json *object, struct slice host)
 {
-    return may_secure(s, object, host) || map_get(&s->routed, model_tenant_key(s->m, host, object)) != NULL;
+    return may_secure(s, object, host, host) || map_get(&s->routed, model_tenant_key(s->m, host, object)) != NULL;
 }
 
 /* --- certificates --- */
@@ -117,7 +117,8 @@ static void lend_wildcards(struct settling *s)
 
     for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;) {
         const struct certificate_use *wide = map_get(&s->chosen, domain_of(map_key(e)));
-        if (wide != NULL && map_get(&s->chosen, map_key(e)) == NULL && may_secure(s, wide->object, map_key(e)))
+        if (wide != NULL && map_get(&s->chosen, map_key(e)) == NULL &&
+            may_secure(s, wide->object, map_key(e), domain_of(map_key(e))))
             lent[count++] = model_use_for(m, wide->object, wide->secret, map_key(e));
     }
     for (size_t i = 0; i < count; i++)
@@ -162,7 +163,7 @@ static void except_from_wildcard(struct settling *s, struct slice host)
 
     const struct json *of = wide != NULL ? wide->object : host_owners_find(&m->owners, domain)->object;
     const bool is_other = own != NULL && (wide == NULL || strcmp(own->secret, wide->secret) != 0);
-    if (is_other || !may_secure(s, of, host))
+    if (is_other || !may_secure(s, of, host, domain))
         add_exception(m, of, host);
 }
 
@@ -186,7 +187,7 @@ static void except_from_redirect(struct settling *s, struct slice host, const st
     struct model *m = s->m;
     const struct json *wide = map_get(&m->secure, domain_of(host));
 
-    if (wide == NULL || map_get(&m->secure, host) != NULL || may_secure(s, wide, host))
+    if (wide == NULL || map_get(&m->secure, host) != NULL || may_secure(s, wide, host, domain_of(host)))
         return;
     if (map_get(&m->tls_hosts, model_tenant_key(m, domain_of(host), owner->object)) == NULL)
         map_put(&m->plain, host, m);

@@ -462,29 +462,35 @@ static bool isolates_hosts(const struct model_input *in)
     return false;
 }
 
-static void add_claim(struct work *w, const struct json *ingress, struct slice host)
+static void add_claim(struct work *w, const struct json *ingress, enum claim_state state, struct slice host)
 {
     struct model *m = w->out;
     if (!model_is_host(host))
         return;
 
+    const char *pattern = model_host_pattern(w, host);
+    if (state != CLAIM_SERVED) {
+        host_owners_note(&m->owners, slice_str(pattern), (struct host_owner){OWNER_INGRESS, ingress, .state = state});
+        return;
+    }
+
     m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
-    m->routes[m->route_count++] = (struct route){.host = model_host_pattern(w, host), .ingress = ingress};
+    m->routes[m->route_count++] = (struct route){.host = pattern, .ingress = ingress};
 }
 
-static void add_claims(struct work *w, const struct json *ingress)
+static void add_claims(struct work *w, const struct json *ingress, enum claim_state state)
 {
     const struct annotated a = {.ingress = ingress, .values = nginx_values(w->out->doc, ingress)};
     struct slice aliases = annotation(&a, "server-alias");
 
     for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);) {
         const struct slice host = json_string_at(rule.value, "host");
-        add_claim(w, ingress, host);
+        add_claim(w, ingress, state, host);
         if (host.size > 0 && annotation_is_on(&a, "from-to-www-redirect", false))
-            add_claim(w, ingress, nginx_www_twin(&w->out->arena, host));
+            add_claim(w, ingress, state, nginx_www_twin(&w->out->arena, host));
     }
     for (struct slice alias; (alias = nginx_next_item(&aliases)).size > 0;)
-        add_claim(w, ingress, json_string(rule_lower(w->out->doc, alias)));
+        add_claim(w, ingress, state, json_string(rule_lower(w->out->doc, alias)));
 }
 
 /* A certificate for a single name needs no line, because it follows the owner of that host. */
@@ -509,9 +515,12 @@ bool model_make_claims(const struct model_input *in, struct model *ret)
     ret->owners.is_exclusive = true;
     ret->owners.notes_claims = true;
     for (size_t i = 0; i < ret->served_count; i++) {
-        add_claims(&w, ret->served[i]);
+        add_claims(&w, ret->served[i], CLAIM_SERVED);
         note_wildcard_certificates(ret, ret->served[i]);
     }
+    for (size_t i = 0; i < in->ingress_count; i++)
+        if (is_orphan(&w, in->ingresses[i]))
+            add_claims(&w, in->ingresses[i], CLAIM_BROKEN);
     return true;
 }
 

@@ -26,6 +26,12 @@ static bool is_root_ca(const struct json *map)
     return slice_is(json_string_at(map, "metadata.name"), "kube-root-ca.crt");
 }
 
+static bool is_record_of_hosts(const struct json *map)
+{
+    return slice_is(json_string_at(map, "metadata.namespace"), "kube-system") &&
+           slice_is(json_string_at(map, "metadata.name"), "keelson-ingress-hosts");
+}
+
 static bool is_plain_default(const struct json *account)
 {
     return slice_is(json_string_at(account, "metadata.name"), "default") &&
@@ -59,6 +65,7 @@ static const struct role_row {
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
     {"endpoints", ROLE_REBUILT, NULL, follows_selector},
     {"configmaps", ROLE_REBUILT, NULL, is_root_ca},
+    {"configmaps", ROLE_REBUILT, NULL, is_record_of_hosts},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
     {"certificatesigningrequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
     {"csinodes.storage.k8s.io", ROLE_REBUILT, NULL, NULL},

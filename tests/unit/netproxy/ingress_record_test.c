@@ -1,0 +1,161 @@
+/* Whole passes of the ingress: a namespace keeps its host through mistakes, and through caches that lag. */
+#include "tests/test.h"
+
+#include "common/encoding/yaml.h"
+#include "netproxy/ingress/model/claim_order.h"
+#include "netproxy/ingress/pass.h"
+
+#define BOTH "owner serves a.b.test\\nstranger serves a.b.test\\n"
+#define RULES "rules: [{host: a.b.test}]"
+#define ROUTE "hostnames: [a.b.test], parentRefs: [{name: x}]"
+#define LISTENER(fields) "spec: {gatewayClassName: x, listeners: [{name: l, " fields "}]}"
+#define PLAIN LISTENER("port: 80, protocol: HTTP")
+
+static struct pass p;
+
+static void add_text(enum input_kind kind, const char *yaml)
+{
+    struct buf json = {0};
+    struct object *o = NULL;
+
+    assert_ok(yaml_to_json(slice_str(yaml), &json, NULL));
+    assert_ok(object_new(buf_slice(&json), &o, NULL));
+    object_unref(map_remove(&p.snapshot.objects[kind], slice_str(o->key)));
+    map_put(&p.snapshot.objects[kind], slice_str(o->key), o);
+    buf_release(&json);
+}
+
+#define ADD(kind, namespace, rest)                                                                                     \
+    add_text(kind, "{metadata: {name: x, namespace: " namespace ", uid: u, resourceVersion: '7'}, " rest "}")
+#define RECORD(lines, seen)                                                                                            \
+    add_text(INPUT_CLAIMS, "{metadata: {name: " CLAIMS_NAME ", namespace: kube-system, resourceVersion: '20'},"        \
+                           "data: {claims: \"" lines "\", seen: '" seen "'}}")
+
+static int begin(UNUSED void **state)
+{
+    static const struct config_options options = {
+        .directory = "/state",
+        .address = "0.0.0.0",
+        .http_port = 80,
+        .https_port = 443,
+        .header_bytes = 32768,
+        .user = "",
+        .proxies = "",
+        .proxy_protocol = "",
+        .access_log = "",
+        .metrics = "",
+        .secret = "0123456789abcdef0123456789abcdeffedcba9876543210fedcba9876543210"};
+
+    p = (struct pass){.config = &options, .doc = json_doc_new()};
+    for (size_t k = 0; k < INPUT_KINDS; k++)
+        p.versions[k] = 10;
+
+    add_text(INPUT_INGRESS_CLASSES, "{metadata: {name: x, annotations: {" INGRESS_ISOLATES_ANNOTATION ": 'true'}},"
+                                    "spec: {controller: " INGRESS_CONTROLLER "}}");
+    add_text(INPUT_GATEWAY_CLASSES, "{metadata: {name: x}, spec: {controllerName: " INGRESS_CONTROLLER "}}");
+    ADD(INPUT_INGRESSES, "stranger", "spec: {ingressClassName: x, " RULES "}");
+    RECORD(BOTH, "10 0 0 0 0");
+    return 0;
+}
+
+static int end(UNUSED void **state)
+{
+    pass_release(&p);
+    return 0;
+}
+
+static void expect_same_record(void)
+{
+    pass_run(&p);
+    assert_null(p.claims_record);
+}
+
+static void expect_owner(const char *namespace)
+{
+    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
+    assert_non_null(owner);
+    assert_slice_equal(json_string_at(owner->object, "metadata.namespace"), namespace);
+}
+
+static void a_deleted_object_loses_its_line(UNUSED void **state)
+{
+    pass_run(&p);
+    assert_slice_equal(json_string_at(p.claims_record, "data.claims"), "stranger serves a.b.test\n");
+    assert_slice_equal(json_string_at(p.claims_record, "data.seen"), "7 0 0 0 0");
+}
+
+static void a_lagging_cache_removes_no_line(UNUSED void **state)
+{
+    p.versions[INPUT_INGRESSES] = 9;
+    expect_same_record();
+}
+
+static void an_unlisted_kind_removes_no_line(UNUSED void **state)
+{
+    p.versions[INPUT_HTTP_ROUTES] = 0;
+    expect_same_record();
+}
+
+static void an_unseen_record_is_not_overwritten(UNUSED void **state)
+{
+    MAP_RELEASE_WITH(&p.snapshot.objects[INPUT_CLAIMS], object_unref);
+    pass_run(&p);
+    assert_non_null(p.claims_record);
+    assert_null(json_get(p.claims_record, "data"));
+}
+
+static void a_deleted_class_keeps_the_host(UNUSED void **state)
+{
+    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: nginx, " RULES "}");
+    expect_same_record();
+    expect_owner("owner");
+}
+
+static void a_missing_certificate_keeps_the_host(UNUSED void **state)
+{
+    ADD(INPUT_GATEWAYS, "owner", LISTENER("port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: gone}]}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], " ROUTE "}");
+    expect_same_record();
+    expect_owner("owner");
+}
+
+static void a_rejected_route_keeps_the_host(UNUSED void **state)
+{
+    ADD(INPUT_GATEWAYS, "owner", PLAIN);
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{unknown: 1}], " ROUTE "}");
+    expect_same_record();
+    expect_owner("owner");
+}
+
+static void a_detached_route_keeps_its_line_and_gets_none(UNUSED void **state)
+{
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], " ROUTE "}");
+    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], " ROUTE "}");
+    expect_same_record();
+}
+
+static void an_early_wildcard_cannot_grow(UNUSED void **state)
+{
+    RECORD("third serves *.test\\n" BOTH, "");
+    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
+    ADD(INPUT_GATEWAYS, "third", PLAIN);
+    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], hostnames: ['*.test'], parentRefs: [{name: x}]}");
+    pass_run(&p);
+    expect_owner("owner");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_deleted_object_loses_its_line, begin, end),
+        cmocka_unit_test_setup_teardown(a_lagging_cache_removes_no_line, begin, end),
+        cmocka_unit_test_setup_teardown(an_unlisted_kind_removes_no_line, begin, end),
+        cmocka_unit_test_setup_teardown(an_unseen_record_is_not_overwritten, begin, end),
+        cmocka_unit_test_setup_teardown(a_deleted_class_keeps_the_host, begin, end),
+        cmocka_unit_test_setup_teardown(a_missing_certificate_keeps_the_host, begin, end),
+        cmocka_unit_test_setup_teardown(a_rejected_route_keeps_the_host, begin, end),
+        cmocka_unit_test_setup_teardown(a_detached_route_keeps_its_line_and_gets_none, begin, end),
+        cmocka_unit_test_setup_teardown(an_early_wildcard_cannot_grow, begin, end),
+    };
+    return RUN_TESTS(tests);
+}
