@@ -108,7 +108,8 @@ static void write_class(const struct findings *f)
     if (any_is_ours(f->classes))
         return;
     char *body = mem_printf("{\"apiVersion\":\"networking.k8s.io/v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":"
-                            "\"keelson\",\"annotations\":{\"" INGRESS_ISOLATES_ANNOTATION "\":\"true\"%s}},"
+                            "\"keelson\",\"annotations\":{\"" INGRESS_ISOLATES_ANNOTATION "\":\"true\","
+                            "\"" BACKEND_BUFFERING_ANNOTATION "\":\"true\"%s}},"
                             "\"spec\":{\"controller\":\"" INGRESS_CONTROLLER "\"}}",
                             f->classes->size > 0 ? "" : ",\"ingressclass.kubernetes.io/is-default-class\":\"true\"");
     status_writer_add(f->writer, &(struct note){.id = "class", .path = INGRESS_CLASSES, .body = slice_str(body)});

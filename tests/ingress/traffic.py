@@ -2,12 +2,13 @@
 
 import concurrent.futures
 import http.client
+import os
 import socket
 import threading
 from collections.abc import Iterator
 
 import grpc
-from fixture import POD, get, ingress, received, serve, service, until
+from fixture import POD, get, ingress, received, run, serve, service, until
 from guards_cluster import Controller, put
 
 MIB = 2**20
@@ -41,6 +42,30 @@ def lengths() -> None:
         for size in [0, 5000, 3 * MIB]:
             seen = get(f"{host}/", method="POST", body=iter([b"x" * size])).seen
             assert seen.get("content-length") == str(size) and seen["body"] == size, seen
+
+
+def older_class() -> None:
+    """The class of release 1.0 does not ask for buffering."""
+
+    def is_buffered(host: str) -> bool:
+        return "content-length" in get(f"{host}/", method="POST", body=iter([b"x"])).seen
+
+    def annotate(name: str, change: str) -> None:
+        run(os.environ["KUBECTL"], "annotate", name, f"keelson.io/request-buffering{change}")
+
+    annotate("ingressclass/keelson", "-")
+    until("a streamed body", lambda: not is_buffered("own.test"))
+    assert is_buffered("web.test")
+
+    with socket.create_server((POD, 8003)) as listener:
+        listener.settimeout(20)
+        with begin_upload("raw.test", 3) as client, listener.accept()[0] as pod:
+            read_until(pod, b"xxx")
+            pod.sendall(b"HTTP/1.1 200 OK\r\n\r\nduplex")
+            read_until(client, b"duplex")
+
+    annotate("service/web", "=true")
+    until("the Service's choice", lambda: is_buffered("own.test"))
 
 
 def access_log() -> None:
@@ -159,6 +184,6 @@ put(ingress("raw", "/=raw", kind="keelson"), ingress("own", "/=web", kind="keels
 put(ingress("calls", "/=calls", backend_protocol="GRPC", proxy_body_size=0), ingress("web", "/=web", proxy_body_size=0))
 until("the Ingresses", lambda: get("web.test/").status == 200)
 
-for case in [lengths, access_log, space, responses, reused_slot, replaced_process]:
+for case in [lengths, access_log, space, responses, reused_slot, replaced_process, older_class]:
     case()
     print(f"  {case.__name__}", flush=True)

@@ -451,11 +451,10 @@ static void begin(struct work *w)
         qsort(m->served, m->served_count, sizeof *m->served, model_by_age);
 }
 
-static bool isolates_hosts(const struct model_input *in)
+static bool any_class_enables(const struct model_input *in, const char *name)
 {
     for (size_t i = 0; i < in->class_count; i++) {
-        const struct json *value =
-            json_get(json_at(in->classes[i], "metadata.annotations"), INGRESS_ISOLATES_ANNOTATION);
+        const struct json *value = json_get(json_at(in->classes[i], "metadata.annotations"), name);
         if (is_our_class(in->classes[i]) && slice_is(json_string(value), "true"))
             return true;
     }
@@ -508,7 +507,7 @@ bool model_make_claims(const struct model_input *in, struct model *ret)
 {
     struct work w = {.in = in, .out = ret};
     *ret = (struct model){.doc = NULL};
-    if (!isolates_hosts(in))
+    if (!any_class_enables(in, INGRESS_ISOLATES_ANNOTATION))
         return false;
 
     begin(&w);
@@ -541,6 +540,7 @@ void model_make(const struct model_input *in, struct model *ret)
         if (is_our_class(in->classes[i]) && json_at(in->classes[i], "spec.parameters") != NULL)
             model_problem(ret, in->classes[i], "NotSupported",
                           "spec.parameters has no effect: this controller takes no parameters");
+    ret->backends.buffers = any_class_enables(in, BACKEND_BUFFERING_ANNOTATION);
     adopt_claims(ret);
     add_ingresses(&w);
     add_orphans(&w);

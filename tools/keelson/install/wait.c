@@ -41,7 +41,7 @@ static const char default_account[] =
 static const char ingress_class[] =
     "{\"apiVersion\":\"networking.k8s.io/"
     "v1\",\"kind\":\"IngressClass\",\"metadata\":{\"name\":\"keelson\",\"annotations\":{"
-    "\"keelson.io/isolate-hosts\":\"true\","
+    "\"keelson.io/isolate-hosts\":\"true\",\"keelson.io/request-buffering\":\"true\","
     "\"ingressclass.kubernetes.io/is-default-class\":\"true\"}},\"spec\":{\"controller\":\"keelson.io/ingress\"}}";
 
 /* An object that is created, in order, once all nodes are Ready. */
