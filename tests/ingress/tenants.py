@@ -125,6 +125,11 @@ def await_record(hosts: list[str]) -> None:
     until("the record", lambda: lines <= set(call("GET", record).get("data", {}).get("claims", "").splitlines()))
 
 
+def await_next_second() -> None:
+    second = int(time.time())
+    until("the next creationTimestamp", lambda: int(time.time()) > second)
+
+
 def gateway_for(host: str) -> dict:
     tls = {"certificateRefs": [{"name": "site"}]}
     listener = {"name": "https", "port": 443, "protocol": "HTTPS", "hostname": host, "tls": tls}
@@ -133,13 +138,23 @@ def gateway_for(host: str) -> dict:
     )
 
 
+def early_wildcard() -> None:
+    """Its place does not pass to a later listener for a single name."""
+    publish(named("stranger", "s.early.test", tls="*.early.test"), gateway_for("parked.test"))
+    await_next_second()
+    publish(named("owner", "a.early.test", tls="a.early.test"))
+    await_record(["a.early.test"])
+
+    publish(gateway_for("a.early.test"))
+    assert shows("a.early.test", "owner")
+
+
 def seeded(seed: int) -> None:
     dice, domain = random.Random(seed), f"d{seed}.test"
     hosts = [f"{label}.{domain}" for label in ["a", "b", "www"]]
     older = [named("stranger", "parked.test") for _ in range(5)] + [random_route(dice, "stranger", "parked.test")]
     publish(*older, gateway_for("parked.test"))
-    second = int(time.time())
-    until("the next creationTimestamp", lambda: int(time.time()) > second)
+    await_next_second()
 
     owned = [random_ingress(dice, "owner", host, [host, f"*.{domain}"], SETTINGS) for host in hosts + hosts[:1]]
     owned.append(random_route(dice, "owner", dice.choice(hosts)))
@@ -164,6 +179,7 @@ def seeded(seed: int) -> None:
 prepare()
 shared_hosts()
 consent()
+early_wildcard()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):
     seeded(one)
