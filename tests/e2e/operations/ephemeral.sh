@@ -149,12 +149,14 @@ kube_apiserver=("$assets/kube-apiserver" --allow-privileged=true --authorization
     "--client-ca-file=$work/certs/client-cert-auth-ca.crt" --disable-admission-plugins=ServiceAccount "--secure-port=$api"
     "--service-account-issuer=https://127.0.0.1:$api/" "--service-account-key-file=$work/certs/sa-signer.crt"
     "--service-account-signing-key-file=$work/certs/sa-signer.key" --service-cluster-ip-range=10.0.0.0/24
-    --disable-admission-plugins=LimitRanger --default-not-ready-toleration-seconds=17)
+    --disable-admission-plugins=LimitRanger --default-not-ready-toleration-seconds=17 --emulated-version=1.31)
 "${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
 server=$!
 helpers+=("$server")
 until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
-expect "what is not honoured" "ignoring unsupported flags: --service-cluster-ip-range=10.0.0.0/24$" "$(cat "$work/api.err")"
+expect "what is not honoured" \
+    "ignoring unsupported flags: --service-cluster-ip-range=10.0.0.0/24 --emulated-version=1.31$" \
+    "$(cat "$work/api.err")"
 unset KUBECONFIG
 ask() { "$assets/kubectl" --server "https://127.0.0.1:$api" --certificate-authority "$work/certs/apiserver.crt" --client-certificate "$work/certs/admin.crt" --client-key "$work/certs/admin.key" "$@" 2>&1; }
 expect "once /healthz is good all is there" "^namespace/default$" "$(ask get namespace default -o name)"

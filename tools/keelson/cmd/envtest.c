@@ -42,13 +42,14 @@ struct flag_mapping {
     const char *name, *ours, *help;
 };
 
-/* Suites give every server the range 10.0.0.0/24, and may rely on keelson's. The store of a suite has no TLS. */
-static const char withheld[] = "service-cluster-ip-range etcd-cafile etcd-certfile etcd-keyfile";
+/* Suites give every server the range 10.0.0.0/24, and may rely on keelson's. The store of a suite has no TLS. A suite
+ * must also start if it emulates a version that keelson cannot. */
+static const char withheld[] = "service-cluster-ip-range etcd-cafile etcd-certfile etcd-keyfile emulated-version";
 
 /* Suites repeat a flag for each of its values. Of these flags, the apiserver would take only the last. */
 static const char lists[] = "authorization-mode disable-admission-plugins requestheader-allowed-names "
                             "requestheader-username-headers requestheader-uid-headers requestheader-group-headers "
-                            "requestheader-extra-headers-prefix";
+                            "requestheader-extra-headers-prefix tls-cipher-suites";
 
 /* The apiserver takes the other supported flags as they are. */
 static const struct flag_mapping api_flags[] = {

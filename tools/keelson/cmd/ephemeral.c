@@ -245,7 +245,7 @@ static void plan_beside(const struct cluster *c, const struct process_plan *suit
     static const char taken[] =
         "--store --service-account-key-file --service-account-issuer --enable-admission-plugins "
         "--disable-admission-plugins --admission-control-config-file --encryption-provider-config --event-ttl "
-        "--api-audiences --emulated-version --service-node-port-range --default-not-ready-toleration-seconds "
+        "--api-audiences --service-node-port-range --default-not-ready-toleration-seconds "
         "--default-unreachable-toleration-seconds";
     char address[80];
     plan_release(p);
