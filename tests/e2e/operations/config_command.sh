@@ -44,6 +44,9 @@ for name in https://a.example a.example:6443 10.0.0.256 'a.*.example'; do
     refused 'must be a DNS name or an IP address' "certificateNames: ['$name']"
 done
 for range in 0-100 2-1 1-65536 80- 65535+1; do refused 'must be a range of ports' "nodePortRange: $range"; done
+check_range() { echo "nodePortRange: $1" >"$work/range.yaml" && config check "$work/range.yaml"; }
+for range in 80-32767 30000-65535; do expect "$range" 'warning: nodePortRange' "$(check_range "$range")"; done
+refuse "a narrow range" nodePortRange "$(check_range 30000-31000)"
 refused 'from 15s' 'failover: {nodeGrace: 10s}'
 for text in 'audit:_None\nname: a' 'audit:_None' 'audit_: None' '__audit: None'; do
     refused 'line 1 has a no-break space' "$(printf %b "${text//_/\\xc2\\xa0}")"

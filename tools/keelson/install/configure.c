@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/kube/flags/flag_table.h"
+#include "common/kube/node_ports.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
@@ -203,6 +204,22 @@ static void warn_of_idle_settings(const struct config *g, const struct cluster *
     }
 }
 
+static void warn_of_node_ports(const struct config *g)
+{
+    const char *given = config_value(g, setting_find("nodePortRange"));
+    struct node_ports range, usual;
+    if (given == NULL || !node_ports_read(slice_str(given), &range))
+        return;
+
+    const bool is_valid = node_ports_read(SLICE(NODE_PORTS_DEFAULT), &usual);
+    ASSERT(is_valid);
+    if (range.first < usual.first || range.last > usual.last)
+        (void)fprintf(stderr,
+                      "keelson: warning: nodePortRange: a node port outside " NODE_PORTS_DEFAULT
+                      " can collide with a LoadBalancer Service, the ingress (80, 443) or a Gateway (from 61000): "
+                      "give Services only ports that are free on the nodes\n");
+}
+
 int configure_check(const struct config *g, const struct cluster *c, struct err *reterr)
 {
     int rv = config_check_together(g, c, reterr);
@@ -215,8 +232,10 @@ int configure_check(const struct config *g, const struct cluster *c, struct err 
                       install_advice("wireguard-tools", (char[INSTALL_ADVICE_MAX]){0}));
         rv = config_blame(g, setting_find("podNetwork"), NULL, reterr);
     }
-    if (rv == 0)
+    if (rv == 0) {
         warn_of_idle_settings(g, c);
+        warn_of_node_ports(g);
+    }
     return rv;
 }
 
