@@ -18,7 +18,7 @@ struct pass {
     struct map excluded;                  /* as in struct model_input */
     const struct json *addresses, *nodes; /* as in struct gateway_input */
     struct slice default_certificate;     /* PEM */
-    uint64_t versions[INPUT_KINDS];       /* of the caches of Ingresses and the Gateway API; 0: not listed yet */
+    uint64_t versions[INPUT_KINDS];       /* how far each cache of claiming objects is; 0: not listed yet */
 
     /* These are the results. */
     struct model model;

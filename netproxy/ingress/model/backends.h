@@ -11,7 +11,7 @@
 
 #define BACKEND_VARIANT_SERVERS_MAX 65536 /* for one namespace, with four for each backend */
 #define BACKEND_TIMEOUT_MS_MAX (24u * 86400 * 1000)
-#define BACKEND_BUFFERING_ANNOTATION "keelson.io/request-buffering" /* of a Service or an IngressClass */
+#define BACKEND_BUFFERING_ANNOTATION "keelson.io/request-buffering" /* Services and IngressClasses have it */
 #define BACKEND_COOKIE "keelson.server"
 
 enum backend_protocol {

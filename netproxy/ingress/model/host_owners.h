@@ -40,7 +40,7 @@ struct host_owner {
 struct host_claim {
     struct slice pattern;
     struct host_owner claimant;
-    struct slice line;  /* of the record */
+    struct slice line;  /* its text in the record */
     size_t recorded_at; /* the line's offset there, or SIZE_MAX */
 };
 
