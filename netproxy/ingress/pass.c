@@ -104,6 +104,7 @@ static const struct json **trees_of(const struct map *objects, struct json_doc *
     return list;
 }
 
+/* The claims ignore what this node's HAProxy refuses, because nodes that disagree would rewrite the record in turns. */
 static void add_gateways(struct pass *p, const struct view *view, struct model *m, struct gateways *ret)
 {
     struct gateway_input in = {.addresses = p->addresses,
@@ -113,7 +114,7 @@ static void add_gateways(struct pass *p, const struct view *view, struct model *
                                .view = *view,
                                .namespaces = &p->snapshot.objects[INPUT_NAMESPACES],
                                .certificates = &p->snapshot.certificates,
-                               .excluded = &p->excluded};
+                               .excluded = m == &p->claims ? NULL : &p->excluded};
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         in.of[k].all = trees_of(&p->snapshot.objects[pass_gateway_kinds[k]], p->doc, &in.of[k].count);
     gateways_make(&in, m, ret);
@@ -125,19 +126,6 @@ static const struct json *stored_claims(struct pass *p)
 {
     const struct object *o = map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" CLAIMS_NAME));
     return o == NULL ? NULL : object_tree(o, p->doc);
-}
-
-/* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
-static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in, const struct json *stored)
-{
-    struct gateways trial;
-    if (!model_make_claims(in, &p->claims))
-        return NULL;
-
-    add_gateways(p, &in->view, &p->claims, &trial);
-    gateways_release(&trial);
-    claim_order_settle(&p->claims.owners, json_string_at(stored, "data." CLAIMS_KEY));
-    return &p->claims.owners;
 }
 
 static uint64_t version_of(struct slice text)
@@ -174,6 +162,24 @@ static bool lags_behind(const struct pass *p, const struct json *stored)
     return false;
 }
 
+/* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
+static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in, const struct json *stored)
+{
+    struct gateways trial;
+    if (!model_make_claims(in, &p->claims))
+        return NULL;
+
+    add_gateways(p, &in->view, &p->claims, &trial);
+    gateways_release(&trial);
+
+    const struct slice record = json_string_at(stored, "data." CLAIMS_KEY);
+    p->lags = lags_behind(p, stored);
+    if (p->lags)
+        claim_order_note_lines(&p->claims.owners, p->doc, record);
+    claim_order_settle(&p->claims.owners, record);
+    return &p->claims.owners;
+}
+
 /* The version keeps a node from overwriting an order that it has not seen. So the record is created without data. */
 static struct json *claims_patch(struct pass *p, const struct json *stored, struct slice text)
 {
@@ -204,11 +210,10 @@ static void record_claims(struct pass *p, const struct json *stored)
     struct map_entry *e;
 
     claim_order_print(&p->claims.owners, &text, &omitted);
-    p->lags = lags_behind(p, stored);
     if (!p->lags && !slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
         p->claims_record = claims_patch(p, stored, buf_slice(&text));
 
-    for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
+    for (size_t at = 0; !p->lags && (e = map_next(&omitted, &at)) != NULL;)
         model_problem(&p->model, e->value, "NotSupported",
                       "the ConfigMap " CLAIMS_NAME
                       " is full, so other namespaces can take the latest hosts of this one");

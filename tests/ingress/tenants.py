@@ -25,6 +25,7 @@ SETTINGS = [
     {"server_snippet": "deny all;"},
     {"canary": "true", "canary_weight": 100},
 ]
+RECORD = thing("v1", "ConfigMap", "keelson-ingress-hosts", "kube-system")
 numbers = itertools.count(1000)
 
 
@@ -120,9 +121,8 @@ def observe(hosts: list[str]) -> dict[str, tuple]:
 
 
 def await_record(hosts: list[str]) -> None:
-    record = thing("v1", "ConfigMap", "keelson-ingress-hosts", "kube-system")
     lines = {f"owner serves {host}" for host in hosts}
-    until("the record", lambda: lines <= set(call("GET", record).get("data", {}).get("claims", "").splitlines()))
+    until("the record", lambda: lines <= set(call("GET", RECORD).get("data", {}).get("claims", "").splitlines()))
 
 
 def await_next_second() -> None:
@@ -147,6 +147,40 @@ def early_wildcard() -> None:
 
     publish(gateway_for("a.early.test"))
     assert shows("a.early.test", "owner")
+
+
+def detached_route() -> None:
+    made = route("detached", "detached.test", "/", "one")
+    made["metadata"]["namespace"] = "owner"
+    publish(made)
+    await_record(["detached.test"])
+
+    made["spec"]["parentRefs"] = [{"name": "typo"}]
+    publish(made, named("stranger", "detached.test"))
+    assert get("detached.test/").status == 404
+
+    delete(made)
+    until("the next line", lambda: get("detached.test/").seen.get("pod") == "stranger")
+
+
+def deleted_definition() -> None:
+    """The record does not wait for a version of a kind that is gone. The kind is served again when it returns."""
+    name = "httproutes.gateway.networking.k8s.io"
+    definition = thing("apiextensions.k8s.io/v1", "CustomResourceDefinition", name, "")
+    stored = call("GET", definition)
+    run(os.environ["KUBECTL"], "delete", "crd", name)
+    until("a record without routes", lambda: "serves route." not in call("GET", RECORD)["data"]["claims"])
+
+    later = thing("v1", "ConfigMap", "later", "owner")
+    put(later)
+    version = call("GET", later)["metadata"]["resourceVersion"]
+    put({**RECORD, "data": {"seen": f"0 0 {version} 0 0"}}, named("owner", "later.test"))
+    await_record(["later.test"])
+
+    definition["metadata"]["annotations"] = stored["metadata"]["annotations"]
+    put({**definition, "spec": stored["spec"]})
+    run(os.environ["KUBECTL"], "wait", "--for=condition=Established", "crd", name, "--timeout=60s")
+    publish()
 
 
 def seeded(seed: int) -> None:
@@ -180,6 +214,8 @@ prepare()
 shared_hosts()
 consent()
 early_wildcard()
+detached_route()
+deleted_definition()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):
     seeded(one)

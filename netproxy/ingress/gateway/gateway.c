@@ -173,6 +173,20 @@ static void hold_hosts(struct gateway_work *w, struct attached *a, const struct 
             host_owners_note(&w->model->owners, hosts[i], claimant);
 }
 
+/* A detached route still shares its hosts with the routes of the first Gateway that it names, so those stay served. */
+static void hold_named_hosts(struct gateway_work *w, const struct json *route)
+{
+    struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs"));
+    struct slice namespace = json_next(&parent) ? json_string_at(parent.value, "namespace") : SLICE("");
+    if (namespace.size == 0)
+    namespace = json_string_at(route, "metadata.namespace");
+
+    const struct json *gateway = host_owner_stand_in(w->d, namespace);
+    for (struct json_iterator i = json_iterate(json_at(route, "spec.hostnames")); json_next(&i);)
+        host_owners_note(&w->model->owners, json_string(i.value),
+                         (struct host_owner){OWNER_ROUTE, route, gateway, .state = CLAIM_DETACHED});
+}
+
 /* A rejected route claims no new host, so it closes paths only where no other namespace has one. */
 static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
 {
@@ -241,9 +255,8 @@ static void add_route(struct gateway_work *w, struct attached *a)
             gateway_read_rules(w, a);
         add_parent(w, a, i.value, parents);
     }
-    for (i = json_iterate(json_at(a->route, "spec.hostnames")); json_next(&i);)
-        host_owners_note(&w->model->owners, json_string(i.value),
-                         (struct host_owner){OWNER_ROUTE, a->route, .state = CLAIM_DETACHED});
+    if (w->model->owners.notes_claims)
+        hold_named_hosts(w, a->route);
     if (a->taken != NULL)
         model_problem(w->model, a->route, "Taken", a->taken);
     if (a->rules != NULL || was_ours)
@@ -293,7 +306,7 @@ static void claim_for_listeners(struct gateway_work *w, const struct json *gatew
 
     for (struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners")); json_next(&i);)
         host_owners_note(&w->model->owners, json_string_at(i.value, "hostname"),
-                         (struct host_owner){OWNER_LISTENER, gateway, .state = CLAIM_DETACHED});
+                         (struct host_owner){OWNER_LISTENER, gateway, gateway, .state = CLAIM_DETACHED});
 }
 
 static bool is_next(const struct json *object, const struct json *other)

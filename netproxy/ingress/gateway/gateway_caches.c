@@ -122,18 +122,31 @@ static void part_closed(void *arg)
     closing_free(g->close, g);
 }
 
+static void stop_watching(struct kind_cache *c)
+{
+    if (c->objects != NULL)
+        informer_close(c->objects, part_closed, c->all);
+    mem_free(c->path);
+    c->objects = NULL;
+    c->path = NULL;
+}
+
 /* Routes must not vanish while their kind is listed again in another version, so passes wait for that too. */
 static void definition_changed(void *arg, UNUSED struct object *old, struct object *new)
 {
     struct kind_cache *c = arg;
     struct gateway_caches *g = c->all;
+    if (new == NULL) { /* the cache could never catch up, and the record of claims would wait for it */
+        stop_watching(c);
+        g->changed(g->arg);
+        return;
+    }
+
     struct json_doc *d = json_doc_new();
-    const struct slice version = new == NULL ? SLICE("") : served_version(object_tree(new, d));
+    const struct slice version = served_version(object_tree(new, d));
     char *path = kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s", SLICE_ARGS(version), gateway_names[c->kind].resource);
     if (version.size > 0 && (c->path == NULL || strcmp(path, c->path) != 0)) {
-        if (c->objects != NULL)
-            informer_close(c->objects, part_closed, g);
-        mem_free(c->path);
+        stop_watching(c);
         c->path = mem_strdup(path);
         c->objects = watch(c, c->path);
         if (c->kind == GATEWAY_GATEWAYS && g->namespaces == NULL)

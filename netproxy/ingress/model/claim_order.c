@@ -3,6 +3,8 @@
 
 #include "netproxy/ingress/model/claim_order.h"
 
+#include "netproxy/ingress/model/model.h"
+
 #include <stdlib.h>
 
 static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
@@ -19,6 +21,26 @@ static struct slice line_of(struct arena *arena, const struct json *object, enum
 
     return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), use,
                                   pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
+}
+
+/* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
+static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
+{
+    const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
+    if (!model_is_host(line) || slice_is(use, "secures"))
+        return;
+
+    const struct json *object = host_owner_stand_in(d, namespace);
+    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
+    host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
+                     (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
+}
+
+void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
+{
+    while (record.size > 0)
+        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
 }
 
 /* --- settling --- */
@@ -65,6 +87,19 @@ static void find_in_record(struct host_owners *o, struct slice record)
     map_release(&lines);
 }
 
+/* A route that yields to a listener has no line. With one, an Ingress or a detached route of its namespace could later
+ * take the host from the listener's routes. */
+static void settle_claim(struct host_owners *o, struct host_claim *c)
+{
+    const enum owner_kind kind = c->claimant.kind;
+    const struct host_owner *winner = kind == OWNER_CERTIFICATE ? NULL : host_owners_claim(o, c->pattern, c->claimant);
+
+    if (kind == OWNER_ROUTE && winner != NULL && winner->kind == OWNER_LISTENER)
+        return;
+    if (map_get(&o->by_line, c->line) == NULL)
+        map_put(&o->by_line, c->line, c);
+}
+
 void claim_order_settle(struct host_owners *o, struct slice record)
 {
     ASSERT(o->notes_claims);
@@ -81,10 +116,9 @@ void claim_order_settle(struct host_owners *o, struct slice record)
         if (c->claimant.state != CLAIM_SERVED && c->recorded_at == SIZE_MAX)
             continue;
 
-        if (map_get(&o->by_line, c->line) == NULL)
-            map_put(&o->by_line, c->line, c);
-        if (c->claimant.kind != OWNER_CERTIFICATE && c->claimant.state != CLAIM_DETACHED)
-            (void)host_owners_claim(o, c->pattern, c->claimant);
+        const bool is_first_of_line = i == 0 || c[-1].recorded_at != c->recorded_at;
+        if (c->claimant.state < CLAIM_DETACHED || is_first_of_line)
+            settle_claim(o, c);
     }
 }
 

@@ -80,7 +80,11 @@ const char *host_owner_tenants(const struct host_owner *owner, struct arena *are
 /* Ingresses divide a host among themselves by paths, and a listener without routes serves no request. */
 static bool yields(const struct host_owners *o, const struct host_owner *claimant, const struct host_owner *owner)
 {
-    if (same_namespace(claimant->object, owner->object) || same_namespace(claimant->gateway, owner->gateway))
+    if (same_namespace(claimant->object, owner->object))
+        return false;
+    if (claimant->kind == OWNER_ROUTE && claimant->state >= CLAIM_DETACHED) /* any route can name a Gateway */
+        return owner->kind != OWNER_LISTENER;
+    if (same_namespace(claimant->gateway, owner->gateway))
         return false;
     if (o->is_exclusive && claimant->kind == OWNER_INGRESS && owner->kind == OWNER_INGRESS)
         return !host_owner_admits(owner, claimant->object);
@@ -92,6 +96,16 @@ const struct host_owner *host_owners_check(const struct host_owners *o, struct s
 {
     const struct host_owner *owner = host_owners_find(o, pattern);
     return owner != NULL && yields(o, &claimant, owner) ? owner : NULL;
+}
+
+const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace)
+{
+    struct json *object = json_new_object(d), *metadata = json_new_object(d);
+
+    json_set_string(d, metadata, "namespace", namespace);
+    json_set_str(d, metadata, "name", "(unknown)");
+    json_set(d, object, "metadata", metadata);
+    return object;
 }
 
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant)

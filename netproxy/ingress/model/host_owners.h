@@ -22,11 +22,12 @@
 
 enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE /* is only noted, and owns nothing */ };
 
-/* A claim that is not served gets no new line in the record of claim_order.h. */
+/* A claim that is not served gets no new line in the record of claim_order.h, but keeps its line and its host. */
 enum claim_state {
     CLAIM_SERVED,
-    CLAIM_BROKEN,   /* it keeps its line and its host */
-    CLAIM_DETACHED, /* it keeps only its line, because no Gateway says who may share the host */
+    CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
+    CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
+    CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
 };
 
 struct host_owner {
@@ -56,6 +57,8 @@ struct host_owners {
     struct map by_line; /* → the first struct host_claim * */
 };
 
+/* Stands for an object of which only the namespace is known. */
+const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
 /* Only adds to `claims`. The pattern must live as long as `o`. */
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */

@@ -10,6 +10,8 @@
 #define ROUTE "hostnames: [a.b.test], parentRefs: [{name: x}]"
 #define LISTENER(fields) "spec: {gatewayClassName: x, listeners: [{name: l, " fields "}]}"
 #define PLAIN LISTENER("port: 80, protocol: HTTP")
+#define SHARED(from) LISTENER("port: 80, protocol: HTTP, hostname: '*.b.test', allowedRoutes: {namespaces: " from "}")
+#define ROUTE_TO(parent) "spec: {rules: [{}], hostnames: [a.b.test], parentRefs: [" parent "]}"
 
 static struct pass p;
 
@@ -88,12 +90,14 @@ static void a_lagging_cache_removes_no_line(UNUSED void **state)
 {
     p.versions[INPUT_INGRESSES] = 9;
     expect_same_record();
+    expect_owner("owner");
 }
 
 static void an_unlisted_kind_removes_no_line(UNUSED void **state)
 {
     p.versions[INPUT_HTTP_ROUTES] = 0;
     expect_same_record();
+    expect_owner("owner");
 }
 
 static void an_unseen_record_is_not_overwritten(UNUSED void **state)
@@ -132,6 +136,7 @@ static void a_detached_route_keeps_its_line_and_gets_none(UNUSED void **state)
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], " ROUTE "}");
     ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], " ROUTE "}");
     expect_same_record();
+    expect_owner("owner");
 }
 
 static void an_early_wildcard_cannot_grow(UNUSED void **state)
@@ -141,6 +146,60 @@ static void an_early_wildcard_cannot_grow(UNUSED void **state)
     ADD(INPUT_GATEWAYS, "third", PLAIN);
     ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], hostnames: ['*.test'], parentRefs: [{name: x}]}");
     pass_run(&p);
+    expect_owner("owner");
+}
+
+static void an_unlisted_wildcard_keeps_its_hosts(UNUSED void **state)
+{
+    RECORD("junk\\nthird serves\\nthird serves *.test\\nowner routes *.test\\nstranger serves a.b.test\\n", "");
+    p.versions[INPUT_HTTP_ROUTES] = 0;
+    expect_same_record();
+    expect_owner("owner");
+}
+
+static void a_detached_route_still_shares_its_host(UNUSED void **state)
+{
+    RECORD("infra listens *.b.test\\n" BOTH "third serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: typo, namespace: infra}"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: infra}"));
+    expect_same_record();
+    expect_owner("owner");
+    assert_int_equal(p.gateways.match_count, 1);
+}
+
+static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
+{
+    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: owner}"));
+    expect_same_record();
+    expect_owner("owner");
+}
+
+static void a_route_that_yields_to_a_listener_has_no_line(UNUSED void **state)
+{
+    RECORD("owner listens *.b.test\\nthird serves a.b.test\\n" BOTH, "");
+    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
+    ADD(INPUT_GATEWAYS, "third", PLAIN);
+    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x}"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
+    pass_run(&p);
+    expect_owner("owner");
+    assert_slice_equal(json_string_at(p.claims_record, "data.claims"),
+                       "owner listens *.b.test\nowner serves a.b.test\nstranger serves a.b.test\n");
+}
+
+static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
+{
+    static char reason[] = "HAProxy refuses it";
+
+    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nstranger serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
+    map_put(&p.excluded, SLICE("u"), reason);
+    expect_same_record();
     expect_owner("owner");
 }
 
@@ -156,6 +215,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rejected_route_keeps_the_host, begin, end),
         cmocka_unit_test_setup_teardown(a_detached_route_keeps_its_line_and_gets_none, begin, end),
         cmocka_unit_test_setup_teardown(an_early_wildcard_cannot_grow, begin, end),
+        cmocka_unit_test_setup_teardown(an_unlisted_wildcard_keeps_its_hosts, begin, end),
+        cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
+        cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
+        cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
+        cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
     };
     return RUN_TESTS(tests);
 }
