@@ -177,11 +177,11 @@ static void hold_hosts(struct gateway_work *w, struct attached *a, const struct 
 static void hold_named_hosts(struct gateway_work *w, const struct json *route)
 {
     struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs"));
-    struct slice namespace = json_next(&parent) ? json_string_at(parent.value, "namespace") : SLICE("");
-    if (namespace.size == 0)
-    namespace = json_string_at(route, "metadata.namespace");
+    struct slice within = json_next(&parent) ? json_string_at(parent.value, "namespace") : SLICE("");
+    if (within.size == 0)
+        within = json_string_at(route, "metadata.namespace");
 
-    const struct json *gateway = host_owner_stand_in(w->d, namespace);
+    const struct json *gateway = host_owner_stand_in(w->d, within);
     for (struct json_iterator i = json_iterate(json_at(route, "spec.hostnames")); json_next(&i);)
         host_owners_note(&w->model->owners, json_string(i.value),
                          (struct host_owner){OWNER_ROUTE, route, gateway, .state = CLAIM_DETACHED});
