@@ -3,11 +3,14 @@
 
 #include "netproxy/ingress/pass.h"
 
+#include "common/decimal.h"
 #include "netproxy/ingress/haproxy/last_good.h"
 #include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/tables/sites.h"
 
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
+#define CLAIMING_KINDS (INPUT_TLS_ROUTES + 1)
+#define SEEN_KEY "seen" /* in the record of claims: for each of those kinds, the newest version that its writer had */
 
 const enum input_kind pass_gateway_kinds[GATEWAY_KINDS] = {
     [GATEWAY_CLASSES] = INPUT_GATEWAY_CLASSES,   [GATEWAY_GATEWAYS] = INPUT_GATEWAYS,
@@ -101,6 +104,7 @@ static const struct json **trees_of(const struct map *objects, struct json_doc *
     return list;
 }
 
+/* The claims ignore what this node's HAProxy refuses, because nodes that disagree would rewrite the record in turns. */
 static void add_gateways(struct pass *p, const struct view *view, struct model *m, struct gateways *ret)
 {
     struct gateway_input in = {.addresses = p->addresses,
@@ -110,7 +114,7 @@ static void add_gateways(struct pass *p, const struct view *view, struct model *
                                .view = *view,
                                .namespaces = &p->snapshot.objects[INPUT_NAMESPACES],
                                .certificates = &p->snapshot.certificates,
-                               .excluded = &p->excluded};
+                               .excluded = m == &p->claims ? NULL : &p->excluded};
     for (size_t k = 0; k < GATEWAY_KINDS; k++)
         in.of[k].all = trees_of(&p->snapshot.objects[pass_gateway_kinds[k]], p->doc, &in.of[k].count);
     gateways_make(&in, m, ret);
@@ -124,6 +128,40 @@ static const struct json *stored_claims(struct pass *p)
     return o == NULL ? NULL : object_tree(o, p->doc);
 }
 
+static uint64_t version_of(struct slice text)
+{
+    const int64_t version = decimal_parse(text, INT64_MAX);
+    return version < 0 ? 0 : (uint64_t)version;
+}
+
+static void print_seen(const struct pass *p, struct buf *out)
+{
+    struct map_entry *e;
+
+    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
+        uint64_t newest = 0;
+        for (size_t at = 0; (e = map_next(&p->snapshot.objects[k], &at)) != NULL;) {
+            const uint64_t version = version_of(slice_str(((struct object *)e->value)->resource_version));
+            newest = MAX(newest, version);
+        }
+        buf_printf(out, "%s%llu", k > 0 ? " " : "", (unsigned long long)newest);
+    }
+}
+
+/* Versions beyond the record's own are those of another cluster, from which it was copied. */
+static bool lags_behind(const struct pass *p, const struct json *stored)
+{
+    const uint64_t own = version_of(json_string_at(stored, "metadata.resourceVersion"));
+    struct slice rest = json_string_at(stored, "data." SEEN_KEY);
+
+    for (size_t k = 0; k < CLAIMING_KINDS; k++) {
+        const uint64_t seen = rest.size == 0 ? 0 : version_of(slice_cut(&rest, ' '));
+        if (p->versions[k] == 0 || (p->versions[k] < seen && seen < own))
+            return true;
+    }
+    return false;
+}
+
 /* A route claims a host only if it attaches to a listener, so the owners are known only after a trial with the Gateways. */
 static const struct host_owners *settle_claims(struct pass *p, const struct model_input *in, const struct json *stored)
 {
@@ -133,24 +171,35 @@ static const struct host_owners *settle_claims(struct pass *p, const struct mode
 
     add_gateways(p, &in->view, &p->claims, &trial);
     gateways_release(&trial);
-    claim_order_settle(&p->claims.owners, json_string_at(stored, "data." CLAIMS_KEY));
+
+    const struct slice record = json_string_at(stored, "data." CLAIMS_KEY);
+    p->lags = lags_behind(p, stored);
+    if (p->lags)
+        claim_order_note_lines(&p->claims.owners, p->doc, record);
+    claim_order_settle(&p->claims.owners, record);
     return &p->claims.owners;
 }
 
-/* The version keeps a node from overwriting an order that it has not seen. */
-static struct json *claims_object(struct json_doc *d, struct slice version, struct slice text)
+/* The version keeps a node from overwriting an order that it has not seen. So the record is created without data. */
+static struct json *claims_patch(struct pass *p, const struct json *stored, struct slice text)
 {
+    struct json_doc *d = p->doc;
     struct json *object = json_new_object(d), *metadata = json_new_object(d), *data = json_new_object(d);
-
-    json_set_str(d, metadata, "name", CLAIMS_NAME);
-    if (version.size > 0)
-        json_set_string(d, metadata, "resourceVersion", version);
-    json_set_string(d, data, CLAIMS_KEY, text);
+    struct buf seen = {0};
 
     json_set_str(d, object, "apiVersion", "v1");
     json_set_str(d, object, "kind", "ConfigMap");
+    json_set_str(d, metadata, "name", CLAIMS_NAME);
     json_set(d, object, "metadata", metadata);
+    if (stored == NULL)
+        return object;
+
+    print_seen(p, &seen);
+    json_set_string(d, metadata, "resourceVersion", json_string_at(stored, "metadata.resourceVersion"));
+    json_set_string(d, data, CLAIMS_KEY, text);
+    json_set_string(d, data, SEEN_KEY, buf_slice(&seen));
     json_set(d, object, "data", data);
+    buf_release(&seen);
     return object;
 }
 
@@ -161,10 +210,10 @@ static void record_claims(struct pass *p, const struct json *stored)
     struct map_entry *e;
 
     claim_order_print(&p->claims.owners, &text, &omitted);
-    if (!slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
-        p->claims_record = claims_object(p->doc, json_string_at(stored, "metadata.resourceVersion"), buf_slice(&text));
+    if (!p->lags && !slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
+        p->claims_record = claims_patch(p, stored, buf_slice(&text));
 
-    for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
+    for (size_t at = 0; !p->lags && (e = map_next(&omitted, &at)) != NULL;)
         model_problem(&p->model, e->value, "NotSupported",
                       "the ConfigMap " CLAIMS_NAME
                       " is full, so other namespaces can take the latest hosts of this one");

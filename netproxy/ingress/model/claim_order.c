@@ -3,19 +3,44 @@
 
 #include "netproxy/ingress/model/claim_order.h"
 
+#include "netproxy/ingress/model/model.h"
+
 #include <stdlib.h>
 
 static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
 
-/* Ingresses and routes have the same lines, so a namespace keeps its host when it replaces one by the other. */
+/* Ingresses and routes have the same lines, so a namespace keeps its host when it replaces one by the other. But a
+ * route's wildcard covers more hosts than an Ingress's. */
 static struct slice line_of(struct arena *arena, const struct json *object, enum owner_kind kind, struct slice pattern)
 {
     static const char *const uses[] = {[OWNER_INGRESS] = "serves",
                                        [OWNER_ROUTE] = "serves",
                                        [OWNER_LISTENER] = "listens",
                                        [OWNER_CERTIFICATE] = "secures"};
-    return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), uses[kind],
+    const char *use = kind == OWNER_ROUTE && pattern.data[0] == '*' ? "routes" : uses[kind];
+
+    return slice_str(arena_printf(arena, "%.*s %s %s%.*s", SLICE_ARGS(namespace_of(object)), use,
                                   pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
+}
+
+/* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
+static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
+{
+    const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
+    if (!model_is_host(line) || slice_is(use, "secures"))
+        return;
+
+    const struct json *object = host_owner_stand_in(d, namespace);
+    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
+    host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
+                     (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
+}
+
+void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
+{
+    while (record.size > 0)
+        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
 }
 
 /* --- settling --- */
@@ -32,6 +57,8 @@ static int by_precedence(const void *x, const void *y)
     const struct host_claim *a = x, *b = y;
     int order = compare_sizes(a->recorded_at, b->recorded_at);
 
+    if (order == 0)
+        order = compare_sizes(a->claimant.state, b->claimant.state);
     if (order == 0)
         order = slice_compare(creation_of(a), creation_of(b));
     if (order == 0)
@@ -60,6 +87,19 @@ static void find_in_record(struct host_owners *o, struct slice record)
     map_release(&lines);
 }
 
+/* A route that yields to a listener has no line. With one, an Ingress or a detached route of its namespace could later
+ * take the host from the listener's routes. */
+static void settle_claim(struct host_owners *o, struct host_claim *c)
+{
+    const enum owner_kind kind = c->claimant.kind;
+    const struct host_owner *winner = kind == OWNER_CERTIFICATE ? NULL : host_owners_claim(o, c->pattern, c->claimant);
+
+    if (kind == OWNER_ROUTE && winner != NULL && winner->kind == OWNER_LISTENER)
+        return;
+    if (map_get(&o->by_line, c->line) == NULL)
+        map_put(&o->by_line, c->line, c);
+}
+
 void claim_order_settle(struct host_owners *o, struct slice record)
 {
     ASSERT(o->notes_claims);
@@ -73,10 +113,12 @@ void claim_order_settle(struct host_owners *o, struct slice record)
     for (size_t i = 0; i < o->claim_count; i++) {
         struct host_claim *c = &o->claims[i];
         c->claimant.rank = i;
-        if (map_get(&o->by_line, c->line) == NULL)
-            map_put(&o->by_line, c->line, c);
-        if (c->claimant.kind != OWNER_CERTIFICATE)
-            (void)host_owners_claim(o, c->pattern, c->claimant);
+        if (c->claimant.state != CLAIM_SERVED && c->recorded_at == SIZE_MAX)
+            continue;
+
+        const bool is_first_of_line = i == 0 || c[-1].recorded_at != c->recorded_at;
+        if (c->claimant.state < CLAIM_DETACHED || is_first_of_line)
+            settle_claim(o, c);
     }
 }
 
@@ -92,16 +134,9 @@ static size_t rank_of(const struct host_owners *o, const struct json *object, en
 
 size_t claim_order_tls_rank(const struct host_owners *o, const struct json *object, struct slice pattern)
 {
-    const struct slice covering[] = {pattern, slice_from(pattern, slice_find(pattern, '.'))};
-    size_t rank = SIZE_MAX;
-
-    for (size_t i = 0; i < ARRAY_LEN(covering); i++) {
-        const size_t listener = rank_of(o, object, OWNER_LISTENER, covering[i]);
-        const size_t certificate = rank_of(o, object, OWNER_CERTIFICATE, covering[i]);
-        const size_t first = MIN(listener, certificate);
-        rank = MIN(rank, first);
-    }
-    return rank;
+    const size_t listener = rank_of(o, object, OWNER_LISTENER, pattern);
+    const size_t certificate = rank_of(o, object, OWNER_CERTIFICATE, pattern);
+    return MIN(listener, certificate);
 }
 
 /* --- printing --- */

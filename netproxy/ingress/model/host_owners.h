@@ -22,17 +22,26 @@
 
 enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE /* is only noted, and owns nothing */ };
 
+/* A claim that is not served gets no new line in the record of claim_order.h, but keeps its line and its host. */
+enum claim_state {
+    CLAIM_SERVED,
+    CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
+    CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
+    CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
+};
+
 struct host_owner {
     enum owner_kind kind;
     const struct json *object;
     const struct json *gateway; /* NULL for an Ingress */
     size_t rank;                /* with isolation: its place among all claims */
+    enum claim_state state;
 };
 
 struct host_claim {
     struct slice pattern;
     struct host_owner claimant;
-    struct slice line;  /* of the record */
+    struct slice line;  /* its text in the record */
     size_t recorded_at; /* the line's offset there, or SIZE_MAX */
 };
 
@@ -48,6 +57,8 @@ struct host_owners {
     struct map by_line; /* → the first struct host_claim * */
 };
 
+/* Stands for an object of which only the namespace is known. */
+const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
 /* Only adds to `claims`. The pattern must live as long as `o`. */
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */

@@ -451,40 +451,45 @@ static void begin(struct work *w)
         qsort(m->served, m->served_count, sizeof *m->served, model_by_age);
 }
 
-static bool isolates_hosts(const struct model_input *in)
+static bool any_class_enables(const struct model_input *in, const char *name)
 {
     for (size_t i = 0; i < in->class_count; i++) {
-        const struct json *value =
-            json_get(json_at(in->classes[i], "metadata.annotations"), INGRESS_ISOLATES_ANNOTATION);
+        const struct json *value = json_get(json_at(in->classes[i], "metadata.annotations"), name);
         if (is_our_class(in->classes[i]) && slice_is(json_string(value), "true"))
             return true;
     }
     return false;
 }
 
-static void add_claim(struct work *w, const struct json *ingress, struct slice host)
+static void add_claim(struct work *w, const struct json *ingress, enum claim_state state, struct slice host)
 {
     struct model *m = w->out;
     if (!model_is_host(host))
         return;
 
+    const char *pattern = model_host_pattern(w, host);
+    if (state != CLAIM_SERVED) {
+        host_owners_note(&m->owners, slice_str(pattern), (struct host_owner){OWNER_INGRESS, ingress, .state = state});
+        return;
+    }
+
     m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
-    m->routes[m->route_count++] = (struct route){.host = model_host_pattern(w, host), .ingress = ingress};
+    m->routes[m->route_count++] = (struct route){.host = pattern, .ingress = ingress};
 }
 
-static void add_claims(struct work *w, const struct json *ingress)
+static void add_claims(struct work *w, const struct json *ingress, enum claim_state state)
 {
     const struct annotated a = {.ingress = ingress, .values = nginx_values(w->out->doc, ingress)};
     struct slice aliases = annotation(&a, "server-alias");
 
     for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);) {
         const struct slice host = json_string_at(rule.value, "host");
-        add_claim(w, ingress, host);
+        add_claim(w, ingress, state, host);
         if (host.size > 0 && annotation_is_on(&a, "from-to-www-redirect", false))
-            add_claim(w, ingress, nginx_www_twin(&w->out->arena, host));
+            add_claim(w, ingress, state, nginx_www_twin(&w->out->arena, host));
     }
     for (struct slice alias; (alias = nginx_next_item(&aliases)).size > 0;)
-        add_claim(w, ingress, json_string(rule_lower(w->out->doc, alias)));
+        add_claim(w, ingress, state, json_string(rule_lower(w->out->doc, alias)));
 }
 
 /* A certificate for a single name needs no line, because it follows the owner of that host. */
@@ -502,16 +507,19 @@ bool model_make_claims(const struct model_input *in, struct model *ret)
 {
     struct work w = {.in = in, .out = ret};
     *ret = (struct model){.doc = NULL};
-    if (!isolates_hosts(in))
+    if (!any_class_enables(in, INGRESS_ISOLATES_ANNOTATION))
         return false;
 
     begin(&w);
     ret->owners.is_exclusive = true;
     ret->owners.notes_claims = true;
     for (size_t i = 0; i < ret->served_count; i++) {
-        add_claims(&w, ret->served[i]);
+        add_claims(&w, ret->served[i], CLAIM_SERVED);
         note_wildcard_certificates(ret, ret->served[i]);
     }
+    for (size_t i = 0; i < in->ingress_count; i++)
+        if (is_orphan(&w, in->ingresses[i]))
+            add_claims(&w, in->ingresses[i], CLAIM_BROKEN);
     return true;
 }
 
@@ -532,6 +540,7 @@ void model_make(const struct model_input *in, struct model *ret)
         if (is_our_class(in->classes[i]) && json_at(in->classes[i], "spec.parameters") != NULL)
             model_problem(ret, in->classes[i], "NotSupported",
                           "spec.parameters has no effect: this controller takes no parameters");
+    ret->backends.buffers = any_class_enables(in, BACKEND_BUFFERING_ANNOTATION);
     adopt_claims(ret);
     add_ingresses(&w);
     add_orphans(&w);
