@@ -44,7 +44,7 @@ install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 (cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
 install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{disk.so,clock.so,powercut,packets}
 chmod -R a+rX,go-w "$lib/jepsen"
-install -D -t "$lib/tools" "$here/upgrade_hosts" "$here/stop_pods"
+install -D -t "$lib/tools" "$here/stop_pods"
 
 # The index comes last, because running node agents read it.
 cp -R "$images/blobs" "$images/oci-layout" "$lib/images/"

@@ -28,7 +28,10 @@ static int list(const char *nodes, const struct inventory_access *access, struct
     struct json *items;
     struct err err;
     assert_ok(json_parse(d, slice_str(nodes), &items, NULL));
-    const int rv = inventory_of_hosts(&c, &masters, items, access, out, &err);
+    struct inventory all;
+    const int rv = inventory_of_hosts(&c, &masters, items, d, &all, &err);
+    if (rv == 0)
+        inventory_print(&c, access, &all, out);
     json_doc_free(d);
     return rv;
 }

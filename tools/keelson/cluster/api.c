@@ -348,6 +348,12 @@ const struct json *condition_of(const struct json *object, const char *type)
     return NULL;
 }
 
+bool node_has_kubelet(const struct json *node)
+{
+    const struct slice version = json_string_at(node, "status.nodeInfo.kubeletVersion");
+    return version.size > 0 && !slice_has_suffix(version, SLICE("keelson"));
+}
+
 bool node_is_ready(const struct json *node)
 {
     return slice_is(json_string_at(condition_of(node, "Ready"), "status"), "True");

@@ -90,6 +90,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
 
 /* Returns the object's condition of this type, or NULL. */
 const struct json *condition_of(const struct json *object, const char *type);
+bool node_has_kubelet(const struct json *node); /* it has reported the version of another agent than keelson's */
 bool node_is_ready(const struct json *node);
 /* It is Ready, or only waits for the user to install a pod network. */
 bool node_has_started(const struct json *node);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <unistd.h>
 
 #include "tools/keelson/cluster/files.h"
@@ -19,6 +20,21 @@ int complain_usage(const char *usage)
 {
     (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
     return 2;
+}
+
+int ask_to_continue(bool yes, struct err *reterr)
+{
+    char line[16] = "";
+    (void)fflush(stdout);
+    if (yes)
+        return 0;
+    if (isatty(STDIN_FILENO) != 1)
+        return err_set(reterr, ERR_CANCELED, "nothing was done: there is no terminal to confirm this on; add --yes");
+
+    (void)fputs("Continue? [y/N] ", stderr);
+    if (fgets(line, sizeof line, stdin) != NULL && (strcasecmp(line, "y\n") == 0 || strcasecmp(line, "yes\n") == 0))
+        return 0;
+    return err_set(reterr, ERR_CANCELED, "nothing was done");
 }
 
 static const char installed[] = KEELSON_STATE_DIR, local[] = ".cluster";

@@ -32,6 +32,9 @@ int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, 
 /* The default of --dir: the directory of an installed host if it exists, and otherwise ".cluster". */
 const char *cluster_directory(void);
 
+/* Asks on the terminal, unless `yes` is set. ERR_CANCELED: the user has declined, or there is no terminal. */
+int ask_to_continue(bool yes, struct err *reterr);
+
 /* Both print "keelson: …" on standard error and return an exit code. */
 int complain(const struct err *err);   /* returns 1; prints nothing if the error's code is 0 */
 int complain_usage(const char *usage); /* returns 2 */

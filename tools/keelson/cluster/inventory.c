@@ -8,7 +8,7 @@
 /* After the user's options, because ssh takes the first value of each. */
 #define SSH_DEFAULTS                                                                                                   \
     "-oBatchMode=yes -oConnectTimeout=10 -oServerAliveInterval=5 -oServerAliveCountMax=3 -oLogLevel=ERROR "            \
-    "-oControlMaster=auto -oControlPersist=30 -oControlPath=/run/keelson-chaos/ssh-%C -T"
+    "-oControlMaster=auto -oControlPersist=30 -oControlPath=" SSH_SOCKETS "/ssh-%C -T"
 
 static bool is_one_of(char c, const char *set) { return c != '\0' && strchr(set, c) != NULL; }
 
@@ -20,15 +20,6 @@ static void put(struct buf *out, const char *before, struct slice text)
             buf_append_char(out, text.data[i]);
         else
             buf_printf(out, "%%%02X", (unsigned char)text.data[i]);
-    }
-}
-
-static void put_words(struct buf *out, const char *words)
-{
-    for (struct slice rest = slice_str(words); rest.size > 0;) {
-        const struct slice word = slice_cut(&rest, ' ');
-        if (word.size > 0)
-            put(out, "+", word);
     }
 }
 
@@ -102,12 +93,6 @@ void inventory_of_local(const struct cluster *c, struct buf *out)
 
 /* --- installed hosts --- */
 
-struct listing {
-    const struct cluster *cluster;
-    const struct inventory_access *access;
-    struct buf *out;
-};
-
 static bool is_name(struct slice name)
 {
     for (size_t i = 0; i < name.size; i++)
@@ -135,91 +120,42 @@ static struct slice node_address(const struct json *node)
     return (struct slice){0};
 }
 
-/* The node's other addresses and its pods' ranges, which a partition cuts too. */
-static void put_networks(struct buf *out, const struct json *node, const struct ip *own)
+int inventory_host_of(struct slice name, struct slice address, struct inventory_host *ret, struct err *reterr)
 {
-    const char *before = " networks=";
-    char text[IP_NETWORK_TEXT_MAX];
-    struct ip_range range;
     struct ip ip;
-    for (struct json_iterator i = json_iterate(json_at(node, "spec.podCIDRs")); json_next(&i);)
-        if (ip_network_read(json_string(i.value), &range)) {
-            ip_network_print(&range, text);
-            buf_printf(out, "%s%s", before, text);
-            before = ",";
-        }
-    for (struct json_iterator i = json_iterate(json_at(node, "status.addresses")); json_next(&i);)
-        if (is_internal(i.value) && ip_read(json_string_at(i.value, "address"), &ip) && ip_order(&ip, own) != 0) {
-            ip_print(&ip, text);
-            buf_printf(out, "%s%s", before, text);
-            before = ",";
-        }
-}
-
-static void put_ssh(const struct listing *l, const char *address)
-{
-    const char *user = l->access->user == NULL ? "root" : l->access->user;
-    buf_append_str(l->out, " via=ssh");
-    put_words(l->out, l->access->options);
-    put_words(l->out, SSH_DEFAULTS);
-    put(l->out, "+-l+", slice_str(user));
-    buf_printf(l->out, "+%s%s", address, strcmp(user, "root") == 0 ? "" : "+sudo+-n");
-}
-
-static int put_host(const struct listing *l, struct slice name, const char *role, struct slice address,
-                    const struct json *node, struct err *reterr)
-{
-    char text[IP_TEXT_MAX];
-    struct ip ip;
-    if (!is_name(name))
+    if (!is_name(name) || name.size >= sizeof ret->name)
         return err_set(reterr, ERR_INVALID,
                        "a host's name is empty, or has other characters than letters, digits, '.', '_' and '-': see "
                        "keelson master list");
     if (!ip_read(address, &ip))
         return err_set(reterr, ERR_INVALID, "the address of %.*s is not an IP address: see keelson doctor there",
                        SLICE_ARGS(name));
-    ip_print(&ip, text);
-    buf_printf(l->out, "name=%.*s role=%s address=%s", SLICE_ARGS(name), role, text);
-    put_networks(l->out, node, &ip);
-    if (slice_is(name, l->cluster->host))
-        buf_append_str(l->out, " self=yes");
-    else
-        put_ssh(l, text);
+
+    *ret = (struct inventory_host){.kind = MEMBER_NODE};
+    memcpy(ret->name, name.data, name.size);
+    ip_print(&ip, ret->address);
     return 0;
 }
 
-static void directory_of(const struct listing *l, const char *host, struct buf *out)
+int inventory_host_of_node(const struct json *node, struct inventory_host *ret, struct err *reterr)
 {
-    static const char place[] = "{host}";
-    if (l->access->directory == NULL || strcmp(host, l->cluster->host) == 0) {
-        buf_append_str(out, l->cluster->directory);
-        return;
-    }
-    const char *rest = l->access->directory;
-    for (const char *at; (at = strstr(rest, place)) != NULL; rest = at + strlen(place))
-        buf_printf(out, "%.*s%s", (int)(at - rest), rest, host);
-    buf_append_str(out, rest);
+    const int rv = inventory_host_of(node_name(node), node_address(node), ret, reterr);
+    if (rv == 0)
+        ret->node = node;
+    return rv;
 }
 
-static int put_member(const struct listing *l, const struct member_state *m, const struct json *nodes,
-                      struct err *reterr)
+static int host_of_member(const struct member_state *m, const struct json *nodes, struct inventory_host *ret,
+                          struct err *reterr)
 {
-    const struct json *node = NULL;
-    struct buf directory = {0};
-    for (struct json_iterator i = json_iterate(nodes); json_next(&i);)
-        if (!m->witness && slice_is(node_name(i.value), m->name))
-            node = i.value;
-    const char *member = m->witness ? "witness" : "master";
-    const int rv =
-        put_host(l, slice_str(m->name), node != NULL ? "master,node" : member, without_port(m->address), node, reterr);
+    const int rv = inventory_host_of(slice_str(m->name), without_port(m->address), ret, reterr);
     if (rv != 0)
         return rv;
-    directory_of(l, m->name, &directory);
-    buf_append_str(l->out, " http=127.0.0.1:2381");
-    if (strcmp(directory.data, KEELSON_STATE_DIR) == 0 || l->cluster->units)
-        buf_append_str(l->out, " unit=keelson-raftstore.service");
-    put_store(l->out, l->cluster, directory.data, member);
-    buf_release(&directory);
+
+    ret->kind = m->witness ? MEMBER_WITNESS : MEMBER_MASTER;
+    for (struct json_iterator i = json_iterate(nodes); json_next(&i);)
+        if (!m->witness && slice_is(node_name(i.value), m->name))
+            ret->node = i.value;
     return 0;
 }
 
@@ -232,18 +168,129 @@ static bool is_member(const struct members_state *masters, struct slice name)
 }
 
 int inventory_of_hosts(const struct cluster *c, const struct members_state *masters, const struct json *nodes,
-                       const struct inventory_access *access, struct buf *out, struct err *reterr)
+                       struct json_doc *d, struct inventory *ret, struct err *reterr)
 {
-    const struct listing l = {c, access, out};
+    struct inventory all = {.hosts = json_doc_alloc(d, (masters->count + json_size(nodes)) * sizeof *all.hosts)};
     int rv = 0;
-    put_credentials(out, c);
+
     for (size_t i = 0; rv == 0 && i < masters->count; i++)
-        rv = put_member(&l, &masters->list[i], nodes, reterr);
-    for (struct json_iterator i = json_iterate(nodes); rv == 0 && json_next(&i);) {
-        if (is_member(masters, node_name(i.value)) || node_address(i.value).size == 0) /* it has never run */
-            continue;
-        rv = put_host(&l, node_name(i.value), "node", node_address(i.value), i.value, reterr);
-        buf_append_str(out, " peer=10250\n");
+        rv = host_of_member(&masters->list[i], nodes, &all.hosts[all.count++], reterr);
+    for (struct json_iterator i = json_iterate(nodes); rv == 0 && json_next(&i);)
+        if (!is_member(masters, node_name(i.value)) && node_address(i.value).size > 0) /* or it has never run */
+            rv = inventory_host_of_node(i.value, &all.hosts[all.count++], reterr);
+    if (rv != 0)
+        return rv;
+
+    for (struct inventory_host *h = all.hosts; h < all.hosts + all.count; h++)
+        h->is_self = strcmp(h->name, c->host) == 0;
+    *ret = all;
+    return 0;
+}
+
+static void add_words(struct buf *out, const char *words)
+{
+    for (struct slice rest = slice_str(words); rest.size > 0;) {
+        const struct slice word = slice_cut(&rest, ' ');
+        buf_append_slice(out, word);
+        if (word.size > 0)
+            buf_append_char(out, '\0');
     }
-    return rv;
+}
+
+void inventory_ssh(const struct inventory_access *access, const struct inventory_host *h, struct buf *out)
+{
+    const char *user = access->user == NULL ? "root" : access->user;
+
+    add_words(out, "ssh");
+    add_words(out, access->options);
+    add_words(out, SSH_DEFAULTS " -l");
+    buf_append(out, user, strlen(user) + 1);
+    add_words(out, h->address);
+    if (strcmp(user, "root") != 0)
+        add_words(out, "sudo -n");
+}
+
+void inventory_directory(const struct cluster *c, const struct inventory_access *access, const struct inventory_host *h,
+                         struct buf *out)
+{
+    static const char place[] = "{host}";
+    if (access->directory == NULL || h->is_self) {
+        buf_append_str(out, c->directory);
+        return;
+    }
+
+    const char *rest = access->directory;
+    for (const char *at; (at = strstr(rest, place)) != NULL; rest = at + strlen(place))
+        buf_printf(out, "%.*s%s", (int)(at - rest), rest, h->name);
+    buf_append_str(out, rest);
+}
+
+/* --- installed hosts as text --- */
+
+/* The node's other addresses and its pods' ranges, which a partition cuts too. */
+static void put_networks(struct buf *out, const struct json *node, const char *own)
+{
+    const char *before = " networks=";
+    char text[IP_NETWORK_TEXT_MAX];
+    struct ip_range range;
+    struct ip ip;
+    for (struct json_iterator i = json_iterate(json_at(node, "spec.podCIDRs")); json_next(&i);)
+        if (ip_network_read(json_string(i.value), &range)) {
+            ip_network_print(&range, text);
+            buf_printf(out, "%s%s", before, text);
+            before = ",";
+        }
+    for (struct json_iterator i = json_iterate(json_at(node, "status.addresses")); json_next(&i);)
+        if (is_internal(i.value) && ip_read(json_string_at(i.value, "address"), &ip)) {
+            ip_print(&ip, text);
+            if (strcmp(text, own) == 0)
+                continue;
+            buf_printf(out, "%s%s", before, text);
+            before = ",";
+        }
+}
+
+static const char *const members[] = {[MEMBER_MASTER] = "master", [MEMBER_NODE] = "node", [MEMBER_WITNESS] = "witness"};
+
+static void put_host(struct buf *out, const struct inventory_access *access, const struct inventory_host *h)
+{
+    const bool has_both = h->kind == MEMBER_MASTER && h->node != NULL;
+    buf_printf(out, "name=%s role=%s address=%s", h->name, has_both ? "master,node" : members[h->kind], h->address);
+    put_networks(out, h->node, h->address);
+
+    struct buf ssh = {0};
+    if (h->is_self)
+        buf_append_str(out, " self=yes");
+    else
+        inventory_ssh(access, h, &ssh);
+    for (size_t at = 0; at < ssh.size; at += strlen(ssh.data + at) + 1)
+        put(out, at == 0 ? " via=" : "+", slice_str(ssh.data + at));
+    buf_release(&ssh);
+}
+
+static void put_member(struct buf *out, const struct cluster *c, const struct inventory_access *access,
+                       const struct inventory_host *h)
+{
+    struct buf directory = {0};
+    inventory_directory(c, access, h, &directory);
+
+    buf_append_str(out, " http=127.0.0.1:2381");
+    if (strcmp(directory.data, KEELSON_STATE_DIR) == 0 || c->units)
+        buf_append_str(out, " unit=keelson-raftstore.service");
+    put_store(out, c, directory.data, members[h->kind]);
+    buf_release(&directory);
+}
+
+void inventory_print(const struct cluster *c, const struct inventory_access *access, const struct inventory *all,
+                     struct buf *out)
+{
+    put_credentials(out, c);
+
+    for (const struct inventory_host *h = all->hosts; h < all->hosts + all->count; h++) {
+        put_host(out, access, h);
+        if (h->kind == MEMBER_NODE)
+            buf_append_str(out, " peer=10250\n");
+        else
+            put_member(out, c, access, h);
+    }
 }

@@ -7,6 +7,7 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/mem.h"
@@ -99,6 +100,22 @@ static bool has_unhealed_faults(struct chaos *x, const struct cluster *c)
     return true;
 }
 
+static int inventory_fetch(const struct chaos *x, const struct cluster *c, struct buf *out, struct err *reterr)
+{
+    if (!c->installed) {
+        inventory_of_local(c, out);
+        return 0;
+    }
+
+    struct json_doc *d = json_doc_new();
+    struct inventory all;
+    const int rv = remote_hosts(c, x->action == HEAL, d, &all, reterr);
+    if (rv == 0)
+        inventory_print(c, &x->access, &all, out);
+    json_doc_free(d);
+    return rv;
+}
+
 /* Healing reuses the inventory of the faults, because a broken cluster may be unable to list its hosts. */
 static int inventory_save(struct chaos *x, const struct cluster *c, const char *path, struct err *reterr)
 {
@@ -106,8 +123,7 @@ static int inventory_save(struct chaos *x, const struct cluster *c, const char *
     struct buf text = {0};
     if (may_reuse && !remote_has_flags(&x->access) && has_unhealed_faults(x, c))
         return 0;
-    int rv = x->inventory != NULL ? text_file_read(x->inventory, &text, reterr)
-                                  : remote_inventory(c, &x->access, x->action == HEAL, &text, reterr);
+    int rv = x->inventory != NULL ? text_file_read(x->inventory, &text, reterr) : inventory_fetch(x, c, &text, reterr);
     if (rv == 0)
         rv = file_write(path, buf_slice(&text), 0600, reterr);
     else
@@ -144,6 +160,24 @@ static size_t run_arguments(struct chaos *x, const char *inventory, const char *
     return count;
 }
 
+/* The scripts are next to installed programs, and three levels above those of a build. */
+static int become(const char **argv, struct err *reterr)
+{
+    struct cluster own = {0}; /* the cluster may run another release than this command */
+    int rv = programs_find(&own, reterr);
+    if (rv != 0)
+        return rv;
+    char *installed = mem_printf("%s/%s", own.programs, argv[0]),
+         *built = mem_printf("%s/../../../%s", own.programs, argv[0]);
+    argv[0] = access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed;
+    if (setenv("KEELSON_BIN", own.programs, 1) == 0)
+        (void)execv(argv[0], (char *const *)argv);
+    rv = err_set_errno(reterr, errno, "start %s", argv[0]);
+    mem_free(installed);
+    mem_free(built);
+    return rv;
+}
+
 /* Returns only if that fails. */
 static int become_script(struct chaos *x, const struct cluster *c, struct err *reterr)
 {
@@ -165,13 +199,13 @@ static int become_script(struct chaos *x, const struct cluster *c, struct err *r
         argv[4] = arena_printf(&x->arena, "%u", (x->for_ms == FLAG_MS_NONE ? PARTITION_MS : x->for_ms) / 1000);
         argv[5] = x->yes ? "yes" : NULL;
     }
-    return remote_become(argv, reterr);
+    return become(argv, reterr);
 }
 
-static int inventory_print(const struct chaos *x, const struct cluster *c, struct err *reterr)
+static int inventory_show(const struct chaos *x, const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
-    const int rv = remote_inventory(c, &x->access, x->action == HEAL, &text, reterr);
+    const int rv = inventory_fetch(x, c, &text, reterr);
     if (rv == 0)
         (void)fputs(text.data, stdout);
     buf_release(&text);
@@ -226,7 +260,7 @@ int keelson_chaos(struct keelson_args a)
              : check_flags(&x, a, &c, &err);
     if (rv != 0)
         return complain(&err) + 1;
-    rv = x.action == INVENTORY ? inventory_print(&x, &c, &err) : become_script(&x, &c, &err);
+    rv = x.action == INVENTORY ? inventory_show(&x, &c, &err) : become_script(&x, &c, &err);
     arena_clear(&x.arena);
     /* From a run, 1 would mean that the cluster lost data. */
     return rv == 0 ? 0 : complain(&err) + (x.action == RUN);

@@ -1,4 +1,4 @@
-/* keelson upgrade: restarts this machine's processes with the installed programs, or has a script do so on all hosts. */
+/* keelson upgrade: restarts this machine's processes with the installed programs, or those of all hosts. */
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 
@@ -6,19 +6,12 @@
 
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/upgrade/all_hosts.h"
 #include "tools/keelson/upgrade/upgrade.h"
 
 #define BATCH_DEFAULT 5
 #define BATCH_MAX 100
 #define TIMEOUT_MS_DEFAULT 180000
-
-struct all_hosts {
-    bool is_wanted, rolls_back, yes;
-    struct buf packages, skipped;
-    int64_t batch;
-    unsigned timeout_ms;
-    struct inventory_access access;
-};
 
 static int check_flags(const struct all_hosts *o, const struct cluster *c, struct err *reterr)
 {
@@ -38,33 +31,6 @@ static int check_flags(const struct all_hosts *o, const struct cluster *c, struc
     return remote_check(c, &o->access, reterr);
 }
 
-/* Returns only if that fails. */
-static int become_script(const struct all_hosts *o, const struct cluster *c, struct err *reterr)
-{
-    struct arena arena = {0};
-    struct buf inventory = {0};
-    const char *state = arena_printf(&arena, "%s/pids/upgrade", c->directory);
-    const char *argv[] = {"tools/upgrade_hosts",
-                          c->directory,
-                          o->access.directory == NULL ? "" : o->access.directory,
-                          o->packages.size == 0 ? "" : o->packages.data,
-                          o->skipped.size == 0 ? "" : o->skipped.data,
-                          arena_printf(&arena, "%d", (int)o->batch),
-                          arena_printf(&arena, "%u", o->timeout_ms / 1000),
-                          o->rolls_back ? "yes" : "",
-                          o->yes ? "yes" : "",
-                          NULL};
-    int rv = remote_inventory(c, &o->access, false, &inventory, reterr);
-    rv = rv == 0 ? directory_make(state, 0700, reterr) : err_wrap(reterr, rv, "list the cluster's hosts");
-    if (rv == 0)
-        rv = file_write(arena_printf(&arena, "%s/inventory", state), buf_slice(&inventory), 0600, reterr);
-    if (rv == 0)
-        rv = remote_become(argv, reterr);
-    buf_release(&inventory);
-    arena_clear(&arena);
-    return rv;
-}
-
 static int run(const struct all_hosts *all, struct cluster *c, const char *to)
 {
     struct err err;
@@ -75,7 +41,10 @@ static int run(const struct all_hosts *all, struct cluster *c, const char *to)
     }
     if (check_flags(all, c, &err) != 0)
         return complain(&err) + 1;
-    int rv = all->is_wanted ? become_script(all, c, &err) : c->installed ? cluster_lock(c->directory, &err) : 0;
+    if (all->is_wanted)
+        return all_hosts_upgrade(all, c);
+
+    int rv = c->installed ? cluster_lock(c->directory, &err) : 0;
     if (rv == 0)
         rv = c->installed ? upgrade_host(c, &err) : upgrade_local(c, to, &err);
     return rv == 0 ? 0 : complain(&err);
