@@ -262,8 +262,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     zone_local(SLICE(""), 0, &(struct tm){0}); /* its first call changes the environment, which no worker may do */
     if ((code = credentials(&p->store_tls, o->store_cert, o->store_key, o->store_ca, TLS_VERIFY_PEER, why)) != 0 ||
         (code = credentials(&p->server_tls, o->tls_cert, o->tls_key, o->client_ca, TLS_VERIFY_IF_GIVEN, why)) != 0 ||
-        (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=
-            0)
+        (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca,
+                            o->kubelet_insecure_tls ? TLS_VERIFY_NONE : TLS_VERIFY_PEER, why)) != 0)
         return code;
     if (o->isolated)
         uv_net_isolate(uv_env_net(p->uv), o->endpoints, o->endpoint_count);

@@ -1,18 +1,45 @@
 /* Converts the values of a kube-apiserver's etcd. */
 #include "common/base.h"
 
+#include "apiserver/cluster/release.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/kubernetes_storage.h"
+#include "common/encoding/wire/protobuf_flat.h"
+#include "common/kube/version.h"
 
 #include <stdio.h>
 
 #define PREFIX_BYTES_MAX 256
 
-/* Allocated cluster IPs and node ports, and the list of apiservers. */
-static const char *const own_keys[] = {"/registry/ranges/", "/registry/masterleases/", "compact_rev_key"};
+/* Allocations, and the records of the source's own processes. Their Leases would delay the first election. */
+static const char *const own_prefixes[] = {"/registry/ranges/", LEASE_PREFIX, "/registry/peerserverleases/",
+                                           "/registry/leasecandidates/", "/registry/storageversions/"};
+static const char *const own_keys[] = {"compact_rev_key", RELEASE_KEY,
+                                       "/registry/leases/kube-system/kube-controller-manager",
+                                       "/registry/leases/kube-system/kube-scheduler"};
+
+bool kubernetes_is_internal(struct slice key)
+{
+    for (size_t i = 0; i < ARRAY_LEN(own_prefixes); i++)
+        if (slice_has_prefix(key, slice_str(own_prefixes[i])))
+            return true;
+
+    for (size_t i = 0; i < ARRAY_LEN(own_keys); i++)
+        if (slice_is(key, own_keys[i]))
+            return true;
+    return false;
+}
+
+/* Only the oldest version enforces none of the strict rules. */
+void kubernetes_release_record(int64_t minor, struct buf *out)
+{
+    const int served = (int)MIN(MAX(minor, (int64_t)KUBE_MINOR_OLDEST), (int64_t)KUBE_MINOR_NUMBER);
+    buf_printf(out, "{\"minor\":%d,\"created\":%d,\"imported\":%d}", served,
+               served == KUBE_MINOR_OLDEST ? 0 : served, served);
+}
 
 static const struct kind *find_kind(struct slice api_version, struct slice kind)
 {
@@ -171,13 +198,10 @@ static int from_json(struct json_doc *d, struct slice value, struct buf *out, st
 
 int kubernetes_stored(struct slice key, struct slice value, struct buf *out, struct err *reterr)
 {
-    for (size_t i = 0; i < ARRAY_LEN(own_keys); i++)
-        if (slice_has_prefix(key, slice_str(own_keys[i])))
-            return KUBERNETES_OWN;
+    if (kubernetes_is_internal(key))
+        return KUBERNETES_OWN;
     if (slice_has_prefix(value, SLICE("k8s:enc:")))
-        return err_set(reterr, ERR_FORMAT,
-                       "it is encrypted: have kube-apiserver write all objects of its kind anew with the provider "
-                       "\"identity\" first");
+        return err_set(reterr, ERR_FORMAT, "it is encrypted");
     const bool is_protobuf = slice_has_prefix(value, SLICE("k8s\0"));
     if (!is_protobuf && !slice_has_prefix(value, SLICE("{")))
         return KUBERNETES_SAME;
@@ -188,4 +212,62 @@ int kubernetes_stored(struct slice key, struct slice value, struct buf *out, str
         return code;
     /* The decoder reports errors as for a request. */
     return err_wrap(reterr, code == ERR_BAD_REQUEST ? ERR_CORRUPT : code, "it cannot be read");
+}
+
+/* --- lost fields --- */
+
+static const struct field *field_numbered(const struct type *t, uint64_t number)
+{
+    const struct field *f = type_fields(t);
+    while (f->name != NULL && f->proto != number)
+        f++;
+    return f->name != NULL ? f : NULL;
+}
+
+static void note_lost(const struct type *t, const struct field *f, uint64_t number, struct buf *out)
+{
+    char *line = f != NULL ? mem_printf("the field %s of %s\n", f->name, t->name)
+                           : mem_printf("the protobuf field %llu of %s\n", (unsigned long long)number, t->name);
+    if (out->size == 0 || strstr(out->data, line) == NULL)
+        buf_append_str(out, line);
+    mem_free(line);
+}
+
+/* The values of a map are the field 2 of its entries. */
+static struct slice message_in(const struct field *f, struct slice bytes)
+{
+    struct proto_field part;
+    if (f->shape != FIELD_MAP)
+        return bytes;
+
+    for (struct proto_reader entry = proto_reader(bytes); proto_next(&entry, &part);)
+        if (part.number == 2)
+            return part.bytes;
+    return SLICE("");
+}
+
+static void find_lost(const struct type *t, struct slice message, unsigned depth, struct buf *out)
+{
+    struct proto_field wire;
+    for (struct proto_reader in = proto_reader(message); depth < PROTO_DEPTH_MAX && proto_next(&in, &wire);) {
+        if (wire.wire == PROTO_VARINT ? wire.value == 0 : wire.bytes.size == 0) /* Go also writes unset fields */
+            continue;
+
+        const struct field *f = field_numbered(t, wire.number);
+        if (f == NULL || f->since == SINCE_DISABLED)
+            note_lost(t, f, wire.number, out);
+        else if (f->type == FIELD_OBJECT && wire.wire == PROTO_BYTES)
+            find_lost(f->object, message_in(f, wire.bytes), depth + 1, out);
+    }
+}
+
+void kubernetes_lost_fields(struct slice value, struct buf *out)
+{
+    struct proto_envelope e;
+    if (proto_open(value, &e, NULL) != 0) /* a custom resource keeps all its fields */
+        return;
+
+    const struct kind *k = find_kind(served_version(e.api_version, e.kind), e.kind);
+    if (k != NULL)
+        find_lost(k->type, e.raw, 0, out);
 }

@@ -17,5 +17,10 @@ enum kubernetes_value {
 /* Appends to `out`. Returns one of the above, ERR_CORRUPT, or ERR_FORMAT for an encrypted value. The message does
  * not name the key. */
 int kubernetes_stored(struct slice key, struct slice value, struct buf *out, struct err *reterr);
+bool kubernetes_is_internal(struct slice key); /* the result is KUBERNETES_OWN for any value */
+/* Appends a line for each field that is set in the value, and that the conversion drops. */
+void kubernetes_lost_fields(struct slice value, struct buf *out);
+/* Appends the value of RELEASE_KEY for a cluster that is imported from this minor version. */
+void kubernetes_release_record(int64_t minor, struct buf *out);
 
 #endif

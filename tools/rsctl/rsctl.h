@@ -20,7 +20,7 @@ enum rsctl_format { RSCTL_SIMPLE, RSCTL_JSON, RSCTL_FIELDS, RSCTL_TABLE, RSCTL_L
 
 struct rsctl_flags {
     const char *endpoints, *ca, *cert, *key, *user, *write_out, *order, *sort_by, *consistency, *peer_urls, *client_urls, *data_dir, *cluster_id, *member_id, *members, *clients, *load, *check_prefix, *kind, *object_namespace;
-    const char *at, *since, *until, *archive, *backup_key;
+    const char *at, *since, *until, *archive, *backup_key, *encryption_config;
     unsigned timeout_ms, dial_timeout_ms, duration_ms, interval_ms;
     bool hex, prefix, from_key, keys_only, count_only, value_only, prev_kv, ignore_value, ignore_lease, progress_notify,
         interactive, range, physical, keys, once, learner, force, mark_compacted, listen, auto_compact, cluster, all_namespaces, pretty, dry_run, skip_hash_check, kubernetes;

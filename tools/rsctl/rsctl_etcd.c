@@ -1,5 +1,4 @@
 /* Requests to etcd, and reading of its files; see rsctl_etcd.h. */
-#include "apiserver/kinds/kubernetes_storage.h"
 #include "common/base.h"
 #include "common/file_replace.h"
 #include "common/http/grpc.h"
@@ -45,45 +44,46 @@ void rsctl_progress_end(struct rsctl_progress *p)
 
 /* --- files --- */
 
-/* A deleted version has no value, so only its key decides whether it is skipped. */
-static int take_kubernetes(struct rsctl_taking *t, struct kv *kv, struct err *reterr)
-{
-    buf_reset(&t->value);
-    int what = kubernetes_stored(kv->key, kv->value, &t->value, reterr);
-    if (what < 0)
-        return err_wrap(reterr, what, "%.*s, revision %lld", (int)MIN(kv->key.size, (size_t)200), kv->key.data,
-                        (long long)kv->mod_revision);
-    if (what == KUBERNETES_UNSERVED)
-        (void)map_put(&t->left_out, buf_slice(&t->value), t);
-    if (what == KUBERNETES_CHANGED)
-        kv->value = buf_slice(&t->value);
-    return what == KUBERNETES_OWN || what == KUBERNETES_UNSERVED;
-}
-
-int rsctl_take(void *taking, struct kv *kv, struct err *reterr)
+/* A later version in the file may replace one that is refused. */
+static int take_from_file(void *taking, struct kv *kv, UNUSED struct err *reterr)
 {
     struct rsctl_taking *t = taking;
     rsctl_progress(&t->progress, t->progress.count + 1);
-    return t->r->flags.kubernetes ? take_kubernetes(t, kv, reterr) : 0;
+    return t->r->flags.kubernetes && !conversion_take(&t->conversion, kv);
+}
+
+int rsctl_take(struct rsctl_taking *t, struct kv *kv, struct err *reterr)
+{
+    const int skips = take_from_file(t, kv, reterr), status = conversion_check(&t->conversion, reterr);
+    return status != 0 ? status : skips;
 }
 
 void rsctl_taking_end(struct rsctl_taking *t)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&t->left_out, &at)) != NULL;)
-        (void)fprintf(stderr, "rsctl: skipping %s: keelson does not serve it\n", e->key);
-    map_release(&t->left_out);
-    buf_release(&t->value);
+    if (!t->is_survey)
+        conversion_warn(&t->conversion);
+    conversion_release(&t->conversion);
 }
 
 int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct state_import *t)
 {
-    const struct etcdfile_change change = {rsctl_take, taking};
+    const struct etcdfile_change change = {take_from_file, taking};
+    const struct rsctl_flags *f = &taking->r->flags;
     struct err err;
+    if (f->encryption_config != NULL && !f->kubernetes)
+        return rsctl_usage("--encryption-config requires --kubernetes");
+    if (f->encryption_config != NULL && conversion_load_keys(&taking->conversion, f->encryption_config, &err) != 0)
+        return rsctl_complain(err.code, err.message);
+
     rsctl_progress_begin(&taking->progress, taking->r, "versions read");
-    int status = etcdfile_read(env, name, taking->r->flags.skip_hash_check, &change, t, &err);
+    int status = etcdfile_read(env, name, f->skip_hash_check, &change, t, &err);
     rsctl_progress_end(&taking->progress);
     taking->progress.terminal = false; /* later progress is reported differently */
+
+    if (status == 0 && !taking->is_survey)
+        status = conversion_check(&taking->conversion, &err);
+    if (status == 0 && f->kubernetes)
+        status = conversion_finish(&taking->conversion, t, &err);
     return status == 0 ? RSCTL_OK : rsctl_complain(status, err.message);
 }
 

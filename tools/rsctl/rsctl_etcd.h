@@ -5,6 +5,7 @@
 #include "raftstore/log/state_import.h"
 #include "raftstore/raftstore.h"
 #include "tools/rsctl/rsctl.h"
+#include "tools/rsctl/rsctl_kubernetes.h"
 
 /* A progress counter, updated periodically on a terminal. */
 struct rsctl_progress {
@@ -21,10 +22,10 @@ void rsctl_progress_end(struct rsctl_progress *p);
 struct rsctl_taking {
     struct rsctl *r;
     struct rsctl_progress progress;
-    struct buf value;
-    struct map left_out; /* "IPAddress of networking.k8s.io/v1beta1"; values unused */
+    struct conversion conversion;
+    bool is_survey; /* refused objects are no error, and nothing is printed */
 };
-int rsctl_take(void *taking, struct kv *kv, struct err *reterr); /* a callback of struct etcdfile_change */
+int rsctl_take(struct rsctl_taking *t, struct kv *kv, struct err *reterr); /* 1: skip this version */
 void rsctl_taking_end(struct rsctl_taking *t);                   /* prints what was skipped */
 
 /* Reads the etcd snapshot or database `name` in env's directory into `t`, according to the flags. Prints any error,

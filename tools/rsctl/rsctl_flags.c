@@ -74,6 +74,7 @@ void rsctl_flag_table(struct rsctl_flags *f, struct flag out[RSCTL_FLAGS_MAX])
         {"bump-revision", FLAG_INT, &f->bump_revision, "snapshot restore, recover: increase the revision by this amount", 0, NULL},
         {"mark-compacted", FLAG_BOOL, &f->mark_compacted, "snapshot restore, recover: mark all earlier revisions as compacted", 0, NULL},
         {"kubernetes", FLAG_BOOL, &f->kubernetes, "import, snapshot status, verify, restore: the data is from a kube-apiserver's etcd; convert its objects to keelson's storage format", 0, NULL},
+        {"encryption-config", FLAG_TEXT, &f->encryption_config, "import, snapshot: the EncryptionConfiguration of the kube-apiserver, to check its encrypted values", 0, NULL},
         {"skip-hash-check", FLAG_BOOL, &f->skip_hash_check, "snapshot status, verify, restore: accept an etcd file without a checksum, such as a copy of member/snap/db", 0, NULL},
         {"dry-run", FLAG_BOOL, &f->dry_run, "recover: only print what the data directory holds", 0, NULL},
         {"progress-notify", FLAG_BOOL, &f->progress_notify, "watch: print the current revision periodically while there are no events", 0, NULL},

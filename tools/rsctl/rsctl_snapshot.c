@@ -266,6 +266,52 @@ static int run_verify(struct rsctl *r)
     return code;
 }
 
+/* --- survey --- */
+
+static int print_survey(struct rsctl *r, const struct conversion *c, struct state_import *t)
+{
+    struct raftstore_backup b;
+    struct err err;
+    char hash[17];
+    if (c->clues.size == 0 && c->refused.size == 0)
+        return rsctl_complain(ERR_FORMAT, "the snapshot has no Kubernetes cluster below /registry");
+    if (raftstore_backup_take(t, &b, &err) != 0)
+        return rsctl_complain(err.code, err.message);
+
+    struct json_doc *d = json_doc_new();
+    struct json *survey = conversion_survey(c, d);
+    (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)b.hash);
+    json_set_str(d, survey, "hash", hash);
+    json_set_int(d, survey, "revision", b.revision);
+    json_set_int(d, survey, "totalKey", b.keys);
+    json_print_pretty(survey, &r->out);
+    buf_append_char(&r->out, '\n');
+
+    json_doc_free(d);
+    raftstore_backup_release(&b);
+    return RSCTL_OK;
+}
+
+static int run_survey(struct rsctl *r)
+{
+    struct rsctl_taking taking = {.r = r, .is_survey = true};
+    struct place place = {0};
+    struct state_import t;
+    r->flags.kubernetes = true;
+    state_import_init(&t);
+
+    int code = place_open(r, r->arguments[1], &place);
+    if (code == RSCTL_OK)
+        code = rsctl_read_etcdfile(&taking, r->env, place.name, &t);
+    if (code == RSCTL_OK)
+        code = print_survey(r, &taking.conversion, &t);
+
+    rsctl_taking_end(&taking);
+    state_import_release(&t);
+    mem_free(place.folder);
+    return code;
+}
+
 /* --- restore --- */
 
 struct restore {
@@ -342,11 +388,11 @@ int rsctl_snapshot(struct rsctl *r)
     static const struct {
         const char *name;
         int (*run)(struct rsctl *r);
-    } verbs[] = {{"save", run_save}, {"status", run_status}, {"verify", run_verify}, {"restore", run_restore}};
+    } verbs[] = {{"save", run_save}, {"status", run_status}, {"verify", run_verify}, {"survey", run_survey}, {"restore", run_restore}};
     if (r->flags.at != NULL && (r->argument_count == 0 || strcmp(r->arguments[0], "restore") != 0))
         return rsctl_usage("--at is only for snapshot restore");
     for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
         if (r->argument_count == 2 && strcmp(r->arguments[0], verbs[i].name) == 0)
             return verbs[i].run(r);
-    return rsctl_usage("snapshot requires save FILE, status FILE, verify FILE or restore FILE");
+    return rsctl_usage("snapshot requires save FILE, status FILE, verify FILE, survey FILE or restore FILE");
 }

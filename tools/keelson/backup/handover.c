@@ -173,6 +173,7 @@ int handover_take_settings(const struct json *all, struct cluster *c, struct err
 
 int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
 {
+    const bool is_foreign = json_bool_at(all, "foreign", false);
     int rv = handover_take_settings(all, c, reterr);
     if (rv != 0)
         return rv;
@@ -189,13 +190,15 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
             (void)unlink(file); /* it would belong to other CAs */
         else if (is_optional(i))
             rv = file_write_durably(file, text, 0600, reterr);
-        else if (text.size == 0)
-            rv = err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i]);
-        else
+        else if (text.size > 0)
             rv = keys_receive(c, authorities[i], text, 0600, reterr);
+        else if (!is_foreign)
+            rv = err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i]);
         mem_free(file);
     }
     if (rv == 0 && !c->witness)
         rv = take_encryption(all, c, reterr);
+    if (rv == 0 && is_foreign)
+        rv = keys_ensure_all(c, reterr);
     return rv == 0 ? generated_write(c, reterr) : rv;
 }

@@ -10,7 +10,7 @@
 #include "tools/keelson/settings/settings.h"
 
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr);
-/* Writes the files, and copies the cluster's settings into `c`. */
+/* Writes the files, and copies the cluster's settings into `c`. With "foreign": true, it creates absent keys. */
 int handover_take(const struct json *all, struct cluster *c, struct err *reterr);
 
 /* Takes only the ID and the settings, and writes no file. */

@@ -14,6 +14,7 @@
 #include "common/kube/fields.h"
 #include "common/process/moment.h"
 #include "tools/keelson/backup/archive.h"
+#include "tools/keelson/backup/foreign.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -111,6 +112,11 @@ static int inspect(struct source *s, const char *programs, const char *snapshot,
 /* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
 int source_verify(struct source *s, struct json **ret, struct err *reterr)
 {
+    if (s->foreign) {
+        *ret = s->survey;
+        return source_admit(s, reterr);
+    }
+
     struct cluster here = {0};
     const char *temporary = getenv("TMPDIR");
     char *directory = mem_printf("%s/keelson-verify-XXXXXX", temporary == NULL ? "/tmp" : temporary);
@@ -307,24 +313,60 @@ static int find_moment(const struct source_options *o, struct source *s, struct 
 
 /* --- entry points --- */
 
+static int open_backup(const struct source_options *o, struct source *s, struct err *reterr)
+{
+    if (o->encryption != NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--encryption-config is for etcd snapshots, and %s is none", s->path);
+    if (o->key == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is no etcd snapshot: give the backup key with --key", s->path);
+    int rv = sealed_key_read(o->key, s->file.key, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "--key");
+
+    struct buf text = {0};
+    rv = sealed_file_open(&s->file, s->path, reterr);
+    if (rv == 0)
+        rv = sealed_file_take(&s->file, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(s->doc, buf_slice(&text), &s->handover, reterr);
+    buf_release(&text);
+    return rv == 0 && o->at != NULL ? find_moment(o, s, reterr) : rv;
+}
+
+static int open_foreign(const struct source_options *o, struct source *s, struct err *reterr)
+{
+    if (o->at != NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--at: %s is an etcd snapshot, which has no archive", s->path);
+
+    const int rv = o->encryption == NULL ? 0 : make_absolute(o->encryption, &s->encryption, reterr);
+    return rv == 0 ? foreign_open(o, s, reterr) : rv;
+}
+
 int source_open(const struct source_options *o, struct source *ret, struct err *reterr)
 {
-    struct buf text = {0};
     *ret = (struct source){.file.format = &backup_format, .doc = json_doc_new()};
     if (o->archive != NULL && o->at == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--archive has no effect without --at; --at latest uses all of it");
-    int rv = sealed_key_read(o->key, ret->file.key, reterr);
+
+    int rv = find_backup(o->backup, &ret->path, reterr);
+    if (rv == 0)
+        rv = foreign_recognize(ret, reterr);
     if (rv != 0)
-        return err_wrap(reterr, rv, "--key");
-    rv = find_backup(o->backup, &ret->path, reterr);
-    if (rv == 0)
-        rv = sealed_file_open(&ret->file, ret->path, reterr);
-    if (rv == 0)
-        rv = sealed_file_take(&ret->file, &text, reterr);
-    if (rv == 0)
-        rv = json_parse(ret->doc, buf_slice(&text), &ret->handover, reterr);
-    buf_release(&text);
-    return rv == 0 && o->at != NULL ? find_moment(o, ret, reterr) : rv;
+        return rv;
+    return ret->foreign ? open_foreign(o, ret, reterr) : open_backup(o, ret, reterr);
+}
+
+int source_admit(const struct source *s, struct err *reterr)
+{
+    struct json_iterator refused = json_iterate(json_get(s->survey, "refused"));
+    if (json_next(&refused)) {
+        const char *key = json_string(json_element(json_get(refused.value, "examples"), 0)).data;
+        return err_set(reterr, ERR_FORMAT, "cannot import %.200s: %s", key != NULL ? key : s->path, refused.key.data);
+    }
+
+    for (struct json_iterator i = json_iterate(json_get(s->survey, "dropped")); json_next(&i);)
+        (void)fprintf(stderr, "keelson: warning: the import drops %s\n", i.key.data);
+    return 0;
 }
 
 void source_close(struct source *s)
@@ -333,6 +375,7 @@ void source_close(struct source *s)
     json_doc_free(s->doc);
     mem_free(s->path);
     mem_free(s->archive);
+    mem_free(s->encryption);
     *s = (struct source){0};
 }
 
@@ -357,32 +400,56 @@ static int start_timeline(struct source *s, const struct cluster *c, const char 
     return rv;
 }
 
-/* The key is passed in the environment, which other users cannot read. */
-int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr)
+/* `flags` are further arguments of rsctl, up to the first NULL. */
+static int write_store(const struct cluster *c, const char *snapshot, const char *directory, int64_t bump,
+                       const char *const flags[4], struct err *reterr)
 {
     const struct member *m = &c->members[0];
-    char peer[80], client[80], key[SEALED_KEY_TEXT], room[DECIMAL_TEXT_SIZE], bump_room[DECIMAL_TEXT_SIZE];
+    char peer[80], client[80], room[DECIMAL_TEXT_SIZE];
     plan_peer_address(m, peer, sizeof peer);
     plan_store_address(m, client, sizeof client);
-    sealed_key_print(s->file.key, key);
-    char *snapshot = mem_printf("%s/data/snapshot", c->directory), *rsctl = mem_printf("%s/rsctl", c->programs),
-         *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client);
+    char *rsctl = mem_printf("%s/rsctl", c->programs), *members = mem_printf("%s=%s", m->store_id, peer),
+         *clients = mem_printf("%s=%s", m->store_id, client);
+
+    const int rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id",
+                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
+                      decimal_text(bump, room).data, flags[0], flags[1], flags[2], flags[3], NULL);
+
+    mem_free(rsctl);
+    mem_free(members);
+    mem_free(clients);
+    return rv;
+}
+
+/* The key is passed in the environment, which other users cannot read. */
+static int restore_backup(struct source *s, const struct cluster *c, const char *directory, struct err *reterr)
+{
+    char key[SEALED_KEY_TEXT], room[DECIMAL_TEXT_SIZE], *snapshot = mem_printf("%s/data/snapshot", c->directory);
+    const char *const flags[] = {s->archive != NULL ? "--archive" : NULL, s->archive, "--at",
+                                 decimal_text(s->revision, room).data};
     int64_t bump = 0;
     int rv = unpack(s, snapshot, reterr);
     if (rv == 0)
         rv = start_timeline(s, c, snapshot, &bump, reterr);
 
+    sealed_key_print(s->file.key, key);
     (void)setenv("RSCTL_BACKUP_KEY", key, 1); /* it fails only without memory */
     if (rv == 0)
-        rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id",
-                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
-                      decimal_text(bump, bump_room).data, s->archive != NULL ? "--archive" : NULL, s->archive, "--at",
-                      decimal_text(s->revision, room).data, NULL);
+        rv = write_store(c, snapshot, directory, bump, flags, reterr);
     (void)unsetenv("RSCTL_BACKUP_KEY");
+
     (void)unlink(snapshot);
     mem_free(snapshot);
-    mem_free(rsctl);
-    mem_free(members);
-    mem_free(clients);
     return rv;
+}
+
+int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr)
+{
+    if (!s->foreign)
+        return restore_backup(s, c, directory, reterr);
+
+    /* Clients may have seen revisions after the snapshot. The step makes them list again. */
+    const char *const flags[] = {"--kubernetes", foreign_hash_flag(s),
+                                 s->encryption != NULL ? "--encryption-config" : NULL, s->encryption};
+    return write_store(c, s->path, directory, TIMELINE_STEP, flags, reterr);
 }

@@ -27,7 +27,7 @@ int keelson_kubeconfig(struct keelson_args a);
 #define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
 int keelson_pki(struct keelson_args a);
 #define KEELSON_SNAPSHOT_USAGE                                                                                         \
-    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--at TIME] [--address IP] "         \
+    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE [--key KEY] [--at TIME] [--address IP] "         \
     "[--pods] [--trial] "                                                                                              \
     "[--take-over]"
 int keelson_snapshot(struct keelson_args a);

@@ -65,14 +65,19 @@ static int record_command(const struct restoring *r, struct err *reterr)
     sealed_key_print(r->source.file.key, key);
     buf_append_str(&arguments, "snapshot restore");
     unfinished_append(&arguments, r->source.path);
-    buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    if (!r->source.foreign)
+        buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    if (r->source.encryption != NULL) {
+        buf_append_str(&arguments, " --encryption-config");
+        unfinished_append(&arguments, r->source.encryption);
+    }
     if (r->source.archive != NULL) {
         buf_printf(&arguments, " --at %lld --archive", (long long)r->source.revision);
         unfinished_append(&arguments, r->source.archive);
     }
     if (r->wish != TRIAL_IF_ALIVE)
         unfinished_append(&arguments, r->wish == TRIAL_ALWAYS ? "--trial" : "--take-over");
-    int rv = backup_key_keep(r->c, key, reterr);
+    int rv = r->source.foreign ? 0 : backup_key_keep(r->c, key, reterr);
     if (rv == 0)
         rv = unfinished_begin(r->c, arguments.data, reterr);
     buf_release(&arguments);
@@ -96,10 +101,12 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
-/* The nonce after the first block is random for each backup. */
+/* The nonce after the first block is random for each backup. An etcd snapshot has a hash instead. */
 static void print_source(const struct restoring *r, struct buf *out)
 {
     buf_append(out, r->source.file.nonce, sizeof r->source.file.nonce);
+    if (r->source.foreign)
+        buf_append_slice(out, json_string_at(r->source.survey, "hash"));
     if (r->source.revision != 0)
         buf_append_int(out, r->source.revision);
 }
@@ -154,6 +161,8 @@ static int restore(struct restoring *r, struct err *reterr)
     int rv = source_open(&r->given, &r->source, reterr);
     const struct json *all = r->source.handover;
     if (rv == 0)
+        rv = source_admit(&r->source, reterr);
+    if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
     if (rv == 1 && !unfinished_is(c, "snapshot") &&
         (c->exists || epoch_of(slice_str(c->id)) == 0 || !install_is_founder(c)))
@@ -201,13 +210,10 @@ static int run_verify(struct restoring *r, struct err *reterr)
 {
     struct json *status;
     char *own_key = mem_printf("%s/backup.key", r->install.directory);
-    int rv = r->given.key != NULL || access(own_key, R_OK) == 0
-                 ? 0
-                 : err_set(reterr, ERR_BAD_REQUEST, "cannot read %s: give the backup key with --key", own_key);
-    r->given.key = r->given.key != NULL ? r->given.key : own_key;
+    if (r->given.key == NULL && access(own_key, R_OK) == 0)
+        r->given.key = own_key;
     install_clear_rsctl_env();
-    if (rv == 0)
-        rv = source_open(&r->given, &r->source, reterr);
+    int rv = source_open(&r->given, &r->source, reterr);
     if (rv == 0)
         rv = source_verify(&r->source, &status, reterr);
     if (rv == 0)
@@ -315,6 +321,7 @@ int keelson_snapshot(struct keelson_args a)
                  "defaults to this host's key"},
         {.name = "at", .type = FLAG_TEXT, .target = &r.given.at, .help = "restore, verify: " SOURCE_AT_HELP},
         {.name = "archive", .type = FLAG_TEXT, .target = &r.given.archive, .help = SOURCE_ARCHIVE_HELP},
+        {.name = "encryption-config", .type = FLAG_TEXT, .target = &r.given.encryption, .help = SOURCE_ENCRYPTION_HELP},
         {.name = "address",
          .type = FLAG_TEXT,
          .target = &r.install.address,
@@ -348,7 +355,7 @@ int keelson_snapshot(struct keelson_args a)
     if (trial + take_over > (strcmp(verb, "restore") == 0 ? 1 : 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     const char *key = r.given.key;
-    if ((r.given.at != NULL || r.given.archive != NULL) && (count != 2 || strcmp(verb, "save") == 0))
+    if ((r.given.at != NULL || r.given.archive != NULL || r.given.encryption != NULL) && (count != 2 || strcmp(verb, "save") == 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
     int rv;
@@ -358,7 +365,7 @@ int keelson_snapshot(struct keelson_args a)
         rv = run_list(r.install.directory, &c, &err);
     else if (strcmp(verb, "verify") == 0 && count == 2)
         rv = run_verify(&r, &err);
-    else if (strcmp(verb, "restore") == 0 && count == 2 && key != NULL)
+    else if (strcmp(verb, "restore") == 0 && count == 2)
         rv = run_restore(&r, &err);
     else if (take_over && count == 1 && key == NULL)
         rv = run_take_over(r.install.directory, &c, &err);
