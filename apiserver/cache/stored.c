@@ -5,6 +5,7 @@
 #include "apiserver/cache/stored.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/stored_text.h"
 
 #define KEY_TEXT_BYTES_MAX 512
 
@@ -87,7 +88,7 @@ int stored_normalize(const struct kind *k, struct slice key, struct slice value,
         code = check_identity(k, key, object, reterr);
     if (code == 0) {
         (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* usually absent */
-        json_print(object, out);
+        stored_text_print(k, object, out);
     }
     json_doc_free(d);
     return code == 0 ? 0 : ERR_CORRUPT;

@@ -5,6 +5,7 @@
 #include "apiserver/auth/settings.h"
 #include "apiserver/cluster/bootstrap_objects.h"
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/release.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
@@ -132,7 +133,8 @@ static unsigned port_of(const struct apiserver *a)
 }
 
 /* The cache that decides about this object if it is the default StorageClass, and otherwise NULL. That class is only for a
- * cluster without any: as the newest default, it would take the claims of the operator's classes. */
+ * cluster without any: as the newest default, it would take the claims of the operator's classes. An imported cluster
+ * never gets it, because a kubelet cannot provision its volumes. */
 static const struct watch_cache *rivals_of(const struct apiserver *a, const struct bootstrap_object *o)
 {
     return strcmp(o->kind, "StorageClass") == 0 ? a->caches[kinds_index(&kind_storageclass)] : NULL;
@@ -147,7 +149,7 @@ static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, co
         found != NULL && strcmp(o->kind, "ConfigMap") == 0 && (!tells(found, a->client_ca) || !tells(found, a->proxy_ca));
     if (found != NULL && !is_role && !is_stale_map)
         return false;
-    if (rivals_of(a, o) != NULL && watch_cache_count(rivals_of(a, o)) > 0)
+    if (rivals_of(a, o) != NULL && (watch_cache_count(rivals_of(a, o)) > 0 || release_is_imported(a)))
         return false;
     char address[IP_TEXT_MAX];
     masters_service_address(a, address);

@@ -20,7 +20,7 @@ enum step { STEP_READING, STEP_IDLE, STEP_LISTING, STEP_RAISING };
 struct release_record {
     struct apiserver *api;
     enum step step;
-    unsigned emulated, recorded, created, oldest_live;
+    unsigned emulated, recorded, created, imported, oldest_live;
     int64_t revision; /* mod revision of the key; 0: it is absent */
     bool strict, calling;
     struct map hosts; /* the set of the live API servers' addresses */
@@ -33,6 +33,7 @@ struct release_record {
 };
 
 bool release_is_known(const struct apiserver *a) { return a->release_record->step != STEP_READING; }
+bool release_is_imported(const struct apiserver *a) { return a->release_record->imported != 0; }
 
 unsigned release_own_minor(const struct apiserver *a)
 {
@@ -54,6 +55,7 @@ static void record_take(struct release_record *r, const struct kv_range_result *
     r->revision = found->kv_count > 0 ? found->kvs[0].mod_revision : 0;
     r->recorded = number_in(value, "minor", KUBE_MINOR_OLDEST);
     r->created = number_in(value, "created", 0);
+    r->imported = number_in(value, "imported", 0);
 }
 
 /* Returns true if the served version has changed. */
@@ -121,7 +123,9 @@ static struct store_call *call_begin(struct release_record *r, enum step step)
 /* Writes the key if it is unchanged and, with `is_new`, the cluster is empty. Reads it in any case. */
 static void record_put(struct release_record *r, enum step step, unsigned minor, bool is_new)
 {
-    char *value = mem_printf("{\"minor\":%u,\"created\":%u}", minor, is_new ? KUBE_MINOR_NUMBER : r->created);
+    const unsigned created = is_new ? KUBE_MINOR_NUMBER : r->created;
+    char *value = r->imported != 0 ? mem_printf(RELEASE_IMPORTED, minor, created, r->imported)
+                                   : mem_printf("{\"minor\":%u,\"created\":%u}", minor, created);
     const struct kv_compare compares[] = {
         {.span = {.key = SLICE(RELEASE_KEY)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = r->revision},
         {.span = {.key = SLICE(FIRST_OBJECT)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL},

@@ -2,7 +2,7 @@
  * upgraded from 1.32. apiserver.c starts it, and masters.c reports what its periodic write has read.
  *
  * The key RELEASE_KEY holds {"minor": 36, "created": 36}. "created" is 0 in an upgraded cluster. Without the key, the
- * cluster serves 1.32. */
+ * cluster serves 1.32. An import writes the key, with the source's version also as "imported". */
 #ifndef APISERVER_CLUSTER_RELEASE_H
 #define APISERVER_CLUSTER_RELEASE_H
 
@@ -10,6 +10,7 @@
 #include "raftstore/api/client.h"
 
 #define RELEASE_KEY "/registry/release"
+#define RELEASE_IMPORTED "{\"minor\":%u,\"created\":%u,\"imported\":%u}"
 #define LEASE_PREFIX "/registry/masterleases/"
 
 struct apiserver;
@@ -22,6 +23,7 @@ void release_stop(struct apiserver *a);
 void release_free(struct release_record *r);
 
 bool release_is_known(const struct apiserver *a);
+bool release_is_imported(const struct apiserver *a);
 unsigned release_own_minor(const struct apiserver *a); /* the newest version that this server would serve */
 void release_observe(struct apiserver *a, const struct kv_range_result *leases, const struct kv_range_result *record);
 

@@ -7,6 +7,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/kubernetes_storage.h"
+#include "apiserver/kinds/stored_text.h"
 #include "common/encoding/wire/protobuf_flat.h"
 #include "common/kube/version.h"
 
@@ -36,9 +37,8 @@ bool kubernetes_is_internal(struct slice key)
 /* Only the oldest version enforces none of the strict rules. */
 void kubernetes_release_record(int64_t minor, struct buf *out)
 {
-    const int served = (int)MIN(MAX(minor, (int64_t)KUBE_MINOR_OLDEST), (int64_t)KUBE_MINOR_NUMBER);
-    buf_printf(out, "{\"minor\":%d,\"created\":%d,\"imported\":%d}", served,
-               served == KUBE_MINOR_OLDEST ? 0 : served, served);
+    const unsigned served = (unsigned)MIN(MAX(minor, (int64_t)KUBE_MINOR_OLDEST), (int64_t)KUBE_MINOR_NUMBER);
+    buf_printf(out, RELEASE_IMPORTED, served, served == KUBE_MINOR_OLDEST ? 0 : served, served);
 }
 
 static const struct kind *find_kind(struct slice api_version, struct slice kind)
@@ -95,7 +95,7 @@ static int store(struct json_doc *d, const struct kind *k, const struct json *tr
     if (code != 0)
         return code;
     (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* the store keeps the revision separately */
-    json_print(object, out);
+    stored_text_print(stored, object, out);
     return KUBERNETES_CHANGED;
 }
 

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/kinds/stored_text.h"
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
@@ -35,7 +36,7 @@ static bool is_too_deep(const struct json *tree, struct slice text)
 static int print_stored(const struct verb_facts *v, const struct json *canonical, struct buf *out, struct failure *f)
 {
     buf_reserve(out, PRINT_RESERVE);
-    json_print(canonical, out);
+    stored_text_print(v->kind, canonical, out);
     if (out->size > OBJECT_BYTES_MAX) {
         failure_set(f, ERR_TOO_LARGE, "%s has %zu bytes; at most %d can be stored", v->kind->name, out->size,
                     OBJECT_BYTES_MAX);

@@ -15,6 +15,7 @@
 #define COMPONENT "daemonset-controller"
 #define HASH_LABEL "controller-revision-hash"
 #define GENERATION_LABEL "pod-template-generation"
+#define GENERATION_ANNOTATION "deprecated.daemonset.template.generation"
 #define BURST 250              /* pods created or deleted in one plan */
 #define FAILED_REST_US 5000000 /* the age at which a failed pod is replaced, to slow a crash loop */
 
@@ -29,6 +30,7 @@ struct daemons {
     const struct json *set;
     struct json *spec;       /* its pods' spec */
     struct slice hash;       /* revision hash of the current template */
+    struct slice generation; /* of the current template; may be empty */
     struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
     size_t count, capacity;
     struct pod_list finished;                /* deleted and terminated: they hold no node, only their revision */
@@ -123,8 +125,11 @@ static struct daemon_pod *pods_on(const struct daemons *s, struct slice node, si
     return s->pods + low;
 }
 
+/* An upgrade of Kubernetes can give an unchanged template a new revision. Its generation stays. */
 static bool is_updated(const struct daemons *s, const struct object *pod)
 {
+    if (s->generation.size > 0 && slice_equal(object_label(pod, SLICE(GENERATION_LABEL)), s->generation))
+        return true;
     return slice_equal(object_label(pod, SLICE(HASH_LABEL)), s->hash);
 }
 
@@ -143,13 +148,11 @@ static void create(struct daemons *s, struct slice node)
     struct json *pod = pod_of_template(d, s->set, json_at(s->set, "spec.template"));
     struct json *metadata = json_get(pod, "metadata"), *spec = json_copy(d, s->spec);
     struct json *labels = json_ensure_object(d, metadata, "labels");
-    struct slice generation =
-        json_string(json_get(json_at(s->set, "metadata.annotations"), "deprecated.daemonset.template.generation"));
     json_set_str(d, metadata, "generateName",
                  arena_printf(&s->plan->arena, "%.*s-", SLICE_ARGS(json_string_at(s->set, "metadata.name"))));
     json_set_string(d, labels, HASH_LABEL, s->hash);
-    if (generation.size > 0)
-        json_set_string(d, labels, GENERATION_LABEL, generation);
+    if (s->generation.size > 0)
+        json_set_string(d, labels, GENERATION_LABEL, s->generation);
     daemonset_pin(d, spec, node);
     json_set(d, pod, "spec", spec);
     plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"), pod);
@@ -386,6 +389,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
     if (claims == 0 && revisions.update != NULL) {
         s.spec = daemonset_spec(plan->doc, json_at(s.set, "spec.template"));
         s.hash = object_label(revisions.update->object, SLICE(HASH_LABEL));
+        s.generation = json_string(json_get(json_at(s.set, "metadata.annotations"), GENERATION_ANNOTATION));
         s.min_ready_s = json_int_at(s.set, "spec.minReadySeconds", 0);
         if (s.count > 1)
             qsort(s.pods, s.count, sizeof *s.pods, by_node);

@@ -1037,6 +1037,17 @@ void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca
     loop_timer_start(&r->env->loop, &r->resync, 0);
 }
 
+/* Every controller has seen all objects, and has no key that is due. */
+static bool is_idle(const struct controller_runtime *r)
+{
+    for (const struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(controllers_table); runner++) {
+        const struct workqueue_stats *queue = workqueue_stats(runner->queue);
+        if (!runner->started || !list_empty(&runner->look.link) || queue->depth > 0 || queue->active > 0)
+            return false;
+    }
+    return !r->postpones && !is_discovering(r);
+}
+
 void controller_runtime_metrics(const struct controller_runtime *r, struct buf *out)
 {
     struct named_queue queues[ARRAY_LEN(controllers_table)];
@@ -1044,6 +1055,7 @@ void controller_runtime_metrics(const struct controller_runtime *r, struct buf *
         queues[i] = (struct named_queue){r->runners[i].controller->name, workqueue_stats(r->runners[i].queue)};
     workqueue_metrics(queues, ARRAY_LEN(queues), clock_monotonic_ns(&r->env->clock), out);
     buf_printf(out, "# TYPE controllers_cached_objects gauge\ncontrollers_cached_objects %zu\n", cached_objects(r));
+    buf_printf(out, "# TYPE controllers_idle gauge\ncontrollers_idle %d\n", is_idle(r));
     executor_metrics(r->executor, out);
 }
 

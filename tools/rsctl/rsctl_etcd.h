@@ -26,7 +26,7 @@ struct rsctl_taking {
     bool is_survey; /* refused objects are no error, and nothing is printed */
 };
 int rsctl_take(struct rsctl_taking *t, struct kv *kv, struct err *reterr); /* 1: skip this version */
-void rsctl_taking_end(struct rsctl_taking *t);                   /* prints what was skipped */
+void rsctl_taking_end(struct rsctl_taking *t);                             /* prints what was skipped */
 
 /* Reads the etcd snapshot or database `name` in env's directory into `t`, according to the flags. Prints any error,
  * and returns an exit code. */

@@ -11,6 +11,7 @@
 /* With more tunnels than this, the HTTP client keeps none idle, because exec sessions count against the same limit. */
 #define KEPT_TUNNELS_MAX 128
 #define TUNNEL_DIAL_MS 30000 /* also for the TLS handshake, which waits for a write and four round trips */
+#define UNTRUSTED_REMEDY ": set the kubelet's serverTLSBootstrap, or give the API servers --kubelet-insecure-tls"
 
 enum node_mode { NODE_DIRECT, NODE_FALLBACK, NODE_ALWAYS };
 
@@ -55,9 +56,11 @@ bool node_route_failed(struct apiserver *a, struct node_route *route, bool may_r
                        const struct err *why)
 {
     const struct err before = route->failure;
-    (void)err_set(&route->failure, status, "%s%s%s%s", before.message, before.code != 0 ? "; " : "",
+    const bool is_untrusted =
+        route->node[0] != '\0' && why != NULL && strstr(why->message, "self-signed certificate") != NULL;
+    (void)err_set(&route->failure, status, "%s%s%s%s%s", before.message, before.code != 0 ? "; " : "",
                   route->tunnels ? "through the node's reverse tunnel: " : "",
-                  why == NULL ? err_text(status) : why->message);
+                  why == NULL ? err_text(status) : why->message, is_untrusted ? UNTRUSTED_REMEDY : "");
     if (!may_repeat || !route->has_alternative || status == ERR_CANCELED || a->closing)
         return false;
     route->has_alternative = false;

@@ -411,9 +411,10 @@ static int write_store(const struct cluster *c, const char *snapshot, const char
     char *rsctl = mem_printf("%s/rsctl", c->programs), *members = mem_printf("%s=%s", m->store_id, peer),
          *clients = mem_printf("%s=%s", m->store_id, client);
 
-    const int rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id",
-                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
-                      decimal_text(bump, room).data, flags[0], flags[1], flags[2], flags[3], NULL);
+    const int rv =
+        host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id", m->store_id,
+                 "--cluster-id", c->id, "--members", members, "--clients", clients, "--bump-revision",
+                 decimal_text(bump, room).data, flags[0], flags[1], flags[2], flags[3], NULL);
 
     mem_free(rsctl);
     mem_free(members);

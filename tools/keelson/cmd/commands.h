@@ -27,7 +27,7 @@ int keelson_kubeconfig(struct keelson_args a);
 #define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
 int keelson_pki(struct keelson_args a);
 #define KEELSON_SNAPSHOT_USAGE                                                                                         \
-    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE [--key KEY] [--at TIME] [--address IP] "         \
+    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE [--key KEY] [--at TIME] [--address IP] "       \
     "[--pods] [--trial] "                                                                                              \
     "[--take-over]"
 int keelson_snapshot(struct keelson_args a);
@@ -64,14 +64,16 @@ int keelson_kill(struct keelson_args a);
 
 /* --- shared between commands --- */
 
-#define KEELSON_EPHEMERAL_USAGE "up --ephemeral [--kubeconfig FILE] [--nodes N] [--from BACKUP --key KEY [--at TIME]]"
+#define KEELSON_EPHEMERAL_USAGE                                                                                        \
+    "up --ephemeral [--kubeconfig FILE] [--nodes N] [--from BACKUP --key KEY [--at TIME] | --from ETCD_SNAPSHOT "      \
+    "[--encryption-config FILE]]"
 struct ephemeral_options {
     const char *kubeconfig;            /* the path of a link to create to its kubeconfig; NULL: none */
     const struct source_options *from; /* the backup of which it is a copy; NULL: none */
     const struct process_plan *beside; /* a test suite's API server, whose store it uses; NULL: it has its own */
 };
 /* Runs a control plane that lives as long as this process, and returns after it has been removed. Returns 0 if a signal
- * or the parent's exit stopped it. */
+ * or the parent's exit stopped it. A rehearsal may also return REHEARSAL_UNSAFE. */
 int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct err *reterr);
 struct members_state;
 void members_print(const struct members_state *s); /* the table of masters */

@@ -35,6 +35,7 @@
 #include "tools/keelson/cmd/ephemeral_copy.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/wait.h"
+#include "tools/keelson/rehearsal/rehearsal.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/install/install.h"
 
@@ -260,8 +261,15 @@ static void plan_beside(const struct cluster *c, const struct process_plan *suit
     p->argv[p->argc] = NULL;
 }
 
-/* Starts the store and the apiserver, or with `clients` the processes that need them first. */
-static int start(const struct cluster *c, bool clients, struct inherited *h, struct err *reterr)
+enum stage { STAGE_API, STAGE_CONTROLLERS, STAGE_PODS };
+
+static enum stage stage_of(size_t process)
+{
+    static const enum stage first[] = {STAGE_API, STAGE_API, STAGE_CONTROLLERS};
+    return process < ARRAY_LEN(first) ? first[process] : STAGE_PODS;
+}
+
+static int start(const struct cluster *c, enum stage stage, struct inherited *h, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, &c->members[0], plans);
@@ -270,7 +278,7 @@ static int start(const struct cluster *c, bool clients, struct inherited *h, str
         plan_beside(c, h->beside, &plans[1]);
     for (size_t i = 0; i < count; i++) {
         const struct socket_range *socket_range = socket_range_of(plans[i].name);
-        if (rv == 0 && (i >= 2) == clients) {
+        if (rv == 0 && stage_of(i) == stage) {
             rv = i == 0 && h->beside != NULL ? 0 : process_start(c, &c->members[0], &plans[i], reterr);
             close_all(h->sockets + socket_range->first, socket_range->count);
         }
@@ -324,12 +332,31 @@ static int watch_parent(int *ret, struct err *reterr)
     return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "the parent process has exited");
 }
 
+static int serve(const struct cluster *c, struct inherited *inherited, const char *kubeconfig, int parent,
+                 struct err *reterr)
+{
+    int rv = c->is_copy ? copy_list_nodes(c, reterr) : 0;
+    if (rv == 0)
+        rv = start(c, STAGE_PODS, inherited, reterr);
+    if (rv == 0 && c->simulated > 0)
+        rv = simulated_nodes_await(c, reterr);
+    if (rv == 0)
+        rv = link_make(kubeconfig, c->directory, reterr);
+    if (rv != 0)
+        return rv;
+
+    char endpoint[64];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->directory);
+    (void)fflush(stdout);
+    return wait_end(c, parent, reterr);
+}
+
 /* `from` is NULL unless the cluster is a copy. */
 static int run(struct cluster *c, struct inherited *inherited, struct source *from, const char *kubeconfig, int parent,
                struct err *reterr)
 {
     unsigned base = 0;
-    char endpoint[64];
     int rv = plan(c, reterr);
     if (rv == 0 && from != NULL)
         rv = copy_plan(from, c, reterr);
@@ -344,23 +371,20 @@ static int run(struct cluster *c, struct inherited *inherited, struct source *fr
     if (rv == 0 && from != NULL)
         rv = copy_restore(from, c, reterr);
     if (rv == 0)
-        rv = start(c, false, inherited, reterr);
+        rv = start(c, STAGE_API, inherited, reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
-    if (rv == 0 && from != NULL)
-        rv = copy_list_nodes(c, reterr);
     if (rv == 0)
-        rv = start(c, true, inherited, reterr);
-    if (rv == 0 && c->simulated > 0)
-        rv = simulated_nodes_await(c, reterr);
-    if (rv == 0)
-        rv = link_make(kubeconfig, c->directory, reterr);
-    if (rv == 0) {
-        plan_endpoint(c, endpoint, sizeof endpoint);
-        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c->directory);
-        (void)fflush(stdout);
-        rv = wait_end(c, parent, reterr);
+        rv = start(c, STAGE_CONTROLLERS, inherited, reterr);
+
+    const bool rehearses = from != NULL && from->foreign;
+    if (rv == 0 && rehearses)
+        rv = rehearsal_run(from, c, reterr);
+    if (rv >= 0 && (!rehearses || kubeconfig != NULL)) {
+        const int served = serve(c, inherited, kubeconfig, parent, reterr);
+        rv = served < 0 ? served : rv;
     }
+
     (void)member_end(c, &c->members[0], SIGKILL, true,
                      NULL);                  /* a process that survives holds the lock, and the directory stays */
     while (waitpid(-1, NULL, WNOHANG) > 0) { /* reap processes that had already exited */
@@ -388,9 +412,11 @@ int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct er
         install_clear_rsctl_env();
         rv = source_open(o->from, &source, reterr);
     }
+    if (rv == 0 && source.foreign)
+        rv = rehearsal_begin(&source);
     if (rv == 0)
         rv = directory_lock(c, &inherited.lock, reterr);
-    if (rv < 0) {
+    if (rv != 0) {
         source_close(&source);
         return rv;
     }

@@ -14,9 +14,24 @@
 
 #define NODE_READY_MS 120000
 
+/* The Nodes are silent until the report is done. The user's arguments come last, so they count. */
+static int plan_rehearsal(const struct source *s, struct cluster *c, struct err *reterr)
+{
+    char *given = mem_strdup(c->apiserver_arguments);
+    const int size =
+        snprintf(c->apiserver_arguments, sizeof c->apiserver_arguments, "--emulated-version=1.%u %s", s->minor, given);
+    mem_free(given);
+
+    (void)snprintf(c->node_grace, sizeof c->node_grace, "1h");
+    return (size_t)size < sizeof c->apiserver_arguments
+               ? 0
+               : err_set(reterr, ERR_TOO_LARGE, "the API server's arguments are too long");
+}
+
 int copy_plan(const struct source *s, struct cluster *c, struct err *reterr)
 {
-    static const char *const taken[] = {"clusterCIDR", "serviceCIDR", "clusterDomain", "dualStack", "strictRules"};
+    static const char *const taken[] = {"clusterCIDR", "serviceCIDR", "clusterDomain",
+                                        "dualStack",   "strictRules", "nodePortRange"};
     struct cluster *original = NEW(struct cluster);
     const int rv = handover_take_settings(s->handover, original, reterr);
     for (size_t i = 0; i < ARRAY_LEN(taken); i++) {
@@ -27,7 +42,7 @@ int copy_plan(const struct source *s, struct cluster *c, struct err *reterr)
     c->ipv6 = json_bool_at(s->handover, "ipv6", false);
     c->has_encryption_key = json_string_at(s->handover, "encryption.text").size > 0;
     c->is_copy = true;
-    return rv;
+    return rv == 0 && s->foreign ? plan_rehearsal(s, c, reterr) : rv;
 }
 
 int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)

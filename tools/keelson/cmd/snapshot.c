@@ -355,7 +355,8 @@ int keelson_snapshot(struct keelson_args a)
     if (trial + take_over > (strcmp(verb, "restore") == 0 ? 1 : 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     const char *key = r.given.key;
-    if ((r.given.at != NULL || r.given.archive != NULL || r.given.encryption != NULL) && (count != 2 || strcmp(verb, "save") == 0))
+    if ((r.given.at != NULL || r.given.archive != NULL || r.given.encryption != NULL) &&
+        (count != 2 || strcmp(verb, "save") == 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
     int rv;

@@ -234,7 +234,10 @@ int keelson_up(struct keelson_args a)
         {.name = "from",
          .type = FLAG_TEXT,
          .target = &from.backup,
-         .help = "with --ephemeral: start a copy of this backup, which contacts nothing of the original"},
+         .help = "with --ephemeral: start a copy of this backup, which contacts nothing of the original; for an etcd "
+                 "snapshot, report whether a move is safe (exit code 0) or not (3), and keep the copy only with "
+                 "--kubeconfig"},
+        {.name = "encryption-config", .type = FLAG_TEXT, .target = &from.encryption, .help = SOURCE_ENCRYPTION_HELP},
         {.name = "key",
          .type = FLAG_TEXT,
          .target = &from.key,
@@ -310,8 +313,8 @@ int keelson_up(struct keelson_args a)
             "--load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
         return 2;
     }
-    if (from.backup == NULL ? from.key != NULL || from.at != NULL || from.archive != NULL
-                            : !ephemeral || from.key == NULL)
+    if (from.backup == NULL ? from.key != NULL || from.at != NULL || from.archive != NULL || from.encryption != NULL
+                            : !ephemeral)
         return complain_usage(KEELSON_EPHEMERAL_USAGE);
     if (ephemeral && nodes != NOT_GIVEN && (nodes < 0 || nodes > KEELSON_SIMULATED_MAX)) {
         (void)fprintf(stderr, "keelson: an ephemeral cluster has 0 to %d --nodes\n", KEELSON_SIMULATED_MAX);
@@ -350,13 +353,11 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.store_roles, sizeof c.store_roles, "%s", roles);
     (void)snprintf(c.store_arguments, sizeof c.store_arguments, "%s", arguments);
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
-    if (ephemeral)
-        return ephemeral_up(
-                   &c,
-                   &(struct ephemeral_options){.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL},
-                   &err) < 0
-                   ? complain(&err)
-                   : 0;
+    if (ephemeral) {
+        const struct ephemeral_options o = {.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL};
+        const int code = ephemeral_up(&c, &o, &err);
+        return code < 0 ? complain(&err) : code;
+    }
     int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
     if (rv == 0)
         rv = cluster_lock(c.directory, &err);

@@ -21,6 +21,7 @@
 #include <unistd.h>
 
 #include "common/carried.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/distribution.h"
@@ -383,6 +384,32 @@ static void server_certificates(struct doctor *d)
         serving_certificates_check(d->api, d->c, report_problem, d);
 }
 
+/* Only the API server's own connection shows whether it trusts a kubelet. Kubelets are set up alike, so a few suffice. */
+static void kubelet_certificates(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json_iterator i = json_iterate(d->c->masters > 0 ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
+    for (unsigned asked = 0; asked < NAMED_MAX && json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name"),
+                           version = json_string_at(i.value, "status.nodeInfo.kubeletVersion");
+        if (!node_is_ready(i.value) || slice_has_suffix(version, SLICE("keelson")))
+            continue;
+
+        struct json *response = NULL;
+        struct err why;
+        char *path = kube_path("/api/v1/nodes/%.*s/proxy/healthz", SLICE_ARGS(name));
+        if (api_request(d->api, "GET", path, NULL, doc, &response, &why) >= 500 &&
+            strstr(why.message, "self-signed certificate") != NULL)
+            doctor_report(d,
+                          "set its serverTLSBootstrap and approve the request, or add --kubelet-insecure-tls to "
+                          "arguments.apiserver",
+                          "logs and exec fail on %.*s: its kubelet has a self-signed certificate", SLICE_ARGS(name));
+        mem_free(path);
+        asked++;
+    }
+    json_doc_free(doc);
+}
+
 #define DAMAGED_PATH "/debug/damaged-objects"
 #define DAMAGED_PAGES_MAX 10000
 
@@ -471,6 +498,7 @@ static const struct {
     {doctor_ranges, DOCTOR_ALL},
     {pod_networks, DOCTOR_ALL},
     {server_certificates, DOCTOR_ALL},
+    {kubelet_certificates, DOCTOR_ALL},
     {damaged_objects, DOCTOR_ALL},
     {pods, DOCTOR_ALL},
     {doctor_parts, DOCTOR_ALL},

@@ -32,5 +32,7 @@ void doctor_ranges(struct doctor *d);
 
 /* release.c */
 void doctor_release(struct doctor *d);
+/* Appends lines about the objects that the strict rules affect, and returns the number of those. */
+size_t doctor_strict_review(struct api *api, struct buf *out);
 
 #endif

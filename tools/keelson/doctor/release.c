@@ -8,7 +8,7 @@
 #include "common/kube/version.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "tools/keelson/settings/plan.h"
+#include "tools/keelson/settings/settings.h"
 
 #include <stdlib.h>
 
@@ -17,10 +17,10 @@
 #define ENFORCE "pod-security.kubernetes.io/enforce"
 
 struct review {
-    struct doctor *doctor;
+    struct api *api;
     struct map enforcing; /* the set of namespaces whose Pod Security refuses the host of a probe */
     struct map readers;   /* the set of roles, as NAMESPACE/NAME, that allow `get` on a stream of a pod */
-    struct buf affected;
+    struct buf *affected;
     size_t count;
     const char *unread; /* a collection that could not be listed */
 };
@@ -31,7 +31,7 @@ static void affect(struct review *r, const char *kind, const struct json *o, con
 {
     const struct slice namespace = json_string_at(o, "metadata.namespace");
     if (r->count++ < SHOWN_MAX)
-        buf_printf(&r->affected, "%s %.*s%s%.*s: %s\n", kind, SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "",
+        buf_printf(r->affected, "%s %.*s%s%.*s: %s\n", kind, SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "",
                    SLICE_ARGS(json_string_at(o, "metadata.name")), why);
 }
 
@@ -147,8 +147,8 @@ static bool may(struct review *r, const struct json *subject, struct slice names
     json_set_str(d, attributes, "verb", verb);
     json_set_str(d, attributes, "resource", "pods");
     json_set_str(d, attributes, "subresource", stream);
-    if (api_request(r->doctor->api, "POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", body, d, &response,
-                    &why) != 201)
+    if (api_request(r->api, "POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", body, d, &response, &why) !=
+        201)
         r->unread = "SubjectAccessReview";
     const bool allowed = json_bool_at(response, "status.allowed", false);
     mem_free(account);
@@ -216,7 +216,7 @@ static void visit(struct review *r, const struct collection *c)
         struct json_doc *d = json_doc_new();
         struct json *page = NULL;
         struct err why;
-        if (api_request(r->doctor->api, "GET", path.data, NULL, d, &page, &why) != 200)
+        if (api_request(r->api, "GET", path.data, NULL, d, &page, &why) != 200)
             r->unread = c->kind;
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
             c->see(r, c->kind, i.value);
@@ -229,24 +229,31 @@ static void visit(struct review *r, const struct collection *c)
     buf_release(&path);
 }
 
-static void note_lenient(struct doctor *d)
+size_t doctor_strict_review(struct api *api, struct buf *out)
 {
-    struct review r = {.doctor = d};
+    struct review r = {.api = api, .affected = out};
     for (size_t i = 0; i < ARRAY_LEN(collections); i++)
         visit(&r, &collections[i]);
     if (r.count > SHOWN_MAX)
-        buf_printf(&r.affected, "and %zu more\n", r.count - SHOWN_MAX);
+        buf_printf(out, "and %zu more\n", r.count - SHOWN_MAX);
     if (r.unread != NULL)
-        buf_printf(&r.affected, "this list is incomplete: a request for the kind %s failed\n", r.unread);
-    buf_printf(&r.affected, "%sset strictRules: true with keelson config apply",
-               r.count > 0 ? "change these, then " : "");
-    doctor_note(r.affected.data,
-                "this upgraded cluster accepts what Kubernetes " KUBE_MAJOR "." KUBE_MINOR
-                " refuses; strict rules would affect %zu %s",
-                r.count, r.count == 1 ? "object" : "objects");
-    buf_release(&r.affected);
+        buf_printf(out, "this list is incomplete: a request for the kind %s failed\n", r.unread);
+
     map_release(&r.enforcing);
     map_release(&r.readers);
+    return r.count;
+}
+
+static void note_lenient(struct doctor *d)
+{
+    struct buf advice = {0};
+    const size_t count = doctor_strict_review(d->api, &advice);
+    buf_printf(&advice, "%sset strictRules: true with keelson config apply", count > 0 ? "change these, then " : "");
+    doctor_note(advice.data,
+                "this upgraded cluster accepts what Kubernetes " KUBE_MAJOR "." KUBE_MINOR
+                " refuses; strict rules would affect %zu %s",
+                count, count == 1 ? "object" : "objects");
+    buf_release(&advice);
 }
 
 /* Returns -1 if the API server is of a release without that gauge. */
@@ -262,7 +269,11 @@ void doctor_release(struct doctor *d)
     struct err why;
     if (d->api != NULL && d->c->masters > 0 && api_text(d->api, "/metrics", &metrics, &why) == 200) {
         const long minor = gauge(&metrics, "\napiserver_served_minor_version ");
-        if (minor > 0 && minor < KUBE_MINOR_NUMBER)
+        const bool is_older = minor > 0 && minor < KUBE_MINOR_NUMBER;
+        if (is_older && list_has_flag(d->c->apiserver_arguments, "emulated-version"))
+            doctor_note("once you will not go back, remove that flag from arguments.apiserver",
+                        "--emulated-version holds the cluster at the API of Kubernetes " KUBE_MAJOR ".%ld", minor);
+        else if (is_older)
             doctor_note("run keelson upgrade on every master, and remove masters that will not return",
                         "the cluster serves the API of Kubernetes " KUBE_MAJOR
                         ".%ld, because not all masters are known to support " KUBE_MAJOR "." KUBE_MINOR,

@@ -1,0 +1,11 @@
+/* Prints an object as the store keeps it. Pure. */
+#ifndef APISERVER_KINDS_STORED_TEXT_H
+#define APISERVER_KINDS_STORED_TEXT_H
+
+#include "apiserver/fields/kind.h"
+#include "common/base.h"
+
+/* A ControllerRevision gets Go's escapes, because kubectl and Kubernetes' controllers compare the bytes of its data. */
+void stored_text_print(const struct kind *k, const struct json *canonical, struct buf *out);
+
+#endif
