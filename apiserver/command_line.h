@@ -25,7 +25,7 @@ struct command_line {
     unsigned emulated_minor; /* parsed from it; 0: not given */
     bool strict_rules, tunnel_to_pods, isolated, kubelet_insecure_tls;
     unsigned service_repair_interval, event_ttl, compaction_interval, shutdown_delay; /* ms */
-    bool fairness;
+    bool fairness, check_config;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */
     int64_t processes, workers, worker_threshold;
     int64_t history_versions;

@@ -334,6 +334,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .issuer = o->service_account_issuer};
     if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
         return code;
+    if (o->check_config)
+        _Exit(0); /* the loop has not run, so there is nothing to close */
     p->http_options = (struct http_server_options){
         .address = o->listen, .shared = p->siblings.shared != NULL, .siblings = p->siblings.shared,
         .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,

@@ -7,9 +7,12 @@
 #include "scheduler/cycle/profile.h"
 #include "scheduler/scheduler.h"
 
+#include <stdlib.h>
+
 struct me {
     struct scheduler *scheduler;
     const char *config_file;
+    bool check_config;
     struct scheduler_config config;
 };
 
@@ -29,6 +32,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     const int code = me->config_file == NULL ? 0 : read_config(me, reterr);
     if (code != 0)
         return code;
+    if (me->check_config)
+        _Exit(0); /* the loop has not run, so there is nothing to close */
     kube_client_multiplex(p->client); /* a takeover restarts every watch, and must not wait for as many handshakes */
     me->scheduler = scheduler_new(p->env, &(struct scheduler_options){
                                               .client = p->client,
@@ -57,6 +62,7 @@ int main(int argc, char **argv)
     struct me me = {.config_file = NULL};
     const struct flag flags[] = {
         {"config", FLAG_TEXT, &me.config_file, "KubeSchedulerConfiguration file with profiles, plugin weights, extenders and backoff", 0, NULL},
+        {"check-config", FLAG_BOOL, &me.check_config, "check the flags and the file of --config, and exit without scheduling", 0, NULL},
         {0},
     };
     const struct kube_process_spec spec = {

@@ -5,6 +5,7 @@
 #include "common/crypto/pki_parts.h"
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
+#include "common/ip.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -108,6 +109,39 @@ int pki_certificate_since(struct slice certificate_pem, int64_t *ret_s, struct e
         rv = pki_tls_error(reterr, "cannot read the start of the certificate's validity");
     X509_free(c);
     return rv;
+}
+
+static void see_name(const GENERAL_NAME *name, void (*see)(void *arg, const char *name), void *arg)
+{
+    if (name->type == GEN_DNS)
+        see(arg, (const char *)ASN1_STRING_get0_data(name->d.dNSName)); /* the parser has terminated it */
+
+    const int size = name->type == GEN_IPADD ? ASN1_STRING_length(name->d.iPAddress) : 0;
+    if (size != 4 && size != 16)
+        return;
+
+    struct ip address = {.size = (uint8_t)size};
+    char text[IP_TEXT_MAX];
+    memcpy(address.bytes, ASN1_STRING_get0_data(name->d.iPAddress), address.size);
+    ip_print(&address, text);
+    see(arg, text);
+}
+
+int pki_certificate_names(struct slice certificate_pem, void (*see)(void *arg, const char *name), void *arg,
+                          struct err *reterr)
+{
+    X509 *c;
+    const int rv = read_certificate(certificate_pem, &c, reterr);
+    if (rv != 0)
+        return rv;
+
+    GENERAL_NAMES *names = X509_get_ext_d2i(c, NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++)
+        see_name(sk_GENERAL_NAME_value(names, i), see, arg);
+
+    GENERAL_NAMES_free(names);
+    X509_free(c);
+    return 0;
 }
 
 bool pki_is_root_ca(struct slice certificate_pem)

@@ -24,6 +24,10 @@ int pki_key_hash(struct slice certificate_pem, char ret[PKI_HASH_TEXT], struct e
 /* When a certificate in PEM was issued, in seconds since 1970 by the signer's clock. ERR_TLS. */
 int pki_certificate_since(struct slice certificate_pem, int64_t *ret_s, struct err *reterr);
 
+/* Calls `see` with each DNS name and IP address of a certificate in PEM. ERR_TLS. */
+int pki_certificate_names(struct slice certificate_pem, void (*see)(void *arg, const char *name), void *arg,
+                          struct err *reterr);
+
 /* True if the first certificate in the PEM text is self-signed, and may sign certificates. */
 bool pki_is_root_ca(struct slice certificate_pem);
 

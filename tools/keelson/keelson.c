@@ -51,6 +51,11 @@ const struct keelson_verb keelson_verbs[] = {
      "on a master: save a backup, or list those of all masters; on any host: check that a backup can be restored; on "
      "an empty host: restore the cluster's first master from a backup",
      "keelson snapshot save /mnt/cluster.backup"},
+    {"migrate", keelson_migrate, KEELSON_MIGRATE_USAGE,
+     "on a master of kubeadm: replace the control plane of all masters over ssh, while pods keep running; confirm stops "
+     "serving the former Kubernetes version, and back returns to kubeadm with all writes; exit code 3 if a check refuses "
+     "the move",
+     "keelson migrate from-kubeadm --dry-run"},
     {"recover", keelson_recover, KEELSON_RECOVER_USAGE,
      "on a surviving master, after quorum is permanently lost: continue as the only master, with its data",
      "keelson recover"},

@@ -19,6 +19,7 @@ static const char everything[] =
     "name: k8s.example.com\n"
     "virtualAddress: 10.0.0.10\n"
     "certificateNames: [203.0.113.7, '*.example.com']\n"
+    "listenAddresses: [203.0.113.7]\n"
     "nodePortRange: 80-32767\n"
     "failover: {nodeGrace: 20s, podToleration: 0s}\n"
     "certificatesValid: 90d\n"

@@ -33,7 +33,7 @@
 #include "tools/keelson/balancer/liveness.h"
 
 #define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
-#define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
+#define LISTENERS_MAX 34 /* loopback, the virtual address of the masters, and listenAddresses */
 #define PROBE_MS 200
 #define IDLE_PROBE_MS 1000
 #define CHOSEN_PROBE_MS 6500 /* at most; the intervals are random, so that nodes do not probe in step */

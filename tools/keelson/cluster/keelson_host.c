@@ -49,7 +49,7 @@ void sleep_ms(unsigned ms)
 
 /* --- commands --- */
 
-static int run_argv(struct buf *out, struct err *reterr, char *const *argv)
+int host_run_argv(struct buf *out, struct err *reterr, char *const *argv)
 {
     int fds[2];
     struct buf text = {0};
@@ -90,7 +90,7 @@ static int run_list(struct buf *out, struct err *reterr, const char *program, va
     size_t n = 1;
     while (n < ARRAY_LEN(argv) - 1 && (argv[n] = va_arg(arguments, char *)) != NULL)
         n++;
-    return run_argv(out, reterr, argv);
+    return host_run_argv(out, reterr, argv);
 }
 
 int host_run(struct err *reterr, const char *program, ...)

@@ -12,6 +12,7 @@ enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
 /* Runs a program and waits for it. The arguments end with NULL. ERR_IO quotes the program's output. */
 int host_run(struct err *reterr, const char *program, ...);
 int host_output(struct buf *out, struct err *reterr, const char *program, ...);
+int host_run_argv(struct buf *out, struct err *reterr, char *const *argv); /* `out` may be NULL */
 int random_bytes(void *ret, size_t size, struct err *reterr);
 uint64_t monotonic_ms(void);
 void sleep_ms(unsigned ms);

@@ -174,6 +174,7 @@ int remote_wait(struct remote_call *r, struct err *reterr)
     else if (TEMP_FAILURE_RETRY(waitpid(r->pid, &status, 0)) < 0)
         rv = err_set_errno(reterr, errno, "wait for %s", r->argv[0]);
 
+    r->exit_code = WEXITSTATUS(status);
     collect(r->output_fd, r->output);
     collect(r->errors_fd, &errors);
     if (rv == 0 && status != 0)

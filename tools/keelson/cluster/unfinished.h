@@ -1,5 +1,5 @@
 /* The file `unfinished` of an installed host names a command that has begun to change the host. It holds the arguments
- * of `keelson` that complete the change, such as "down --delete-volumes". join, down, recover and restore write it, and
+ * of `keelson` that complete the change, such as "down --delete-volumes". join, down, recover, restore and migrate write it, and
  * `keelson doctor` prints it. */
 #ifndef TOOLS_KEELSON_CLUSTER_UNFINISHED_H
 #define TOOLS_KEELSON_CLUSTER_UNFINISHED_H

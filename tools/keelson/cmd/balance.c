@@ -14,7 +14,7 @@ int keelson_balance(struct keelson_args a)
         {.name = "listen",
          .type = FLAG_TEXT,
          .target = &o.listen,
-         .help = "HOST:PORT to listen on; a second one, after a comma, may be an address that this machine does not "
+         .help = "HOST:PORT to listen on; further ones, after commas, may be addresses that this machine does not "
                  "have yet"},
         {.name = "listen-http",
          .type = FLAG_TEXT,

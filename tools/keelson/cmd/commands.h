@@ -31,6 +31,8 @@ int keelson_pki(struct keelson_args a);
     "[--pods] [--trial] "                                                                                              \
     "[--take-over]"
 int keelson_snapshot(struct keelson_args a);
+#define KEELSON_MIGRATE_USAGE "migrate from-kubeadm | confirm | back [--dry-run] [--yes]"
+int keelson_migrate(struct keelson_args a);
 #define KEELSON_RECOVER_USAGE "recover"
 int keelson_recover(struct keelson_args a);
 #define KEELSON_RUN_USAGE "run PROCESS [--prepare|--finish] [--dir DIR]"

@@ -272,6 +272,8 @@ int keelson_start(struct keelson_args a)
     int rv = with_member(a, "start master-N|node-N|balance [--dir DIR]", &c, &m);
     if (rv >= 0)
         return rv;
+    if (unfinished_is(&c, "migrate") && unfinished_refuse(&c, "", &err) != 0)
+        return complain(&err);
     c.exists = true;
     if (!c.installed && front_proxy_make(&c, &err) != 0) /* its programs may have been rebuilt from a newer release */
         return complain(&err);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tools/keelson/cluster/sandbox.h"
+#include "tools/keelson/cluster/unfinished.h"
 #include "tools/keelson/membership/retirement.h"
 
 /* Replaces this process with the planned one. Returns only if that fails. */
@@ -26,6 +27,14 @@ static int prepare(const struct cluster *c, const struct member *m, const struct
 {
     struct err err;
     return sandbox_prepare(c, m, p, &err) == 0 ? 0 : complain(&err);
+}
+
+/* During a move, kubeadm's control plane may have the newest data. */
+static int check_start(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
+{
+    if (strcmp(name, "apiserver") == 0 && unfinished_is(c, "migrate"))
+        return unfinished_refuse(c, "", reterr);
+    return retirement_allows_start(c, m, strcmp(name, "raftstore") == 0, reterr);
 }
 
 int keelson_run(struct keelson_args a)
@@ -58,7 +67,7 @@ int keelson_run(struct keelson_args a)
         size_t count = plan_processes(&c, &c.members[i], plans);
         for (size_t j = 0; j < count; j++) {
             const bool is_named = rv < 0 && c.installed && strcmp(plans[j].name, name) == 0;
-            if (is_named && retirement_allows_start(&c, &c.members[i], strcmp(name, "raftstore") == 0, &err) != 0)
+            if (is_named && check_start(&c, &c.members[i], name, &err) != 0)
                 rv = complain(&err);
             else if (is_named)
                 rv = prepares   ? prepare(&c, &c.members[i], &plans[j])

@@ -237,7 +237,7 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
         rv = images_find(c, reterr);
     if (rv == 0)
         rv = configure_plan(o->config, c, reterr);
-    return rv == 0 ? ports_check(c, c->members[0].address, reterr) : rv;
+    return rv == 0 && !o->inherits_ports ? ports_check(c, c->members[0].address, reterr) : rv;
 }
 
 bool install_is_founder(const struct cluster *c) { return c->masters > 0 && c->stores[0] == '\0'; }
@@ -301,7 +301,8 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
         return err_set(reterr, ERR_EXISTS, "%s holds a cluster of keelson up: choose another --dir", c->directory);
     if (rv == 0) {
         *c = old;
-        rv = unfinished_is(c, "down") ? unfinished_refuse(c, "", reterr) : install_check_same(o, c, reterr);
+        const bool is_blocked = unfinished_is(c, "down") || (unfinished_is(c, "migrate") && !o->inherits_ports);
+        rv = is_blocked ? unfinished_refuse(c, "", reterr) : install_check_same(o, c, reterr);
         if (rv == 0)
             rv = configure_compare(o->config, c, reterr);
         return rv == 0 ? 1 : rv;
@@ -481,19 +482,19 @@ int install_start_alone(struct cluster *c, struct err *reterr)
     return rv == 0 ? forget_masters(c, reterr) : rv;
 }
 
-/* Until the witness votes, it adds no fault tolerance. */
-static int await_vote(const struct cluster *c, struct err *reterr)
+/* Until a member votes, it adds no fault tolerance. */
+int install_await_vote(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
     for (unsigned waited_ms = 0; waited_ms < SERVES_MS; waited_ms += LOOK_MS) {
         if (members_fetch(c, &s, NULL) == 0)
             for (size_t i = 0; i < s.count; i++)
-                if (s.list[i].witness && !s.list[i].is_learner && strcmp(s.list[i].name, c->host) == 0)
+                if (s.list[i].witness == c->witness && !s.list[i].is_learner && strcmp(s.list[i].name, c->host) == 0)
                     return 0;
         sleep_ms(LOOK_MS);
     }
     char place[600];
-    return err_set(reterr, ERR_TIMEOUT, "this witness has not become a voter (see %s)",
+    return err_set(reterr, ERR_TIMEOUT, "this %s has not become a voter (see %s)", c->members[0].name,
                    log_location(c, place, sizeof place));
 }
 
@@ -613,7 +614,7 @@ int install_start(struct cluster *c, struct err *reterr)
     if (rv == 0 && c->witness) {
         (void)printf("waiting for this witness to become a voter\n");
         (void)fflush(stdout);
-        rv = await_vote(c, reterr);
+        rv = install_await_vote(c, reterr);
     }
     return rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0' ? await_node(c, reterr) : rv;
 }

@@ -14,6 +14,7 @@ struct install_options {
     bool master, node, witness;
     bool ipv6;  /* detect an IPv6 address */
     bool moves; /* the caller can give an installed host another address */
+    bool inherits_ports; /* the caller stops the programs that hold them before it starts the host */
 };
 
 /* Locks the directory and plans the host. Returns 1 if an earlier command started or finished the installation; `c`
@@ -45,7 +46,8 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr);
 
 /* Starts all processes of the host. Waits until its master is ready, its node is Ready, or its witness votes. */
 int install_start(struct cluster *c, struct err *reterr);
-/* The same for only the node, once the first master has got its pod CIDR. */
+int install_await_vote(const struct cluster *c, struct err *reterr); /* of this master or witness */
+/* install_start for only the node, once the first master has got its pod CIDR. */
 int install_start_node(const struct cluster *c, struct err *reterr);
 
 /* Returns ERR_INVALID with the reason that the process has printed before it exited. */
@@ -63,6 +65,8 @@ int install_finish(struct cluster *c, struct err *reterr);
 
 /* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);
+/* Publishes the roles and bindings of hosts. `a` is an administrator. */
+int install_publish_permissions(struct api *a, const struct cluster *c, struct err *reterr);
 /* Publishes the cluster's CA for joining hosts. `a` is an administrator. */
 int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr);
 

@@ -90,12 +90,12 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     return rv;
 }
 
-static int publish(struct api *a, const struct cluster *c, struct err *reterr)
+int install_publish_permissions(struct api *a, const struct cluster *c, struct err *reterr)
 {
     int rv = permissions_publish(a, c, reterr); /* before nodes may ask for server certificates */
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
         rv = api_make(a, permissions[i].path, permissions[i].object, reterr);
-    return rv == 0 ? install_publish_ca(a, c, reterr) : rv;
+    return rv;
 }
 
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
@@ -162,7 +162,9 @@ int install_finish(struct cluster *c, struct err *reterr)
     char key[SEALED_KEY_TEXT];
     struct tls *tls;
     struct api *a = cluster_admin(c, &tls, reterr);
-    int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);
+    int rv = a == NULL ? ERR_TLS : install_publish_permissions(a, c, reterr);
+    if (rv == 0)
+        rv = install_publish_ca(a, c, reterr);
     if (rv == 0)
         rv = install_await_masters(a, reterr);
     if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {

@@ -694,19 +694,34 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
     extra_arguments(p, m, c->ingress_arguments);
 }
 
+/* A master also listens on addresses that it may get later. */
+static void flag_listeners(struct process_plan *p, const struct cluster *c, const struct member *m)
+{
+    const char *const further[] = {c->virtual_address, c->listen_addresses};
+    struct buf all = {0}, host = {0};
+    char address[80];
+    plan_api_address(m, address, sizeof address);
+    buf_append_str(&all, address);
+
+    for (size_t i = 0; c->masters > 0 && i < ARRAY_LEN(further); i++)
+        for (struct slice rest = slice_str(further[i]); list_next(&rest, &host);) {
+            host_port(host.data, port_of(m, PORT_API), address, sizeof address);
+            if (strcmp(host.data, c->members[0].address) != 0) /* the API server has that one */
+                buf_printf(&all, ",%s", address);
+        }
+
+    arg(p, "--listen");
+    arg(p, "%s", all.data);
+    buf_release(&all);
+    buf_release(&host);
+}
+
 static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     const bool borrows =
         c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own certificate */
-    char own[80], shared[80];
-    host_port(c->virtual_address, port_of(m, PORT_API), shared, sizeof shared);
     arg(p, "balance");
-    arg(p, "--listen");
-    plan_api_address(m, own, sizeof own);
-    if (c->masters > 0 && c->virtual_address[0] != '\0')
-        arg(p, "%s,%s", own, shared);
-    else
-        arg(p, "%s", own);
+    flag_listeners(p, c, m);
     if (c->installed) {
         arg(p, "--targets");
         arg(p, "%s", c->apiservers);

@@ -79,7 +79,7 @@ struct cluster {
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
-    char certificate_names[2048], node_ports[16], node_grace[24], pod_toleration[24];
+    char certificate_names[2048], listen_addresses[256], node_ports[16], node_grace[24], pod_toleration[24];
     char archive_keep[24], archive_every[24], archive_size[24];
     bool archive_copy; /* the backup command also gets the archive's files */
     bool archive_differences;

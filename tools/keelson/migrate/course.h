@@ -1,0 +1,93 @@
+/* Chooses the next step of a move from the masters' durable records. Pure.
+ *
+ *   KUBEADM ──▶ ENTER ──▶ JOIN ──▶ KEELSON ──▶ LEAVE ──▶ RETURN ──▶ KUBEADM
+ *      ▲          │        │          ▲         │ ▲
+ *      └─ RETREAT ◀┘       │          └─ STAY ◀─┘ │        downwards: after a failure
+ *                          └──────────────────────┘
+ *
+ * A course is a list of steps, each of which can be repeated. Only the first master, on which the move began, changes
+ * the course: it writes its own record with a higher turn. A master refuses the steps of earlier turns.
+ *
+ * Invariants:
+ * - ENTER and LEAVE start no API server, so they can be abandoned without copying data.
+ * - They end only when every master has done every step, so the former API servers stay off, also after a boot. */
+#ifndef TOOLS_KEELSON_MIGRATE_COURSE_H
+#define TOOLS_KEELSON_MIGRATE_COURSE_H
+
+#include "common/base.h"
+
+#define MOVE_MASTERS_MAX 5
+
+/* Records hold these numbers. */
+enum course {
+    COURSE_KUBEADM,
+    COURSE_ENTER,
+    COURSE_RETREAT,
+    COURSE_JOIN,
+    COURSE_KEELSON,
+    COURSE_LEAVE,
+    COURSE_STAY,
+    COURSE_RETURN,
+    COURSES
+};
+
+enum move_action {
+    MOVE_PREPARE,
+    MOVE_STOP_KUBE_API,
+    MOVE_SAVE_ETCD,
+    MOVE_STOP_ETCD,
+    MOVE_IMPORT,
+    MOVE_START_STORE,
+    MOVE_START_KEELSON,
+    MOVE_STOP_KEELSON,
+    MOVE_EXPORT,
+    MOVE_RESTORE_ETCD,
+    MOVE_STOP_STORE,
+    MOVE_START_OLD_ETCD,
+    MOVE_START_NEW_ETCD,
+    MOVE_START_KUBE_API,
+    MOVE_TIDY,
+    MOVE_UNINSTALL,
+    MOVE_ACTIONS
+};
+
+/* All zero on a host that has never moved. */
+struct move_record {
+    char first[64]; /* the name of the first master */
+    enum course course;
+    int64_t turn;
+    unsigned done; /* the number of the last step that this master has finished, from 1 */
+};
+
+/* What a run of the command knows of a master. */
+struct move_view {
+    struct move_record record;
+    bool has_kube_api; /* kube-apiserver's manifest is in place */
+    bool is_lost;      /* those two could not be read */
+    bool has_failed;   /* in the current turn */
+};
+
+struct move_next {
+    enum {
+        NEXT_STEP,     /* `masters` do the step that gives them `record` */
+        NEXT_COURSE,   /* the first master takes the course of `record` */
+        NEXT_REST,     /* one control plane runs on all masters */
+        NEXT_STUCK,    /* a master needs a repair */
+        NEXT_CONFLICT, /* `masters` have kube-apiserver's manifest, although keelson has the newest data */
+    } kind;
+    struct move_record record;
+    unsigned masters; /* one bit for each */
+};
+
+struct move_next course_next(const struct move_view *masters, size_t count); /* the first master comes first */
+/* The course with which a command starts. `goal` is COURSE_KUBEADM or COURSE_KEELSON. */
+enum course course_towards(enum course current, enum course goal);
+
+unsigned course_length(enum course c);
+enum move_action course_action(const struct move_record *step); /* `done` is from 1 to course_length */
+bool move_record_is_free(const struct move_record *r);          /* its master is in no move, and does not run keelson */
+
+enum move_admission { STEP_IS_DUE, STEP_IS_DONE, STEP_IS_STALE };
+enum move_admission course_admit(const struct move_record *own, const struct move_record *step);
+
+#endif
