@@ -52,8 +52,10 @@ const struct keelson_verb keelson_verbs[] = {
      "an empty host: restore the cluster's first master from a backup",
      "keelson snapshot save /mnt/cluster.backup"},
     {"migrate", keelson_migrate, KEELSON_MIGRATE_USAGE,
-     "on a master of kubeadm: replace the control plane of all masters over ssh, while pods keep running; confirm stops "
-     "serving the former Kubernetes version, and back returns to kubeadm with all writes; exit code 3 if a check refuses "
+     "on a master of kubeadm: replace the control plane of all masters over ssh, while pods keep running; confirm "
+     "stops "
+     "serving the former Kubernetes version, and back returns to kubeadm with all writes; exit code 3 if a check "
+     "refuses "
      "the move",
      "keelson migrate from-kubeadm --dry-run"},
     {"recover", keelson_recover, KEELSON_RECOVER_USAGE,

@@ -83,11 +83,12 @@ build_package() { # sets `package`
 }
 
 # Debian 13 with systemd, HAProxy and what the package needs. The package itself is in /root, and is not installed.
-new_disk_with_package() {
+# shellcheck disable=SC2120 # most tests need no further packages
+new_disk_with_package() { # further packages
     [ -n "$package" ] || build_package
 
     new_disk trixie systemd-sysv dbus linux-sysctl-defaults haproxy \
-        "$(dpkg-deb --field "$package" Depends)" "$(dpkg-deb --field "$package" Recommends)"
+        "$(dpkg-deb --field "$package" Depends)" "$(dpkg-deb --field "$package" Recommends)" "$@"
     cp "$package" "$root/root/" || fail "copy the package"
 }
 

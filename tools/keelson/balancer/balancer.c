@@ -32,7 +32,7 @@
 #include "tools/keelson/balancer/balancer.h"
 #include "tools/keelson/balancer/liveness.h"
 
-#define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
+#define TARGETS_MAX 24   /* with former masters; a pair has one bit for each */
 #define LISTENERS_MAX 34 /* loopback, the virtual address of the masters, and listenAddresses */
 #define PROBE_MS 200
 #define IDLE_PROBE_MS 1000

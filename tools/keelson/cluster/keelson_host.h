@@ -70,6 +70,9 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
 int unit_start(const char *process, struct err *reterr);
 int unit_stop(const char *process, struct err *reterr); /* unlike unit_end, only until the next boot */
 int unit_end(const char *process, bool kill, struct err *reterr);
+/* During an outage: these two leave the reload of systemd, which takes most of the time, to a later call. */
+int unit_start_quickly(const char *process, struct err *reterr);
+int unit_end_quickly(const char *process, bool kill, struct err *reterr);
 void unit_log(const char *process, unsigned lines, struct buf *out);
 
 #endif

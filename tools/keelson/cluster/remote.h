@@ -41,7 +41,7 @@ struct remote_call {
     struct slice input;
     const char *input_file; /* replaces `input`; may be NULL */
     struct buf *output;     /* gets the standard output, also after a failure; may be NULL */
-    int exit_code; /* set by remote_wait if the command has exited */
+    int exit_code;          /* set by remote_wait if the command has exited */
 
     int pid, output_fd, errors_fd; /* private from here on */
     struct err failure;

@@ -155,9 +155,10 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
 
 /* systemctl does not sync its links, so a power cut could undo the change. It creates their directory with the first
  * link, and removes it with the last. */
-static int set_enabled(const char *unit, bool enabled, struct err *reterr)
+static int set_enabled(const char *unit, bool enabled, bool reloads, struct err *reterr)
 {
-    int rv = host_run(reterr, "systemctl", "-q", enabled ? "enable" : "disable", unit, NULL);
+    int rv =
+        host_run(reterr, "systemctl", "-q", enabled ? "enable" : "disable", unit, reloads ? NULL : "--no-reload", NULL);
     if (rv == 0 && !path_is_absent(ENABLED_UNITS))
         rv = file_sync(ENABLED_UNITS, reterr);
 
@@ -165,15 +166,18 @@ static int set_enabled(const char *unit, bool enabled, struct err *reterr)
 }
 
 /* Does not block: systemd would wait until the process is ready, which the caller checks itself. */
-int unit_start(const char *process, struct err *reterr)
+static int start(const char *process, bool reloads, struct err *reterr)
 {
     char unit[UNIT_SIZE];
     unit_name(process, unit);
     int rv = sandbox_install(process, reterr);
     if (rv == 0)
-        rv = set_enabled(unit, true, reterr);
+        rv = set_enabled(unit, true, reloads, reterr);
     return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
 }
+
+int unit_start(const char *process, struct err *reterr) { return start(process, true, reterr); }
+int unit_start_quickly(const char *process, struct err *reterr) { return start(process, false, reterr); }
 
 int unit_stop(const char *process, struct err *reterr)
 {
@@ -186,7 +190,7 @@ int unit_stop(const char *process, struct err *reterr)
     return rv;
 }
 
-int unit_end(const char *process, bool kill, struct err *reterr)
+static int end(const char *process, bool kill, bool reloads, struct err *reterr)
 {
     char unit[UNIT_SIZE];
     unit_name(process, unit);
@@ -195,8 +199,11 @@ int unit_end(const char *process, bool kill, struct err *reterr)
     int rv = unit_stop(process, reterr);
     if (kill) /* otherwise it stays in the list of failed units */
         (void)host_run(NULL, "systemctl", "reset-failed", unit, NULL);
-    return rv == 0 ? set_enabled(unit, false, reterr) : rv;
+    return rv == 0 ? set_enabled(unit, false, reloads, reterr) : rv;
 }
+
+int unit_end(const char *process, bool kill, struct err *reterr) { return end(process, kill, true, reterr); }
+int unit_end_quickly(const char *process, bool kill, struct err *reterr) { return end(process, kill, false, reterr); }
 
 void unit_log(const char *process, unsigned lines, struct buf *out)
 {

@@ -58,7 +58,8 @@ int keelson_migrate(struct keelson_args a)
         {"dry-run", FLAG_BOOL, &m.is_dry_run, "run all checks and print the plan, but change nothing", 0, NULL},
         {"yes", FLAG_BOOL, &m.yes, "do not ask for confirmation", 0, NULL},
         {"accept-changes", FLAG_BOOL, &m.accepts_changes,
-         "continue although the rehearsal reports changes, or although going back loses settings or newer fields", 0, NULL},
+         "continue although the rehearsal reports changes, or although going back loses settings or newer fields", 0,
+         NULL},
         SSH_FLAGS(m.access),
         {0},
     };

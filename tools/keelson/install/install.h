@@ -12,8 +12,8 @@ struct install_options {
     const char *directory, *host, *address; /* host and address: NULL to detect them */
     const struct config *config;            /* the other settings (configure.h); NULL: none */
     bool master, node, witness;
-    bool ipv6;  /* detect an IPv6 address */
-    bool moves; /* the caller can give an installed host another address */
+    bool ipv6;           /* detect an IPv6 address */
+    bool moves;          /* the caller can give an installed host another address */
     bool inherits_ports; /* the caller stops the programs that hold them before it starts the host */
 };
 

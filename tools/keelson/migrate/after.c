@@ -20,7 +20,10 @@
 
 /* --- confirm --- */
 
-static bool holds_version(const struct cluster *c) { return strstr(c->apiserver_arguments, EMULATED_VERSION_FLAG) != NULL; }
+static bool holds_version(const struct cluster *c)
+{
+    return strstr(c->apiserver_arguments, EMULATED_VERSION_FLAG) != NULL;
+}
 
 static int write_confirmed_settings(struct move_host *h, struct err *reterr)
 {
@@ -139,7 +142,8 @@ static int plan_return(struct migration *m, struct err *reterr)
     if (rv == 0)
         rv = cluster_load(KEELSON_STATE_DIR, &m->self.cluster, reterr);
     if (rv == 0 && check_members(&m->self, reterr) != 0)
-        rv = err_wrap(reterr, reterr->code, "check the store, which keelson migrate from-kubeadm starts after an interruption");
+        rv = err_wrap(reterr, reterr->code,
+                      "check the store, which keelson migrate from-kubeadm starts after an interruption");
     if (rv == 0)
         rv = check_losses(m, reterr);
     if (rv != 0)
@@ -162,7 +166,8 @@ static int print_result(struct move_host *h, struct err *reterr)
     const char *directory = static_pod_file(&h->pods[KUBE_ETCD], "data-dir");
     (void)printf("kubeadm's control plane runs the cluster. etcd's data is in %s.\n", directory);
     if (former.size > 0 && !slice_is(former, directory))
-        (void)printf("%s is outdated: change etcd.local.dataDir in your own copies of kubeadm's configuration.\n", former.data);
+        (void)printf("%s is outdated: change etcd.local.dataDir in your own copies of kubeadm's configuration.\n",
+                     former.data);
     return 0;
 }
 

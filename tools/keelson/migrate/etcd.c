@@ -82,7 +82,8 @@ int etcd_new_manifest(struct move_host *h, struct slice *ret, struct err *reterr
     buf_release(&text);
 
     if (rv != 0 || strcmp(static_pod_file(&pod, "data-dir"), new_directory(h)) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "etcd --data-dir: the way back needs a volume with the path %s", former);
+        return err_set(reterr, ERR_BAD_REQUEST, "etcd --data-dir: the way back needs a volume with the path %s",
+                       former);
     *ret = pod.text;
     return 0;
 }
@@ -106,9 +107,10 @@ static int restore_into(struct move_host *h, const char *directory, struct err *
     const char *token = arena_printf(&h->memory, "keelson-%lld", (long long)h->record.turn);
     const char *owner = arena_printf(&h->memory, "--reference=%s", static_pod_file(etcd, "data-dir"));
 
-    int rv = host_run(reterr, MOVE_ETCDUTL, "snapshot", "restore", MOVE_SNAPSHOT, "--data-dir", directory, "--name",
-                      static_pod_flag(etcd, "name"), "--initial-cluster", initial_cluster(h), "--initial-cluster-token",
-                      token, "--initial-advertise-peer-urls", static_pod_flag(etcd, "initial-advertise-peer-urls"), NULL);
+    int rv =
+        host_run(reterr, MOVE_ETCDUTL, "snapshot", "restore", MOVE_SNAPSHOT, "--data-dir", directory, "--name",
+                 static_pod_flag(etcd, "name"), "--initial-cluster", initial_cluster(h), "--initial-cluster-token",
+                 token, "--initial-advertise-peer-urls", static_pod_flag(etcd, "initial-advertise-peer-urls"), NULL);
     if (rv == 0 && !path_is_absent(static_pod_file(etcd, "data-dir")))
         rv = host_run(reterr, "chown", "-R", owner, directory, NULL);
 

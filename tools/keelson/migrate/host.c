@@ -64,8 +64,8 @@ static int serve_step(struct move_host *h, const char *argument, struct err *ret
     struct json *object;
     struct move_record step;
 
-    if (json_parse(h->doc, slice_str(argument), &object, NULL) != 0 || move_record_from_json(object, &step, NULL) != 0 ||
-        step.done == 0)
+    if (json_parse(h->doc, slice_str(argument), &object, NULL) != 0 ||
+        move_record_from_json(object, &step, NULL) != 0 || step.done == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "%s is not a step", argument);
     return do_step(h, &step, reterr);
 }

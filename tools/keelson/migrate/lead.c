@@ -91,7 +91,8 @@ static void ask(struct migration *m, struct request r, struct json *ret[MOVE_MAS
         if (calls[i].host == NULL)
             continue;
 
-        if (remote_wait(&calls[i], &why) != 0 || json_parse(m->self.doc, remote_last_line(&outputs[i]), &ret[i], &why) != 0) {
+        if (remote_wait(&calls[i], &why) != 0 ||
+            json_parse(m->self.doc, remote_last_line(&outputs[i]), &ret[i], &why) != 0) {
             report(&m->hosts[i], &why);
             m->views[i].has_failed = true;
         }
@@ -133,7 +134,8 @@ int migration_reach(struct migration *m, struct err *reterr)
     read_views(m);
     for (size_t i = 0; i < m->count; i++)
         if (m->views[i].is_lost)
-            return err_set(reterr, MIGRATE_REFUSED, "nothing was changed. Every master needs keelson %s", keelson_version);
+            return err_set(reterr, MIGRATE_REFUSED, "nothing was changed. Every master needs keelson %s",
+                           keelson_version);
     return 0;
 }
 
@@ -213,16 +215,18 @@ static void run_step(struct migration *m, const struct move_next *next, uint64_t
             (void)printf(" %s", m->hosts[i].name);
     (void)printf("\n");
 
-    ask(m, (struct request){"step", step, next->masters, action == MOVE_PREPARE, action == MOVE_RESTORE_ETCD}, responses);
+    ask(m, (struct request){"step", step, next->masters, action == MOVE_PREPARE, action == MOVE_RESTORE_ETCD},
+        responses);
 }
 
 static int conclude(const struct migration *m, const struct move_next *next, enum course goal, struct err *reterr)
 {
     if (next->kind == NEXT_CONFLICT)
-        return err_set(reterr, ERR_CONFLICT,
-                       "%s has kube-apiserver's manifest again, but etcd lacks keelson's writes. Remove the control plane "
-                       "from " KUBEADM_MANIFESTS " there, and run this again",
-                       m->hosts[__builtin_ctz(next->masters)].name);
+        return err_set(
+            reterr, ERR_CONFLICT,
+            "%s has kube-apiserver's manifest again, but etcd lacks keelson's writes. Remove the control plane "
+            "from " KUBEADM_MANIFESTS " there, and run this again",
+            m->hosts[__builtin_ctz(next->masters)].name);
     if (next->kind == NEXT_STUCK)
         return err_set(reterr, ERR_UNAVAILABLE, "not all masters have finished: remove the cause, and run this again");
 

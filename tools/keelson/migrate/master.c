@@ -21,6 +21,7 @@
 #include "tools/keelson/pki/certificates.h"
 
 #define STORE_MS 60000
+#define HEAD_START_MS 3000
 #define LOCK_MS 60000
 
 /* The supervisor's tasks take the lock too. */
@@ -137,17 +138,23 @@ int master_import(struct move_host *h, struct err *reterr)
     return rv == 0 ? file_rename(half, MOVE_STORE, reterr) : rv;
 }
 
+static int await_port(const char *address, unsigned timeout_ms, struct err *reterr)
+{
+    return move_await(api_open(&(struct api_options){.address = address, .plain = true}), "/readyz", timeout_ms,
+                      reterr);
+}
+
 int master_start_store(struct move_host *h, struct err *reterr)
 {
     int rv = open_cluster(h, reterr);
     if (rv == 0)
-        rv = unit_start("raftstore", reterr);
+        rv = unit_start_quickly("raftstore", reterr);
     if (rv == 0)
-        rv = unit_start("balance", reterr);
+        rv = unit_start_quickly("balance", reterr);
     if (rv != 0)
         return rv;
 
-    rv = move_await(api_open(&(struct api_options){.address = "127.0.0.1:2381", .plain = true}), "/readyz", STORE_MS, reterr);
+    rv = await_port("127.0.0.1:2381", STORE_MS, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "the store (see journalctl -u keelson-raftstore)");
 }
 
@@ -163,6 +170,26 @@ static int publish(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+/* It gets a head start, because the other units make systemd reload. install_start reports a failure. */
+static int start_api(struct err *reterr)
+{
+    const int rv = unit_start_quickly("apiserver", reterr);
+    if (rv == 0)
+        (void)await_port("127.0.0.1:10251", HEAD_START_MS, &(struct err){0});
+    return rv;
+}
+
+/* The plan outlives a rotation of the keys, and keelson down. */
+static int forget_secrets(struct move_host *h, struct err *reterr)
+{
+    for (struct json_iterator i = json_iterate(json_get(h->plan, "handover")); json_next(&i);)
+        if (!list_has("id settings", i.key))
+            json_iterator_remove(&i);
+
+    directory_remove(MOVE_SNAPSHOT);
+    return move_plan_write(h, reterr);
+}
+
 int master_start(struct move_host *h, struct err *reterr)
 {
     struct cluster *c = &h->cluster;
@@ -174,11 +201,13 @@ int master_start(struct move_host *h, struct err *reterr)
     c->exists = true;
     rv = cluster_save(c, reterr); /* it syncs the directory */
     if (rv == 0)
+        rv = start_api(reterr);
+    if (rv == 0)
         rv = install_start(c, reterr);
     if (rv == 0)
         rv = install_await_vote(c, reterr);
-
-    directory_remove(MOVE_SNAPSHOT);
+    if (rv == 0)
+        rv = forget_secrets(h, reterr);
     return rv == 0 && move_is_first(h) ? publish(c, reterr) : rv;
 }
 
@@ -192,7 +221,7 @@ int master_stop(struct move_host *h, struct err *reterr)
         rv = unfinished_begin(&h->cluster, "migrate back", reterr);
 
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(processes); i++)
-        rv = unit_end(processes[i], false, reterr);
+        rv = unit_end_quickly(processes[i], false, reterr);
     return rv;
 }
 
@@ -209,7 +238,8 @@ int master_export(struct move_host *h, struct err *reterr)
     char address[80];
     plan_store_address(&h->cluster.members[0], address, sizeof address);
     return host_run(reterr, move_program(h, "rsctl"), "export", MOVE_SNAPSHOT, "--endpoints", address,
-                    "--cacert=" KEELSON_STATE_DIR "/pki/store-ca.crt", "--cert=" KEELSON_STATE_DIR "/pki/store-client.crt",
+                    "--cacert=" KEELSON_STATE_DIR "/pki/store-ca.crt",
+                    "--cert=" KEELSON_STATE_DIR "/pki/store-client.crt",
                     "--key=" KEELSON_STATE_DIR "/pki/store-client.key", NULL);
 }
 
@@ -219,8 +249,8 @@ int master_stop_store(struct move_host *h, struct err *reterr)
     if (state_is_absent(&h->cluster, "unfinished")) /* the move has installed nothing */
         return 0;
 
-    const int rv = unit_end("raftstore", true, reterr);
-    return rv == 0 ? unit_end("balance", true, reterr) : rv;
+    const int rv = unit_end_quickly("raftstore", true, reterr);
+    return rv == 0 ? unit_end_quickly("balance", true, reterr) : rv;
 }
 
 /* As a resumed `keelson down`, it needs no quorum. The first master keeps the plan until all others have finished. */

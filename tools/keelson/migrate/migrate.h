@@ -27,7 +27,8 @@ int migrate_back(struct migration *m, struct err *reterr);
 int migration_open(struct migration *m, struct err *reterr);
 int migration_reach(struct migration *m, struct err *reterr); /* reads all `views` */
 /* Prints the notes and refusals of all masters. `ret` gets their responses. */
-int migration_survey(struct migration *m, const char *verb, const char *argument, struct json **ret, struct err *reterr);
+int migration_survey(struct migration *m, const char *verb, const char *argument, struct json **ret,
+                     struct err *reterr);
 /* Runs steps until one control plane runs everywhere. It is an error if that is not the one of `goal`. */
 int migration_lead(struct migration *m, enum course goal, struct err *reterr);
 

@@ -117,7 +117,8 @@ int move_host_lock(struct move_host *h, struct err *reterr)
     if (fd < 0)
         return err_set_errno(reterr, errno, "open " MOVE_DIRECTORY);
 
-    const int rv = flock(fd, LOCK_EX) == 0 ? read_record(h, reterr) : err_set_errno(reterr, errno, "lock " MOVE_DIRECTORY);
+    const int rv =
+        flock(fd, LOCK_EX) == 0 ? read_record(h, reterr) : err_set_errno(reterr, errno, "lock " MOVE_DIRECTORY);
     if (rv != 0)
         (void)close(fd);
     return rv == 0 ? fd : rv;

@@ -71,7 +71,8 @@ static int check_kubeconfig(struct move_host *h, const char *path, struct err *r
     struct buf pem = {0};
     int rv = config_file_read(h->doc, path, &config, reterr);
 
-    const struct slice data = json_string_at(json_element(json_get(config, "users"), 0), "user.client-certificate-data");
+    const struct slice data =
+        json_string_at(json_element(json_get(config, "users"), 0), "user.client-certificate-data");
     if (rv == 0 && data.size > 0 && base64_decode(data, &pem) == 0)
         rv = check_validity(path, buf_slice(&pem), reterr);
     buf_release(&pem);
@@ -107,7 +108,8 @@ static int check_credentials(struct survey *s, struct err *reterr)
 static int check_kubelet(struct survey *s UNUSED, struct err *reterr)
 {
     if (host_run(NULL, "systemctl", "is-active", "kubelet", NULL) != 0)
-        return err_set(reterr, ERR_UNAVAILABLE, "the unit kubelet is not active, but must stop and start the static pods");
+        return err_set(reterr, ERR_UNAVAILABLE,
+                       "the unit kubelet is not active, but must stop and start the static pods");
     return 0;
 }
 
@@ -172,7 +174,8 @@ static int read_version(struct survey *s, struct err *reterr)
     struct tls *tls = NULL;
     struct json *version = NULL;
     struct api *a = kubeadm_connect(s->h, KUBE_APISERVER, &tls, reterr);
-    const int rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/version", NULL, s->h->doc, &version, reterr), reterr);
+    const int rv =
+        a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/version", NULL, s->h->doc, &version, reterr), reterr);
     api_close(a);
     tls_unref(tls);
 
@@ -244,8 +247,9 @@ static int try_apiserver(struct survey *s, struct err *reterr)
 
 static int try_scheduler(struct survey *s, struct err *reterr)
 {
-    const char *arguments = arena_printf(&s->h->memory, "%s --apiservers=http://127.0.0.1:6443 --listen-http=127.0.0.1:0",
-                                         s->h->cluster.scheduler_arguments);
+    const char *arguments =
+        arena_printf(&s->h->memory, "%s --apiservers=http://127.0.0.1:6443 --listen-http=127.0.0.1:0",
+                     s->h->cluster.scheduler_arguments);
     return try_program(s->h, "scheduler", arguments, reterr);
 }
 
@@ -296,11 +300,13 @@ static void add_name(void *survey, const char *name)
 static int read_names(struct survey *s, struct err *reterr)
 {
     struct slice certificate, ca;
-    if (read_file_of(s, "tls-cert-file", &certificate, reterr) != 0 || read_file_of(s, "client-ca-file", &ca, reterr) != 0)
+    if (read_file_of(s, "tls-cert-file", &certificate, reterr) != 0 ||
+        read_file_of(s, "client-ca-file", &ca, reterr) != 0)
         return reterr->code;
 
     if (!pki_is_signed_by(certificate, ca))
-        return err_set(reterr, ERR_TLS, "kube-apiserver --tls-cert-file: the first CA of --client-ca-file must have signed it");
+        return err_set(reterr, ERR_TLS,
+                       "kube-apiserver --tls-cert-file: the first CA of --client-ca-file must have signed it");
     return pki_certificate_names(certificate, add_name, s, reterr);
 }
 
@@ -317,13 +323,14 @@ static void describe(const struct survey *s)
     shared_settings_print(&s->h->cluster, d, json_ensure_object(d, s->out, "settings"));
     for (const struct setting *one = settings; one->key != NULL; one++)
         if (one->scope == SCOPE_HOST)
-            json_set(d, json_ensure_object(d, s->out, "hostSettings"), one->key, setting_to_json(one, &s->h->cluster, d));
+            json_set(d, json_ensure_object(d, s->out, "hostSettings"), one->key,
+                     setting_to_json(one, &s->h->cluster, d));
 }
 
 int survey_for_keelson(struct move_host *h, const char *endpoint, struct json *out, struct err *reterr)
 {
     static int (*const checks[])(struct survey *, struct err *) = {
-        check_keelson, check_kubelet, check_copies, check_running, check_credentials, check_way_back,
+        check_keelson,  check_kubelet, check_copies,  check_running, check_credentials, check_way_back,
         check_settings, try_apiserver, try_scheduler, read_endpoint, read_names};
     const int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr);
     if (rv != 0)
@@ -385,7 +392,10 @@ static int check_address(struct survey *s, struct err *reterr)
     return 0;
 }
 
-static int check_tool(struct survey *s UNUSED, struct err *reterr) { return host_run(reterr, MOVE_ETCDUTL, "version", NULL); }
+static int check_tool(struct survey *s UNUSED, struct err *reterr)
+{
+    return host_run(reterr, MOVE_ETCDUTL, "version", NULL);
+}
 
 int survey_for_kubeadm(struct move_host *h, struct json *out, struct err *reterr)
 {

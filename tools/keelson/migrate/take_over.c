@@ -65,7 +65,8 @@ static int add_host(struct migration *m, const struct json *node, struct err *re
 
     host.is_self = install_has_address(host.address);
     if (host.is_self && m->hosts[0].is_self)
-        return err_set(reterr, MIGRATE_REFUSED, "the Nodes %s and %s both have an address of this host", m->hosts[0].name, host.name);
+        return err_set(reterr, MIGRATE_REFUSED, "the Nodes %s and %s both have an address of this host",
+                       m->hosts[0].name, host.name);
 
     m->hosts[m->count++] = host.is_self ? m->hosts[0] : host;
     if (host.is_self)
@@ -153,7 +154,8 @@ static int compare_masters(const struct json *one, const struct json *other, str
 
     if (word.size == 0)
         return 0;
-    return err_set(reterr, MIGRATE_REFUSED, "all masters need the same flags and version, but %s has %.*s, and %s does not",
+    return err_set(reterr, MIGRATE_REFUSED,
+                   "all masters need the same flags and version, but %s has %.*s, and %s does not",
                    json_string_at(one, "name").data, SLICE_ARGS(word), json_string_at(other, "name").data);
 }
 
@@ -230,7 +232,8 @@ static int add_ca(struct planning *p, const char *name, const char *certificate,
     const char *file = arena_printf(&p->h->memory, "%s.crt", name);
     const int rv = add_file(p, "files", file, certificate, reterr);
     if (rv == 0 && !pki_is_root_ca(json_string(json_get(json_get(p->handover, "files"), file))))
-        return err_set(reterr, MIGRATE_REFUSED, "%s is an intermediate CA, but keelson needs a self-signed one", certificate);
+        return err_set(reterr, MIGRATE_REFUSED, "%s is an intermediate CA, but keelson needs a self-signed one",
+                       certificate);
 
     return rv == 0 ? add_file(p, "files", arena_printf(&p->h->memory, "%s.key", name), key, reterr) : rv;
 }
@@ -255,11 +258,13 @@ static int add_keys(struct planning *p, struct err *reterr)
     const char *proxy = static_pod_file(api, "requestheader-client-ca-file");
     const char *encryption = static_pod_file(api, "encryption-provider-config");
 
-    int rv = add_ca(p, "ca", static_pod_file(api, "client-ca-file"), static_pod_file(controllers, "cluster-signing-key-file"), reterr);
+    int rv = add_ca(p, "ca", static_pod_file(api, "client-ca-file"),
+                    static_pod_file(controllers, "cluster-signing-key-file"), reterr);
     if (rv == 0)
         rv = add_ca(p, "front-proxy-ca", proxy, config_path(p->h->doc, proxy, SLICE("front-proxy-ca.key")), reterr);
     if (rv == 0)
-        rv = add_file(p, "files", "service-account.key", static_pod_file(api, "service-account-signing-key-file"), reterr);
+        rv = add_file(p, "files", "service-account.key", static_pod_file(api, "service-account-signing-key-file"),
+                      reterr);
     if (rv != 0 || encryption[0] == '\0')
         return rv;
 
@@ -273,7 +278,8 @@ static int run_rehearsal(struct planning *p, struct err *reterr)
 {
     const char *encryption = json_string_at(p->handover, "encryption.path").data, *snapshot = MOVE_SNAPSHOT;
     struct buf report = {0};
-    struct remote_call call = {&p->m->access, &p->m->hosts[0],
+    struct remote_call call = {&p->m->access,
+                               &p->m->hosts[0],
                                {move_program(p->h, "keelson"), "up", "--ephemeral", "--from", snapshot,
                                 encryption == NULL ? NULL : "--encryption-config", encryption},
                                .output = &report};
@@ -290,7 +296,8 @@ static int run_rehearsal(struct planning *p, struct err *reterr)
         return rv == 0 ? 0 : err_wrap(reterr, rv, "the rehearsal");
     if (p->m->accepts_changes)
         return 0;
-    return err_set(reterr, MIGRATE_REFUSED, "nothing was changed. To move in spite of this report, add --accept-changes");
+    return err_set(reterr, MIGRATE_REFUSED,
+                   "nothing was changed. To move in spite of this report, add --accept-changes");
 }
 
 /* Even with --accept-changes, the import would fail on data that keelson refuses. */
@@ -326,14 +333,16 @@ static void print_settings(const struct cluster *c)
 
 static int make_plan(struct migration *m, struct err *reterr)
 {
-    static int (*const stages[])(struct planning *, struct err *) = {
-        read_cluster, find_masters, survey_masters, check_strangers, check_alike, merge_settings, add_keys, add_store_ca, rehearse};
+    static int (*const stages[])(struct planning *, struct err *) = {read_cluster,    find_masters, survey_masters,
+                                                                     check_strangers, check_alike,  merge_settings,
+                                                                     add_keys,        add_store_ca, rehearse};
     struct move_host *h = &m->self;
     h->plan = json_new_object(h->doc);
     struct planning p = {m, h, .masters = json_new_array(h->doc), json_ensure_object(h->doc, h->plan, "handover")};
     json_set(h->doc, h->plan, "masters", p.masters);
 
-    int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr) == 0 ? 0 : err_wrap(reterr, MIGRATE_REFUSED, "nothing was changed");
+    int rv =
+        kubeadm_read(h, KUBEADM_MANIFESTS, reterr) == 0 ? 0 : err_wrap(reterr, MIGRATE_REFUSED, "nothing was changed");
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stages); i++)
         rv = stages[i](&p, reterr);
     if (rv != 0)
@@ -367,7 +376,8 @@ int migrate_take_over(struct migration *m, struct err *reterr)
     if (rv == 0 && course == COURSE_KUBEADM)
         rv = make_plan(m, reterr);
     else if (rv == 0)
-        (void)printf(course == COURSE_KEELSON ? "This cluster has already moved.\n" : "This continues an interrupted move.\n");
+        (void)printf(course == COURSE_KEELSON ? "This cluster has already moved.\n"
+                                              : "This continues an interrupted move.\n");
     if (rv != 0 || m->is_dry_run)
         return rv;
 

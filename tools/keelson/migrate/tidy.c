@@ -29,27 +29,26 @@ static int record_directory(struct move_host *h, struct api *a, struct err *rete
     return api_result(api_request(a, "PUT", KUBEADM_CONFIG, map, h->doc, &map, reterr), reterr);
 }
 
-/* An object is keelson's if this field has this prefix, and if it did not exist before the move. */
+/* An object is keelson's if its name has this prefix, and if it did not exist before the move. */
 static const struct collection {
-    const char *path, *field, *prefix;
+    const char *path, *prefix;
 } collections[] = {
-    {RBAC "clusterrolebindings", "metadata.name", "keelson:"},
-    {RBAC "clusterroles", "metadata.name", "keelson:"},
-    {RBAC "namespaces/default/rolebindings", "metadata.name", "keelson:"},
-    {RBAC "namespaces/default/roles", "metadata.name", "keelson:"},
-    {RBAC "namespaces/kube-public/rolebindings", "metadata.name", "keelson:"},
-    {RBAC "namespaces/kube-public/roles", "metadata.name", "keelson:"},
-    {RBAC "namespaces/kube-system/rolebindings", "metadata.name", "keelson:"},
-    {RBAC "namespaces/kube-system/roles", "metadata.name", "keelson:"},
-    {"/api/v1/namespaces/kube-public/configmaps", "metadata.name", "keelson-"},
-    {"/api/v1/namespaces/kube-system/configmaps", "metadata.name", "keelson-"},
-    {"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", "metadata.name", "keelson-"},
-    {"/apis/storage.k8s.io/v1/storageclasses", "provisioner", "keelson.io/"},
+    {RBAC "clusterrolebindings", "keelson:"},
+    {RBAC "clusterroles", "keelson:"},
+    {RBAC "namespaces/default/rolebindings", "keelson:"},
+    {RBAC "namespaces/default/roles", "keelson:"},
+    {RBAC "namespaces/kube-public/rolebindings", "keelson:"},
+    {RBAC "namespaces/kube-public/roles", "keelson:"},
+    {RBAC "namespaces/kube-system/rolebindings", "keelson:"},
+    {RBAC "namespaces/kube-system/roles", "keelson:"},
+    {"/api/v1/namespaces/kube-public/configmaps", "keelson-"},
+    {"/api/v1/namespaces/kube-system/configmaps", "keelson-"},
+    {"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", "keelson-"},
 };
 
 static bool is_own(const struct move_host *h, const struct collection *c, const struct json *object)
 {
-    return slice_has_prefix(json_string_at(object, c->field), slice_str(c->prefix)) &&
+    return slice_has_prefix(json_string_at(object, "metadata.name"), slice_str(c->prefix)) &&
            slice_compare(json_string_at(object, "metadata.creationTimestamp"), json_string_at(h->plan, "began")) >= 0;
 }
 

@@ -111,7 +111,7 @@ static void audit_path(struct part *p, struct pod_flag f)
 {
     if (f.value[0] != '\0') {
         f.value = AUDIT_DIRECTORY "/audit.log";
-        remark(p, f, SLICE("the log continues in " AUDIT_DIRECTORY "/audit.log"));
+        remark(p, f, SLICE("the log continues in " AUDIT_DIRECTORY "/audit.log, and requests do not wait for it"));
     }
     pass(p, f);
 }
@@ -146,7 +146,8 @@ static const struct rule {
     void (*apply)(struct part *p, struct pod_flag f); /* NULL: keelson has its own value */
     const char *absent; /* Kubernetes' default, if the rule applies to that too; otherwise NULL */
 } rules[] = {
-    {OF_API, "advertise-address bind-address emulated-version proxy-client-cert-file proxy-client-key-file", NULL, NULL},
+    {OF_API, "advertise-address bind-address emulated-version proxy-client-cert-file proxy-client-key-file", NULL,
+     NULL},
     {OF_API,
      "client-ca-file tls-cert-file tls-private-key-file requestheader-client-ca-file etcd-cafile etcd-certfile "
      "etcd-keyfile kubelet-client-certificate kubelet-client-key",
@@ -181,7 +182,10 @@ static const struct rule {
 
 /* --- a pod --- */
 
-static bool applies(const struct rule *r, const struct part *p) { return (r->programs & 1u << (p->pod - p->t->pods)) != 0; }
+static bool applies(const struct rule *r, const struct part *p)
+{
+    return (r->programs & 1u << (p->pod - p->t->pods)) != 0;
+}
 
 static void follow_table(struct part *p, struct pod_flag f)
 {
@@ -251,6 +255,8 @@ static void complete_api(struct part *p)
     for (struct json_iterator i = json_iterate(json_get(p->pod->container, "env")); json_next(&i);)
         if (json_string_at(i.value, "name").size > 0)
             translate_variable(p, json_string_at(i.value, "name").data, json_string_at(i.value, "value"));
+    if (json_size(json_get(p->pod->spec, "hostAliases")) > 0)
+        translation_add(p->t, p->t->refusals, "%s: move its hostAliases to /etc/hosts", p->program);
 
     if (static_pod_flag(p->pod, "kubelet-certificate-authority")[0] == '\0')
         list_append(&p->arguments, SLICE("--kubelet-insecure-tls"));
@@ -275,7 +281,8 @@ static void translate_pod(struct translation *t, enum component which, const cha
 /* The way back gives etcd another directory. */
 static void check_etcd(struct translation *t)
 {
-    static const char *const needed[] = {"name", "advertise-client-urls", "initial-advertise-peer-urls", "listen-peer-urls"};
+    static const char *const needed[] = {"name", "advertise-client-urls", "initial-advertise-peer-urls",
+                                         "listen-peer-urls"};
     static const char *const unwanted[] = {"wal-dir", "config-file", "force-new-cluster"};
     const struct part p = {.t = t, .pod = &t->pods[KUBE_ETCD], .program = "etcd"};
 
