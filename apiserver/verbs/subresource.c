@@ -18,7 +18,7 @@
 
 enum part_metadata {
     METADATA_NEW,  /* as on the object itself */
-    METADATA_KEPT, /* labels, owners and finalizers stay */
+    METADATA_KEPT, /* see keep_metadata */
     METADATA_OLD,  /* all of it stays */
 };
 
@@ -85,12 +85,14 @@ static void take_path(struct json_doc *d, struct json *to, const struct json *fr
     member_keep(d, into, dot == NULL ? from : json_at(from, parent), dot == NULL ? path : dot + 1);
 }
 
-/* Annotations alone come with a status. */
-static void keep_metadata(struct json_doc *d, struct json *o, const struct json *old)
+/* Annotations come with any status. Labels come with that of a Node or a Pod: a kubelet labels its Node in that way. */
+static void keep_metadata(const struct kind *k, struct json_doc *d, struct json *o, const struct json *old)
 {
-    static const char *const fields[] = {"labels", "ownerReferences", "finalizers"};
-    for (size_t i = 0; i < ARRAY_LEN(fields); i++)
-        member_keep(d, json_get(o, "metadata"), json_get(old, "metadata"), fields[i]);
+    struct json *now = json_get(o, "metadata"), *was = json_get(old, "metadata");
+    if (k != &kind_node && k != &kind_pod)
+        member_keep(d, now, was, "labels");
+    member_keep(d, now, was, "ownerReferences");
+    member_keep(d, now, was, "finalizers");
 }
 
 /* The root of a schema may take members that no table has. */
@@ -121,7 +123,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         char now[TIME_TEXT_MAX];
         time_format(v->now_us, 0, now);
         stored->keep(d, o, old, v->subresource, now);
-        keep_metadata(d, o, old);
+        keep_metadata(stored, d, o, old);
         return;
     }
     if (p == NULL) {
@@ -147,7 +149,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         member_keep(d, json_get(o, "metadata"), given, "managedFields");
     }
     if (p->metadata == METADATA_KEPT && !stored->status_takes_metadata)
-        keep_metadata(d, o, old);
+        keep_metadata(stored, d, o, old);
 }
 
 /* Nodes and the controllers, also those of earlier releases, have no other status to send. Refusing it would freeze the

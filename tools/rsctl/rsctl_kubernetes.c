@@ -14,12 +14,20 @@
 #define EXAMPLES_MAX 10
 #define NAME_BYTES_MAX ((size_t)60)
 
+static struct kms *note_plugin(void *conversion, UNUSED const struct kms_settings *settings)
+{
+    ((struct conversion *)conversion)->has_kms = true;
+    return NULL;
+}
+
 int conversion_load_keys(struct conversion *c, const char *configuration_file, struct err *reterr)
 {
     struct buf text = {0};
     int rv = text_file_read(configuration_file, &text, reterr);
     if (rv == 0)
         rv = providers_parse(buf_slice(&text), &c->providers, reterr);
+    if (rv == 0)
+        providers_bind(c->providers, note_plugin, c);
 
     buf_release(&text);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--encryption-config");
@@ -164,6 +172,9 @@ struct json *conversion_survey(const struct conversion *c, struct json_doc *d)
     struct json *survey = origin_describe(&c->clues, d);
     json_set(d, survey, "refused", by_reason(&c->refused, d));
     json_set(d, survey, "dropped", by_reason(&c->dropped, d));
+    if (c->has_kms) /* an isolated copy would wait for the plugin */
+        json_set(d, json_get(survey, "refused"),
+                 "the provider kms: remove it from the encryption configuration for the move", json_new_object(d));
     return survey;
 }
 

@@ -15,6 +15,7 @@ struct conversion {
     struct buf plain, value, lost;
     struct map refused, dropped; /* by the key of a live object: the reasons, one on each line */
     struct map clues;            /* by key: the JSON of the objects that describe the cluster */
+    bool has_kms;                /* the configuration names a KMS plugin */
     bool has_gaps;               /* a version was refused, so the history is incomplete */
 };
 

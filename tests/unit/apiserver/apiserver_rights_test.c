@@ -580,7 +580,7 @@ static void a_node_changes_no_protected_label_through_a_status(void **state)
         {"PATCH /api/v1/nodes/n1/status", LABELS("'node-restriction.kubernetes.io/a':'c'"), 403, "to modify labels"},
         {"PATCH /api/v1/nodes/n1/status", LABELS("'node-restriction.kubernetes.io/a':null"), 403, "to modify labels"},
         {"PUT /api/v1/nodes/n1/status", NAMED("n1"), 403, "to modify labels"},
-        {"PATCH /api/v1/nodes/n1/status", LABELS("'kubernetes.io/os':'linux'"), 200, ""},
+        {"PATCH /api/v1/nodes/n1/status", LABELS("'kubernetes.io/os':'linux'"), 200, "\"kubernetes.io/os\":\"linux\""},
         {"PATCH /api/v1/nodes/n1/status", "{'status':{'capacity':{'cpu':'1'}}}", 200, ""},
         {"PATCH " NS "/pods/p/status", LABELS("'a':'c'"), 403, "cannot update labels through pod status"},
         {"PATCH " NS "/pods/p/status", LABELS("'a':'b'"), 200, ""},

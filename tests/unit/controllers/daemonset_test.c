@@ -23,7 +23,8 @@ static void add_set(struct fake_view *v, const char *image, const char *strategy
         v, "daemonsets.apps",
         "{\"apiVersion\":\"apps/"
         "v1\",\"kind\":\"DaemonSet\",\"metadata\":{\"name\":\"logs\",\"namespace\":\"ns\",\"uid\":"
-        "\"d1\",\"generation\":1},\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"logs\"}},\"updateStrategy\":{%s},"
+        "\"d1\",\"annotations\":{\"deprecated.daemonset.template.generation\":\"2\"},"
+        "\"generation\":1},\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"logs\"}},\"updateStrategy\":{%s},"
         "\"template\":{\"metadata\":{\"labels\":{\"app\":\"logs\"}},\"spec\":{%s\"containers\":[{\"name\":\"c\","
         "\"image\":"
         "\"%s\"}]}}}}",
@@ -197,6 +198,22 @@ static void on_delete_waits_for_people(void **state)
     plan_free(p);
 }
 
+static void a_pod_of_the_current_generation_stays(void **state)
+{
+    struct fake_view *v = *state;
+    char hash[32];
+    add_set(v, "a:2", "\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"maxUnavailable\":2}", "");
+    add_node(v, "n1", "", "");
+    add_node(v, "n2", "", "");
+    add_pod(v, "p1", "n1", "old\",\"pod-template-generation\":\"1", true);
+    add_pod(v, "p2", "n2", "old\",\"pod-template-generation\":\"2", true);
+
+    struct plan *p = reconcile(v, hash);
+    assert_true(deletes(p, "ns/p1"));
+    assert_false(deletes(p, "ns/p2"));
+    plan_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -205,6 +222,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(updates_one_after_the_other, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(updates_with_surge, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(on_delete_waits_for_people, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(a_pod_of_the_current_generation_stays, fake_view_setup, fake_view_teardown),
     };
     return RUN_TESTS(tests);
 }

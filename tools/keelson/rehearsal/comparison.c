@@ -119,7 +119,7 @@ static int64_t outdated_pods(const struct json *workload)
     const struct json *status = json_get(workload, "status");
     if (slice_is(builtin_kind(workload), "DaemonSet"))
         return json_int_at(status, "currentNumberScheduled", 0) - json_int_at(status, "updatedNumberScheduled", 0);
-    if (IS_ONE_OF(builtin_kind(workload), "Deployment", "StatefulSet"))
+    if (slice_is(builtin_kind(workload), "Deployment"))
         return json_int_at(status, "replicas", 0) - json_int_at(status, "updatedReplicas", 0);
     return 0;
 }
@@ -165,6 +165,14 @@ static void list_differences(const struct json *was, const struct json *now, str
             list_field(i.key, out);
 }
 
+/* A StatefulSet also counts a terminating pod as outdated, so its revision decides. */
+static bool starts_rollout(const struct json *was, const struct json *now)
+{
+    if (slice_is(builtin_kind(was), "StatefulSet"))
+        return differs(json_at(was, "status.updateRevision"), json_at(now, "status.updateRevision"));
+    return outdated_pods(now) > outdated_pods(was);
+}
+
 static void see_change(struct comparison *c, const struct json *was, const struct json *now)
 {
     struct buf fields = {0};
@@ -174,7 +182,7 @@ static void see_change(struct comparison *c, const struct json *was, const struc
     const bool serves = is_workload(was) || slice_is(builtin_kind(was), "Service");
     if (fields.size > 0)
         report(c, !serves || !differs(json_get(was, "spec"), json_get(now, "spec")), fields.data, was);
-    if (outdated_pods(now) > outdated_pods(was))
+    if (starts_rollout(was, now))
         note_rollout(c, was);
     buf_release(&fields);
 }

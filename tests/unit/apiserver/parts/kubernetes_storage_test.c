@@ -105,9 +105,30 @@ static void custom_kinds(void **state UNUSED)
             "plural\":\"\",\"kind\":\"\"},\"storedVersions\":null}}");
 }
 
+static void a_revision_keeps_the_escapes_of_go(void **state UNUSED)
+{
+    const char *revision = "{\"kind\":\"ControllerRevision\",\"apiVersion\":\"apps/v1\",\"metadata\":{\"name\":\"n\"},"
+                           "\"data\":{\"A\":\"\\u0026\\u003c\\u003e\\u2028\\u001b\\\\uAB\\n\"},\"revision\":1}";
+    becomes("/registry/controllerrevisions/default/n", slice_str(revision), KUBERNETES_CHANGED, revision);
+}
+
+/* The metadata has the fields 99, which is set twice, and 98, which is zero. */
+static void unknown_fields_are_reported_if_set(void **state UNUSED)
+{
+    struct buf value = {0}, lost = {0};
+    envelope(&value, "v1", "ConfigMap", SLICE("\x0a\x09\x98\x06\x01\x98\x06\x01\x90\x06\x00"));
+    kubernetes_lost_fields(buf_slice(&value), &lost);
+    assert_slice_equal(buf_slice(&lost), "the protobuf field 99 of ObjectMeta\n");
+
+    buf_release(&value);
+    buf_release(&lost);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(protobuf_becomes_json),
+                                       cmocka_unit_test(a_revision_keeps_the_escapes_of_go),
+                                       cmocka_unit_test(unknown_fields_are_reported_if_set),
                                        cmocka_unit_test(what_is_not_taken_is_told), cmocka_unit_test(custom_kinds)};
     return RUN_TESTS(tests);
 }

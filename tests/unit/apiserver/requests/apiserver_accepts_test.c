@@ -195,8 +195,10 @@ static void test_every_status(void **state)
         struct buf text = {0};
         subresource_keep(&v, d, sent, old);
         json_print(sent, &text);
-        if (strcmp(text.data, "{\"metadata\":{\"name\":\"x\",\"labels\":{\"a\":\"b\"}},\"spec\":{\"a\":1},\"status\":{"
-                              "\"b\":2}}") != 0)
+        struct json *wanted = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':2}}");
+        if (*k == &kind_node || *k == &kind_pod)
+            json_set_str(d, json_at(wanted, "metadata.labels"), "a", "c");
+        if (!json_same(sent, wanted))
             fail_msg("%s: %s", (*k)->name, text.data);
         count++;
         buf_release(&text);
