@@ -6,12 +6,9 @@
 #ifndef APISERVER_CLUSTER_RELEASE_H
 #define APISERVER_CLUSTER_RELEASE_H
 
+#include "apiserver/kinds/internal_keys.h"
 #include "common/base.h"
 #include "raftstore/api/client.h"
-
-#define RELEASE_KEY "/registry/release"
-#define RELEASE_IMPORTED "{\"minor\":%u,\"created\":%u,\"imported\":%u}"
-#define LEASE_PREFIX "/registry/masterleases/"
 
 struct apiserver;
 struct release_record;

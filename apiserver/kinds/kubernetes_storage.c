@@ -1,10 +1,10 @@
 /* Converts the values of a kube-apiserver's etcd. */
 #include "common/base.h"
 
-#include "apiserver/cluster/release.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
+#include "apiserver/kinds/internal_keys.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "apiserver/kinds/stored_text.h"

@@ -30,7 +30,7 @@ struct daemons {
     const struct json *set;
     struct json *spec;       /* its pods' spec */
     struct slice hash;       /* revision hash of the current template */
-    struct slice generation; /* of the current template; may be empty */
+    struct slice generation; /* the current template's generation; may be empty */
     struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
     size_t count, capacity;
     struct pod_list finished;                /* deleted and terminated: they hold no node, only their revision */

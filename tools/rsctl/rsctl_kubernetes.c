@@ -2,8 +2,8 @@
 #include "common/base.h"
 #include "tools/rsctl/rsctl_kubernetes.h"
 
-#include "apiserver/cluster/release.h"
 #include "apiserver/encryption/providers.h"
+#include "apiserver/kinds/internal_keys.h"
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"

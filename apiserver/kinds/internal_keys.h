@@ -1,0 +1,9 @@
+/* The keys of cluster/release.h, which an import also needs. */
+#ifndef APISERVER_KINDS_INTERNAL_KEYS_H
+#define APISERVER_KINDS_INTERNAL_KEYS_H
+
+#define RELEASE_KEY "/registry/release"
+#define RELEASE_IMPORTED "{\"minor\":%u,\"created\":%u,\"imported\":%u}"
+#define LEASE_PREFIX "/registry/masterleases/"
+
+#endif
