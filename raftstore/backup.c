@@ -47,7 +47,7 @@ int raftstore_backup_take(struct state_import *t, struct raftstore_backup *ret, 
         raftstore_backup_release(&b);
         return status;
     }
-    b.index = apply_index(b.apply);
+    b.index = MAX(apply_index(b.apply), (uint64_t)2); /* libraft sends a joining member no snapshot of index 1 */
     b.hash = apply_hash(b.apply);
     backup_describe(&b);
     *ret = b;

@@ -162,6 +162,13 @@ part_operations() {
     e2e 45 upgrade_all RELEASE=7aa37fe2
 }
 
+part_migration() {
+    local test=tests/e2e/operations/migrate.sh
+    step busy 60 "one master, with all stages" env MASTERS=1 bash "$test" refusals trip kills failures confirm power
+    step busy 90 "three masters, with kills and failures" bash "$test" kills failures confirm power
+    shown step alone 45 "the outage with 10000 objects" env OBJECTS=10000 bash "$test" trip
+}
+
 part_package() {
     step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
     step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \

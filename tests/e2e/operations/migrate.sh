@@ -5,7 +5,7 @@
 #   MASTERS=3   OBJECTS=0 further ConfigMaps   OUTAGE_SECONDS: a limit for the stage trip, on an idle machine
 # check-all: migration
 # release build: it installs the package
-[ $# -gt 0 ] || set -- refusals trip kills failures confirm power
+[ $# -gt 0 ] || set -- refusals trip
 kube=$(tests/support/kube_apiserver.sh) || { echo "$kube" && exit 1; }
 coredns=$(tools/deps_clients.sh folder)/etcd-clients/coredns helm=$(tools/deps_kube.sh folder)/helm-3.17.3
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1

@@ -312,7 +312,7 @@ static void search(uint8_t count, uint8_t accidents)
         w.hosts[i] = (struct host){.kube_api = true, .etcd = ORIGINAL, .original = CURRENT};
 
     explore_command(&seen, w, COURSE_KEELSON);
-    print_message("%zu states\n", seen.count);
+    print_message("%zu states\n", seen.size);
     map_release(&seen);
 }
 

@@ -142,8 +142,10 @@ int etcd_start_new(struct move_host *h, struct err *reterr)
     int rv = file_sync(arena_printf(&h->memory, "%s/member/wal", new_directory(h)), reterr);
     if (rv == 0)
         rv = etcd_new_manifest(h, &manifest, reterr);
-    if (rv == 0)
-        rv = kubeadm_start(h, KUBE_ETCD, manifest, reterr);
+    if (rv != 0)
+        return rv;
 
+    kubeadm_await_etcd_turn(h);
+    rv = kubeadm_start(h, KUBE_ETCD, manifest, reterr);
     return rv == 0 ? kubeadm_await(h, KUBE_ETCD, READY_MS, reterr) : rv;
 }

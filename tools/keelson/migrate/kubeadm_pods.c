@@ -17,6 +17,8 @@
 #define STOP_MS 60000   /* the kubelet's interval between two readings of the directory, and a pod's grace period */
 #define START_MS 300000 /* the kubelet may have to pull the image again */
 #define ETCD_EXIT_MS 300
+#define ETCD_TURN_MS 14000
+#define PROBE_MS 100
 #define REQUEST_MS 10000
 #define LOOK_MS 25
 
@@ -181,10 +183,10 @@ int kubeadm_await(struct move_host *h, enum component which, unsigned timeout_ms
 
 /* --- steps --- */
 
-static bool api_port_is_closed(struct move_host *h)
+static bool port_is_closed(const char *address)
 {
-    struct api *a = api_open(&(struct api_options){.address = address_of(h, KUBE_APISERVER), .timeout_ms = REQUEST_MS});
-    const int status = api_text(a, "/livez/ping", NULL, &(struct err){0});
+    struct api *a = api_open(&(struct api_options){.address = address, .timeout_ms = PROBE_MS});
+    const int status = api_text(a, "/version", NULL, &(struct err){0});
 
     api_close(a);
     return status == ERR_CONNECT;
@@ -195,11 +197,12 @@ static bool api_port_is_closed(struct move_host *h)
 int kubeadm_stop_api(struct move_host *h, struct err *reterr)
 {
     static const enum component order[] = {KUBE_SCHEDULER, KUBE_CONTROLLERS, KUBE_APISERVER};
+    const char *address = address_of(h, KUBE_APISERVER);
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(order); i++)
         rv = remove_manifest(h, order[i], reterr);
 
-    for (const uint64_t end_ms = monotonic_ms() + STOP_MS; rv == 0 && !api_port_is_closed(h); sleep_ms(LOOK_MS))
+    for (const uint64_t end_ms = monotonic_ms() + STOP_MS; rv == 0 && !port_is_closed(address); sleep_ms(LOOK_MS))
         if (monotonic_ms() >= end_ms)
             rv = err_set(reterr, ERR_TIMEOUT, "the kubelet has not stopped kube-apiserver within %d s", STOP_MS / 1000);
 
@@ -220,7 +223,29 @@ int kubeadm_stop_etcd(struct move_host *h, struct err *reterr)
     return rv <= 0 ? rv : err_set(reterr, ERR_CONFLICT, "kube-apiserver runs again, as process %d", rv);
 }
 
-int kubeadm_start_old_etcd(struct move_host *h, struct err *reterr) { return put_back(h, KUBE_ETCD, reterr); }
+/* Members that start together wait seven seconds for each other in their check for corruption. */
+void kubeadm_await_etcd_turn(struct move_host *h)
+{
+    struct slice previous = {0};
+    for (struct json_iterator i = json_iterate(json_get(h->plan, "masters")); json_next(&i);) {
+        if (json_same(json_get(i.value, "name"), json_get(h->plan, "self")))
+            break;
+        previous = json_string_at(i.value, "etcdPeers");
+    }
+    if (previous.size == 0)
+        return;
+
+    const char *address = arena_strdup(&h->memory, mirror_location(slice_cut(&previous, ',')));
+    for (const uint64_t end_ms = monotonic_ms() + ETCD_TURN_MS; monotonic_ms() < end_ms && port_is_closed(address);)
+        sleep_ms(LOOK_MS);
+}
+
+int kubeadm_start_old_etcd(struct move_host *h, struct err *reterr)
+{
+    if (move_plan_read(h, NULL) == 0) /* the order only saves time */
+        kubeadm_await_etcd_turn(h);
+    return put_back(h, KUBE_ETCD, reterr);
+}
 
 /* The other two would only slow the API server's start. They are put back also if that takes too long. */
 int kubeadm_start_api(struct move_host *h, struct err *reterr)
