@@ -91,7 +91,12 @@ serve_ours "$work/back" 25721 $new
 until_true 20 "our member" ready 25721
 seen 25721 630 620 >"$work/have"
 same "what our store has" "$work/want" "$work/have"
-kill "$server"
+
+"$bin/raftstore" --data "$work/joined" --member-id $other --cluster-id $new --join 127.0.0.1:25721 \
+    --listen-client 127.0.0.1:25725 --listen-peer 127.0.0.1:25726 --listen-http 127.0.0.1:25727 >"$work/joined.log" 2>&1 &
+helpers+=("$!")
+until_true 20 "a member joins it" ready 25725
+kill -9 "$server" "${helpers[-1]}"
 
 step "from a running etcd, which goes on until the switch"
 members=$id=127.0.0.1:25732,$other=127.0.0.1:25742 clients=$id=127.0.0.1:25731,$other=127.0.0.1:25741

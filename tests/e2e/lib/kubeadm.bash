@@ -40,7 +40,8 @@ build_image() {
     jq -n '[{Config: "config.json", Layers: ["layer.tar"], RepoTags: $ARGS.positional}]' --args "${names[@]}" \
         >"$tree/manifest.json"
 
-    jq '.manifests[].annotations |= {"io.containerd.image.name": "docker.io/\(.["org.opencontainers.image.ref.name"])"}' \
+    jq '.manifests[].annotations |=
+        {"io.containerd.image.name": "docker.io/\(.["org.opencontainers.image.ref.name"])"}' \
         build/images/index.json >"$tree/index.json"
 }
 

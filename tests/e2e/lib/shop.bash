@@ -150,7 +150,7 @@ as_admin() { request --cert "$work/admin.crt" --key "$work/admin.key" "$@"; }
 
 what_stays() {
     kubectl get -A -o json -l tier!=control-plane,!probe \
-        pods,replicasets,controllerrevisions,deployments,daemonsets,statefulsets,services,pvc,storageclasses,servicecidrs |
+        pods,rs,controllerrevisions,deployments,ds,sts,services,pvc,storageclasses,servicecidrs |
         jq -cS '.items[]
             | [.kind, .metadata.name, .metadata.uid, .metadata.generation, .metadata.annotations, .revision, .spec,
                (.status.containerStatuses[]? | .containerID, .restartCount)]' &&
@@ -160,7 +160,8 @@ what_stays() {
 check_master() { # extended regular expression for its version
     local url lost
     url=https://$(address_of "$selected"):6443
-    expect "the version of host-$selected" "$1" "$(as_admin "$url/version" | jq -r '"\(.gitVersion) \(.emulationMinor)"')"
+    expect "the version of host-$selected" "$1" \
+        "$(as_admin "$url/version" | jq -r '"\(.gitVersion) \(.emulationMinor)"')"
 
     lost=$(as_admin "$url/api/v1/namespaces/default/configmaps" | jq -r '"configmap/" + .items[].metadata.name' |
         sort | comm -13 - <(cut -d ' ' -f 2 "$work/acknowledged" | sort))

@@ -35,7 +35,7 @@ check_keelson() { # the served minor version
 
 check_kubeadm() {
     check_shop "^$kubernetes" /var/log/kubernetes/audit.log "$root$(etcd_directory)"
-    expect "kubeadm-config" "dataDir: $(etcd_directory)$" "$(kubectl -n kube-system get configmap kubeadm-config -o yaml)"
+    expect "kubeadm-config" "dataDir: $(etcd_directory)$" "$(kubectl -n kube-system get cm kubeadm-config -o yaml)"
     refuse_output "keelson's objects" 'keelson|local-path' kubectl get -A -o name \
         clusterroles,clusterrolebindings,roles,rolebindings,leases,storageclasses,flowschemas,serviceaccounts
     refuse_output "keelson's units" . on_all on find /etc/systemd/system -name 'keelson-*.service'
@@ -44,14 +44,13 @@ check_kubeadm() {
 
 # --- interruptions ---
 
-kill_commands() {
+kill_commands() { # in the PID namespace of the selected host
     local pid
-    for pid in $(processes "$name" | sort -u); do
-        ! grep -qsaP '^[^\0]*keelson\0migrate\0' "/proc/$pid/cmdline" || kill -9 "$pid"
-    done
+    for pid in $(pgrep --ns "$first" --nslist pid -f '^[^ ]*keelson migrate '); do kill -9 "$pid" 2>/dev/null; done
+    return 0
 }
 
-# Kills the command and its steps on all hosts when it prints a step for which the test succeeds. Fails if there is none.
+# Kills the command and its steps on all hosts at the first step for which the test succeeds. Fails if there is none.
 interrupt() { # verb, test
     local line
     while read -r line; do
