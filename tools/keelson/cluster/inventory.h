@@ -7,7 +7,7 @@
 #include "common/encoding/json.h"
 #include "tools/keelson/cluster/members.h"
 
-#define SSH_SOCKETS "/run/keelson-chaos" /* of shared connections */
+#define SSH_SOCKETS "/run/keelson-chaos" /* the directory of shared connections */
 
 /* How this master reaches the other installed hosts. Any field may be NULL. */
 struct inventory_access {

@@ -2,7 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/migrate/course.h"
 
-#define STEPS_MAX 8
+#define STEPS_MAX 7
 
 enum { ON_FIRST = 1, ON_OTHERS = (1 << MOVE_MASTERS_MAX) - 2, ON_EACH = ON_FIRST | ON_OTHERS };
 
@@ -21,15 +21,16 @@ static const struct {
                        {MOVE_SAVE_ETCD, ON_FIRST},
                        {MOVE_STOP_ETCD, ON_EACH},
                        {MOVE_IMPORT, ON_FIRST},
-                       {MOVE_START_STORE, ON_FIRST},
-                       {MOVE_START_STORE, ON_OTHERS}}},
+                       {MOVE_START_STORE, ON_FIRST}}},
     [COURSE_RETREAT] = {COURSE_KUBEADM,
                         COURSE_RETREAT,
                         {{MOVE_STOP_STORE, ON_EACH},
                          {MOVE_START_OLD_ETCD, ON_EACH},
                          {MOVE_START_KUBE_API, ON_EACH},
                          {MOVE_UNINSTALL, ON_EACH}}},
-    [COURSE_JOIN] = {COURSE_KEELSON, COURSE_LEAVE, {{MOVE_START_KEELSON, ON_EACH}}},
+    [COURSE_JOIN] = {COURSE_KEELSON,
+                     COURSE_LEAVE,
+                     {{MOVE_START_KEELSON, ON_FIRST}, {MOVE_START_STORE, ON_OTHERS}, {MOVE_START_KEELSON, ON_OTHERS}}},
     /* An earlier attempt may have left its etcd running. */
     [COURSE_LEAVE] = {COURSE_RETURN,
                       COURSE_STAY,

@@ -6,7 +6,7 @@
 #include "common/encoding/json.h"
 
 enum component { KUBE_APISERVER, KUBE_CONTROLLERS, KUBE_SCHEDULER, KUBE_ETCD, COMPONENTS };
-extern const char *const component_names[COMPONENTS]; /* of the program, the pod and its file */
+extern const char *const component_names[COMPONENTS]; /* the program, the pod and its file share them */
 
 /* All texts live in `doc`, also those that the functions return. */
 struct static_pod {

@@ -11,7 +11,7 @@
 
 struct translation {
     const struct static_pod *pods; /* by enum component */
-    unsigned minor;                /* of the version that they serve */
+    unsigned minor;                /* the minor version that they serve */
     bool has_former_token_keys;    /* tokens are verified with further keys than the one that signs */
 
     struct cluster *cluster;       /* a planned master, which gets the settings */
