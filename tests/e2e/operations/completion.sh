@@ -46,8 +46,8 @@ offers "snapshot" rsctl sn
 offers "compact compaction completion" rsctl comp
 offers "lease lock" rsctl help l
 offers "" rsctl help lock l
-offers "save status" rsctl snapshot s
-offers "restore save status verify" rsctl snapshot ""
+offers "save status survey" rsctl snapshot s
+offers "restore save status survey verify" rsctl snapshot ""
 offers "" rsctl snapshot save f
 offers "add list promote remove update" rsctl member ""
 offers "promote" rsctl -w json member p
