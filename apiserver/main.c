@@ -287,8 +287,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     zone_local(SLICE(""), 0, &(struct tm){0}); /* its first call changes the environment, which no worker may do */
     if ((code = credentials(&p->store_tls, o->store_cert, o->store_key, o->store_ca, TLS_VERIFY_PEER, why)) != 0 ||
         (code = credentials(&p->server_tls, o->tls_cert, o->tls_key, o->client_ca, TLS_VERIFY_IF_GIVEN, why)) != 0 ||
-        (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=
-            0)
+        (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca,
+                            o->kubelet_insecure_tls ? TLS_VERIFY_NONE : TLS_VERIFY_PEER, why)) != 0)
         return code;
     if (o->isolated)
         uv_net_isolate(uv_env_net(p->uv), o->endpoints, o->endpoint_count);
@@ -358,6 +358,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     p->api_options = api;
     if (!siblings_is_spare(p->siblings.shared) && (code = open_api(p, why)) != 0)
         return code;
+    if (o->check_config)
+        _Exit(0); /* the loop has not run, so there is nothing to close */
     p->http_options = (struct http_server_options){
         .address = o->listen, .shared = p->siblings.shared != NULL, .siblings = p->siblings.shared,
         .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,

@@ -12,6 +12,7 @@ enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
 /* Runs a program and waits for it. The arguments end with NULL. ERR_IO quotes the program's output. */
 int host_run(struct err *reterr, const char *program, ...);
 int host_output(struct buf *out, struct err *reterr, const char *program, ...);
+int host_run_argv(struct buf *out, struct err *reterr, char *const *argv); /* `out` may be NULL */
 int random_bytes(void *ret, size_t size, struct err *reterr);
 uint64_t monotonic_ms(void);
 void sleep_ms(unsigned ms);
@@ -69,6 +70,9 @@ enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_r
 int unit_start(const char *process, struct err *reterr);
 int unit_stop(const char *process, struct err *reterr); /* unlike unit_end, only until the next boot */
 int unit_end(const char *process, bool kill, struct err *reterr);
+/* During an outage: these two leave the reload of systemd, which takes most of the time, to a later call. */
+int unit_start_quickly(const char *process, struct err *reterr);
+int unit_end_quickly(const char *process, bool kill, struct err *reterr);
 void unit_log(const char *process, unsigned lines, struct buf *out);
 
 #endif
