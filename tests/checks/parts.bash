@@ -71,6 +71,7 @@ part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
 part_etcd() {
     tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh
     tested waits 30 "the data of a real kube-apiserver moves here" tests/isolated tests/machines/kubernetes_move.sh
+    tested waits 60 "a real cluster is rehearsed, moved in and back" tests/machines/kubernetes_round_trip.sh
     e2e 30 etcd_ctl FULL=1
     tested waits 30 "etcdctl 3.5: watches, TLS, users and roles" tests/checks/commands newer_etcdctl
 }
