@@ -28,6 +28,7 @@ struct daemons {
     const struct view *view;
     struct plan *plan;
     const struct json *set;
+    int64_t created_us;
     struct json *spec;       /* its pods' spec */
     struct slice hash;       /* revision hash of the current template */
     struct slice generation; /* the current template's generation; may be empty */
@@ -125,10 +126,12 @@ static struct daemon_pod *pods_on(const struct daemons *s, struct slice node, si
     return s->pods + low;
 }
 
-/* An upgrade of Kubernetes can give an unchanged template a new revision. Its generation stays. */
+/* An upgrade of Kubernetes can give an unchanged template a new revision. Its generation stays. An adopted pod has the
+ * generation of an earlier DaemonSet, which also counted from 1. */
 static bool is_updated(const struct daemons *s, const struct object *pod)
 {
-    if (s->generation.size > 0 && slice_equal(object_label(pod, SLICE(GENERATION_LABEL)), s->generation))
+    const bool is_comparable = s->generation.size > 0 && pod->created_us >= s->created_us;
+    if (is_comparable && slice_equal(object_label(pod, SLICE(GENERATION_LABEL)), s->generation))
         return true;
     return slice_equal(object_label(pod, SLICE(HASH_LABEL)), s->hash);
 }
@@ -382,7 +385,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
     const struct selector *selector = o == NULL ? NULL : cache_selector(o);
     if (selector == NULL || selector->count == 0 || o->deleting)
         return; /* no selector would match all pods or none; validation refuses it */
-    struct daemons s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
+    struct daemons s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc), .created_us = o->created_us};
     struct revisions revisions;
     size_t claims = claim_owned(v, plan, "pods", s.set, selector, add_pod, &s);
     revisions_sync(v, plan, s.set, selector, HASH_LABEL, &revisions);

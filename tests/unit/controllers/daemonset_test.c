@@ -17,9 +17,9 @@ static void add_node(struct fake_view *v, const char *name, const char *labels, 
         name, name, labels, taints);
 }
 
-static void add_set(struct fake_view *v, const char *image, const char *strategy, const char *pod_spec)
+static struct object *add_set(struct fake_view *v, const char *image, const char *strategy, const char *pod_spec)
 {
-    fake_view_add(
+    return fake_view_add(
         v, "daemonsets.apps",
         "{\"apiVersion\":\"apps/"
         "v1\",\"kind\":\"DaemonSet\",\"metadata\":{\"name\":\"logs\",\"namespace\":\"ns\",\"uid\":"
@@ -214,6 +214,20 @@ static void a_pod_of_the_current_generation_stays(void **state)
     plan_free(p);
 }
 
+/* As after kubectl delete --cascade=orphan, and a new DaemonSet with another template. */
+static void an_adopted_pod_is_replaced(void **state)
+{
+    struct fake_view *v = *state;
+    char hash[32];
+    add_node(v, "n1", "", "");
+    add_pod(v, "p1", "n1", "old\",\"pod-template-generation\":\"2", true);
+    add_set(v, "a:2", "\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"maxUnavailable\":1}", "")->created_us = 1000000;
+
+    struct plan *p = reconcile(v, hash);
+    assert_true(deletes(p, "ns/p1"));
+    plan_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -223,6 +237,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(updates_with_surge, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(on_delete_waits_for_people, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_pod_of_the_current_generation_stays, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(an_adopted_pod_is_replaced, fake_view_setup, fake_view_teardown),
     };
     return RUN_TESTS(tests);
 }
