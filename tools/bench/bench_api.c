@@ -43,14 +43,15 @@ static struct slice variables(struct bench *b)
     return buf_slice(&b->variables);
 }
 
+/* A status needs them too, because its write replaces a pod's labels. */
+#define POD_LABELS "\"labels\":{\"app\":\"bench\",\"pod-template-hash\":\"7d4c9b6f55\",\"shard\":\"%" PRId64 "\"}"
+
 /* A pod as a Deployment would make it, with enough environment to weigh what pods weigh. */
 static void pod_body(struct bench *b, int64_t i, struct buf *out)
 {
     buf_printf(out,
                "{\"apiVersion\":\"%s\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"bench-%07" PRId64
-               "\",\"namespace\":\"bench\","
-               "\"labels\":{\"app\":\"bench\",\"pod-template-hash\":\"7d4c9b6f55\",\"shard\":\"%" PRId64
-               "\"}},\"spec\":{\"schedulerName\":\"bench\","
+               "\",\"namespace\":\"bench\"," POD_LABELS "},\"spec\":{\"schedulerName\":\"bench\","
                "\"containers\":[{\"name\":\"main\",\"image\":\"registry.local/team/service:1.27.3\",\"ports\":[{"
                "\"containerPort\":8080,\"name\":\"http\"}],\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":"
                "\"128Mi\"},\"limits\":{\"memory\":\"256Mi\"}},\"env\":[",
@@ -66,11 +67,11 @@ static void status_body(struct bench *b, int64_t i, struct buf *out)
 {
     buf_printf(out,
                "{\"apiVersion\":\"%s\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"bench-%07" PRId64
-               "\",\"namespace\":\"bench\"},"
+               "\",\"namespace\":\"bench\"," POD_LABELS "},"
                "\"status\":{\"phase\":\"Running\",\"message\":\"%020" PRIu64
                "\",\"conditions\":[{\"type\":\"Ready\",\"status\":"
                "\"True\",\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}],\"podIP\":\"10.1.2.3\"}}",
-               b->group == NULL ? "v1" : b->group, i % b->keys, bench_now_ns(b));
+               b->group == NULL ? "v1" : b->group, i % b->keys, i % b->keys % 100, bench_now_ns(b));
 }
 
 static const struct api_request create = {"POST", AT_COLLECTION, 201, pod_body};
