@@ -36,3 +36,11 @@ signal_all STOP "$frozen"
 has_ended() { ! kill -0 "$watch"; }
 until_true 12 "the watch has ended" has_ended
 until_true 10 "another master responds" ask /api/v1/namespaces/default
+
+step "without a usable master, a connection ends at once"
+echo 1 >"$work/learned.epoch" # as after a restore or a move: a master that has not responded may be obsolete
+"$bin/keelson" balance --listen 127.0.0.1:7444 --targets 127.0.0.1:7445 --learned "$work/learned" --ca "$pki/ca.crt" \
+    --cert "$work/idle.crt" --key "$work/idle.key" 2>"$work/alone.log" &
+helpers+=("$!")
+until_true 10 "it has probed" grep state=dead "$work/alone.log"
+expect "the handshake" '^curl: \(35\)' "$(curl -sS -m 10 --noproxy '*' https://127.0.0.1:7444 2>&1)"

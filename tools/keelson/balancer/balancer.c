@@ -194,7 +194,13 @@ static void forward(struct pair *p, struct net_conn *from, struct net_conn *to, 
         net_read_pause(net, from, true);
 }
 
-static void on_client_open(struct net_conn *c) { (void)c; } /* waits for its server */
+/* If on_accept has found no target, it could not yet close the connection. */
+static void on_client_open(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    if (!p->server_open)
+        other_close(p, false);
+}
 
 static void on_client_read(struct net_conn *c, struct slice bytes)
 {
