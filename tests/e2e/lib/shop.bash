@@ -97,7 +97,15 @@ await_pods() { until_true 300 "all pods are ready" kubectl wait pods -A --all --
 
 add_token() { kubectl create token default --duration 24h | grep . >>"$work/token" || fail "create a token"; }
 
+# An administrator may approve nodes by hand, and hide cluster-info.
+withdraw_permissions() {
+    kubectl delete clusterrolebinding kubeadm:node-autoapprove-{bootstrap,certificate-rotation} >/dev/null &&
+        kubectl -n kube-public delete rolebinding kubeadm:bootstrap-signer-clusterinfo >/dev/null ||
+        fail "delete the bindings"
+}
+
 deploy_shop() {
+    withdraw_permissions
     write_chart
     deploy_database
     out=$(helm install shop "$work/shop" --wait 2>&1) || fail "helm install: $out"
@@ -184,6 +192,16 @@ check_access() {
             "metadata": {"name": "refused", "labels": {"checked": "yes"}}}')"
 }
 
+check_withdrawn() {
+    local approval=(kubectl auth can-i create certificatesigningrequests -A --as somebody)
+
+    expect "the approval of new nodes" '^no' \
+        "$("${approval[@]}" --subresource nodeclient --as-group system:bootstrappers:kubeadm:default-node-token)"
+    expect "the approval of renewals" '^no' "$("${approval[@]}" --subresource selfnodeclient --as-group system:nodes)"
+    expect "cluster-info" 'error: 403' \
+        "$(request "https://$endpoint:6443/api/v1/namespaces/kube-public/configmaps/cluster-info" 2>&1)"
+}
+
 check_secrets() { # the path of the audit log, directories with the stored data
     local secret=secret-$EPOCHSECONDS
     kubectl create secret generic "$secret" --from-literal key=in-the-clear >/dev/null || fail "create a Secret"
@@ -212,6 +230,7 @@ check_shop() { # extended regular expression for the version, and the arguments 
     on_all check_master "$1"
     check_informers
     check_access
+    check_withdrawn
     check_secrets "${@:2}"
 
     what_stays | diff "$work/stays" - || fail "a container has restarted, or an object has changed"

@@ -57,7 +57,7 @@ interrupt() { # verb, test
         echo "$line" >>"$work/interrupted.log"
         [[ $line == *" s  "* ]] && "${@:2}" "${line#* s  }" || continue
 
-        sleep "0.$((RANDOM % 3))" # a moment within the step
+        sleep "0.0$((RANDOM % 4))" # a moment within the step, which may take only a tenth of a second
         on_all kill_commands
         echo "  killed at: ${line#* s  }"
         return 0
@@ -152,7 +152,20 @@ fails_without() { # host, unit
     check_kubeadm
 }
 
+# The first step runs `install` after it has saved the manifests.
+keeps_a_late_edit() {
+    printf '%s\n' '#!/bin/sh' "echo '# edited' >>$manifests/kube-scheduler.yaml" 'rm "$0"; exec install "$@"' |
+        install /dev/stdin "$root/usr/local/bin/install" || fail "wrap install"
+
+    migrate 1 from-kubeadm --yes
+    expect "the reason" "kube-scheduler.yaml has changed since" "$out"
+    expect "the manifest" "^# edited" "$(<"$root$manifests/kube-scheduler.yaml")"
+}
+
 stage_failures() {
+    step "a manifest changes after the plan"
+    keeps_a_late_edit
+
     step "keelson does not start"
     fails_without 1 keelson-balance
 

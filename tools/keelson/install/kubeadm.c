@@ -8,6 +8,7 @@
 #include "common/mem.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
+#define ROLE_OF_KUBEADM_INIT RBAC "namespaces/kube-system/roles/kubeadm:nodes-kubeadm-config"
 #define NO_PROXY "\nproxy: {disabled: true}\n"
 #define TOKENS GROUP("system:bootstrappers:kubeadm:default-node-token")
 #define CERTIFICATE_REQUESTS "system:certificates.k8s.io:certificatesigningrequests"
@@ -71,14 +72,25 @@ static int add_networking(struct api *a, const struct cluster *c, struct err *re
     return status == 409 ? 0 : api_result(status, reterr); /* another master has done it */
 }
 
-int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
+/* A cluster that began on kubeadm has its own. Its administrator may have deleted one, to approve nodes by hand. */
+static int ensure_permissions(struct api *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    char dns[IP_TEXT_MAX];
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
+    struct json *role;
+    const int status = api_request(a, "GET", ROLE_OF_KUBEADM_INIT, NULL, d, &role, reterr);
+
+    int rv = status == 404 ? 0 : api_result(status, reterr);
+    for (size_t i = 0; status == 404 && rv == 0 && i < ARRAY_LEN(permissions); i++)
         rv = api_ensure(a, permissions[i].path, object_of(d, permissions[i].object), reterr);
+
     json_doc_free(d);
+    return rv;
+}
+
+int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    char dns[IP_TEXT_MAX];
+    int rv = ensure_permissions(a, reterr);
     if (rv == 0)
         rv = make_map(a, "kubeadm-config", "ClusterConfiguration",
                       with_networking(c, SLICE("apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"

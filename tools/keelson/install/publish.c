@@ -26,18 +26,30 @@
      "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
 
 /* The permissions of joining hosts, and of nodes afterwards. */
-static const struct {
+static const struct permission {
     const char *path, *object;
 } permissions[] = {
     BINDING("keelson:nodes-ask-for-certificates", "system:node-bootstrapper", "system:bootstrappers:keelson:nodes"),
     BINDING("keelson:nodes-get-certificates", "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
             "system:bootstrappers:keelson:nodes"),
-    BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
-            "system:nodes"),
     {RBAC "clusterroles", "{\"metadata\":{\"name\":\"keelson:node-server\"},\"rules\":[{\"apiGroups\":["
                           "\"certificates.k8s.io\"],\"resources\":[\"certificatesigningrequests/selfnodeserver\"],"
                           "\"verbs\":[\"create\"]}]}"},
     BINDING("keelson:nodes-serve", "keelson:node-server", "system:nodes"),
+    /* Each host's API load balancer reads the masters' addresses. */
+    {RBAC "namespaces/default/roles",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
+     "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/default/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"Role\",\"name\":\"keelson:masters\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"keelson-balance\"}]}"},
+};
+
+/* A move from kubeadm omits these. That cluster has its own, unless its administrator has withdrawn them. */
+static const struct permission first_permissions[] = {
+    BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
+            "system:nodes"),
     {RBAC "namespaces/kube-public/roles",
      "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
      "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
@@ -47,14 +59,6 @@ static const struct {
      "\"kind\":"
      "\"Role\",\"name\":\"keelson:cluster-info\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
      "\"User\",\"name\":\"system:anonymous\"}]}"},
-    /* Each host's API load balancer reads the masters' addresses. */
-    {RBAC "namespaces/default/roles",
-     "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
-     "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
-    {RBAC "namespaces/default/rolebindings",
-     "{\"metadata\":{\"name\":\"keelson:masters\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
-     "\"Role\",\"name\":\"keelson:masters\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
-     "\"User\",\"name\":\"keelson-balance\"}]}"},
 };
 
 /* Joining hosts read the CA from cluster-info without credentials, as with kubeadm. */
@@ -163,6 +167,8 @@ int install_finish(struct cluster *c, struct err *reterr)
     struct tls *tls;
     struct api *a = cluster_admin(c, &tls, reterr);
     int rv = a == NULL ? ERR_TLS : install_publish_permissions(a, c, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(first_permissions); i++)
+        rv = api_make(a, first_permissions[i].path, first_permissions[i].object, reterr);
     if (rv == 0)
         rv = install_publish_ca(a, c, reterr);
     if (rv == 0)

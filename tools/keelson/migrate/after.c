@@ -16,8 +16,6 @@
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/migrate/translate.h"
 
-#define CONFIRMED_SETTINGS MOVE_DIRECTORY "/confirm.yaml"
-
 /* --- confirm --- */
 
 static bool holds_version(const struct cluster *c)
@@ -36,7 +34,7 @@ static int write_confirmed_settings(struct move_host *h, struct err *reterr)
     buf_release(&word);
 
     json_set(h->doc, json_ensure_object(h->doc, file, "arguments"), "apiserver", arguments);
-    return file_write_durably(CONFIRMED_SETTINGS, slice_str(move_json_text(h, file)), 0600, reterr);
+    return file_write_durably(MOVE_CONFIRMED, slice_str(move_json_text(h, file)), 0600, reterr);
 }
 
 /* It is a change of one setting, so any master can do it, without ssh. */
@@ -65,7 +63,7 @@ int migrate_confirm(struct migration *m, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    (void)execl(move_program(h, "keelson"), "keelson", "config", "apply", CONFIRMED_SETTINGS, NULL);
+    (void)execl(move_program(h, "keelson"), "keelson", "config", "apply", MOVE_CONFIRMED, NULL);
     return err_set_errno(reterr, errno, "run keelson config apply");
 }
 

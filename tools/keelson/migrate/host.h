@@ -19,6 +19,7 @@
 #define MOVE_PLAN MOVE_DIRECTORY "/plan"
 #define MOVE_SNAPSHOT MOVE_DIRECTORY "/etcd.db"
 #define MOVE_ETCDUTL MOVE_DIRECTORY "/etcdutl"
+#define MOVE_CONFIRMED MOVE_DIRECTORY "/confirm.yaml"
 #define MOVE_STORE KEELSON_STATE_DIR "/data/master/store"
 #define KUBEADM_MANIFESTS "/etc/kubernetes/manifests"
 #define KUBEADM_CONFIG "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
@@ -64,6 +65,7 @@ int move_await(struct api *a, const char *path, unsigned timeout_ms, struct err 
 int kubeadm_read(struct move_host *h, const char *directory, struct err *reterr); /* sets `pods` */
 int kubeadm_save(struct move_host *h, struct err *reterr);
 const char *kubeadm_manifest(struct move_host *h, const char *directory, enum component which);
+const char *kubeadm_checksum(struct move_host *h, struct slice manifest);
 int kubeadm_process(struct move_host *h, enum component which, struct err *reterr); /* its ID, or 0 */
 const char *kubeadm_address(const struct move_host *h);
 /* A client of this master's kube-apiserver or etcd. NULL: the credentials cannot be read. */

@@ -10,6 +10,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/decimal.h"
+#include "common/kube/fields.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/settings/settings.h"
@@ -55,6 +56,27 @@ int kubeadm_save(struct move_host *h, struct err *reterr)
     for (enum component c = 0; rv == 0 && c < COMPONENTS; c++)
         rv = file_write_durably(kubeadm_manifest(h, MOVE_DIRECTORY, c), h->pods[c].text, 0600, reterr);
     return rv;
+}
+
+const char *kubeadm_checksum(struct move_host *h, struct slice manifest)
+{
+    char *text = arena_alloc(&h->memory, TLS_SHA256_TEXT);
+    tls_sha256_text(manifest, text);
+    return text;
+}
+
+/* Days may pass at the question or after an interruption. keelson's settings and the saved copy would lack an edit. */
+static int check_unchanged(struct move_host *h, enum component which, struct err *reterr)
+{
+    const struct json *self = json_find(json_get(h->plan, "masters"), "name", json_string_at(h->plan, "self"));
+    const struct slice surveyed = json_string(json_get(json_get(self, "manifests"), component_names[which]));
+    const char *path = kubeadm_manifest(h, KUBEADM_MANIFESTS, which);
+    struct slice text;
+
+    const int rv = move_file_read(h, path, &text, reterr);
+    if (rv == 0 && !slice_is(surveyed, kubeadm_checksum(h, text)))
+        return err_set(reterr, ERR_CONFLICT, "%s has changed since the move was planned", path);
+    return rv == ERR_NOT_FOUND ? 0 : rv; /* an interrupted step has removed it */
 }
 
 static int remove_manifest(struct move_host *h, enum component which, struct err *reterr)
@@ -199,6 +221,8 @@ int kubeadm_stop_api(struct move_host *h, struct err *reterr)
     static const enum component order[] = {KUBE_SCHEDULER, KUBE_CONTROLLERS, KUBE_APISERVER};
     const char *address = address_of(h, KUBE_APISERVER);
     int rv = 0;
+    for (enum component c = 0; rv == 0 && c < COMPONENTS; c++)
+        rv = check_unchanged(h, c, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(order); i++)
         rv = remove_manifest(h, order[i], reterr);
 

@@ -156,7 +156,7 @@ bool move_is_first(const struct move_host *h) { return slice_is(json_string_at(h
 
 void move_files_remove(struct move_host *h)
 {
-    static const char *const files[] = {MOVE_SNAPSHOT, MOVE_SNAPSHOT ".part", MOVE_ETCDUTL, MOVE_PLAN};
+    static const char *const files[] = {MOVE_SNAPSHOT, MOVE_SNAPSHOT ".part", MOVE_ETCDUTL, MOVE_CONFIRMED, MOVE_PLAN};
 
     for (enum component c = 0; c < COMPONENTS; c++)
         directory_remove(kubeadm_manifest(h, MOVE_DIRECTORY, c));

@@ -319,6 +319,9 @@ static void describe(const struct survey *s)
     json_set_str(d, s->out, "etcdName", static_pod_flag(etcd, "name"));
     json_set_str(d, s->out, "etcdPeers", static_pod_flag(etcd, "initial-advertise-peer-urls"));
     json_set_str(d, s->out, "etcdDirectory", static_pod_file(etcd, "data-dir"));
+    for (enum component c = 0; c < COMPONENTS; c++)
+        json_set_str(d, json_ensure_object(d, s->out, "manifests"), component_names[c],
+                     kubeadm_checksum(s->h, s->h->pods[c].text));
 
     shared_settings_print(&s->h->cluster, d, json_ensure_object(d, s->out, "settings"));
     for (const struct setting *one = settings; one->key != NULL; one++)
