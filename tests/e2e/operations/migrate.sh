@@ -24,6 +24,7 @@ migrate() { # exit code, arguments; sets `out`
     [ "$status" = "$1" ] || fail "keelson migrate ${*:2} exited with $status instead of $1: $out"
 }
 
+serves() { as_admin "https://$(address_of "$selected"):6443/version" 2>/dev/null; }
 etcd_directory() { sed -n 's/.*--data-dir=//p' "$root$manifests/etcd.yaml"; }
 checksums() { find "$root$1" -type f -exec cksum {} + | sort; } # directory
 
@@ -186,6 +187,7 @@ stage_confirm() {
 
     step "keelson migrate confirm"
     migrate 0 confirm --yes
+    on_all until_output 60 "the master has followed" '"emulationMinor": ?"36"' serves
     until_output 60 "it serves the newer kinds" mutatingadmissionpolicies kubectl api-resources
     check_keelson 36
 
@@ -195,8 +197,6 @@ stage_confirm() {
     migrate 0 back --yes --accept-changes
     check_kubeadm
 }
-
-serves() { as_admin "https://$(address_of "$selected"):6443/version" 2>/dev/null; }
 
 reboot_without_api() {
     local host
