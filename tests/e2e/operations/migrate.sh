@@ -24,6 +24,7 @@ migrate() { # exit code, arguments; sets `out`
     [ "$status" = "$1" ] || fail "keelson migrate ${*:2} exited with $status instead of $1: $out"
 }
 
+serves() { as_admin "https://$(address_of "$selected"):6443/version" 2>/dev/null; }
 etcd_directory() { sed -n 's/.*--data-dir=//p' "$root$manifests/etcd.yaml"; }
 checksums() { find "$root$1" -type f -exec cksum {} + | sort; } # directory
 
@@ -57,7 +58,7 @@ interrupt() { # verb, test
         echo "$line" >>"$work/interrupted.log"
         [[ $line == *" s  "* ]] && "${@:2}" "${line#* s  }" || continue
 
-        sleep "0.$((RANDOM % 3))" # a moment within the step
+        sleep "0.0$((RANDOM % 4))" # a moment within the step, which may take only a tenth of a second
         on_all kill_commands
         echo "  killed at: ${line#* s  }"
         return 0
@@ -152,7 +153,20 @@ fails_without() { # host, unit
     check_kubeadm
 }
 
+# The first step runs `install` after it has saved the manifests.
+keeps_a_late_edit() {
+    printf '%s\n' '#!/bin/sh' "echo '# edited' >>$manifests/kube-scheduler.yaml" 'rm "$0"; exec install "$@"' |
+        install /dev/stdin "$root/usr/local/bin/install" || fail "wrap install"
+
+    migrate 1 from-kubeadm --yes
+    expect "the reason" "kube-scheduler.yaml has changed since" "$out"
+    expect "the manifest" "^# edited" "$(<"$root$manifests/kube-scheduler.yaml")"
+}
+
 stage_failures() {
+    step "a manifest changes after the plan"
+    keeps_a_late_edit
+
     step "keelson does not start"
     fails_without 1 keelson-balance
 
@@ -173,6 +187,7 @@ stage_confirm() {
 
     step "keelson migrate confirm"
     migrate 0 confirm --yes
+    on_all until_output 60 "the master has followed" '"emulationMinor": ?"36"' serves
     until_output 60 "it serves the newer kinds" mutatingadmissionpolicies kubectl api-resources
     check_keelson 36
 
@@ -182,8 +197,6 @@ stage_confirm() {
     migrate 0 back --yes --accept-changes
     check_kubeadm
 }
-
-serves() { as_admin "https://$(address_of "$selected"):6443/version" 2>/dev/null; }
 
 reboot_without_api() {
     local host
