@@ -12,6 +12,7 @@ too_soon() {
     database soon
     must -n soon delete statefulset db --wait=false
     undoes statefulset/db -n soon
+    expect "what it cannot know" '^not checked: the data of persistentvolumes/' "$out"
     has_rows soon
 }
 scaled_down() {
@@ -210,7 +211,11 @@ host_cleared() {
     succeeds 1 snapshot save "$work/saved"
     must delete namespace last soon scaled --ignore-not-found
     until_true 30 "only deleted volumes are left" has_no_live_volume
+    until_true 60 "the archive has a base" compgen -G "$work/1/backups/archive/*.base"
+    echo "[{\"time\": $(date +%s), \"text\": \"old files\"}]" >"$work/1/data/removed-early.archive"
     succeeds 1 down
+    expect "the archive's spans" "^  restorable" "$out"
+    expect "the early removals" "removed early on this host .*: old files" "$out"
     expect "down" "deleted volumes kept in" "$out"
     succeeds 1 snapshot restore "$work/saved" --key "$work/1/backup.key" --host h1 --pods --take-over
     until_output 60 "the rows are served again" '^rows$' kubectl -n last exec db-0 -- cat /data/table

@@ -175,6 +175,7 @@ END
     fails_with 3 'may not list .* its secrets$' configmap/parent --kubeconfig "$work/kim" --yes
     fails_with 3 'may not list .* its cogs.example.com$' crd/cogs.example.com --kubeconfig "$work/kim" --yes
     undoes_once deployment/plain --kubeconfig "$work/kim"
+    expect "what it cannot know" '^not checked: dependents that you may not list' "$out"
     expect "a name" BadRequest "$(kubectl --as kim get --raw "$feed&select=*/*/*/child" 2>&1)"
     undoes_once configmap/parent
     stays secret child
@@ -215,6 +216,34 @@ hidden_scope() {
 
     must delete namespace rented
     fails_with 1 'you may not list the objects in namespaces/rented' "${flags[@]}"
+}
+hidden_predecessor() {
+    local began revision since flags=(--kubeconfig "$work/oda" --yes --force)
+    on 1 "$bin/keelson" kubeconfig --user oda --dir "$work/1" >"$work/oda" 2>/dev/null || fail "kubeconfig"
+    tenant reborn oda
+    must -n reborn create configmap settings
+    began=$(now)
+    revision=$(field .metadata.resourceVersion -n reborn configmap settings)
+    must delete namespace reborn
+    tenant reborn oda
+    as gitops -n reborn create configmap settings
+
+    for since in "$began" "$revision" 10m; do
+        fails_with 1 'namespace reborn is new' -n reborn --since "$since" "${flags[@]}"
+    done
+    fails_with 1 'namespace reborn is new' --user gitops --since "$began" "${flags[@]}"
+    must -n reborn create rolebinding all --clusterrole=cluster-admin --user=oda
+    fails_with 1 'namespace reborn is new' configmap/settings -n reborn --since "$began" "${flags[@]}"
+    stays -n reborn configmap settings
+
+    since=$(sed -n 's/.*--since \([0-9]*\) to DELETE.*/\1/p' <<<"$out")
+    undoes configmap/settings -n reborn --since "$since" "${flags[@]}"
+    is_gone -n reborn configmap settings || fail "the remedy has no effect: $out"
+
+    began=$(now)
+    must -n reborn create configmap later
+    until_true 90 "a time after the namespace's creation" undo -n reborn --since "$began" "${flags[@]}"
+    is_gone -n reborn configmap later || fail "a later span has no effect: $out"
 }
 # No driver runs, so the volume stays as it is while a driver deletes it.
 released_volume() {
@@ -345,7 +374,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
-all+=" foreign_owner hidden_scope"
+all+=" foreign_owner hidden_scope hidden_predecessor"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

@@ -537,6 +537,52 @@ static void a_clock_that_was_ahead_takes_no_change_out_of_a_span(UNUSED void **s
     assert_plan(NOON_MS, "+ secrets/before -n n\n");
 }
 
+static bool is_unchecked(bool is_limited, const char *subject)
+{
+    struct buf text = {0};
+    undo_print_unchecked(&plan, is_limited, &text);
+    const bool is_named = text.size > 0 && strstr(text.data, subject) != NULL;
+    buf_release(&text);
+    return is_named;
+}
+
+static void data_without_a_report_is_named_as_unchecked(UNUSED void **state)
+{
+    delete_claim(true);
+    make_plan(NOON_MS);
+    assert_true(is_unchecked(false, "the data of " VOLUMES "/v."));
+
+    removed_early("v", NOON_MS);
+    make_plan(NOON_MS);
+    assert_false(is_unchecked(false, "the data"));
+}
+
+static void hidden_dependents_are_named_as_unchecked(UNUSED void **state)
+{
+    happens("ann", "changed", "configmaps/n/edited", "{'data':{'a':'1'}}", "{'data':{'a':'2'}}");
+    is_now("configmaps/n/edited", "{'data':{'a':'2'}}");
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_false(is_unchecked(true, "dependents"));
+
+    happens("ann", "deleted", "configmaps/n/owner", "{'metadata':{'uid':'1'}}", NULL);
+    make_plan(NOON_MS);
+    assert_true(is_unchecked(true, "dependents"));
+    assert_false(is_unchecked(false, "dependents"));
+}
+
+static void a_dry_run_names_all_that_is_left_out(UNUSED void **state)
+{
+    for (int i = 1; i <= 7; i++)
+        happens("ann", "deleted", UNDO_TEXT(&plan, "pods/n/%d", i),
+                "{'metadata':{" OWNED("apps/v1", "ReplicaSet", "4") "}}", NULL);
+    choose_user("ann");
+    assert_plan(NOON_MS, "left to the controllers: pods 1 2 3 4 5 and 2 more, which --dry-run names\n");
+
+    plan.names_all = true;
+    assert_plan(NOON_MS, "left to the controllers: pods 1 2 3 4 5 6 7\n");
+}
+
 static void data_that_was_removed_early_is_not_promised(UNUSED void **state)
 {
     delete_claim(true);
@@ -697,6 +743,9 @@ int main(void)
         CASE(a_snapshot_returns_without_its_content),
         CASE(a_full_report_of_removals_promises_nothing),
         CASE(a_clock_that_was_ahead_takes_no_change_out_of_a_span),
+        CASE(data_without_a_report_is_named_as_unchecked),
+        CASE(hidden_dependents_are_named_as_unchecked),
+        CASE(a_dry_run_names_all_that_is_left_out),
         CASE(data_that_was_removed_early_is_not_promised),
         CASE(a_claim_is_verified_only_when_it_is_bound),
         CASE(force_is_no_consent_to_delete_a_claim),

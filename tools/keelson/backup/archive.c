@@ -273,15 +273,17 @@ int archive_run(const struct cluster *c, struct err *reterr)
     return rv == 0 ? 0 : err_wrap(reterr, rv, "archive the changes");
 }
 
-void archive_leave(const struct cluster *c, bool is_wanted)
+bool archive_leave(const struct cluster *c, bool is_wanted)
 {
     struct archive_index x;
     char *backups = mem_printf("%s/backups", c->directory), *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const bool is_empty = archive_index_list(directory, &x, NULL) == 0 && x.total == 0;
-    if (is_empty || (!is_wanted && backups_are_absent(c)))
+    const bool is_dropped = !is_wanted && backups_are_absent(c), had_files = x.total > 0;
+    if (is_empty || is_dropped)
         directory_remove(directory);
     (void)rmdir(backups); /* only if it is empty */
     archive_index_release(&x);
     mem_free(backups);
     mem_free(directory);
+    return is_dropped && had_files;
 }

@@ -18,8 +18,8 @@ struct archive_limits;
 /* archive.c */
 int64_t archive_due_s(const struct cluster *c);
 int archive_run(const struct cluster *c, struct err *reterr);
-/* For `keelson down`: removes the archive, unless it is wanted or the host keeps backups. */
-void archive_leave(const struct cluster *c, bool is_wanted);
+/* For `keelson down`: removes the archive, unless it is wanted or the host keeps backups. True: files were removed. */
+bool archive_leave(const struct cluster *c, bool is_wanted);
 
 /* archive_copy.c. A file waits for the backup command while it has a marker in the subdirectory `unsent`. */
 int64_t archive_copy_due_s(const struct cluster *c);

@@ -22,6 +22,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/health/removed_early.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
 
@@ -77,6 +78,18 @@ static void print_kept(const struct cluster *c, struct kept_volumes v)
                      c->directory, v.deleted);
     if (v.error != 0)
         (void)printf("%s/" VOLUMES " is kept, because it cannot be read: %s\n", c->directory, strerror(v.error));
+}
+
+/* A restore often follows. Neither status nor doctor works then, and the record of early removals is gone. */
+static void print_history(const struct cluster *c)
+{
+    struct buf text = {0};
+    if (!state_is_absent(c, "backups/archive"))
+        (void)archive_describe(c, "  ", &text); /* the text names the gaps */
+    (void)printf("%.*s", SLICE_ARGS(buf_slice(&text)));
+    buf_release(&text);
+
+    removed_early_print_here(c);
 }
 
 /* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
@@ -236,7 +249,9 @@ int keelson_down(struct keelson_args a)
     }
 
     const struct kept_volumes volumes = delete_volumes ? (struct kept_volumes){0} : volumes_find(&c);
-    archive_leave(&c, c.installed && break_quorum);
+    if (archive_leave(&c, c.installed && break_quorum))
+        (void)printf("the archive is removed, because this host has no backup to restore it with\n");
+    print_history(&c);
     files_remove(&c, volumes_may_exist(volumes));
     units_unlink(&c);
     print_kept(&c, volumes);

@@ -2,6 +2,8 @@
 #include "common/base.h"
 #include "tools/keelson/health/removed_early.h"
 
+#include <time.h>
+
 #include <ctype.h>
 #include <stdio.h>
 
@@ -59,4 +61,11 @@ void removed_early_print(const struct cluster *c, const struct health_probe *f)
     for (struct json_iterator i = json_iterate(removed_early_collect(c, f)); json_next(&i);)
         (void)printf("warning: removed early on %s at %s: %s\n", json_string_at(i.value, "host").data,
                      json_string_at(i.value, "time").data, json_string_at(i.value, "text").data);
+}
+
+void removed_early_print_here(const struct cluster *c)
+{
+    const struct health_probe f = {.d = json_doc_new(), .host = "this host", .now_s = time(NULL)};
+    removed_early_print(c, &f);
+    json_doc_free(f.d);
 }

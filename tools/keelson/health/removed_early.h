@@ -9,5 +9,6 @@
 /* Returns objects with "host", "time" and "text". Without the API, it has only this host's. */
 struct json *removed_early_collect(const struct cluster *c, const struct health_probe *f);
 void removed_early_print(const struct cluster *c, const struct health_probe *f);
+void removed_early_print_here(const struct cluster *c); /* only this host's, which needs no running cluster */
 
 #endif

@@ -2,6 +2,8 @@
 #include "common/base.h"
 #include "tools/keelson/undo/session.h"
 
+#include <inttypes.h>
+
 struct rights {
     const char *forbidden; /* the first resource that the caller may not list, or NULL */
     bool has_any;
@@ -89,5 +91,56 @@ int undo_find_hidden_contents(struct undo_session *s, struct err *reterr)
             rv = review(s, o->name, "", &rights, reterr);
         o->forbidden = rights.forbidden;
     }
+    return rv;
+}
+
+/* --- a span that begins before its namespace --- */
+
+static int refuse_hidden_past(const struct undo_session *s, const char *namespace, struct err *reterr)
+{
+    int64_t first = INT64_MAX;
+    UNDO_EACH (o, &s->graph)
+        if (strcmp(o->namespace, namespace) == 0 && undo_first_undone(o) != NULL)
+            first = MIN(first, undo_first_undone(o)->revision);
+
+    undo_say(s, "if the namespace had no predecessor, use --since %" PRId64 " to DELETE the objects created in it",
+             first - 1);
+    return err_set(reterr, ERR_FORBIDDEN,
+                   "nothing was written: the namespace %s is new, and you may not see whether it replaces a deleted "
+                   "one: ask an administrator",
+                   namespace);
+}
+
+/* An age counts twice, as in undo_check_replacements, so that a refused command does not pass a moment later. */
+static int check_past_of(struct undo_session *s, const struct undo_object *o, struct err *reterr)
+{
+    const struct undo_scope *scope = &s->plan.scope;
+    struct rights everywhere = {0};
+    int rv = review(s, o->resource, "", &everywhere, reterr);
+    if (rv != 0 || everywhere.has_any)
+        return rv;
+
+    int64_t before = scope->after;
+    if (undo_scope_is_by_time(scope))
+        rv = undo_revision_before(s, MAX(scope->since_ms - scope->age_ms, (int64_t)0), &before, reterr);
+    if (rv == 0)
+        rv = undo_probe_state(s, o, before, reterr);
+    return rv == ERR_FORBIDDEN ? refuse_hidden_past(s, o->namespace, reterr) : rv;
+}
+
+int undo_check_hidden_past(struct undo_session *s, struct err *reterr)
+{
+    struct map checked = {0};
+    int rv = 0;
+    UNDO_EACH (o, &s->graph) {
+        if (rv != 0 || o->namespace[0] == '\0' || o->step.action != UNDO_DELETE)
+            continue;
+
+        const char *collection = UNDO_TEXT(&s->plan, "%s/%s", o->resource, o->namespace);
+        if (map_put(&checked, slice_str(collection), o) == NULL)
+            rv = check_past_of(s, o, reterr);
+    }
+
+    map_release(&checked);
     return rv;
 }

@@ -44,15 +44,22 @@ int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *rete
     return rv;
 }
 
-/* The end of a span is as ambiguous as the beginning of the next one. No object has the selected name. */
+/* No object has the selected name. */
+int undo_revision_before(struct undo_session *s, int64_t time_ms, int64_t *ret, struct err *reterr)
+{
+    char since[TIME_TEXT_MAX];
+    struct json *page;
+    time_format(time_ms * 1000, 3, since);
+
+    const int rv = get_page(s, kube_path("?select=*/*/*/.&since=%s", since), s->graph.doc, &page, reterr);
+    *ret = json_int_at(page, "after", 0);
+    return rv;
+}
+
+/* The end of a span is as ambiguous as the beginning of the next one. */
 int undo_locate_end(struct undo_session *s, struct err *reterr)
 {
-    char next[TIME_TEXT_MAX];
-    struct json *page;
-    time_format((s->plan.scope.until_ms + 1) * 1000, 3, next);
-
-    const int rv = get_page(s, kube_path("?select=*/*/*/.&since=%s", next), s->graph.doc, &page, reterr);
-    s->plan.scope.reached = json_int_at(page, "after", 0);
+    const int rv = undo_revision_before(s, s->plan.scope.until_ms + 1, &s->plan.scope.reached, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--until");
 }
 
@@ -344,6 +351,25 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
 
     undo_note_gap(s, UNDO_TEXT(&s->plan, "the earlier state of the %s is unknown: %s", o->resource, reterr->message));
     return 0;
+}
+
+/* Names sort before "~", so the page is empty. The server authorizes a request before it finds the revision expired. */
+int undo_probe_state(struct undo_session *s, const struct undo_object *o, int64_t revision, struct err *reterr)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    struct buf select = {0};
+    add_selector(&select, o->resource, o->namespace, "");
+    char *path = kube_path(ARCHIVE_CHANGES_PATH "?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&from=~", select.data,
+                           decimal_text(MAX(revision, (int64_t)1), room).data);
+
+    struct undo_request r = {.method = "GET", .path = path};
+    const int status = undo_send(s, &r, s->graph.doc);
+    mem_free(path);
+    buf_release(&select);
+
+    if (status == 200 || status == 410)
+        return 0;
+    return err_set(reterr, status == 403 ? ERR_FORBIDDEN : ERR_UNAVAILABLE, "%s", r.why.message);
 }
 
 /* A user's deletion has the version before it. What followed from it may have been changed by the teardown. */

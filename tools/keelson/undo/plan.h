@@ -17,6 +17,7 @@ struct undo_plan {
     int64_t now_ms;
     bool overwrites;   /* --force */
     bool deletes_data; /* --delete-data */
+    bool names_all;    /* --dry-run: the printed plan shortens no list */
 
     struct undo_list steps; /* the result, in the order of writing */
 };
@@ -59,6 +60,8 @@ struct undo_tally {
 struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out);
 /* For a plan that was made after the writes: a line for each object that is not as before. */
 struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out);
+/* A line for each loss that may remain without a trace. `is_limited`: the caller may not list some resource. */
+void undo_print_unchecked(struct undo_plan *p, bool is_limited, struct buf *out);
 /* What the controllers have yet to do for the object, or NULL. */
 const char *undo_find_pending(struct undo_plan *p, const struct undo_object *o);
 

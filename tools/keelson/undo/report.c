@@ -122,8 +122,10 @@ static void print_step(struct undo_plan *p, const struct undo_object *o, struct 
 }
 
 /* Prints a line for the resource of the step `at`, and returns the first step of the next one. */
-static size_t print_left_out(const struct undo_list *steps, size_t at, struct buf *out)
+static size_t print_left_out(const struct undo_plan *p, size_t at, struct buf *out)
 {
+    const struct undo_list *steps = &p->steps;
+    const size_t names_max = p->names_all ? SIZE_MAX : NAMES_MAX;
     const char *resource = steps->items[at]->resource;
     size_t count = 0;
     for (; at < steps->count && undo_is(steps->items[at], resource); at++) {
@@ -131,12 +133,12 @@ static size_t print_left_out(const struct undo_list *steps, size_t at, struct bu
             continue;
         if (count++ == 0)
             buf_printf(out, "left to the controllers: %s", resource);
-        if (count <= NAMES_MAX)
+        if (count <= names_max)
             buf_printf(out, " %s", steps->items[at]->name);
     }
 
-    if (count > NAMES_MAX)
-        buf_printf(out, " and %zu more", count - NAMES_MAX);
+    if (count > names_max)
+        buf_printf(out, " and %zu more, which --dry-run names", count - names_max);
     if (count > 0)
         buf_append_char(out, '\n');
     return at;
@@ -157,7 +159,7 @@ struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out)
     }
 
     for (size_t i = 0; i < p->steps.count;)
-        i = print_left_out(&p->steps, i, out);
+        i = print_left_out(p, i, out);
     return t;
 }
 
@@ -224,4 +226,31 @@ struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out)
         t.failures += d.is_failure;
     }
     return t;
+}
+
+/* --- unchecked losses --- */
+
+/* A host's report of an early removal may be late, expired, unreadable or absent. */
+static bool relies_on_kept_data(const struct undo_object *o)
+{
+    return undo_is(o, VOLUMES) && volume_is_local(undo_loss(o)->previous) &&
+           !volume_is_retained(undo_loss(o)->previous);
+}
+
+void undo_print_unchecked(struct undo_plan *p, bool is_limited, struct buf *out)
+{
+    bool has_loss = false;
+    UNDO_EACH (o, p->graph) {
+        if (undo_loss(o) == NULL || o->step.wanted == NULL)
+            continue;
+
+        has_loss = true;
+        if (relies_on_kept_data(o))
+            buf_printf(out, "not checked: the data of %s. If its node has removed that early, its pod does not start\n",
+                       undo_title(p->graph, o));
+    }
+
+    if (has_loss && is_limited)
+        buf_append_str(out, "not checked: dependents that you may not list. They may be orphaned, deleted or still "
+                            "being deleted: let an administrator run the same command\n");
 }

@@ -70,6 +70,10 @@ int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr);
 /* Refuses an age if an earlier run of the same command may have kept an object that this one deletes. */
 int undo_check_replacements(struct undo_session *s, struct err *reterr);
 int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *reterr);
+/* For a time that is not archived yet, it is the archive's last revision. */
+int undo_revision_before(struct undo_session *s, int64_t time_ms, int64_t *ret, struct err *reterr);
+/* ERR_FORBIDDEN: the caller may not see the object's collection as it was at that revision. */
+int undo_probe_state(struct undo_session *s, const struct undo_object *o, int64_t revision, struct err *reterr);
 
 /* --- live.c --- */
 
@@ -86,6 +90,8 @@ int undo_read_again(struct undo_session *s, struct err *reterr);
 int undo_check_access(struct undo_session *s, struct err *reterr);
 /* Sets `forbidden` for the lost namespaces and CRDs whose former objects the caller may not list. */
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr);
+/* Refuses a plan that deletes an object whose predecessor in an earlier namespace would be hidden from the caller. */
+int undo_check_hidden_past(struct undo_session *s, struct err *reterr);
 
 /* --- write.c --- */
 

@@ -117,15 +117,28 @@ static int parse_scope(struct undo_session *s, struct err *reterr)
 
 /* --- the plan --- */
 
+/* Releases `text`. */
+static void say_lines(const struct undo_session *s, struct buf *text)
+{
+    if (text->size > 0)
+        undo_say(s, "%.*s", (int)text->size - 1, text->data);
+    buf_release(text);
+}
+
 static struct undo_tally print(struct undo_session *s,
                                struct undo_tally (*printer)(struct undo_plan *p, struct buf *out))
 {
     struct buf text = {0};
     const struct undo_tally t = printer(&s->plan, &text);
-    if (text.size > 0)
-        undo_say(s, "%.*s", (int)text.size - 1, text.data);
-    buf_release(&text);
+    say_lines(s, &text);
     return t;
+}
+
+static void print_unchecked(struct undo_session *s)
+{
+    struct buf text = {0};
+    undo_print_unchecked(&s->plan, s->is_limited, &text);
+    say_lines(s, &text);
 }
 
 static void print_advice(const struct undo_session *s, struct undo_tally t)
@@ -298,6 +311,7 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
     if (rv != 0)
         return err_wrap(reterr, rv, "the result is not verified, so run this again");
 
+    print_unchecked(s);
     const struct undo_tally t = print(s, undo_print_differences);
     if (has_written && s->gaps.size > 0)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
@@ -320,15 +334,19 @@ static int run(struct undo_session *s, struct err *reterr)
     s->plan.now_ms = clock_wall_ms(api_clock(s->api));
     undo_rehearse(s);
     rv = s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : undo_check_replacements(s, reterr);
+    if (rv == 0 && s->options->since != NULL)
+        rv = undo_check_hidden_past(s, reterr);
     if (rv != 0)
         return rv;
 
     const struct undo_tally t = print(s, undo_print_plan);
     print_advice(s, t);
-    if (s->options->dry_run && t.due + t.differences == 0)
-        print_success(s, false);
-    if (s->options->dry_run)
+    if (s->options->dry_run) {
+        print_unchecked(s);
+        if (t.due + t.differences == 0)
+            print_success(s, false);
         return exit_code(s, t);
+    }
 
     rv = t.due > 0 ? write_plan(s, t.due, is_open_ended, reterr) : 0;
     return rv != 0 ? rv : verify(s, t.due > 0, reterr);
@@ -342,7 +360,8 @@ int undo_run(struct api *api, const struct undo_options *o)
     s.plan = (struct undo_plan){.graph = &s.graph,
                                 .now_ms = clock_wall_ms(api_clock(api)),
                                 .overwrites = o->force,
-                                .deletes_data = o->delete_data};
+                                .deletes_data = o->delete_data,
+                                .names_all = o->dry_run};
 
     struct err err;
     const int result = run(&s, &err);
