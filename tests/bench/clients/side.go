@@ -15,7 +15,7 @@ import (
 
 const (
 	tickMs = 10 // of /proc/PID/stat
-	// keelson compresses an object two seconds after a write, and the archiver runs every second.
+	// keelson compresses an object within two seconds of a write, and the archiver runs every second.
 	aftermath = 3 * time.Second
 )
 
