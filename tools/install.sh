@@ -8,6 +8,7 @@
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
 #   PREFIX/lib/sysusers.d                     their users
 #   PREFIX/share                              manual pages, completion for bash and zsh
+#   PREFIX/share/doc/keelson                  the manual and the examples
 #   tools/install.sh BIN IMAGES PREFIX [DESTDIR]          STRIP=1: without debug information
 set -euo pipefail
 [ $# -ge 3 ] || {
@@ -37,6 +38,12 @@ for program in keelson rsctl; do
 done
 install -m 644 "$bin"/../man/man1/* "$man/man1/"
 install -m 644 "$bin"/../man/man8/* "$man/man8/"
+
+# The layout is that of the repository, so that the links between the pages resolve.
+doc=$root/share/doc/keelson
+install -d "$doc"
+cp -R "$here"/../{README.md,SECURITY.md,CONTRIBUTING.md,LICENSE,docs,examples} "$doc/"
+chmod -R a+rX,go-w "$doc"
 
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"

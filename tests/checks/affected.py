@@ -37,6 +37,8 @@ END_TO_END = {
     "common/": "clients/*",
     "docs/": "clients/docs operations/manual",
     "README.md": "clients/docs operations/manual",
+    "SECURITY.md": "clients/docs operations/manual",
+    "CONTRIBUTING.md": "operations/manual",
     "examples/": "clients/docs",
     "tests/bench/nodes/": "node/simulated_nodes",
     "tests/csi/": "node/csi*",

@@ -87,7 +87,7 @@ check_full_memory() {
 }
 
 compared=0
-follow < <(sed '/^## Go on/,$d' docs/tutorial.md)
+follow < <(sed -n '/^## Create a cluster/,/^## Go on/p' docs/tutorial.md) # the package is built already
 [ "$compared" = 2 ] || fail "the tutorial's outputs were not found"
 check_host
 

@@ -8,7 +8,8 @@
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 
 step "every documented command has a row"
-mapfile -t pages < <(printf '%s\n' README.md docs/*.md docs/reference/other-settings.md | grep -vx docs/tutorial.md)
+mapfile -t pages < <(printf '%s\n' README.md SECURITY.md docs/*.md docs/reference/other-settings.md |
+    grep -vx docs/tutorial.md)
 # The lines of sh blocks, and the commands within sentences.
 awk -v blocks="$work/blocks" -v inline="$work/inline" '
     /^```/ { fence = fence == "" ? $0 : ""; next }

@@ -15,6 +15,9 @@ for page in man1/keelson.1:"keelson init" man1/rsctl.1:"member" man8/keelson-api
     refuse "$page" "^man: |warning:" "$text"
     expect "$page" "${page#*:}" "$text"
 done
+for path in README.md docs examples; do
+    diff -r "$path" "$root/usr/share/doc/keelson/$path" || fail "$path is not installed"
+done
 offered() { bash --norc -c '. "$1/$2"; COMP_WORDS=("$2" "$3") COMP_CWORD=1; "_$2"; echo "${COMPREPLY[@]}"' - "$root/usr/share/bash-completion/completions" "$@"; }
 expect "completion in bash" "^compact compaction completion$" "$(offered rsctl com)"
 expect "completion in bash" "^kubeconfig$" "$(offered keelson ku)"

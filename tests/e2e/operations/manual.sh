@@ -65,7 +65,7 @@ echo "the manual has all $count commands and flags"
 KEELSON_BIN=$bin tools/docs.sh --check || fail "a generated page is out of date"
 
 anchors() { sed -n '/^```/,/^```/!s/^#\+ //p' "$1" | tr 'A-Z ' 'a-z-' | tr -cd 'a-z0-9_\n-'; } # page
-for file in README.md $(find docs jepsen tests -name '*.md'); do
+for file in *.md $(find docs jepsen tests -name '*.md'); do
     while IFS='#' read -r target anchor; do
         if [ -n "$target" ]; then target=$(dirname "$file")/$target; else target=$file; fi
         [ -e "$target" ] || fail "$file links to $target, which does not exist"
