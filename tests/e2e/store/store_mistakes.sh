@@ -71,10 +71,12 @@ recover --data-dir=|--data-dir
 recover --data-dir data-1 more|--data-dir|more
 ROWS
 refuses_each "$bin/keelson" snapshot --dir "$work/none" <<ROWS
-$(printf '%s|[uU]sage\n' '' other save 'save a --key b' 'save a --trial' 'list a' 'list --key b' verify restore 'restore a' 'restore a --take-over' \
+$(printf '%s|[uU]sage\n' '' other save 'save a --key b' 'save a --trial' 'list a' 'list --key b' verify restore \
     'restore --take-over --key b' 'restore a --key b --trial --take-over')
 save a|no cluster
 restore --take-over|no cluster
+restore saved|--key
+restore saved --take-over|--key
 verify absent --key $cluster$cluster|absent
 verify saved --key none.key|none.key
 ROWS
