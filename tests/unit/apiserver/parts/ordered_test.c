@@ -1,6 +1,7 @@
 /* Objects in order, against a plain sorted list: put, replaced, removed, found, counted and walked at random. */
 #include "tests/test.h"
 
+#include "apiserver/cache/cached_view.h"
 #include "apiserver/cache/ordered.h"
 #include "common/mem.h"
 
@@ -18,7 +19,7 @@ static unsigned below(unsigned bound)
 
 static struct cached *object(unsigned number)
 {
-    struct cached *o = mem_zalloc(sizeof *o + 16);
+    struct cached *o = mem_zalloc(sizeof *o + 16 + sizeof(struct cached_forms));
     o->references = 1;
     o->key_size = (uint32_t)snprintf(o->key, 16, "k%05u", number); /* fits */
     return o;
