@@ -325,12 +325,13 @@ static void sent_again(struct timer *t)
     action_end(c, ERR_CANCELED, (struct slice){0}, &why);
 }
 
-static struct slice controller_uid(const struct json *object)
+static struct slice main_owner(const struct json *object)
 {
-    for (struct json_iterator i = json_iterate(json_at(object, "metadata.ownerReferences")); json_next(&i);)
+    const struct json *owners = json_at(object, "metadata.ownerReferences");
+    for (struct json_iterator i = json_iterate(owners); json_next(&i);)
         if (json_bool_at(i.value, "controller", false))
             return json_string_at(i.value, "uid");
-    return SLICE("");
+    return json_string_at(json_element(owners, 0), "uid");
 }
 
 /* An object that has another owner was there before, and no change of it would wake the controller. */
@@ -340,7 +341,7 @@ static void created_seen(struct kube_call *call, int status, struct slice body, 
     struct json *found;
     struct err taken;
     if (status == 0 && json_parse(c->execution->plan->doc, body, &found, NULL) == 0 &&
-        !slice_equal(controller_uid(found), controller_uid(action_of(c)->body))) {
+        !slice_equal(main_owner(found), main_owner(action_of(c)->body))) {
         status = err_set(&taken, ERR_EXISTS, "%s \"%s\" already exists", action_of(c)->resource, c->name);
         why = &taken;
     }

@@ -13,7 +13,7 @@ struct note {
     const char *path; /* where it is written */
     struct slice body;
     bool patch;           /* otherwise the object is created */
-    enum kube_patch type; /* of a patch */
+    enum kube_patch type; /* the patch's type */
     bool is_event;        /* delayed, because a missing object may appear; only the first node writes it */
 };
 
