@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/crypto/tls.h"
+#include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/cluster/discovery.h"
 #include "tools/keelson/cluster/files.h"
@@ -38,19 +39,13 @@ static bool is_compared(const struct json *resource)
 {
     if (list_has("events events.events.k8s.io leases.coordination.k8s.io", json_string_at(resource, "fullName")))
         return false;
-
-    for (struct json_iterator i = json_iterate(json_get(resource, "verbs")); json_next(&i);)
-        if (slice_is(json_string(i.value), "watch"))
-            return true;
-    return false;
+    return json_has(json_get(resource, "verbs"), "watch");
 }
 
 static bool needs_webhook(const struct json *definitions, struct slice name)
 {
-    for (struct json_iterator i = json_iterate(json_get(definitions, "items")); json_next(&i);)
-        if (slice_equal(json_string_at(i.value, "metadata.name"), name))
-            return slice_is(json_string_at(i.value, "spec.conversion.strategy"), "Webhook");
-    return false;
+    const struct json *definition = json_find(json_get(definitions, "items"), "metadata.name", name);
+    return slice_is(json_string_at(definition, "spec.conversion.strategy"), "Webhook");
 }
 
 static int find_resources(struct rehearsal *r, struct err *reterr)
