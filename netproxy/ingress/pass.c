@@ -208,12 +208,14 @@ static void record_claims(struct pass *p, const struct json *stored)
     struct buf text = {0};
     struct map omitted = {0};
     struct map_entry *e;
+    if (p->lags)
+        return;
 
     claim_order_print(&p->claims.owners, &text, &omitted);
-    if (!p->lags && !slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
+    if (!slice_equal(buf_slice(&text), json_string_at(stored, "data." CLAIMS_KEY)))
         p->claims_record = claims_patch(p, stored, buf_slice(&text));
 
-    for (size_t at = 0; !p->lags && (e = map_next(&omitted, &at)) != NULL;)
+    for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
         model_problem(&p->model, e->value, "NotSupported",
                       "the ConfigMap " CLAIMS_NAME
                       " is full, so other namespaces can take the latest hosts of this one");
