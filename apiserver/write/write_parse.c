@@ -39,7 +39,7 @@ static int fail_repeated_keys(struct api_request *r)
     return code;
 }
 
-/* Most clients send JSON, for which the YAML parser takes twenty times as long. */
+/* Most clients send JSON, which the JSON parser reads faster. */
 static int parse_yaml(struct json_doc *d, struct slice body, struct json **ret, struct err *reterr)
 {
     if (yaml_reads_as_json(body) && json_parse(d, body, ret, NULL) == 0)
