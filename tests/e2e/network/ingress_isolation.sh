@@ -7,7 +7,8 @@ tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "keelson up waits for the proxies of a node that is Ready"
 keelson up --masters 1 --nodes 1 --ingress >"$work/up" 2>&1 &
 up=$!
-until_true 30 "the ingress controller has started" test -s "$CLUSTER_DIR/pids/node-1.ingress"
+# Its ID is written before its exec, and `keelson up` starts no further process until then.
+until_true 30 "the ingress controller has started" grep -q '"starting"' "$CLUSTER_DIR/logs/node-1.ingress.log"
 read -r paused _ <"$CLUSTER_DIR/pids/node-1.ingress"
 kill -STOP "$paused"
 node_ip() { echo "$(grep -oE -m 1 '172\.30\.[0-9]+' "$KUBECONFIG").101"; }
