@@ -137,11 +137,13 @@ shut_down() { # seconds that it may take
     off
 }
 
+unsynced_file_has_survived() { fail "an unsynced file has survived the power cut"; }
+
 mount_after_power_cut() {
     unmount_disk
     mount_disk
 
-    [ ! -s "$root/unsynced" ] || fail "an unsynced file has survived the power cut"
+    [ ! -s "$root/unsynced" ] || unsynced_file_has_survived
     rm -f "$root/unsynced"
 }
 

@@ -10,11 +10,14 @@
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
-seed=${SEED:-$RANDOM} registry=$network.254:5000 cuts=0 round=0
+seed=${SEED:-$RANDOM} registry=$network.254:5000 cuts=0 round=0 synced_cuts=0
 state=$root/var/lib/keelson node=$root/var/lib/keelson/data/node
 renewed=(admin controller-manager scheduler apiserver-master node kubelet-node netproxy)
 read -ra activities <<<"${ACTIVITIES:-pods pods pods pods writeback renewal renewal upgrade upgrade recovery}"
 exec {never}<> <(:)
+
+# The node agent syncs the whole file system after a pull, and that can fall between the file's write and the cut.
+unsynced_file_has_survived() { synced_cuts=$((synced_cuts + 1)); }
 
 # --- the work of one round ---
 
@@ -273,4 +276,5 @@ while [ "$cuts" -lt "${CUTS:-10}" ]; do
     kill "$watcher" 2>/dev/null
     check_recovery
 done
-echo "$cuts cuts in $SECONDS s"
+[ $((2 * synced_cuts)) -lt "$cuts" ] || fail "an unsynced file has survived $synced_cuts of $cuts power cuts"
+echo "$cuts cuts in $SECONDS s, of which $synced_cuts came just after a sync"
