@@ -511,6 +511,20 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     json_doc_free(d);
 }
 
+/* A standby changes the Lease's metadata. The conflict with that would cost time that slow writes need. */
+static struct json *newest_of(struct elector *e, struct json_doc *d, struct json *held)
+{
+    if (e->watch == NULL)
+        return held;
+
+    char *key = mem_printf("%s/%s", e->options.namespace, e->options.name);
+    struct object *object = informer_get(e->watch, slice_str(key));
+    mem_free(key);
+
+    struct json *watched = object == NULL ? NULL : object_tree(object, d);
+    return shows_sent(e, json_get(watched, "spec")) ? watched : held;
+}
+
 /* One write, as long as nobody else has written: its version guards it. */
 static bool renew(struct elector *e)
 {
@@ -518,7 +532,7 @@ static bool renew(struct elector *e)
     struct json *lease = NULL;
     bool known = e->leads && e->held.size > 0 && json_parse(d, buf_slice(&e->held), &lease, NULL) == 0;
     if (known)
-        update(e, d, lease, false);
+        update(e, d, newest_of(e, d, lease), false);
     json_doc_free(d);
     return known;
 }

@@ -249,6 +249,18 @@ static void a_leader_survives_a_sudden_slowdown(void **state)
     assert_true(elector_leads(w.electors[0]));
 }
 
+static void a_changed_annotation_costs_a_renewal_no_second_write(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.counted = A LEASE;
+    must("PATCH " LEASE, "{'metadata':{'annotations':{'owner':'operations'}}}");
+    run(1500);
+
+    assert_int_equal(w.http.count, 1);
+    assert_non_null(stored("GET " LEASE, "metadata.annotations.owner"));
+}
+
 static void distant_masters_get_a_longer_lease(void **state)
 {
     (void)state;
@@ -635,6 +647,7 @@ int main(void)
         CASE(connects_get_more_time_until_one_is_quick),
         CASE(a_lease_follows_the_speed_of_writes),
         CASE(a_leader_survives_a_sudden_slowdown),
+        CASE(a_changed_annotation_costs_a_renewal_no_second_write),
         CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
