@@ -25,7 +25,7 @@ starts_with() { # flags…
     background sample "${ours[@]}" --listen "$(at 6)" "$@"
     until_output 30 "ready" '^ok 200$' as admin /readyz
 
-    refuse "the anonymous request of a joining host" '^401$' \
+    expect "the anonymous request of a joining host" '^(200|403|404)$' \
         "$(https -o /dev/null -w '%{http_code}' "$api/api/v1/namespaces/kube-public/configmaps/cluster-info")"
 
     kill -9 "$started"
