@@ -5,6 +5,7 @@
 . tests/e2e/lib/booted.bash
 mapfile -t hosts < <(seq "$masters")
 kubernetes=$("$kube/kubeadm" version -o short)
+encryption_key=thirty-two-bytes-for-the-secrets
 endpoint=$network.100 # host 1 has it, as if keepalived had put it there
 
 kubectl() { in_lan env GOMAXPROCS=1 "$kubectl_program" --kubeconfig "$work/admin.conf" --request-timeout 60s "$@"; }
@@ -106,7 +107,7 @@ apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:
   - resources: [secrets]
-    providers: [aescbc: {keys: [{name: first, secret: $(printf %032d 1 | base64)}]}]
+    providers: [aescbc: {keys: [{name: first, secret: $(printf %s "$encryption_key" | base64)}]}]
 END
     put /etc/kubernetes/api/audit.yaml <<END
 apiVersion: audit.k8s.io/v1

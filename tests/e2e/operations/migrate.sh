@@ -17,11 +17,14 @@ online=1 own_mounts=1 masters=${MASTERS:-3}
 # --- checks ---
 
 manifests=/etc/kubernetes/manifests state=/var/lib/keelson
+secret_values='PRIVATE KEY'
+for value in change-me in-the-clear "$encryption_key"; do secret_values+="|$value|$(printf %s "$value" | base64)"; done
 
 migrate() { # exit code, arguments; sets `out`
     local status=0
     out=$(on keelson migrate "${@:2}" 2>&1 </dev/null) || status=$?
     [ "$status" = "$1" ] || fail "keelson migrate ${*:2} exited with $status instead of $1: $out"
+    refuse "secrets in the output" "$secret_values" "$out"
 }
 
 serves() { as_admin "https://$(address_of "$selected"):6443/version" 2>/dev/null; }
@@ -38,7 +41,7 @@ check_kubeadm() {
     check_shop "^$kubernetes" /var/log/kubernetes/audit.log "$root$(etcd_directory)"
     expect "kubeadm-config" "dataDir: $(etcd_directory)$" "$(kubectl -n kube-system get cm kubeadm-config -o yaml)"
     refuse_output "keelson's objects" 'keelson|local-path' kubectl get -A -o name \
-        clusterroles,clusterrolebindings,roles,rolebindings,leases,storageclasses,flowschemas,serviceaccounts
+        clusterroles,clusterrolebindings,roles,rolebindings,leases,storageclasses,flowschemas,serviceaccounts,configmaps
     refuse_output "keelson's units" . on_all on find /etc/systemd/system -name 'keelson-*.service'
     refuse_output "keelson's keys" 'pki|plan|etcd' on_all on ls "$state" "$state/migration"
 }
@@ -88,6 +91,14 @@ refuses_flag() { # flag, extended regular expression
     expect "the refusal of $1" "$2" "$out"
 }
 
+refuses_another_key() {
+    out=$(on unshare --mount sh -c "cd /etc/kubernetes/pki && mount --bind etcd/ca.key sa.key &&
+        keelson migrate from-kubeadm --yes" 2>&1)
+
+    expect "the exit code with another key: $out" '^3$' "$?"
+    expect "the refusal of another key" 'signing-key-file differ on host-1 and host-2' "$out"
+}
+
 stage_refusals() {
     step "refusals and a dry run change nothing"
     local before
@@ -97,6 +108,7 @@ stage_refusals() {
     refuses_flag --enable-admission-plugins=ImagePolicyWebhook 'ImagePolicyWebhook'
     refuses_flag --admission-control-config-file=/config/audit.yaml 'AdmissionConfiguration'
     [ "$masters" = 1 ] || refuses_flag --event-ttl=2h 'host-1 has --event-ttl=2h, and host-2 does not'
+    [ "$masters" = 1 ] || refuses_another_key
 
     migrate 0 from-kubeadm --dry-run --yes
     migrate 2 from-kubeadm
@@ -113,7 +125,8 @@ timed_move() { # verb
 
     pause=$(longest_pause "$began")
     printf '%s\n' "$out" "  the API was away for $pause s; load $(cut -d ' ' -f 1 /proc/loadavg) on $(nproc) cores"
-    awk "BEGIN {exit $pause > ${OUTAGE_SECONDS:-$pause}}" || fail "that is more than $OUTAGE_SECONDS s"
+    [ -z "${OUTAGE_SECONDS:-}" ] || awk "BEGIN {exit $pause > $OUTAGE_SECONDS}" ||
+        fail "that is more than $OUTAGE_SECONDS s"
 }
 
 stage_trip() {
@@ -127,7 +140,9 @@ stage_trip() {
     [ "$masters" = 1 ] || { at 2 migrate 1 back --yes && expect "another master" 'run this on host-1' "$out"; }
 
     step "keelson migrate back"
+    kubectl -n kube-system create configmap keelson-notes >/dev/null || fail "create a ConfigMap"
     timed_move back
+    kubectl -n kube-system delete configmap keelson-notes >/dev/null || fail "a user's ConfigMap is gone"
     check_kubeadm
     [ -n "$before" ] && [ "$(on_all checksums "$former")" = "$before" ] || fail "etcd's former directory has changed"
 }

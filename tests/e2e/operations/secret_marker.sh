@@ -168,7 +168,7 @@ done
 
 # The first three are the processes whose logs are searched. The others read no user's Secret.
 exempt='run keep balance completion envtest up pki recover'
-exempt+=' migrate' # it needs a kubeadm cluster; docs/known-faults.md lists this gap
+exempt+=' migrate' # e2e/migrate searches its output
 for command in $("$bin/keelson" --help | awk '/^  keelson / { print $2 }'); do
     [ -e "$seen/keelson.$command" ] || [[ " $exempt " == *" $command "* ]] || fail "this test must run keelson $command"
 done

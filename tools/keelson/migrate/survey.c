@@ -204,6 +204,22 @@ static int count_token_keys(struct survey *s, struct err *reterr)
     return 0;
 }
 
+/* All masters get these files of the first one. They differ during a rotation. */
+static int describe_keys(struct survey *s, struct err *reterr)
+{
+    static const char *const flags[] = {"client-ca-file", "requestheader-client-ca-file",
+                                        "service-account-signing-key-file"};
+    struct json *keys = json_ensure_object(s->h->doc, s->out, "keys");
+
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
+        struct slice pem;
+        if (read_file_of(s, flags[i], &pem, reterr) != 0)
+            return reterr->code;
+        json_set_str(s->h->doc, keys, flags[i], kubeadm_checksum(s->h, pem));
+    }
+    return 0;
+}
+
 static int check_settings(struct survey *s, struct err *reterr)
 {
     const int rv = configure_check(&(struct config){0}, &s->h->cluster, reterr);
@@ -334,7 +350,7 @@ int survey_for_keelson(struct move_host *h, const char *endpoint, struct json *o
 {
     static int (*const checks[])(struct survey *, struct err *) = {
         check_keelson,  check_kubelet, check_copies,  check_running, check_credentials, check_way_back,
-        check_settings, try_apiserver, try_scheduler, read_endpoint, read_names};
+        check_settings, try_apiserver, try_scheduler, read_endpoint, read_names,        describe_keys};
     const int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr);
     if (rv != 0)
         return rv;

@@ -19,9 +19,9 @@
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/pki/backup_key.h"
 #include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/rehearsal/rehearsal.h"
 
 #define ADMIN_KUBECONFIG "/etc/kubernetes/admin.conf"
-#define REHEARSAL_UNSAFE 3
 
 struct planning {
     struct migration *m;
@@ -159,11 +159,22 @@ static int compare_masters(const struct json *one, const struct json *other, str
                    json_string_at(one, "name").data, SLICE_ARGS(word), json_string_at(other, "name").data);
 }
 
+static int compare_keys(const struct json *one, const struct json *other, struct err *reterr)
+{
+    for (struct json_iterator i = json_iterate(json_get(one, "keys")); json_next(&i);)
+        if (!json_same(i.value, json_get_slice(json_get(other, "keys"), i.key)))
+            return err_set(reterr, MIGRATE_REFUSED,
+                           "the files of kube-apiserver --%s differ on %s and %s: make them equal", i.key.data,
+                           json_string_at(one, "name").data, json_string_at(other, "name").data);
+    return 0;
+}
+
 static int check_alike(struct planning *p, struct err *reterr)
 {
     const struct json *first = json_element(p->masters, 0);
     for (struct json_iterator i = json_iterate(p->masters); json_next(&i);)
-        if (compare_masters(first, i.value, reterr) != 0 || compare_masters(i.value, first, reterr) != 0)
+        if (compare_masters(first, i.value, reterr) != 0 || compare_masters(i.value, first, reterr) != 0 ||
+            compare_keys(first, i.value, reterr) != 0)
             return MIGRATE_REFUSED;
     return 0;
 }

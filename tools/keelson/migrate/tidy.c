@@ -4,8 +4,14 @@
 
 #include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
+#include "common/kube/host_names.h"
+#include "common/kube/network_parts.h"
+#include "tools/keelson/backup/backup.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/rbac.h"
+#include "tools/keelson/membership/membership.h"
+#include "tools/keelson/pki/rotation.h"
 
 /* `kubeadm upgrade` writes etcd's manifest from this, and would otherwise start it with the data from before the move. */
 static int record_directory(struct move_host *h, struct api *a, struct err *reterr)
@@ -29,27 +35,34 @@ static int record_directory(struct move_host *h, struct api *a, struct err *rete
     return api_result(api_request(a, "PUT", KUBEADM_CONFIG, map, h->doc, &map, reterr), reterr);
 }
 
-/* An object is keelson's if its name has this prefix, and if it did not exist before the move. */
+#define OWN_MAPS                                                                                                       \
+    BACKUPS_NAME " " CLUSTER_NETWORK_NAME " " CLUSTER_SETTINGS_NAME " " HOST_NODE_NAMES " " HOST_RESERVED_NAMES        \
+                 " " NETWORK_PARTS_NAME " " REPORTS_NAME " " ROTATION_NAME " keelson-masters"
+
 static const struct collection {
-    const char *path, *prefix;
+    const char *path;
+    const char *names; /* of keelson's objects; NULL: those with its prefix for roles and bindings */
 } collections[] = {
-    {RBAC "clusterrolebindings", "keelson:"},
-    {RBAC "clusterroles", "keelson:"},
-    {RBAC "namespaces/default/rolebindings", "keelson:"},
-    {RBAC "namespaces/default/roles", "keelson:"},
-    {RBAC "namespaces/kube-public/rolebindings", "keelson:"},
-    {RBAC "namespaces/kube-public/roles", "keelson:"},
-    {RBAC "namespaces/kube-system/rolebindings", "keelson:"},
-    {RBAC "namespaces/kube-system/roles", "keelson:"},
-    {"/api/v1/namespaces/kube-public/configmaps", "keelson-"},
-    {"/api/v1/namespaces/kube-system/configmaps", "keelson-"},
-    {"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", "keelson-"},
+    {RBAC "clusterrolebindings", NULL},
+    {RBAC "clusterroles", NULL},
+    {RBAC "namespaces/default/rolebindings", NULL},
+    {RBAC "namespaces/default/roles", NULL},
+    {RBAC "namespaces/kube-public/rolebindings", NULL},
+    {RBAC "namespaces/kube-public/roles", NULL},
+    {RBAC "namespaces/kube-system/rolebindings", NULL},
+    {RBAC "namespaces/kube-system/roles", NULL},
+    {"/api/v1/namespaces/kube-public/configmaps", OWN_MAPS},
+    {"/api/v1/namespaces/kube-system/configmaps", OWN_MAPS},
+    {"/apis/coordination.k8s.io/v1/namespaces/kube-system/leases", "keelson-upgrade keelson-virtual-address"},
 };
 
 static bool is_own(const struct move_host *h, const struct collection *c, const struct json *object)
 {
-    return slice_has_prefix(json_string_at(object, "metadata.name"), slice_str(c->prefix)) &&
-           slice_compare(json_string_at(object, "metadata.creationTimestamp"), json_string_at(h->plan, "began")) >= 0;
+    if (slice_compare(json_string_at(object, "metadata.creationTimestamp"), json_string_at(h->plan, "began")) < 0)
+        return false;
+
+    const struct slice name = json_string_at(object, "metadata.name");
+    return c->names == NULL ? slice_has_prefix(name, SLICE("keelson:")) : list_has(c->names, name);
 }
 
 static int delete_own(struct move_host *h, struct api *a, const struct collection *c, struct err *reterr)
