@@ -22,6 +22,7 @@
 #define MOVE_CONFIRMED MOVE_DIRECTORY "/confirm.yaml"
 #define MOVE_STORE KEELSON_STATE_DIR "/data/master/store"
 #define KUBEADM_MANIFESTS "/etc/kubernetes/manifests"
+#define KUBEADM_START_MS 300000 /* the kubelet may have to pull the image again */
 #define KUBEADM_CONFIG "/api/v1/namespaces/kube-system/configmaps/kubeadm-config"
 
 struct move_host {

@@ -15,8 +15,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/settings/settings.h"
 
-#define STOP_MS 60000   /* the kubelet's interval between two readings of the directory, and a pod's grace period */
-#define START_MS 300000 /* the kubelet may have to pull the image again */
+#define STOP_MS 60000 /* the kubelet's interval between two readings of the directory, and a pod's grace period */
 #define ETCD_EXIT_MS 300
 #define ETCD_TURN_MS 14000
 #define PROBE_MS 100
@@ -278,7 +277,7 @@ int kubeadm_start_api(struct move_host *h, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    const int readiness = kubeadm_await(h, KUBE_APISERVER, START_MS, reterr);
+    const int readiness = kubeadm_await(h, KUBE_APISERVER, KUBEADM_START_MS, reterr);
     rv = put_back(h, KUBE_CONTROLLERS, reterr);
     if (rv == 0)
         rv = put_back(h, KUBE_SCHEDULER, reterr);

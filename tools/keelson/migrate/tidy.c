@@ -85,6 +85,8 @@ static int delete_own(struct move_host *h, struct api *a, const struct collectio
 int move_tidy(struct move_host *h, struct err *reterr)
 {
     int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr);
+    if (rv == 0) /* the kubelet may have restarted it while the other masters were starting theirs */
+        rv = kubeadm_await(h, KUBE_APISERVER, KUBEADM_START_MS, reterr);
     if (rv == 0)
         rv = cluster_load(KEELSON_STATE_DIR, &h->cluster, reterr);
     if (rv != 0)
