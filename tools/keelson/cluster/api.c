@@ -13,7 +13,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
-#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/clock.h"
 #include "tools/keelson/cluster/secret_refusal.h"
 
 #define REQUEST_MS 65000 /* a write may wait for several webhooks, and a list for a slow link */

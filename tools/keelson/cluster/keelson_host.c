@@ -35,18 +35,6 @@
 #define PIDS_MAX 4096
 #define CGROUP2_MAGIC 0x63677270
 
-uint64_t monotonic_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-void sleep_ms(unsigned ms)
-{
-    (void)nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL); /* a signal ends it early */
-}
-
 /* --- commands --- */
 
 int host_run_argv(struct buf *out, struct err *reterr, char *const *argv)

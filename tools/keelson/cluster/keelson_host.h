@@ -3,6 +3,7 @@
 #ifndef TOOLS_KEELSON_HOST_H
 #define TOOLS_KEELSON_HOST_H
 
+#include "tools/keelson/cluster/clock.h"
 #include "tools/keelson/settings/plan.h"
 
 enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
@@ -14,8 +15,6 @@ int host_run(struct err *reterr, const char *program, ...);
 int host_output(struct buf *out, struct err *reterr, const char *program, ...);
 int host_run_argv(struct buf *out, struct err *reterr, char *const *argv); /* `out` may be NULL */
 int random_bytes(void *ret, size_t size, struct err *reterr);
-uint64_t monotonic_ms(void);
-void sleep_ms(unsigned ms);
 
 int network_make(const struct cluster *c, struct err *reterr);
 void network_remove(const struct cluster *c);
