@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_seed.h"
 #include "common/process/version.h"
-#include "tools/keelson/cluster/bundled_environment.h"
+#include "tools/keelson/process/bundled_environment.h"
 #include "tools/keelson/cmd/commands.h"
 
 const struct keelson_verb keelson_verbs[] = {

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_H
 #define TOOLS_KEELSON_H
 
-#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/caller/cli.h"
 
 /* A row without a name is a heading for the rows that follow. The last row is all zero. */
 struct keelson_verb {

@@ -5,7 +5,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 #include <dirent.h>
 #include <fcntl.h>

@@ -2,8 +2,8 @@
 #include "tests/support/json_text.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/cluster/api.c"
-#include "tools/keelson/cluster/secret_refusal.c"
+#include "tools/keelson/api/api.c"
+#include "tools/keelson/api/secret_refusal.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 void sleep_ms(UNUSED unsigned ms) { fail(); } /* only api_await calls it */

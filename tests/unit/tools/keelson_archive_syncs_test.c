@@ -7,8 +7,8 @@
 #include "tools/keelson/backup/archive_copy.c"
 #include "tools/keelson/backup/archive_expire.c"
 #include "tools/keelson/backup/archive_peers.c"
-#include "tools/keelson/cluster/file_write.c"
-#include "tools/keelson/cluster/files.c"
+#include "tools/keelson/state/file_write.c"
+#include "tools/keelson/state/files.c"
 #include "tools/keelson/pki/backup_key.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 

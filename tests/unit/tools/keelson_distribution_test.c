@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/cluster/distribution.c"
+#include "tools/keelson/process/distribution.c"
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
 /* NOLINTEND(bugprone-suspicious-include) */

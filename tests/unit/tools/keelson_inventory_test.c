@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/cluster/inventory.c"
+#include "tools/keelson/remote/inventory.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 /* Only a cluster of keelson up needs these. */

@@ -7,9 +7,9 @@
 #define member keelson_member /* the store has a struct member too */
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/cluster/api.c"
-#include "tools/keelson/cluster/discovery.c"
-#include "tools/keelson/cluster/secret_refusal.c"
+#include "tools/keelson/api/api.c"
+#include "tools/keelson/api/discovery.c"
+#include "tools/keelson/api/secret_refusal.c"
 #include "tools/keelson/cmd/rotate.c"
 #include "tools/keelson/install/network_parts.c"
 #include "tools/keelson/install/node_labels.c"

@@ -9,9 +9,9 @@
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
 #include "tools/keelson/backup/handover.c"
-#include "tools/keelson/cluster/file_write.c"
-#include "tools/keelson/cluster/files.c"
-#include "tools/keelson/cluster/generated.c"
+#include "tools/keelson/state/file_write.c"
+#include "tools/keelson/state/files.c"
+#include "tools/keelson/state/generated.c"
 #include "tools/keelson/cluster/units.c"
 #include "tools/keelson/cluster/uplink.c"
 #include "tools/keelson/membership/membership.c"

@@ -11,7 +11,7 @@
 #include "raftstore/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/backup/handover.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 #define CONFIGURATIONS_MAX 3 /* a value may have been encrypted before the last two changes of the keys */
 #define FETCH_FOR_MS 600000  /* after a gap, during which the other masters finish their files */

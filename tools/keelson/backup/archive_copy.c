@@ -10,7 +10,7 @@
 
 #include "raftstore/archive.h"
 #include "tools/keelson/backup/backup.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 #define UNSENT KEELSON_ARCHIVE_DIR "/unsent"
 #define COMMAND_FILE UNSENT "/command" /* the command for which the markers are */

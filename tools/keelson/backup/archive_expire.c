@@ -11,9 +11,9 @@
 #include "common/shortage.h"
 #include "raftstore/archive.h"
 #include "raftstore/archive/expiry.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/removals.h"
+#include "tools/keelson/state/removals.h"
 
 #define RESERVE_BYTES ((uint64_t)512 << 20) /* stay free; twice the store's own floor, like the percentage */
 #define RESERVE_PERCENT 2

@@ -5,7 +5,7 @@
 #include <time.h>
 
 #include "raftstore/archive.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/epoch.h"
 
 /* The supervisor may be writing ARCHIVE_PART. */

@@ -13,7 +13,7 @@
 #include "common/kube/archive_api.h"
 #include "common/kube/path.h"
 #include "raftstore/archive.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/membership.h"
 

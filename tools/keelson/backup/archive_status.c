@@ -5,7 +5,7 @@
 #include <inttypes.h>
 
 #include "raftstore/archive.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/settings/settings.h"
 
 /* The supervisor's loop reads this file, because a listing of the directory would take too long. */

@@ -14,8 +14,8 @@
 #include <time.h>
 
 #include "common/encoding/json.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/store/members.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/pki/backup_key.h"
 

@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/removals.h"
+#include "tools/keelson/state/removals.h"
 #include "tools/keelson/membership/clocks.h"
 
 #define KEPT 10

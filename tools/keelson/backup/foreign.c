@@ -8,7 +8,7 @@
 
 #include "common/encoding/bolt/layout.h"
 #include "common/kube/version.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/settings/settings.h"
 

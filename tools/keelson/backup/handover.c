@@ -6,9 +6,9 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
-#include "tools/keelson/cluster/generated.h"
+#include "tools/keelson/state/generated.h"
 
 #define ENCRYPTION_FLAG "--encryption-provider-config"
 

@@ -15,7 +15,7 @@
 #include "common/process/moment.h"
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/foreign.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 /* --- files --- */

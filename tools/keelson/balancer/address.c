@@ -13,7 +13,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_neighbor.h"
 #include "tools/keelson/pki/certificates.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/balancer/duplicate.h"
 #include "tools/keelson/membership/obsolete_masters.h"

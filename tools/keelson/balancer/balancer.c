@@ -27,8 +27,8 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "common/process/version.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/health_port.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/process/health_port.h"
 #include "tools/keelson/balancer/balancer.h"
 #include "tools/keelson/balancer/liveness.h"
 

@@ -27,7 +27,7 @@
 #include "common/process/health.h"
 #include "common/process/oom_score.h"
 #include "tools/keelson/cluster/uplink.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/inherit.h"
 
 #define OUTPUT_MAX (1024 * 1024)

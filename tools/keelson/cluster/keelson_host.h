@@ -3,7 +3,7 @@
 #ifndef TOOLS_KEELSON_HOST_H
 #define TOOLS_KEELSON_HOST_H
 
-#include "tools/keelson/cluster/clock.h"
+#include "tools/keelson/process/clock.h"
 #include "tools/keelson/settings/plan.h"
 
 enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };

@@ -17,7 +17,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_confine.h"
 #include "common/kube/slowness.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define RUN_DIRECTORY "/run/keelson"

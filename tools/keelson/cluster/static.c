@@ -11,8 +11,8 @@
 #include "common/mem.h"
 #include "common/process/health.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/state/files.h"
 
 #define IMAGE "keelson/master:1" /* tools/images_master.sh */
 

@@ -12,7 +12,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/sandbox.h"
 
 #define UNIT_SIZE 64

@@ -17,8 +17,8 @@
 #include "common/mem.h"
 #include "common/nft/nft_rule.h"
 #include "common/uv/uv_netfilter.h"
-#include "tools/keelson/cluster/distribution.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/process/distribution.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"

@@ -11,8 +11,8 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/remote/remote.h"
 #include "tools/keelson/install/install.h"
 
 /* Not the directory `nemesis`, which would stop the supervisor. */

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_CMD_COMMANDS_H
 #define TOOLS_KEELSON_CMD_COMMANDS_H
 
-#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/caller/cli.h"
 
 #define KEELSON_INIT_USAGE                                                                                             \
     "init [--config FILE] [--name k8s.example.com] [--virtual-address IP] [--address IP] [--pods]"

@@ -10,12 +10,12 @@
 #include <signal.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/ranges.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 #define LOCK_TRIES 40 /* each try takes three seconds */
 

@@ -16,7 +16,7 @@
 #include "common/kube/flags/flag_table.h"
 #include "common/kube/version.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/inherit.h"
 #include "tools/keelson/settings/settings.h"

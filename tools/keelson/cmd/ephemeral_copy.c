@@ -9,7 +9,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/backup/handover.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/install/install.h"
 
 #define NODE_READY_MS 120000

@@ -4,7 +4,7 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cmd/ingress_check.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/install/identities.h"
 
 #include <stdio.h>
@@ -14,8 +14,8 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/distribution.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/process/distribution.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"

@@ -9,8 +9,8 @@
 #include "common/kube/ingress_nginx.h"
 #include "common/kube/path.h"
 #include "common/text_file.h"
-#include "tools/keelson/cluster/cli.h"
-#include "tools/keelson/cluster/user_api.h"
+#include "tools/keelson/caller/cli.h"
+#include "tools/keelson/caller/user_api.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/manifests/documents.h"
 

@@ -11,8 +11,8 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/generated.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/generated.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/membership/clocks.h"
 

@@ -18,7 +18,7 @@
 #include "tools/keelson/pki/rotation.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/install/token.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -33,7 +33,7 @@
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"

@@ -17,11 +17,11 @@
 #include "common/process/flags.h"
 #include "common/kube/archive_api.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/removed_early.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "tools/keelson/cmd/commands.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/unfinished.h"
 
 void members_print(const struct members_state *s)
 {

@@ -2,7 +2,7 @@
  * pods stay, as with kubectl drain. keelson node resume uncordons it. */
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -11,7 +11,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define DRAIN_S 600

@@ -9,7 +9,7 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/membership/retirement.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/settings/settings.h"
 
 #include <errno.h>
@@ -22,7 +22,7 @@
 #include "common/mem.h"
 #include "raftstore/archive.h"
 #include "tools/keelson/backup/archive.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
 

@@ -18,8 +18,8 @@
 #include "common/crypto/tls.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/install.h"
-#include "tools/keelson/cluster/members.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/store/members.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cluster/keelson_host.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "tools/keelson/cluster/sandbox.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/membership/retirement.h"
 
 /* Replaces this process with the planned one. Returns only if that fails. */

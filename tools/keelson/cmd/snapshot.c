@@ -12,7 +12,7 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/health/report.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/verdict.h"
 
 #include <errno.h>
@@ -25,7 +25,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cmd/commands.h"

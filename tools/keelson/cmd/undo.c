@@ -2,7 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 
-#include "tools/keelson/cluster/user_api.h"
+#include "tools/keelson/caller/user_api.h"
 #include "tools/keelson/undo/undo.h"
 
 static int undo(struct undo_options o, const struct user_api_options *access)

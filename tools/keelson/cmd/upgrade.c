@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/remote/remote.h"
 #include "tools/keelson/upgrade/all_hosts.h"
 #include "tools/keelson/upgrade/upgrade.h"
 

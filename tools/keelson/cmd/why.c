@@ -17,7 +17,7 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cmd/decision.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 #define REQUEST_MS 5000
 

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_DOCTOR_DOCTOR_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 struct doctor {
     const struct cluster *c;

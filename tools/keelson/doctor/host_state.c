@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/retirement.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 static void report_unfinished(void *arg, const char *arguments)
 {

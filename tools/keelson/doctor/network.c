@@ -4,7 +4,7 @@
 #include "tools/keelson/doctor/doctor.h"
 #include "tools/keelson/health/firewall.h"
 #include "tools/keelson/install/ranges.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/store/members.h"
 
 #include <net/if.h>
 #include <stdio.h>

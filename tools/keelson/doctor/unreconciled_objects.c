@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/doctor/unreconciled_objects.h"
 
 #define REQUEST_MS 2000

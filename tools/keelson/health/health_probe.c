@@ -6,7 +6,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/slow_responses.h"

@@ -4,10 +4,10 @@
 
 #include "common/crypto/tls.h"
 #include "common/kube/path.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/remote/remote.h"
 
 #define REQUEST_MS 5000
 #define PAUSE_MS 1000

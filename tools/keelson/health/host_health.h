@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_HEALTH_HOST_HEALTH_H
 #define TOOLS_KEELSON_HEALTH_HOST_HEALTH_H
 
-#include "tools/keelson/cluster/inventory.h"
+#include "tools/keelson/remote/inventory.h"
 
 struct host_health {
     const struct cluster *cluster;

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 #include "common/env/clock.h"
-#include "tools/keelson/cluster/removals.h"
+#include "tools/keelson/state/removals.h"
 
 #define ENTRIES_OF_HOST_MAX 100
 

@@ -9,7 +9,7 @@
  *   diskFull      true if the store's disk is too full for it to run; otherwise absent
  *   backups       file, bytes, taken: the backups on that master
  *   manifests     objects, problems: from its directory of manifests (manifests/manifests.c); absent without one
- *   removedEarly  time, text: users' data that went for lack of space or by a limit (cluster/removals.h); may be absent
+ *   removedEarly  time, text: users' data that went for lack of space or by a limit (state/removals.h); may be absent
  *
  * A node publishes only `certificate`, `newest` and `removedEarly`, in the annotation REPORT_ANNOTATION of its Node. */
 #ifndef TOOLS_KEELSON_HEALTH_REPORT_H

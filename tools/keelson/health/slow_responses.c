@@ -10,7 +10,7 @@
 #include "common/decimal.h"
 #include "common/kube/slowness.h"
 #include "common/map.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/clocks.h"
 
 #define RECENT_S 300

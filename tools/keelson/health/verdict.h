@@ -7,9 +7,9 @@
 #define TOOLS_KEELSON_HEALTH_VERDICT_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/members.h"
-#include "tools/keelson/cluster/store_delays.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/store/members.h"
+#include "tools/keelson/store/store_delays.h"
 
 #define REMEDY_RESTART_SUPERVISOR "keelson stop balance && keelson start balance"
 

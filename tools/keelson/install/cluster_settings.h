@@ -10,7 +10,7 @@
 #define TOOLS_KEELSON_INSTALL_CLUSTER_SETTINGS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/settings.h"
 
 #define CLUSTER_SETTINGS_NAME "keelson-settings"

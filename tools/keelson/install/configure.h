@@ -4,7 +4,7 @@
 #define TOOLS_KEELSON_INSTALL_CONFIGURE_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/caller/cli.h"
 #include "tools/keelson/settings/config.h"
 #include "tools/keelson/install/install.h"
 

@@ -11,9 +11,9 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/pki/certificates.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/process/task.h"
 #include "tools/keelson/membership/clocks.h"
 
 #define DONE_FILE "pids/identities" /* exists while the label is set, and has the time of that */

@@ -14,7 +14,7 @@
 #include "common/base.h"
 #include "common/kube/host_names.h"
 #include "tools/keelson/settings/plan.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #define IDENTITIES_LABEL "keelson.io/own-credentials"
 

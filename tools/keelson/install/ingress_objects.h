@@ -4,7 +4,7 @@
 #define TOOLS_KEELSON_INSTALL_INGRESS_OBJECTS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 /* `served_nginx`: the setting was on before. CRDs are never removed, because their objects would go with them. */

@@ -4,7 +4,7 @@
 
 #include "common/base.h"
 #include "tools/keelson/settings/plan.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 struct config;
 

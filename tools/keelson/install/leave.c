@@ -6,13 +6,13 @@
 #include <stdio.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/membership/retirement.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 struct leaving {
     const struct cluster *c;

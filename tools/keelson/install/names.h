@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_INSTALL_NAMES_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 /* ERR_EXISTS: the Node of this name is Ready, and its agent runs at an address that is not this host's. May wait 20

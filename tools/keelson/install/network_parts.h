@@ -5,7 +5,7 @@
 #define TOOLS_KEELSON_INSTALL_NETWORK_PARTS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 /* `a` is an administrator. If the cluster has newer settings than `c`, those are published. */

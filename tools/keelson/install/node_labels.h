@@ -4,7 +4,7 @@
 #define TOOLS_KEELSON_INSTALL_NODE_LABELS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/settings.h"
 
 /* Creates the Node `body`, which is JSON, with them, so that no pod is scheduled before its taints are there. If it

@@ -14,10 +14,10 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/network_parts.h"
-#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/process/task.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/reserved.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 #define NODE_USER "system:node:"
 #define INGRESS_USER HOST_INGRESS ":"

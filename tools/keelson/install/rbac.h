@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_INSTALL_RBAC_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"

@@ -8,13 +8,13 @@
 
 #include "common/crypto/tls.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/install/names.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/pki/certificates.h"
 
 #define BALANCER_MS 15000

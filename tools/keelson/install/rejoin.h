@@ -5,7 +5,7 @@
 #define TOOLS_KEELSON_INSTALL_REJOIN_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 struct rejoin_options {

@@ -6,7 +6,7 @@
 
 #include "common/base.h"
 #include "tools/keelson/settings/plan.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #define TOKEN_NODE_S (24 * 3600)
 #define TOKEN_MASTER_S 3600

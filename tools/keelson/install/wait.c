@@ -1,7 +1,7 @@
 /* Waits for a cluster to become ready; see wait.h. */
 #include "common/base.h"
 #include "tools/keelson/install/wait.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #include <stdio.h>
 #include <sys/wait.h>

@@ -2,7 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/manifests/accidents.h"
 
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/settings/settings.h"
 

@@ -12,7 +12,7 @@
 
 #include "common/mem.h"
 #include "common/text_file.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/manifests/documents.h"
 
 static int by_name(const FTSENT **a, const FTSENT **b) { return strcmp((*a)->fts_name, (*b)->fts_name); }

@@ -4,7 +4,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/discovery.h"
+#include "tools/keelson/api/discovery.h"
 #include "tools/keelson/manifests/documents.h"
 
 #define ESTABLISHED_MS 10000

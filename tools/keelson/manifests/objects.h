@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_MANIFESTS_OBJECTS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #define OBJECTS_MANAGER "keelson-manifests"
 

@@ -8,7 +8,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/membership.h"
 
 #define ASK_MS 1000

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_MEMBERSHIP_CLOCKS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 #define CLOCKS_APART_S 60 /* tolerated difference between two hosts */

@@ -9,7 +9,7 @@
 #include <time.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/clocks.h"
 

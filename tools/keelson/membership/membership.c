@@ -9,9 +9,9 @@
 #include "common/crypto/tls.h"
 #include "common/kube/host_names.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/store_files.h"
+#include "tools/keelson/store/store_files.h"
 #include "tools/keelson/membership/reserved.h"
 
 #define ASK_MS 2000

@@ -4,8 +4,8 @@
 #define TOOLS_KEELSON_MEMBERSHIP_MEMBERSHIP_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/store/members.h"
 
 /* The ConfigMap with each member's report (health/report.h). */
 #define REPORTS_NAME "keelson-reports"

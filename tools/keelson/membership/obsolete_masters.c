@@ -9,11 +9,11 @@
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/epoch.h"
-#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/process/task.h"
 #include "tools/keelson/membership/membership.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/membership/reserved.h"
 
 #define OBSOLETE_MASTERS_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */

@@ -9,8 +9,8 @@
 #define TOOLS_KEELSON_MEMBERSHIP_OBSOLETE_MASTERS_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/store/members.h"
 
 #define OBSOLETE_MASTERS_TAKE_OVER "keelson snapshot restore --take-over"
 #define OBSOLETE_MASTERS_PATH "/v3/keelson/successor"

@@ -3,7 +3,7 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/store/members.h"
 #include "tools/keelson/pki/serving_certificates.h"
 #include "tools/keelson/membership/reserved.h"
 

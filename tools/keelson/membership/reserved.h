@@ -4,8 +4,8 @@
 
 #include "common/base.h"
 #include "common/kube/host_names.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/store/members.h"
 
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr);
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr);

@@ -8,13 +8,13 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/membership/obsolete_masters.h"
 #include "tools/keelson/membership/membership.h"
-#include "tools/keelson/cluster/task.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/process/task.h"
+#include "tools/keelson/state/unfinished.h"
 
 #define RETIRED_FILE "%s/retired"
 #define ASK_MS 1000 /* delays every start of a store while another master is down */

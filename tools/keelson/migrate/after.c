@@ -10,9 +10,9 @@
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/backup/handover.h"
-#include "tools/keelson/cluster/cli.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/caller/cli.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/migrate/translate.h"
 

@@ -3,7 +3,7 @@
 #include "common/base.h"
 #include "tools/keelson/migrate/host.h"
 
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define SUFFIX "-keelson-"

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/process/version.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 static const struct {
     int (*run)(struct move_host *h, struct err *reterr);

@@ -10,7 +10,7 @@
 #define TOOLS_KEELSON_MIGRATE_HOST_H
 
 #include "common/mem.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/migrate/course.h"
 #include "tools/keelson/migrate/static_pod.h"
 #include "tools/keelson/settings/plan.h"

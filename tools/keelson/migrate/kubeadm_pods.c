@@ -11,7 +11,7 @@
 #include "common/crypto/tls.h"
 #include "common/decimal.h"
 #include "common/kube/fields.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/settings/settings.h"
 

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "common/process/version.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define ALL_MASTERS (~0u)

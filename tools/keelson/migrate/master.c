@@ -13,10 +13,10 @@
 #include "common/kube/fields.h"
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/backup/source.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/members.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/store/members.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/pki/certificates.h"
 

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_MIGRATE_MIGRATE_H
 #define TOOLS_KEELSON_MIGRATE_MIGRATE_H
 
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/remote/remote.h"
 #include "tools/keelson/migrate/host.h"
 
 #define MIGRATE_REFUSED ERR_INVALID /* the obstacles have been printed, and nothing was changed */

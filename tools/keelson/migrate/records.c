@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #include "common/kube/config_file.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/install.h"
 

@@ -14,7 +14,7 @@
 #include "common/kube/config_file.h"
 #include "common/kube/version.h"
 #include "tools/keelson/backup/handover.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/ranges.h"

@@ -4,7 +4,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/install/rbac.h"
 
 /* `kubeadm upgrade` writes etcd's manifest from this, and would otherwise start it with the data from before the move. */

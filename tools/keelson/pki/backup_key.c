@@ -8,7 +8,7 @@
 
 #include "common/hex.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 
 bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
 {

@@ -7,7 +7,7 @@
 
 #include "common/base.h"
 #include "tools/keelson/settings/settings.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #define IDENTITIES_MASTER_NETPROXY "keelson:master-netproxy" /* group of the netproxy of a master without pods */
 #define CA_DAYS 3650

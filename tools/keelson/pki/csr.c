@@ -11,7 +11,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/pki_request.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "common/crypto/pki_csr.h"
 #include "common/env/clock.h"
 

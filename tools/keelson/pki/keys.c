@@ -12,8 +12,8 @@
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/pki/certificates.h"
 
 #define MARK ".provisional"

@@ -6,7 +6,7 @@
 
 #include "common/crypto/pki.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/certificates.h"
 
 #define FIRST_FILE "pki/ca.first"

@@ -12,7 +12,7 @@
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/pki_request.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "common/kube/host_names.h"
 #include "tools/keelson/settings/settings.h"

@@ -19,7 +19,7 @@
 #define TOOLS_KEELSON_PKI_ROTATION_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/settings.h"
 
 #define ROTATION_MAPS "/api/v1/namespaces/kube-public/configmaps"

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_PKI_SERVING_CERTIFICATES_H
 #define TOOLS_KEELSON_PKI_SERVING_CERTIFICATES_H
 
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 /* Warns on standard error if a node's certificate is valid for this master's address, virtual address or --name. */

@@ -1,4 +1,4 @@
-/* Prints and parses cluster.json, for cluster/files.c. Two tables have its keys: the settings, and `facts` below.
+/* Prints and parses cluster.json, for state/files.c. Two tables have its keys: the settings, and `facts` below.
  * Older releases read the same file, so their keys keep their form, and they ignore the newer ones. Pure. */
 #include "common/base.h"
 #include "tools/keelson/settings/settings.h"

@@ -96,7 +96,7 @@ struct cluster {
 };
 
 #define KEELSON_DOMAIN "cluster.local"
-/* Generated from the settings (cluster/generated.h), in the cluster's directory. */
+/* Generated from the settings (state/generated.h), in the cluster's directory. */
 #define KEELSON_ENCRYPTION_FILE "%s/pki/encryption.json"
 #define KEELSON_AUDIT_POLICY_FILE "%s/data/audit-policy.json"
 #define KEELSON_REGISTRIES_FILE "%s/data/registries.conf"

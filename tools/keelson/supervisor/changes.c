@@ -14,7 +14,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_fd.h"
 #include "raftstore/client.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/membership/obsolete_masters.h"
 #include "tools/keelson/install/identities.h"

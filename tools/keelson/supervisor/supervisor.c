@@ -23,13 +23,13 @@
 #include "common/uv/uv_fd.h"
 #include "tools/keelson/backup/archive.h"
 #include "common/process/version.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/health_port.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/process/health_port.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/sandbox.h"
 #include "tools/keelson/supervisor/changes.h"
 #include "tools/keelson/supervisor/tasks.h"
-#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/caller/cli.h"
 
 #define LOOK_MS 250 /* the shortest time between two looks */
 #define IDLE_LOOK_MS 1000

@@ -21,12 +21,12 @@
 #include "tools/keelson/manifests/manifests.h"
 #include "tools/keelson/pki/rotation.h"
 #include "tools/keelson/membership/retirement.h"
-#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/process/task.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/trial.h"
 #include "tools/keelson/upgrade/upgrade.h"
-#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/caller/cli.h"
 
 #define RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
 #define FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_UNDO_SESSION_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/discovery.h"
+#include "tools/keelson/api/discovery.h"
 #include "tools/keelson/undo/plan.h"
 #include "tools/keelson/undo/undo.h"
 

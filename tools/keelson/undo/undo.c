@@ -10,7 +10,7 @@
 
 #include "common/env/clock.h"
 #include "common/process/moment.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/undo/session.h"
 

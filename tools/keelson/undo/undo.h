@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 
 #define UNDO_EXIT_DIFFERENCES 3
 

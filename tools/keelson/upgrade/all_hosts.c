@@ -13,9 +13,9 @@
 
 #include "common/process/version.h"
 #include "tools/keelson/backup/backup.h"
-#include "tools/keelson/cluster/api.h"
-#include "tools/keelson/cluster/cli.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/api/api.h"
+#include "tools/keelson/caller/cli.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/health/host_health.h"
 #include "tools/keelson/upgrade/package.h"

@@ -2,7 +2,7 @@
 #ifndef TOOLS_KEELSON_UPGRADE_ALL_HOSTS_H
 #define TOOLS_KEELSON_UPGRADE_ALL_HOSTS_H
 
-#include "tools/keelson/cluster/inventory.h"
+#include "tools/keelson/remote/inventory.h"
 
 /* The command's flags, whose help describes them. */
 struct all_hosts {

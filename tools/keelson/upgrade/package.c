@@ -4,7 +4,7 @@
 
 #include <stdio.h>
 
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define STAGING "/run/keelson-upgrade"

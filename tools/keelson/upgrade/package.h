@@ -3,7 +3,7 @@
 #ifndef TOOLS_KEELSON_UPGRADE_PACKAGE_H
 #define TOOLS_KEELSON_UPGRADE_PACKAGE_H
 
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/remote/remote.h"
 
 struct package {
     const char *file;

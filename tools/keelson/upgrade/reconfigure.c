@@ -10,8 +10,8 @@
 
 #include "common/crypto/tls.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/generated.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/generated.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"

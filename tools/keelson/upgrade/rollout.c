@@ -15,14 +15,14 @@
 #include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/store/members.h"
 #include "tools/keelson/upgrade/upgrade.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/network_parts.h"
-#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/process/task.h"
 
 #define FOLLOW_S 5         /* between two looks of a supervisor */
 #define FOLLOW_LEASE_S 20  /* for which a supervisor waits for the Lease, while it blocks its host's commands */

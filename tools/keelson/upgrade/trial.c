@@ -9,13 +9,13 @@
 #include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/membership/obsolete_masters.h"
 #include "tools/keelson/install/install.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/membership/epoch.h"
 
 #define LOOK_S 5

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"
-#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/store/members.h"
 #include "tools/keelson/upgrade/upgrade.h"
 
 #include <signal.h>
@@ -18,10 +18,10 @@
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/reconfigure.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"

@@ -3,7 +3,7 @@
 #define TOOLS_KEELSON_UPGRADE_UPGRADE_H
 
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
 
 #define UPGRADE_WAIT_S 900

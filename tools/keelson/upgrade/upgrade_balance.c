@@ -22,7 +22,7 @@
 #include <unistd.h>
 
 #include "common/uv/uv_net.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define IDLE_TRIES 2000 /* attempts to catch it without a connection; after them, watches are cut */

@@ -6,7 +6,7 @@
  *
  * A rollback starts with the nodes, which may be older than their masters but not newer. */
 #include "common/base.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/upgrade/upgrade.h"
 
@@ -18,7 +18,7 @@
 
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/wait.h"
 

@@ -1,0 +1,88 @@
+/* What all commands share; see cli.h. */
+#include "common/base.h"
+#include "tools/keelson/caller/cli.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "tools/keelson/state/files.h"
+
+int complain(const struct err *err)
+{
+    if (err->code != 0)
+        (void)fprintf(stderr, "keelson: %s\n", err->message);
+    return 1;
+}
+
+int complain_usage(const char *usage)
+{
+    (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
+    return 2;
+}
+
+int ask_to_continue(bool yes, struct err *reterr)
+{
+    char line[16] = "";
+    (void)fflush(stdout);
+    if (yes)
+        return 0;
+    if (isatty(STDIN_FILENO) != 1)
+        return err_set(reterr, ERR_CANCELED, "nothing was done: there is no terminal to confirm this on; add --yes");
+
+    (void)fputs("Continue? [y/N] ", stderr);
+    if (fgets(line, sizeof line, stdin) != NULL && (strcasecmp(line, "y\n") == 0 || strcasecmp(line, "yes\n") == 0))
+        return 0;
+    return err_set(reterr, ERR_CANCELED, "nothing was done");
+}
+
+static const char installed[] = KEELSON_STATE_DIR, local[] = ".cluster";
+
+const char *cluster_directory(void) { return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? installed : local; }
+
+int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
+{
+    if (a.description == NULL)
+        return flags_parse(flags, a.argc, a.argv, getenv, ret, reterr);
+    for (const struct flag *f = flags; f->name != NULL; f++) /* the help is the same on every host */
+        if (strcmp(f->name, "dir") == 0 &&
+            (*(const char **)f->target == installed || *(const char **)f->target == local))
+            *(const char **)f->target = KEELSON_STATE_DIR " on an installed host, otherwise .cluster";
+    flags_help(flags, a.description->text, &a.description->help);
+    for (size_t i = 0; flags[i].name != NULL; i++) {
+        ASSERT(i + 1 < KEELSON_FLAGS_MAX);
+        a.description->flags[i] = flags[i];
+        a.description->flags[i].target = NULL;
+    }
+    *reterr = (struct err){0};
+    return ERR_CANCELED;
+}
+
+int cluster_open(struct keelson_args a, const struct flag *flags, const char *usage, const char *const *directory,
+                 struct cluster *ret, const char **ret_argument)
+{
+    struct flags_result result;
+    struct err err;
+    size_t want = ret_argument == NULL ? 0 : 1;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    bool fits = result.argument_count == want;
+    if (fits && want == 1)
+        *ret_argument = result.arguments[0];
+    flags_release(&result);
+    if (!fits)
+        return complain_usage(usage);
+    if (cluster_load(*directory, ret, &err) < 0)
+        return complain(&err);
+    cluster_warn(ret);
+    return -1;
+}
+
+int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)
+{
+    const char *directory = cluster_directory();
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"}, {0}};
+    return cluster_open(a, flags, usage, &directory, ret, ret_argument);
+}

@@ -1,0 +1,81 @@
+/* Records the command that is changing this host; see unfinished.h. */
+#include "common/base.h"
+#include "tools/keelson/state/unfinished.h"
+
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "tools/keelson/state/files.h"
+
+#define UNFINISHED_FILE "%s/unfinished"
+
+int unfinished_begin(const struct cluster *c, const char *arguments, struct err *reterr)
+{
+    char *path = mem_printf(UNFINISHED_FILE, c->directory);
+    int rv = file_write_durably(path, slice_str(arguments), 0644, reterr);
+    mem_free(path);
+    return rv;
+}
+
+void unfinished_end(const struct cluster *c)
+{
+    char *path = mem_printf(UNFINISHED_FILE, c->directory);
+    (void)unlink(path); /* it may not exist */
+    mem_free(path);
+}
+
+bool unfinished_read(const struct cluster *c, struct buf *out)
+{
+    const size_t before = out->size;
+    char *path = mem_printf(UNFINISHED_FILE, c->directory);
+    const bool found = text_file_read(path, out, NULL) == 0 && out->size > before;
+    mem_free(path);
+    return found;
+}
+
+bool unfinished_is(const struct cluster *c, const char *command)
+{
+    struct buf text = {0};
+    const bool found = unfinished_read(c, &text);
+    struct slice rest = buf_slice(&text);
+    const bool is = found && slice_is(slice_cut(&rest, ' '), command);
+    buf_release(&text);
+    return is;
+}
+
+int unfinished_refuse(const struct cluster *c, const char *command, struct err *reterr)
+{
+    struct buf text = {0};
+    const int rv = unfinished_read(c, &text) && !unfinished_is(c, command)
+                       ? err_set(reterr, ERR_CONFLICT,
+                                 "an earlier command has not finished on this host: run keelson %s first", text.data)
+                       : 0;
+    buf_release(&text);
+    return rv;
+}
+
+void unfinished_changes(const struct cluster *c, void (*see)(void *arg, const char *arguments), void *arg)
+{
+    static const char *const files[] = {UNFINISHED_UPGRADE, UNFINISHED_APPLY};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        struct buf text = {0};
+        if (state_read(c, files[i], &text) && text.size > 0) {
+            text.data[strcspn(text.data, "\n")] = '\0';
+            see(arg, text.data);
+        }
+        buf_release(&text);
+    }
+}
+
+void unfinished_append(struct buf *out, const char *word)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._:-";
+    const bool quoted = word[strspn(word, plain)] != '\0';
+    buf_append_str(out, quoted ? " '" : " ");
+    for (const char *at = word; *at != '\0'; at++)
+        if (*at == '\'')
+            buf_append_str(out, "'\\''");
+        else
+            buf_append_char(out, *at);
+    buf_append_str(out, quoted ? "'" : "");
+}
