@@ -74,7 +74,7 @@ int keelson_completion(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const char *shell = result.argument_count == 1 ? result.arguments[0] : "";
     const bool zsh = strcmp(shell, "zsh") == 0, known = zsh || strcmp(shell, "bash") == 0;
     flags_release(&result);

@@ -16,6 +16,12 @@ int complain(const struct err *err)
     return 1;
 }
 
+int complain_flags(const struct err *err)
+{
+    (void)complain(err); /* only its exit code differs */
+    return 2;
+}
+
 int complain_usage(const char *usage)
 {
     (void)fprintf(stderr, "keelson: usage: keelson %s\n", usage);
@@ -66,7 +72,7 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
     struct err err;
     size_t want = ret_argument == NULL ? 0 : 1;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     bool fits = result.argument_count == want;
     if (fits && want == 1)
         *ret_argument = result.arguments[0];

@@ -35,8 +35,9 @@ const char *cluster_directory(void);
 /* Asks on the terminal, unless `yes` is set. ERR_CANCELED: the user has declined, or there is no terminal. */
 int ask_to_continue(bool yes, struct err *reterr);
 
-/* Both print "keelson: …" on standard error and return an exit code. */
-int complain(const struct err *err);   /* returns 1; prints nothing if the error's code is 0 */
-int complain_usage(const char *usage); /* returns 2 */
+/* These print "keelson: …" on standard error and return an exit code. */
+int complain(const struct err *err);       /* returns 1; prints nothing if the error's code is 0 */
+int complain_flags(const struct err *err); /* the same for a wrong command line: returns 2 */
+int complain_usage(const char *usage);     /* returns 2 */
 
 #endif

@@ -47,7 +47,7 @@ int keelson_balance(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     flags_release(&result);
     if (o.listen == NULL || o.ca == NULL) {
         (void)fprintf(stderr, "keelson: balance needs --listen, --targets and --ca: see keelson --help\n");

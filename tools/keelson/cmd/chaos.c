@@ -259,9 +259,12 @@ int keelson_chaos(struct keelson_args a)
              ? err_set(&err, ERR_BAD_REQUEST, "unknown action %s: use partition, run, heal or inventory", name)
              : check_flags(&x, a, &c, &err);
     if (rv != 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     rv = x.action == INVENTORY ? inventory_show(&x, &c, &err) : become_script(&x, &c, &err);
     arena_clear(&x.arena);
-    /* From a run, 1 would mean that the cluster lost data. */
-    return rv == 0 ? 0 : complain(&err) + (x.action == RUN);
+    if (rv == 0)
+        return 0;
+
+    const int code = complain(&err);
+    return x.action == RUN ? 2 : code; /* from a run, 1 would mean that the cluster lost data */
 }

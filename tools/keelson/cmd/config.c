@@ -247,7 +247,7 @@ int keelson_config(struct keelson_args a)
     struct config g = {0};
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = result.argument_count;
     const char *verb = count > 0 ? result.arguments[0] : "", *file = count > 1 ? result.arguments[1] : NULL;
     flags_release(&result);

@@ -192,7 +192,7 @@ int keelson_ingress(struct keelson_args a)
     struct flags_result given;
     struct err err;
     if (take_flags(a, flags, &given, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = given.argument_count;
     const char *what = count > 0 ? given.arguments[0] : "";
     o.path = count == 2 ? given.arguments[1] : NULL;

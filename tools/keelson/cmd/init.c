@@ -66,7 +66,7 @@ int keelson_init(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (configure_take_flags(a, none, &given, &o, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const int code = result.argument_count > 0 ? complain_usage(KEELSON_INIT_USAGE)
                      : init(&o, &err) != 0     ? complain(&err)
                                                : 0;

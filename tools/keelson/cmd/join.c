@@ -496,7 +496,7 @@ int keelson_join(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (configure_take_flags(a, flags, &j.given, &o, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const bool pods = o.node;
     const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
     const bool none = result.argument_count == 0 && token[0] == '\0' && j.hash[0] == '\0' && has_cluster(o.directory);

@@ -217,7 +217,7 @@ int keelson_down(struct keelson_args a)
         {0}};
     struct flags_result given;
     if (take_flags(a, flags, &given, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const bool is_done = given.argument_count == 0 && remains_remove(directory);
     flags_release(&given);
     int rv = is_done ? 0 : cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);

@@ -347,7 +347,7 @@ int keelson_snapshot(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = result.argument_count;
     const char *verb = count > 0 ? result.arguments[0] : "";
     r.given.backup = count == 2 ? result.arguments[1] : NULL;

@@ -89,7 +89,7 @@ int keelson_undo(struct keelson_args a)
     struct flags_result given;
     struct err err;
     if (take_flags(a, flags, &given, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = given.argument_count;
     char *kind = count > 0 ? mem_strdup(given.arguments[0]) : NULL, *slash = count == 1 ? strchr(kind, '/') : NULL;
     if (slash != NULL)

@@ -301,7 +301,7 @@ int keelson_up(struct keelson_args a)
     struct err err;
     char endpoint[64];
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     bool stray = result.argument_count > 0;
     flags_release(&result);
     ingress |= nginx || gateway_api;

@@ -40,7 +40,7 @@ static int run(const struct all_hosts *all, struct cluster *c, const char *to)
         return 2;
     }
     if (check_flags(all, c, &err) != 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     if (all->is_wanted)
         return all_hosts_upgrade(all, c);
 
