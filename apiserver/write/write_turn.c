@@ -18,26 +18,62 @@ static bool keeps_spec(const struct write *w)
     return json_equal(json_get(w->tree, "spec"), json_get(w->result.object, "spec"));
 }
 
+enum turn { TURN_NONE, TURN_YIELDS, TURN_STARVED };
+
+static enum turn lease_turn(const struct write *w)
+{
+    if (keeps_spec(w))
+        return TURN_YIELDS;
+    return w->kind == WRITE_PATCH && w->attempts > 0 ? TURN_STARVED : TURN_NONE;
+}
+
+static enum turn quota_turn(const struct api_request *r)
+{
+    if (r->write->quota != NULL && r->write->quota_attempts >= BASIS_LOSSES_MAX)
+        return TURN_STARVED;
+    return r->route.kind == &kind_resourcequota ? TURN_YIELDS : TURN_NONE;
+}
+
+/* `lease` is NULL for the turn of the namespace's quotas. */
+static struct kv_span span_of(const struct api_request *r, struct write_txn *t, const char *lease)
+{
+    const char *key = arena_printf(&t->memory, TURN_KEYS "%.*s", SLICE_ARGS(r->route.namespace));
+
+    if (lease != NULL)
+        key = arena_printf(&t->memory, "%s/%s", key, lease);
+    return (struct kv_span){.key = slice_str(key)};
+}
+
+static void claim_turn(struct write_txn *t, struct kv_span span)
+{
+    txn_else(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = span.key, .value = SLICE("{}")}});
+    txn_do(t, (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = span}});
+}
+
+static void yield_turn(const struct api_request *r, struct write_txn *t, struct kv_span span)
+{
+    if (r->write->yields_until_ms > 0 && now_ms(r) >= r->write->yields_until_ms) {
+        txn_do(t, (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = span}});
+        return;
+    }
+
+    txn_compare(t, (struct kv_compare){.span = span, .target = KV_COMPARE_CREATE, .result = KV_EQUAL});
+    txn_look(t, (struct kv_range){.span = span});
+}
+
 static void join(struct api_request *r, struct write_txn *t)
 {
     const struct write *w = r->write;
     const bool of_lease = r->route.kind == &kind_lease && !w->creating && w->result.action == VERB_PUT;
-    const bool yields = of_lease ? keeps_spec(w) : r->route.kind == &kind_resourcequota;
-    const bool is_starved = of_lease ? !yields && w->kind == WRITE_PATCH && w->attempts > 0
-                                     : w->quota != NULL && w->quota_attempts >= BASIS_LOSSES_MAX;
-    if (w->dry_run || (!is_starved && !yields))
+    const enum turn turn = of_lease ? lease_turn(w) : quota_turn(r);
+    if (w->dry_run || turn == TURN_NONE)
         return;
-    const struct kv_span span = {
-        .key = slice_str(arena_printf(&t->memory, TURN_KEYS "%.*s%s%s", SLICE_ARGS(r->route.namespace),
-                                      of_lease ? "/" : "", of_lease ? w->name.data : ""))};
-    if (is_starved)
-        txn_else(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = span.key, .value = SLICE("{}")}});
-    if (is_starved || (w->yields_until_ms > 0 && now_ms(r) >= w->yields_until_ms)) {
-        txn_do(t, (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = span}});
-        return;
-    }
-    txn_compare(t, (struct kv_compare){.span = span, .target = KV_COMPARE_CREATE, .result = KV_EQUAL});
-    txn_look(t, (struct kv_range){.span = span});
+
+    const struct kv_span span = span_of(r, t, of_lease ? w->name.data : NULL);
+    if (turn == TURN_STARVED)
+        claim_turn(t, span);
+    else
+        yield_turn(r, t, span);
 }
 
 static void waited(struct api_request *r, int status)
