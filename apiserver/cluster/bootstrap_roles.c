@@ -6,6 +6,7 @@
 #include "apiserver/cluster/bootstrap_parts.h"
 #include "common/encoding/json.h"
 #include "common/kube/host_names.h"
+#include "common/kube/ingress_names.h"
 
 #define LISTS_MAX 4
 
@@ -153,7 +154,7 @@ static const struct rule ingress[] = {
      "patch", NULL, NULL},
     {"apiextensions.k8s.io", "customresourcedefinitions", "list watch", NULL, NULL},
     {"core", "secrets configmaps nodes namespaces", "list watch", NULL, NULL},
-    {"core", "configmaps", "create patch", NULL, "keelson-ingress-hosts"},
+    {"core", "configmaps", "create patch", NULL, INGRESS_CLAIMS_NAME},
     {"core", "services", "create list patch watch", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "create list patch watch", NULL, NULL},
     {"core", "events", "create", NULL, NULL},

@@ -1,7 +1,7 @@
 /* A wall clock for decisions that a jump of the host's clock must not break. It follows small steps at once. After a
  * jump it continues by the monotonic clock, and follows only if the new time lasts for STEADY_HOLD_MS. If the host's
  * clock then returns, it follows at once. It notices a jump only when it is read, so an owner that must follow in time
- * reads it every STEADY_READ_MS. */
+ * reads it periodically. */
 #ifndef COMMON_ENV_STEADY_CLOCK_H
 #define COMMON_ENV_STEADY_CLOCK_H
 
@@ -10,7 +10,6 @@
 
 #define STEADY_STEP_MS 10000 /* a larger step is a jump */
 #define STEADY_HOLD_MS 60000
-#define STEADY_READ_MS 10000
 #define STEADY_GAPS_MAX 8
 
 /* Zero-initialised takes the time of its first reading. Offsets are wall-clock time minus monotonic time. */

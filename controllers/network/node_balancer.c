@@ -8,6 +8,7 @@
 
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
+#include "common/kube/ingress_names.h"
 #include "common/kube/network_parts.h"
 #include "common/kube/reserved_ports.h"
 #include "common/map.h"
@@ -22,7 +23,6 @@
 #define KEY SLICE("nodes")
 #define COMPONENT "service-controller"
 #define SLICES "endpointslices.discovery.k8s.io"
-#define INGRESS_LABEL SLICE("keelson.io/ingress")
 #define ADDRESSES_MAX_PER_FAMILY 16
 #define PORT_ENTRIES_MAX 512 /* per family: each address repeats the ports */
 #define NODES_READ_MAX 64    /* for one list of addresses */
@@ -103,7 +103,7 @@ static void take_service(void *arg, struct object *o)
 static void take_node(void *arg, struct object *o)
 {
     struct balancing *b = arg;
-    b->has_ingress = b->has_ingress || object_label(o, INGRESS_LABEL).data != NULL;
+    b->has_ingress = b->has_ingress || object_label(o, SLICE(INGRESS_NODE_LABEL)).data != NULL;
     if (!node_can_serve(o) || object_label(o, SLICE(NODE_BALANCER_EXCLUDED)).data != NULL)
         return;
     ARRAY_GROW(b->nodes, b->node_count, b->node_capacity, 16);

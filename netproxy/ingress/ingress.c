@@ -657,7 +657,7 @@ static void watch_api(struct ingress *n, const char *node_selector)
                            .reduce = nodes_reduce,
                            .changed = node_changed},
         [WATCHED_CLAIMS] = {.path = CLAIMS_COLLECTION,
-                            .field_selector = "metadata.name=" CLAIMS_NAME,
+                            .field_selector = "metadata.name=" INGRESS_CLAIMS_NAME,
                             .changed = changed},
     };
     n->unsynced = WATCHED_COUNT;

@@ -124,7 +124,8 @@ static void add_gateways(struct pass *p, const struct view *view, struct model *
 
 static const struct json *stored_claims(struct pass *p)
 {
-    const struct object *o = map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" CLAIMS_NAME));
+    const struct object *o =
+        map_get(&p->snapshot.objects[INPUT_CLAIMS], SLICE(CLAIMS_NAMESPACE "/" INGRESS_CLAIMS_NAME));
     return o == NULL ? NULL : object_tree(o, p->doc);
 }
 
@@ -189,7 +190,7 @@ static struct json *claims_patch(struct pass *p, const struct json *stored, stru
 
     json_set_str(d, object, "apiVersion", "v1");
     json_set_str(d, object, "kind", "ConfigMap");
-    json_set_str(d, metadata, "name", CLAIMS_NAME);
+    json_set_str(d, metadata, "name", INGRESS_CLAIMS_NAME);
     json_set(d, object, "metadata", metadata);
     if (stored == NULL)
         return object;
@@ -217,7 +218,7 @@ static void record_claims(struct pass *p, const struct json *stored)
 
     for (size_t at = 0; (e = map_next(&omitted, &at)) != NULL;)
         model_problem(&p->model, e->value, "NotSupported",
-                      "the ConfigMap " CLAIMS_NAME
+                      "the ConfigMap " INGRESS_CLAIMS_NAME
                       " is full, so other namespaces can take the latest hosts of this one");
     map_release(&omitted);
     buf_release(&text);

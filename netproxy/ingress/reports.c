@@ -119,7 +119,7 @@ static void write_class(const struct findings *f)
 /* RBAC can limit a creation to one name only if it is an apply. */
 static void write_claims(const struct findings *f)
 {
-    const char *path = CLAIMS_COLLECTION "/" CLAIMS_NAME "?fieldManager=ingress";
+    const char *path = CLAIMS_COLLECTION "/" INGRESS_CLAIMS_NAME "?fieldManager=ingress";
     const enum kube_patch type = json_get(f->claims_record, "data") == NULL ? KUBE_PATCH_APPLY : KUBE_PATCH_MERGE;
     struct buf body = {0};
 

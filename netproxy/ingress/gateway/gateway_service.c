@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/crypto/tls.h"
+#include "common/kube/ingress_names.h"
 #include "netproxy/ingress/gateway/gateway_parts.h"
 
 #define DOOR_FIRST 61000 /* above the kernel's ephemeral ports */
@@ -123,7 +124,7 @@ static void want_slice(struct gateway_work *w, const struct listeners *of, const
                 *labels = json_ensure_object(w->d, slice, "metadata.labels");
     const struct json *stored;
     json_set_str(w->d, labels, "kubernetes.io/service-name", name);
-    json_set_str(w->d, labels, "endpointslice.kubernetes.io/managed-by", "ingress.keelson.io");
+    json_set_str(w->d, labels, "endpointslice.kubernetes.io/managed-by", INGRESS_SLICE_MANAGER);
     json_set_str(w->d, slice, "addressType", is_ipv6 ? "IPv6" : "IPv4");
     for (const struct listener *l = of->all; l < of->all + of->count; l++)
         if (l->door != 0)

@@ -5,10 +5,10 @@
 #define NETPROXY_INGRESS_MODEL_CLAIM_ORDER_H
 
 #include "common/base.h"
+#include "common/kube/ingress_names.h"
 #include "netproxy/ingress/model/host_owners.h"
 
 #define CLAIMS_NAMESPACE "kube-system"
-#define CLAIMS_NAME "keelson-ingress-hosts"
 #define CLAIMS_COLLECTION "/api/v1/namespaces/" CLAIMS_NAMESPACE "/configmaps"
 #define CLAIMS_KEY "claims"
 #define CLAIMS_BYTES_MAX ((size_t)900 * 1024) /* a ConfigMap holds 1 MiB */

@@ -30,8 +30,9 @@ static void add_text(enum input_kind kind, const char *yaml)
 #define ADD(kind, namespace, rest)                                                                                     \
     add_text(kind, "{metadata: {name: x, namespace: " namespace ", uid: u, resourceVersion: '7'}, " rest "}")
 #define RECORD(lines, seen)                                                                                            \
-    add_text(INPUT_CLAIMS, "{metadata: {name: " CLAIMS_NAME ", namespace: kube-system, resourceVersion: '20'},"        \
-                           "data: {claims: \"" lines "\", seen: '" seen "'}}")
+    add_text(INPUT_CLAIMS,                                                                                             \
+             "{metadata: {name: " INGRESS_CLAIMS_NAME ", namespace: kube-system, resourceVersion: '20'},"              \
+             "data: {claims: \"" lines "\", seen: '" seen "'}}")
 
 static int begin(UNUSED void **state)
 {

@@ -4,7 +4,6 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #include "common/kube/path.h"
@@ -113,17 +112,14 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
     return pod;
 }
 
-/* Writes to a hidden file first, so that the agent never reads half a manifest. */
+/* The agent never reads half a manifest, because it ignores the hidden name under which file_write prepares it. */
 static int manifest_write(const char *directory, const char *name, const struct json *pod, struct err *reterr)
 {
     struct buf text = {0};
-    char *made = mem_printf("%s/.%s.new", directory, name), *path = mem_printf("%s/%s.json", directory, name);
+    char *path = mem_printf("%s/%s.json", directory, name);
     json_print_pretty(pod, &text);
-    int rv = file_write(made, buf_slice(&text), 0600, reterr);
-    if (rv == 0 && rename(made, path) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
+    const int rv = file_write(path, buf_slice(&text), 0600, reterr);
     buf_release(&text);
-    mem_free(made);
     mem_free(path);
     return rv;
 }

@@ -14,6 +14,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/kube/ingress_names.h"
 #include "tools/keelson/process/distribution.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -104,7 +105,7 @@ static int turn_on(struct cluster *c, const struct member *m, struct api *a, str
                        install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
     int rv = bind_role(c, true, reterr);
     if (rv == 0)
-        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, true, reterr);
+        rv = node_label_set(a, c->host, INGRESS_NODE_LABEL, true, reterr);
     c->ingress = true;
     if (rv == 0)
         rv = cluster_save(c, reterr);
@@ -134,7 +135,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     c->ingress = false;
     rv = cluster_save(c, reterr);
     if (rv == 0)
-        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, false, reterr);
+        rv = node_label_set(a, c->host, INGRESS_NODE_LABEL, false, reterr);
     if (rv == 0)
         rv = bind_role(c, false, reterr);
     if (rv == 0 && c->masters == 0)

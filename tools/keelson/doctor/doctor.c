@@ -390,9 +390,8 @@ static void kubelet_certificates(struct doctor *d)
     struct json_doc *doc = json_doc_new();
     struct json_iterator i = json_iterate(d->c->masters > 0 ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
     for (unsigned asked = 0; asked < NAMED_MAX && json_next(&i);) {
-        const struct slice name = json_string_at(i.value, "metadata.name"),
-                           version = json_string_at(i.value, "status.nodeInfo.kubeletVersion");
-        if (!node_is_ready(i.value) || slice_has_suffix(version, SLICE("keelson")))
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        if (!node_is_ready(i.value) || !node_has_kubelet(i.value))
             continue;
 
         struct json *response = NULL;

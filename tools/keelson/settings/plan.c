@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "common/duration.h"
+#include "common/kube/ingress_names.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -689,7 +690,7 @@ static void plan_ingress(const struct cluster *c, const struct member *m, struct
     }
     if (c->installed) {
         arg(p, "--node-selector");
-        arg(p, KEELSON_INGRESS_LABEL);
+        arg(p, INGRESS_NODE_LABEL);
     }
     extra_arguments(p, m, c->ingress_arguments);
 }

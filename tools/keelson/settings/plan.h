@@ -105,7 +105,6 @@ struct cluster {
 #define KEELSON_ADOPTED_FILE "data/nodes"             /* the names of a copy's Nodes, which are simulated */
 #define KEELSON_SIMULATED_PREFIX "simulated"
 #define KEELSON_SIMULATED_MAX 5000
-#define KEELSON_INGRESS_LABEL "keelson.io/ingress" /* on Nodes whose hosts run an ingress controller */
 #define KEELSON_MASTER_ROLE                                                                                            \
     "node-role.kubernetes.io/control-plane" /* label and taint of masters that run as static pods */
 #define KEELSON_HAPROXY "/usr/sbin/haproxy"

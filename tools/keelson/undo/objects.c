@@ -6,6 +6,7 @@
 #include "common/env/clock.h"
 #include "common/kube/archive_api.h"
 #include "common/kube/fields.h"
+#include "common/kube/ingress_names.h"
 #include "tools/keelson/settings/settings.h"
 
 #define RANK_WORKLOADS 7
@@ -29,7 +30,7 @@ static bool is_root_ca(const struct json *map)
 static bool is_record_of_hosts(const struct json *map)
 {
     return slice_is(json_string_at(map, "metadata.namespace"), "kube-system") &&
-           slice_is(json_string_at(map, "metadata.name"), "keelson-ingress-hosts");
+           slice_is(json_string_at(map, "metadata.name"), INGRESS_CLAIMS_NAME);
 }
 
 static bool is_plain_default(const struct json *account)
