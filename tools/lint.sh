@@ -91,6 +91,7 @@ of() { grep -E "$1" <<<"$new"; } # pattern of names
 
 of '\.(c|cc|h)$' | grep -v '^tests/' | xargs -r grep -HnE '/\* (See \S+\.h\b|[Oo]f |--- (what|who|whom|whose|which) )' |
     complain 'a comment without a subject: it begins with "See x.h" or "of", or it is a heading without a noun'
+run_tool "the rules for new files in docs/internals/style.md" tools/plain.py <<<"$new"
 of '\.(c|cc|h)$' | run_tool "formatting: run make fmt" clang-format-19 --dry-run --Werror
 # clang-tidy reports on every header that a file includes, so its warnings are limited to the newer files here.
 tidy() { # pattern of names, compiler flags…

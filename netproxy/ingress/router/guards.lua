@@ -228,7 +228,8 @@ local function is_challenge(r, match)
     return r.path:find(CHALLENGE) and own:sub(1, #r.path) == r.path
 end
 
---- A more specific Ingress is an exception, as for any guard. One with the same path and a guard has replaced the orphan.
+--- A more specific Ingress is an exception, as for any guard.
+--- One with the same path and a guard has replaced the orphan.
 ---@param ingress Match?
 local function supersedes(r, ingress, orphan)
     if not ingress or ingress.rule.namespace ~= orphan.rule.namespace or not ingress.rule.action.targets then

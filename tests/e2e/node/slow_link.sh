@@ -26,7 +26,8 @@ since=$(ready_since)
 step "the link becomes slow"
 shape=(root tbf rate 2mbit burst 4k limit $((2 * queue_bytes)))
 tc qdisc add dev "$name.2" "${shape[@]}" && on 2 tc qdisc add dev eth0 "${shape[@]}" || fail "tc"
-on 2 nft "add table ip traffic; add counter ip traffic api; add chain ip traffic in { type filter hook input priority 0; }
+on 2 nft "add table ip traffic; add counter ip traffic api
+    add chain ip traffic in { type filter hook input priority 0; }
     add rule ip traffic in iif eth0 tcp sport 6443 counter name api" || fail "nft"
 python3 tests/support/fill_queue.py "$name.2" "$network.2" "$queue_bytes" 2>"$work/fill.log" &
 helpers+=("$!")

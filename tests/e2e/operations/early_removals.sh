@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# What the archive, the backups and a node's volumes lose, and what they keep, with a short disk, a limit, a damaged base
-# or a stale cache. `keelson status` on the master shows each early removal. Needs root.
+# What the archive, the backups and a node's volumes lose, and what they keep, with a short disk, a limit, a damaged
+# base or a stale cache. `keelson status` on the master shows each early removal. Needs root.
 #   tests/e2e/operations/early_removals.sh [CASE...]
 # check-all: lifecycle
 own_mounts=1

@@ -29,7 +29,8 @@ is_rejected() { # method, path, content type, body
         "$(call "$admin" -o /dev/null -w '%{http_code}' -X "$1" -H "Content-Type: application/$3" -d "$4" "$server$2")"
 }
 secret() { echo "{\"apiVersion\":\"v1\",\"kind\":\"Secret\",\"metadata\":{\"name\":\"$1\"},$2}"; } # name, members
-pod() {                                                                                            # name, members of the container, members of the spec
+
+pod() { # name, members of the container, members of the spec
     must -n shop apply -f - <<END
 ---
 {apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {terminationGracePeriodSeconds: 0, nodeName: h1, ${3:-}
@@ -74,7 +75,8 @@ $(secret db "\"stringData\":{\"pin\":\"$marker\",\"auth\":\"$marker\",\"ca.crt\"
 $(secret binary "\"data\":{\"pin\":\"$(printf '%s\0\377' $marker | base64)\"}")
 $(secret tls "\"type\":\"kubernetes.io/tls\",\"data\":{\"tls.crt\":\"$encoded\",\"tls.key\":\"$encoded\"}")
 END
-must -n shop create secret docker-registry pull --docker-server=127.0.0.1:1 --docker-username=u --docker-password=$marker
+must -n shop create secret docker-registry pull --docker-server=127.0.0.1:1 \
+    --docker-username=u --docker-password=$marker
 planted=$(kubectl -n shop get secret pull -o 'jsonpath={.metadata.resourceVersion}')
 must -n shop patch secret db -p "{\"stringData\":{\"pin\":\"new$marker\"}}"
 is_rejected POST $secrets json "$(secret bad "\"stringData\":{\"pin\":$marker}")"

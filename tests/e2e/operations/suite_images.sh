@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # check-all: tooling
-# The runners of outside suites pull the suites' images by their full names. A local registry stands in for the public ones.
+# The runners of outside suites pull the suites' images by their full names.
+# A local registry stands in for the public ones.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
@@ -16,7 +17,8 @@ printf '# a comment\r\n%s/listed:1\r\n%s/absent:1' "$registry" "$registry" >"$wo
 echo "  - image: \"$registry/manifest:1\"" >"$work/suite/a.yaml"
 out=$(tests/support/pull_images.sh "$work/suite" echo "$registry/printed:1" 2>&1) || fail "$out"
 expect "the missing image" "not pulled: $registry/absent:1" "$out"
-expect "the layout" "^$registry/listed:1 $registry/manifest:1 $registry/printed:1$" "$(names_in "$work/suite/images" | xargs)"
+expect "the layout" "^$registry/listed:1 $registry/manifest:1 $registry/printed:1$" \
+    "$(names_in "$work/suite/images" | xargs)"
 
 step "two runners begin together"
 mkdir "$work/both"
@@ -29,5 +31,6 @@ step "an existing layout stays, and a failure leaves none"
 tests/support/pull_images.sh "$work/suite" false || fail "an existing layout was not accepted"
 for command in false "echo $registry/absent:1"; do
     # shellcheck disable=SC2086 # the command's words
-    ! tests/support/pull_images.sh "$work/empty" $command && [ ! -e "$work/empty/images" ] || fail "$command left a layout"
+    ! tests/support/pull_images.sh "$work/empty" $command && [ ! -e "$work/empty/images" ] ||
+        fail "$command left a layout"
 done

@@ -136,8 +136,8 @@ restore() { # member…
     local i
     for i in "$@"; do
         rm -rf "$dir/m$i"
-        at "$i" snapshot restore "$dir/backup" --data-dir "$dir/m$i" --member-id "$(first_id "$i")" --cluster-id "$cluster" \
-            --members "$members" --clients "$clients" >/dev/null || fail "restore"
+        at "$i" snapshot restore "$dir/backup" --data-dir "$dir/m$i" --member-id "$(first_id "$i")" \
+            --cluster-id "$cluster" --members "$members" --clients "$clients" >/dev/null || fail "restore"
     done
     launch "$@"
 }
@@ -225,5 +225,6 @@ contradicted() {
     grep -qF $marker "$dir"/m1/damaged-1-log-* || fail "the only copy of the write is gone"
     ok "a log with committed entries that the others have lost is kept"
 }
-[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster late_mark unsaved_roster restored_twice late edited contradicted
+[ $# -gt 0 ] || set -- lost_last lost_first upgraded single lost_majority lost_roster late_mark unsaved_roster \
+    restored_twice late edited contradicted
 for variant in "$@"; do $variant; done

@@ -15,17 +15,20 @@ create() { # members, prefix of the names, count, owner references
 }
 create_owned() { # members
     local owner
-    owner=$(kubectl create deployment owner --image=i --replicas=0 -o json | jq -c '{apiVersion, kind} + (.metadata | {name, uid})')
+    owner=$(kubectl create deployment owner --image=i --replicas=0 -o json |
+        jq -c '{apiVersion, kind} + (.metadata | {name, uid})')
     create "$1" "round$round" 6 "$owner"
 }
 release_five() { # resource
-    curl "${tls[@]}" -X PATCH -H 'Content-Type: application/merge-patch+json' -d '{"metadata":{"ownerReferences":null}}' \
+    curl "${tls[@]}" -X PATCH -H 'Content-Type: application/merge-patch+json' \
+        -d '{"metadata":{"ownerReferences":null}}' \
         "$server/api/v1/namespaces/default/$1/round$round-[1-5]" \
         --next "${tls[@]}" -X DELETE "$server/apis/apps/v1/namespaces/default/deployments/owner" >/dev/null
 }
 count_kept() { # resource
     until_true 30 "the sixth is collected" is_gone "$1" "round$round-0"
-    kept=$((kept + $(kubectl get "$1" -o 'custom-columns=:.metadata.name,:.metadata.deletionTimestamp' | grep -c "^round$round-.*<none>")))
+    kept=$((kept + $(kubectl get "$1" -o 'custom-columns=:.metadata.name,:.metadata.deletionTimestamp' |
+        grep -c "^round$round-.*<none>")))
 }
 
 # The claims' list has two pages, so it ends after that of the Deployments.
