@@ -5,10 +5,6 @@
 
 #include <stdlib.h>
 
-#define HELD_MAX 64    /* claims of a route that is not served, for which its namespace is not charged */
-#define PARENTS_MAX 32 /* these two are limits of the Gateway API, which a CRD may lack */
-#define HOSTNAMES_MAX 16
-
 const struct gateway_names gateway_names[GATEWAY_KINDS] = {
     [GATEWAY_CLASSES] = {"GatewayClass", "gatewayclasses"},
     [GATEWAY_GATEWAYS] = {"Gateway", "gateways"},
@@ -36,20 +32,20 @@ static bool selects(const struct listener *l, const struct json *parent)
            (port == 0 || port == json_int_at(l->spec, "port", 0));
 }
 
-static size_t common_hosts(const struct listener *l, const struct json *route, struct slice ret[HOSTNAMES_MAX])
+static size_t common_hosts(const struct listener *l, const struct json *route, struct slice ret[GATEWAY_HOSTNAMES_MAX])
 {
     const struct json *hosts = json_at(route, "spec.hostnames");
     size_t count = 0;
     if (json_size(hosts) == 0)
         ret[count++] = l->hostname;
-    for (struct json_iterator i = json_iterate(hosts); count < HOSTNAMES_MAX && json_next(&i);)
+    for (struct json_iterator i = json_iterate(hosts); count < GATEWAY_HOSTNAMES_MAX && json_next(&i);)
         count += intersect(l->hostname, json_string(i.value), &ret[count]);
     return count;
 }
 
 static void count_copies(const struct gateway_work *w, struct attached *a)
 {
-    struct slice hosts[HOSTNAMES_MAX];
+    struct slice hosts[GATEWAY_HOSTNAMES_MAX];
     for (struct json_iterator parent = json_iterate(json_at(a->route, "spec.parentRefs")); json_next(&parent);) {
         const struct listeners *of = listeners_of(w, parent.value, a->route);
         for (size_t i = 0; of != NULL && i < of->count; i++) {
@@ -64,10 +60,10 @@ static void count_copies(const struct gateway_work *w, struct attached *a)
 static void read_route(struct gateway_work *w, struct attached *a)
 {
     a->invalid = model_excludes(w->model, w->in->excluded, a->route);
-    if (json_size(json_at(a->route, "spec.parentRefs")) > PARENTS_MAX)
-        a->invalid = arena_printf(&w->model->arena, "parentRefs: at most %d are supported", PARENTS_MAX);
-    else if (json_size(json_at(a->route, "spec.hostnames")) > HOSTNAMES_MAX)
-        a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", HOSTNAMES_MAX);
+    if (json_size(json_at(a->route, "spec.parentRefs")) > GATEWAY_PARENTS_MAX)
+        a->invalid = arena_printf(&w->model->arena, "parentRefs: at most %d are supported", GATEWAY_PARENTS_MAX);
+    else if (json_size(json_at(a->route, "spec.hostnames")) > GATEWAY_HOSTNAMES_MAX)
+        a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", GATEWAY_HOSTNAMES_MAX);
     else
         count_copies(w, a);
     for (struct json_iterator host = json_iterate(json_at(a->route, "spec.hostnames")); json_next(&host);)
@@ -139,7 +135,7 @@ static bool add_host(struct gateway_work *w, struct attached *a, const struct li
 /* Returns why the route does not attach to the listener, or NULL. */
 static const char *attach(struct gateway_work *w, struct attached *a, struct listener *l, const char **ret_reason)
 {
-    struct slice hosts[HOSTNAMES_MAX];
+    struct slice hosts[GATEWAY_HOSTNAMES_MAX];
     bool any = false;
     *ret_reason = "NotAllowedByListeners";
     if (l->refusal != NULL)
@@ -161,37 +157,23 @@ static void hold_hosts(struct gateway_work *w, struct attached *a, const struct 
 {
     const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .state = CLAIM_BROKEN};
     const bool is_served = a->invalid == NULL && l->good && a->rule_count > 0;
-    struct slice hosts[HOSTNAMES_MAX];
+    struct slice hosts[GATEWAY_HOSTNAMES_MAX];
 
     if (is_served || !w->model->owners.notes_claims || of->is_dedicated || l->refusal != NULL ||
         !listener_allows(w, l, a))
         return;
 
     const size_t count = common_hosts(l, a->route, hosts);
-    for (size_t i = 0; i < count && a->held_count < HELD_MAX; i++, a->held_count++)
+    for (size_t i = 0; i < count && a->held_count < GATEWAY_HELD_MAX; i++, a->held_count++)
         if (!listener_cedes(l, hosts[i]))
             host_owners_note(&w->model->owners, hosts[i], claimant);
-}
-
-/* A detached route still shares its hosts with the routes of the first Gateway that it names, so those stay served. */
-static void hold_named_hosts(struct gateway_work *w, const struct json *route)
-{
-    struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs"));
-    struct slice within = json_next(&parent) ? json_string_at(parent.value, "namespace") : SLICE("");
-    if (within.size == 0)
-        within = json_string_at(route, "metadata.namespace");
-
-    const struct json *gateway = host_owner_stand_in(w->d, within);
-    for (struct json_iterator i = json_iterate(json_at(route, "spec.hostnames")); json_next(&i);)
-        host_owners_note(&w->model->owners, json_string(i.value),
-                         (struct host_owner){OWNER_ROUTE, route, gateway, .state = CLAIM_DETACHED});
 }
 
 /* A rejected route claims no new host, so it closes paths only where no other namespace has one. */
 static void attach_rejected(struct gateway_work *w, const struct attached *a, const struct listener *l)
 {
     const struct host_owner claimant = {OWNER_ROUTE, a->route, .gateway = l->gateway};
-    struct slice hosts[HOSTNAMES_MAX];
+    struct slice hosts[GATEWAY_HOSTNAMES_MAX];
 
     if (a->rule_count == 0 || l->refusal != NULL || !l->good || !listener_allows(w, l, a))
         return;
@@ -242,7 +224,7 @@ static void add_route(struct gateway_work *w, struct attached *a)
     struct json_iterator i = json_iterate(json_at(a->route, "spec.parentRefs"));
     bool was_ours;
     struct json *parents = gateway_foreign_entries(w, a->route, "status.parents", &was_ours);
-    for (size_t count = 0; count < PARENTS_MAX && json_next(&i);) {
+    for (size_t count = 0; count < GATEWAY_PARENTS_MAX && json_next(&i);) {
         const struct listeners *of = listeners_of(w, i.value, a->route);
         if (of == NULL)
             continue;
@@ -256,7 +238,7 @@ static void add_route(struct gateway_work *w, struct attached *a)
         add_parent(w, a, i.value, parents);
     }
     if (w->model->owners.notes_claims)
-        hold_named_hosts(w, a->route);
+        detached_hold_hosts(w, a->route);
     if (a->taken != NULL)
         model_problem(w->model, a->route, "Taken", a->taken);
     if (a->rules != NULL || was_ours)
@@ -372,13 +354,15 @@ void gateways_make(const struct gateway_input *in, struct model *m, struct gatew
         listeners_add_class(&w, in->of[GATEWAY_CLASSES].all[i]);
     for (size_t i = 0; gateways[i] != NULL; i++)
         listeners_add(&w, gateways[i]);
+    for (size_t i = 0; m->owners.notes_claims && gateways[i] != NULL; i++)
+        detached_add_gateway(&w, gateways[i]);
     add_by_age(&w, gateways, routes);
     listeners_finish(&w);
     policies_finish(&w);
     model_settle_tls(m);
     if (ret->match_count > 0)
         qsort(ret->matches, ret->match_count, sizeof *ret->matches, by_precedence);
-    struct map *const maps[] = {&w.listeners, &w.grants, &w.policies, &w.doors};
+    struct map *const maps[] = {&w.listeners, &w.grants, &w.policies, &w.doors, &w.listener_hosts};
     for (size_t i = 0; i < ARRAY_LEN(maps); i++)
         map_release(maps[i]);
     MAP_RELEASE_WITH(&w.bytes.claims, fair_leave);

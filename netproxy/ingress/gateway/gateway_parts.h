@@ -10,6 +10,9 @@
 #include "netproxy/ingress/model/rule_parts.h"
 
 #define GATEWAY_ENTRY_BYTES 256 /* charged for a listener or a match, besides the user's text in it */
+#define GATEWAY_HELD_MAX 64     /* claims of a route that is not served, for which its namespace is not charged */
+#define GATEWAY_PARENTS_MAX 32  /* these two are limits of the Gateway API, which a CRD may lack */
+#define GATEWAY_HOSTNAMES_MAX 16
 
 enum listener_protocol { LISTENER_OTHER, LISTENER_HTTP, LISTENER_HTTPS, LISTENER_TLS };
 
@@ -48,6 +51,8 @@ struct gateway_work {
     struct map grants;   /* "from-kind from-namespace to-kind to-namespace name"; an empty name stands for all */
     struct map policies; /* "namespace/service" → struct policy_target * */
     struct map doors;    /* their ports */
+    /* "namespace[/gateway[/listener]]", of any class → an array of hostnames */
+    struct map listener_hosts;
     struct tls_policy *all_policies;
     size_t policy_count;
 };
@@ -102,6 +107,10 @@ void listeners_finish(struct gateway_work *w);                    /* completes t
 /* gateway_service.c: sets the doors of a dedicated Gateway's accepted listeners, and returns its addresses in the
  * format of an Ingress's status. */
 const struct json *gateway_dedicate(struct gateway_work *w, struct listeners *of);
+
+/* gateway_detached.c: all Gateways are added before the first route. */
+void detached_add_gateway(struct gateway_work *w, const struct json *gateway);
+void detached_hold_hosts(struct gateway_work *w, const struct json *route);
 
 /* gateway_grants.c */
 void grants_read(struct gateway_work *w);

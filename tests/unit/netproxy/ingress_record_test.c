@@ -169,6 +169,53 @@ static void a_detached_route_still_shares_its_host(UNUSED void **state)
     assert_int_equal(p.gateways.match_count, 1);
 }
 
+static void add_inheriting_route(const char *spec)
+{
+    char *route = mem_printf("{metadata: {name: x, namespace: owner}, spec: {rules: [{}], %s}}", spec);
+
+    RECORD("infra listens a.b.test\\n" BOTH, "");
+    ADD(INPUT_GATEWAYS, "infra",
+        LISTENER("port: 80, protocol: HTTP, hostname: a.b.test}, {name: other, port: 80, protocol: HTTP"));
+    add_text(INPUT_HTTP_ROUTES, route);
+    mem_free(route);
+}
+
+static void a_detached_route_keeps_its_listeners_host(void **state)
+{
+    static const char *const specs[] = {
+        "parentRefs: [{namespace: infra, name: x}]", /* which does not allow it */
+        "parentRefs: [{namespace: infra, name: x, sectionName: typo}]",
+        "parentRefs: [{namespace: infra, name: x, port: 81}]",
+        "parentRefs: [{name: first}, {namespace: infra, name: typo}]",
+        "parentRefs: [{namespace: infra, name: typo}], hostnames: ['*.test']",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        begin(state);
+        add_inheriting_route(specs[i]);
+        expect_same_record();
+        expect_owner("owner");
+        end(state);
+    }
+}
+
+static void a_route_that_moves_releases_its_listeners_host(void **state)
+{
+    static const char *const specs[] = {
+        "parentRefs: [{namespace: infra, name: x, sectionName: other}]",
+        "parentRefs: [{namespace: infra, name: x}], hostnames: [c.test]",
+        "parentRefs: [{namespace: elsewhere, name: x}]",
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        begin(state);
+        add_inheriting_route(specs[i]);
+        pass_run(&p);
+        expect_owner("stranger");
+        end(state);
+    }
+}
+
 static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
 {
     RECORD("owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n", "");
@@ -218,6 +265,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_early_wildcard_cannot_grow, begin, end),
         cmocka_unit_test_setup_teardown(an_unlisted_wildcard_keeps_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
+        cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
+        cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
         cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
