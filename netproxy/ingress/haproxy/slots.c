@@ -105,15 +105,6 @@ static struct map set_of(const char *const *addresses, size_t count)
     return set;
 }
 
-void slots_command(struct buf *out, const char *text)
-{
-    const char *end = out->size == 0 ? NULL : memrchr(out->data, '\n', out->size);
-    const size_t line = end == NULL ? out->size : (size_t)(out->data + out->size - end);
-    if (out->size > 0)
-        buf_append_char(out, line + strlen(text) + 2 > SLOTS_LINE_MAX ? '\n' : ';');
-    buf_append_str(out, text);
-}
-
 /* Adds new servers before it removes old ones, so that the backend is never empty while it has pods. */
 static bool change_row(struct slots_row *r, const struct backend *b, struct buf *out)
 {
@@ -139,7 +130,7 @@ static bool change_row(struct slots_row *r, const struct backend *b, struct buf 
         }
         char *text = mem_printf("set server %s/%zu addr %.*s port %s%.*s;set server %s/%zu state ready", r->name,
                                 next + 1, SLICE_ARGS(address), r->sign, SLICE_ARGS(port), r->name, next + 1);
-        slots_command(out, text);
+        command_lines_append(out, text);
         mem_free(text);
     }
     map_release(&slotted);
@@ -150,7 +141,7 @@ static bool change_row(struct slots_row *r, const struct backend *b, struct buf 
         mem_free(r->addresses[i]);
         r->addresses[i] = NULL;
         char *text = mem_printf("set server %s/%zu state maint", r->name, i + 1);
-        slots_command(out, text);
+        command_lines_append(out, text);
         mem_free(text);
     }
     map_release(&servers);

@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "netproxy/ingress/model/backends.h"
+#include "netproxy/ingress/model/command_lines.h"
 
 /* A zeroed struct is empty. */
 struct slots {
@@ -14,16 +15,13 @@ struct slots {
 };
 
 void slots_lay(struct slots *s, const struct backends *b); /* assigns all slots for a new process */
-/* Appends the commands for changed pods, in lines of at most SLOTS_LINE_MAX bytes. False: a backend has other
+/* Appends the commands for changed pods, as command_lines_append does. False: a backend has other
  * settings, no free slot or no fitting spare, and the slots are invalid until the next slots_lay. */
 bool slots_change(struct slots *s, const struct backends *b, struct buf *commands);
-void slots_command(struct buf *out, const char *text);                          /* appends one command to such lines */
 void slots_print(const struct slots *s, struct slice backend, struct buf *out); /* its lines in the configuration */
 void slots_print_spares(const struct slots *s, struct buf *out);
 /* Whether HAProxy's response confirms all commands of a line. */
 bool slots_accepted(struct slice response);
 void slots_release(struct slots *s);
-
-#define SLOTS_LINE_MAX 8192 /* HAProxy reads 16 KiB */
 
 #endif

@@ -4,12 +4,12 @@
 #include "netproxy/ingress/tables/route_map.h"
 
 #include "common/crypto/tls.h"
-#include "netproxy/ingress/haproxy/slots.h"
+#include "netproxy/ingress/model/command_lines.h"
 
 #include <ctype.h>
 
 #define INLINE_BYTES_MAX 512
-#define PIECE_BYTES 7000 /* with its command it fits into SLOTS_LINE_MAX */
+#define PIECE_BYTES 7000 /* with its command it fits into COMMAND_LINE_BYTES_MAX */
 #define ID_DIGITS 32
 #define ENCODED "@" /* the only key of an object that stands for encoded text */
 #define VERSION SLICE("version")
@@ -159,7 +159,7 @@ void route_map_move(struct route_map *from, struct route_map *to)
 static void command(const char *verb, const char *file, struct slice key, const char *value, struct buf *out)
 {
     char *text = mem_printf("%s map %s %.*s %s", verb, file, SLICE_ARGS(key), value);
-    slots_command(out, text);
+    command_lines_append(out, text);
     mem_free(text);
 }
 

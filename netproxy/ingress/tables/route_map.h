@@ -33,7 +33,7 @@ void route_map_put(struct route_map *t, struct slice key, const struct json *sit
 void route_map_finish(struct route_map *t); /* adds the version */
 size_t route_map_size_of(const struct json *value);
 void route_map_print(const struct route_map *t, struct buf *out);
-/* Appends the commands that turn the map from `old` into `new`, as slots_command does. */
+/* Appends the commands that turn the map from `old` into `new`, as command_lines_append does. */
 void route_map_changes(const char *file, const struct route_map *old, const struct route_map *new,
                        struct buf *commands);
 /* The same for a map that may have more entries than `known`. The commands remove nothing. */

@@ -427,7 +427,7 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
     size_t lines = 0, words = 0;
     for (struct slice rest = buf_slice(&commands); rest.size > 0; lines++) {
         struct slice line = slice_cut(&rest, '\n');
-        assert_in_range(line.size, 1, SLOTS_LINE_MAX);
+        assert_in_range(line.size, 1, COMMAND_LINE_BYTES_MAX);
         for (; line.size > 0; words++)
             assert_true(slice_has_prefix(slice_cut(&line, ';'), SLICE("set server ns_web_80/")));
     }
@@ -469,7 +469,7 @@ static void rules_change_by_commands(UNUSED void **state)
     route_map_changes(ROUTE_MAP_FILE, &old, &new, &commands);
     for (struct slice lines = buf_slice(&commands); lines.size > 0;) {
         struct slice line = slice_cut(&lines, '\n');
-        assert_in_range(line.size, 1, SLOTS_LINE_MAX);
+        assert_in_range(line.size, 1, COMMAND_LINE_BYTES_MAX);
         while (line.size > 0) {
             const struct slice command = slice_cut(&line, ';');
             const char *key = command.data + strlen("add map routes.map ");
