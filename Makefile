@@ -214,7 +214,7 @@ $(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),
 # These files become part of the objects.
 $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
 $(B)/common/kube/flags/flag_table.o: common/kube/flags/table.txt
-$(B)/netproxy/ingress/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
+$(B)/netproxy/ingress/router/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
 $(B)/tools/keelson/install/ingress_objects.o: examples/gateway-definitions.yaml
 
 define library

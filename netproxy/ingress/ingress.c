@@ -21,11 +21,11 @@
 #include "netproxy/ingress/ingress.h"
 #include "netproxy/ingress/haproxy/last_good.h"
 #include "netproxy/ingress/model/claim_order.h"
-#include "netproxy/ingress/nodes.h"
+#include "netproxy/ingress/status/nodes.h"
 #include "netproxy/ingress/pass.h"
 #include "netproxy/ingress/quarantine.h"
-#include "netproxy/ingress/reports.h"
-#include "netproxy/ingress/status_writer.h"
+#include "netproxy/ingress/status/reports.h"
+#include "netproxy/ingress/status/status_writer.h"
 
 #include <stdio.h>
 

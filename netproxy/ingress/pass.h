@@ -6,8 +6,8 @@
 #include "common/base.h"
 #include "common/kube/object.h"
 #include "netproxy/ingress/haproxy/config.h"
-#include "netproxy/ingress/input.h"
-#include "netproxy/ingress/references.h"
+#include "netproxy/ingress/input/input.h"
+#include "netproxy/ingress/input/references.h"
 
 struct pass {
     /* The caller sets these. */

@@ -10,7 +10,7 @@
 
 #include "common/base.h"
 #include "common/map.h"
-#include "netproxy/ingress/input.h"
+#include "netproxy/ingress/input/input.h"
 
 enum quarantine_state { QUARANTINE_IDLE, QUARANTINE_CHECKING, QUARANTINE_FOUND };
 

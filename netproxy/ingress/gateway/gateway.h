@@ -8,7 +8,7 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 #include "netproxy/ingress/model/model.h"
 
 #define GATEWAY_GROUP "gateway.networking.k8s.io"

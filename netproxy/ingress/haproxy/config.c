@@ -14,7 +14,7 @@
 #include "common/ip.h"
 #include "netproxy/ingress/haproxy/config.h"
 #include "netproxy/ingress/haproxy/last_good.h"
-#include "netproxy/ingress/router_script.h"
+#include "netproxy/ingress/router/router_script.h"
 #include "netproxy/ingress/model/rule_parts.h"
 #include "netproxy/ingress/tables/sites.h"
 

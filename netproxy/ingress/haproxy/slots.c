@@ -3,7 +3,7 @@
 
 #include "netproxy/ingress/haproxy/slots.h"
 
-#include "netproxy/ingress/tables/route_map.h"
+#include "netproxy/ingress/model/route_map.h"
 
 #define SPARE_MIN 2
 #define SPARE_BACKENDS_MIN 4 /* for one section */

@@ -9,9 +9,9 @@
 #include "common/fair_share.h"
 #include "common/mem.h"
 #include "netproxy/ingress/model/backends.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 #include "netproxy/ingress/model/host_owners.h"
-#include "netproxy/ingress/tables/route_map.h"
+#include "netproxy/ingress/model/route_map.h"
 
 #define INGRESS_CONTROLLER "keelson.io/ingress" /* spec.controller of our IngressClasses */
 /* With this annotation set to "true" on one of them, each host belongs to one namespace. */

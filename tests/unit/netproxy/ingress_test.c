@@ -8,12 +8,12 @@
 #include "common/text_file.h"
 #include "common/encoding/yaml.h"
 #include "netproxy/ingress/haproxy/certificate_lists.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 #include "netproxy/ingress/haproxy/config.h"
 #include "netproxy/ingress/haproxy/last_good.h"
-#include "netproxy/ingress/nodes.h"
+#include "netproxy/ingress/status/nodes.h"
 #include "netproxy/ingress/quarantine.h"
-#include "netproxy/ingress/router_script.h"
+#include "netproxy/ingress/router/router_script.h"
 #include "netproxy/ingress/tables/sites.h"
 
 #include <stdio.h>

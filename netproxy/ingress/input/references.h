@@ -1,11 +1,11 @@
 /* Watches the single Secrets and ConfigMaps that the last pass has asked for, so that the controller holds no others.
  * ingress.c owns this. */
-#ifndef NETPROXY_INGRESS_REFERENCES_H
-#define NETPROXY_INGRESS_REFERENCES_H
+#ifndef NETPROXY_INGRESS_INPUT_REFERENCES_H
+#define NETPROXY_INGRESS_INPUT_REFERENCES_H
 
 #include "common/base.h"
 #include "common/kube/client/client.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 #include "netproxy/ingress/model/view.h"
 
 #define REFERENCES_MAX 2048 /* a namespace may have as many as are still free */

@@ -1,10 +1,10 @@
 /* The objects that a configuration is made from, and snapshots of them, which later changes of the caches leave alone. */
-#ifndef NETPROXY_INGRESS_INPUT_H
-#define NETPROXY_INGRESS_INPUT_H
+#ifndef NETPROXY_INGRESS_INPUT_INPUT_H
+#define NETPROXY_INGRESS_INPUT_INPUT_H
 
 #include "common/base.h"
 #include "common/map.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 
 enum input_kind {
     INPUT_INGRESSES,

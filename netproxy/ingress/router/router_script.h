@@ -1,6 +1,6 @@
 /* The Lua files of router/, which are part of the program. config.c calls this. */
-#ifndef NETPROXY_INGRESS_ROUTER_SCRIPT_H
-#define NETPROXY_INGRESS_ROUTER_SCRIPT_H
+#ifndef NETPROXY_INGRESS_ROUTER_ROUTER_SCRIPT_H
+#define NETPROXY_INGRESS_ROUTER_ROUTER_SCRIPT_H
 
 #include "common/base.h"
 #include "common/buf.h"

@@ -1,7 +1,7 @@
 /* One informer for each referenced object; see references.h. */
 #include "common/base.h"
 
-#include "netproxy/ingress/references.h"
+#include "netproxy/ingress/input/references.h"
 
 #include "common/closing.h"
 #include "common/crypto/authorities.h"

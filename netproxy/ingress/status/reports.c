@@ -8,7 +8,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "netproxy/ingress/model/claim_order.h"
-#include "netproxy/ingress/reports.h"
+#include "netproxy/ingress/status/reports.h"
 
 #define GATEWAY_CLASS_PATH "/apis/" GATEWAY_GROUP "/v1/gatewayclasses"
 #define DEDICATED_CLASS "keelson-dedicated"

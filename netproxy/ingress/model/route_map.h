@@ -9,8 +9,8 @@
  *
  * A value is a Lua table. Users' text appears only in its strings, and S"…" marks one that is percent-encoded. So a
  * value has no quote, space, semicolon or backslash of a user. */
-#ifndef NETPROXY_INGRESS_TABLES_ROUTE_MAP_H
-#define NETPROXY_INGRESS_TABLES_ROUTE_MAP_H
+#ifndef NETPROXY_INGRESS_MODEL_ROUTE_MAP_H
+#define NETPROXY_INGRESS_MODEL_ROUTE_MAP_H
 
 #include "common/base.h"
 #include "common/buf.h"

@@ -1,7 +1,7 @@
 /* Secrets of type kubernetes.io/tls in HAProxy's format: certificate, chain and key in one PEM text. Each is
  * validated once when it arrives, so that an invalid one cannot keep HAProxy from starting. ingress.c owns them. */
-#ifndef NETPROXY_INGRESS_CERTIFICATES_H
-#define NETPROXY_INGRESS_CERTIFICATES_H
+#ifndef NETPROXY_INGRESS_MODEL_CERTIFICATES_H
+#define NETPROXY_INGRESS_MODEL_CERTIFICATES_H
 
 #include "common/base.h"
 #include "common/err.h"

@@ -4,7 +4,7 @@
 #include "common/closing.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "netproxy/ingress/status_writer.h"
+#include "netproxy/ingress/status/status_writer.h"
 
 #define TICK_MS 500
 #define EVENT_REST_MS 3000 /* an Ingress is often created before its Service and Secret */

@@ -1,7 +1,7 @@
 /* Writes statuses and Events for reports.c. Every node computes the same results, so only the first Ready node by
  * name writes immediately. The others write after a delay, if the write is still missing. */
-#ifndef NETPROXY_INGRESS_STATUS_WRITER_H
-#define NETPROXY_INGRESS_STATUS_WRITER_H
+#ifndef NETPROXY_INGRESS_STATUS_STATUS_WRITER_H
+#define NETPROXY_INGRESS_STATUS_STATUS_WRITER_H
 
 #include "common/base.h"
 #include "common/kube/client/client.h"

@@ -1,7 +1,7 @@
 /* The nodes that run the ingress controller: their addresses for the status of Ingresses, and the order in which
  * they write it. Pure. ingress.c calls this. */
-#ifndef NETPROXY_INGRESS_NODES_H
-#define NETPROXY_INGRESS_NODES_H
+#ifndef NETPROXY_INGRESS_STATUS_NODES_H
+#define NETPROXY_INGRESS_STATUS_NODES_H
 
 #include "common/base.h"
 #include "common/buf.h"

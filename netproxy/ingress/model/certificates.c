@@ -6,7 +6,7 @@
 #include "common/mem.h"
 #include "common/crypto/server_names.h"
 #include "common/crypto/tls.h"
-#include "netproxy/ingress/certificates.h"
+#include "netproxy/ingress/model/certificates.h"
 
 struct certificate {
     unsigned references;

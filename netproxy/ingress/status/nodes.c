@@ -5,7 +5,7 @@
 #include "common/kube/client/reduce.h"
 #include "common/kube/object.h"
 #include "common/mem.h"
-#include "netproxy/ingress/nodes.h"
+#include "netproxy/ingress/status/nodes.h"
 
 #include <stdlib.h>
 

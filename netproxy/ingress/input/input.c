@@ -1,7 +1,7 @@
 /* A snapshot holds a reference to each object; see input.h. */
 #include "common/base.h"
 
-#include "netproxy/ingress/input.h"
+#include "netproxy/ingress/input/input.h"
 
 #include "common/kube/object.h"
 

@@ -1,7 +1,7 @@
 /* Encodes the router's rules, and compares two tables; see route_map.h. */
 #include "common/base.h"
 
-#include "netproxy/ingress/tables/route_map.h"
+#include "netproxy/ingress/model/route_map.h"
 
 #include "common/crypto/tls.h"
 #include "netproxy/ingress/model/command_lines.h"

@@ -1,14 +1,14 @@
 /* Converts the results of a pass into writes for the status writer: the addresses of Ingresses, Events about their
  * problems, the conditions of Gateways and routes, the Services of dedicated Gateways, and missing classes. ingress.c calls this. */
-#ifndef NETPROXY_INGRESS_REPORTS_H
-#define NETPROXY_INGRESS_REPORTS_H
+#ifndef NETPROXY_INGRESS_STATUS_REPORTS_H
+#define NETPROXY_INGRESS_STATUS_REPORTS_H
 
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/map.h"
 #include "netproxy/ingress/gateway/gateway.h"
 #include "netproxy/ingress/model/model.h"
-#include "netproxy/ingress/status_writer.h"
+#include "netproxy/ingress/status/status_writer.h"
 
 #define INGRESS_CLASSES "/apis/networking.k8s.io/v1/ingressclasses"
 

@@ -1,7 +1,7 @@
 /* Embeds and joins the router's modules; see router_script.h. */
 #include "common/base.h"
 
-#include "netproxy/ingress/router_script.h"
+#include "netproxy/ingress/router/router_script.h"
 
 /* clang-format off */
 #define MODULES(X) \
