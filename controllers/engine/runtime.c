@@ -84,6 +84,7 @@ static const struct controller *const controllers_table[] = {
     &controller_dns_endpoints,
     &controller_load_balancer,
     &controller_node_balancer,
+    &controller_node_port_conflicts,
     &controller_local_path,
     &controller_namespace,
     &controller_node_ipam,

@@ -5,6 +5,6 @@
 #include "controllers/framework/controller.h"
 
 extern const struct controller controller_endpoints, controller_endpointslice, controller_endpointslice_mirror,
-    controller_dns_endpoints, controller_load_balancer, controller_node_balancer;
+    controller_dns_endpoints, controller_load_balancer, controller_node_balancer, controller_node_port_conflicts;
 
 #endif

@@ -132,3 +132,18 @@ void service_serving_nodes(const struct view *v, const struct object *service, s
 {
     view_in(v, "endpointslices.discovery.k8s.io", service->namespace, take_slice, &(struct serving){service, d, ret});
 }
+
+/* --- ports --- */
+
+struct slice port_protocol(const struct json *port)
+{
+    return json_get(port, "protocol") == NULL ? SLICE("TCP") : json_string_at(port, "protocol");
+}
+
+struct slice port_text(struct arena *arena, const struct json *port, const char *member)
+{
+    const long long number = json_int_at(port, member, 0);
+    return slice_str(arena_printf(arena, "%lld/%.*s", number, SLICE_ARGS(port_protocol(port))));
+}
+
+bool port_is_usual_node_port(int64_t number) { return number >= 30000 && number <= 32767; }

@@ -30,4 +30,8 @@ const struct object *service_of_slice(const struct view *v, const struct object 
 /* Adds the names of the nodes with a ready endpoint of the Service to `ret`. */
 void service_serving_nodes(const struct view *v, const struct object *service, struct json_doc *d, struct map *ret);
 
+struct slice port_protocol(const struct json *port);
+struct slice port_text(struct arena *arena, const struct json *port, const char *member); /* such as "80/TCP" */
+bool port_is_usual_node_port(int64_t number); /* it is in the default range */
+
 #endif

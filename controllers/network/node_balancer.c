@@ -148,28 +148,22 @@ static bool is_ours(const struct candidate *s)
 
 /* --- ports --- */
 
-static struct slice protocol_of(const struct json *port)
-{
-    return json_get(port, "protocol") == NULL ? SLICE("TCP") : json_string_at(port, "protocol");
-}
-
 static struct slice port_key(const struct balancing *b, const struct json *port)
 {
-    return slice_str(arena_printf(&b->plan->arena, "%lld/%.*s", (long long)json_int_at(port, "port", 0),
-                                  SLICE_ARGS(protocol_of(port))));
+    return port_text(&b->plan->arena, port, "port");
 }
 
 /* What the port is reserved for, or NULL. */
 static const char *reservation(const struct balancing *b, const struct json *port)
 {
     const int64_t number = json_int_at(port, "port", 0);
-    const char *purpose = reserved_port_purpose(number, protocol_of(port));
+    const char *purpose = reserved_port_purpose(number, port_protocol(port));
     if (purpose != NULL)
         return purpose;
-    if (number >= 30000 && number <= 32767) /* a wider range would leave no usual port to load balancers */
+    if (port_is_usual_node_port(number)) /* a wider range would leave no usual port to load balancers */
         return "node ports";
 
-    const bool is_web = (number == 80 || number == 443) && slice_is(protocol_of(port), "TCP");
+    const bool is_web = (number == 80 || number == 443) && slice_is(port_protocol(port), "TCP");
     return b->has_ingress && is_web ? "the built-in ingress controller" : NULL;
 }
 
@@ -202,7 +196,7 @@ static void judge_port(const struct balancing *b, const struct candidate *s, con
     const struct slice key = port_key(b, port);
     const struct candidate *owner = map_get(&b->owners, key);
     json_set_int(d, entry, "port", json_int_at(port, "port", 0));
-    json_set_string(d, entry, "protocol", protocol_of(port));
+    json_set_string(d, entry, "protocol", port_protocol(port));
     json_append(v->ports, entry);
     if (owner == s)
         return;

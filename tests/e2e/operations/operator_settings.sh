@@ -111,6 +111,9 @@ expect "one more filter" "^$(($(filters free) + 1))$" "$(filters plain)"
 step "a low node port"
 must kubectl create service nodeport web --tcp 80:8080 --node-port 8001
 until_output 20 "the pod responds" 'keelson demo 1' on 2 curl -s -m 2 --noproxy '*' "http://$network.4:8001"
+must kubectl create service loadbalancer rival --tcp 8001
+until_output 20 "a collision" 'PortConflict .*8001/TCP .* default/rival' kubectl describe service web
+must kubectl delete service rival
 
 step "a silent node loses its pods, and returns before its Lease has lapsed"
 read -r agent _ <"$work/4/pids/node.nodeagent"

@@ -145,6 +145,51 @@ static void reserved_ports(void **state)
     assert_string_equal(status_of(f, "ns/s"), "10.0.0.1 22! 443! 2379! 6443! 10250! 30080! 8472 ");
 }
 
+/* The Services that get a warning, each with the port that it names. */
+static const char *conflicts(struct fixture *f)
+{
+    settle(f, &controller_node_balancer, "nodes");
+    struct plan *p = fake_view_reconcile(&f->view, &controller_node_port_conflicts, "ports");
+
+    buf_reset(&f->text);
+    buf_printf(&f->text, "%s", "");
+    for (size_t i = 0; i < p->count; i++) {
+        const char *port = json_string_at(p->actions[i].body, "message").data + strlen("Port ");
+        buf_printf(&f->text, "%s:%.*s ", json_string_at(p->actions[i].body, "involvedObject.name").data,
+                   (int)strcspn(port, " "), port);
+    }
+    plan_free(p);
+    return f->text.data;
+}
+
+static void put_node_port(struct fixture *f, const char *spec)
+{
+    put(f, "services", "{'metadata':{'name':'np','namespace':'ns'},'spec':{%s}}", spec);
+}
+
+static void node_ports_that_collide(void **state)
+{
+    struct fixture *f = *state;
+
+    put_balancer(f, "lb", 1, "{'port':81,'nodePort':30001},{'port':82,'nodePort':82}");
+    put_node_port(f, "'ports':[{'nodePort':81,'protocol':'UDP'},{'nodePort':443}]");
+    assert_string_equal(conflicts(f), "");
+
+    put_node(f, 1, READY, "keelson.io/ingress", "");
+    put_node(f, 2, READY, "keelson.io/ingress", "");
+    assert_string_equal(conflicts(f), "np:443/TCP ");
+
+    put_node_port(f, "'ports':[{'nodePort':30002},{'nodePort':81}]");
+    assert_string_equal(conflicts(f), "np:81/TCP lb:81/TCP ");
+
+    put_node_port(f, "'healthCheckNodePort':61001");
+    assert_string_equal(conflicts(f), "");
+    put(f, "endpointslices.discovery.k8s.io",
+        "{'metadata':{'name':'lb','namespace':'ns','labels':{'kubernetes.io/service-name':'lb',"
+        "'endpointslice.kubernetes.io/managed-by':'ingress.keelson.io'}},'ports':[{'port':61001}]}");
+    assert_string_equal(conflicts(f), "np:61001/TCP lb:61001/TCP ");
+}
+
 static void addresses_of_nodes(void **state)
 {
     struct fixture *f = *state;
@@ -231,6 +276,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_port_has_one_service, setup, teardown),
         cmocka_unit_test_setup_teardown(reserved_ports, setup, teardown),
+        cmocka_unit_test_setup_teardown(node_ports_that_collide, setup, teardown),
         cmocka_unit_test_setup_teardown(addresses_of_nodes, setup, teardown),
         cmocka_unit_test_setup_teardown(only_with_the_setting, setup, teardown),
         cmocka_unit_test_setup_teardown(dns_endpoints_follow_readiness, setup, teardown),
