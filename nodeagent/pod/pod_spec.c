@@ -625,6 +625,8 @@ static void check_volume(struct pod *p, const struct map *volumes, const char **
                          const char *volume, bool as_device)
 {
     struct pod_volume *v = map_get(volumes, slice_str(volume));
+    if (v != NULL && !v->is_mounted && !v->is_device)
+        v->first_user = (size_t)(c - p->containers);
     if (v == NULL)
         mark(p, target, "container %s mounts volume %s, which the pod does not have", c->name, volume);
     else

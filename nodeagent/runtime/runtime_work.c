@@ -424,12 +424,14 @@ struct slice runtime_work_credentials(struct runtime_work *w)
 
 static struct volumes volumes_of(struct runtime_work *w)
 {
+    const int sandbox = w->place->mounts_of(w->place, w->request->pod->uid);
     return (struct volumes){.pod = w->request->pod,
                             .fetched = w->request->fetched,
                             .facts = runtime_work_facts(w),
                             .root = w->place->root,
                             .pod_directory = runtime_work_pod_directory(w, ""),
-                            .sandbox = w->place->mounts_of(w->place, w->request->pod->uid),
+                            .sandbox = sandbox,
+                            .only_new = sandbox > 0 && w->request->verb == RUNTIME_VOLUMES_WRITE,
                             .metrics = w->request->metrics,
                             .clock = &w->place->env->clock,
                             .arena = &w->arena};
@@ -484,8 +486,12 @@ void runtime_work_volumes_refresh(struct runtime_work *w)
 {
     const struct volumes v = volumes_of(w);
     w->status = runtime_work_volumes_put(w);
-    w->finished = runtime_work_finish;
-    volumes_expose(w, &v);
+
+    const int rv = volumes_prepare(&v, &w->err);
+    if (rv < 0)
+        runtime_work_finish(w, rv);
+    else
+        runtime_work_volumes_finish(w, runtime_work_finish);
 }
 
 static void volumes_go_on(struct runtime_work *w, int status)

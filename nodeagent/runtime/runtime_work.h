@@ -117,7 +117,7 @@ void runtime_work_pod_remove(struct runtime_work *w,
 
 /* Before the pod has mounts, this only checks that its volumes are available. */
 int runtime_work_volumes_put(struct runtime_work *w);
-/* The whole of a RUNTIME_VOLUMES_WRITE for a pod that has mounts. */
+/* The whole of a RUNTIME_VOLUMES_WRITE for a pod that has mounts. It also sets up the volumes with `is_new`. */
 void runtime_work_volumes_refresh(struct runtime_work *w);
 /* After runtime_work_volumes_put: runs the volumes' slow work in helper processes, and exposes them (kubelet_pod.h). */
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));

@@ -278,10 +278,13 @@ static void go_on(struct csi_task *t)
         csi_step_failed(t, &err);
         return;
     }
-    while (t->steps[t->step].begin != NULL && !t->steps[t->step].wanted(t))
+
+    const bool is_new = t->steps == csi_refresh_steps && t->call->pod->volumes[t->next_volume].is_new;
+    const struct csi_step *steps = is_new ? csi_mount_steps : t->steps;
+    while (steps[t->step].begin != NULL && !steps[t->step].wanted(t))
         t->step++;
-    if (t->steps[t->step].begin != NULL)
-        t->steps[t->step].begin(t);
+    if (steps[t->step].begin != NULL)
+        steps[t->step].begin(t);
     else
         volume_done(t);
 }

@@ -44,7 +44,7 @@ void csi_close(struct csi *s, void (*closed)(void *arg), void *arg); /* after th
  * csi_unmount. */
 void csi_mount(struct csi *s, struct csi_call *c);
 /* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown. A volume
- * that fails does not hold up the others. */
+ * that fails does not hold up the others. One with `is_new` is mounted. */
 void csi_refresh(struct csi *s, struct csi_call *c);
 void csi_unmount(struct csi *s, struct csi_call *c);
 void csi_cancel(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */

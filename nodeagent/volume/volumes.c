@@ -191,8 +191,8 @@ static int local_source(const struct volumes *v, const struct pod_volume *volume
 static size_t local_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     struct slice policy = json_string_at(v->pod->tree, "spec.securityContext.fsGroupChangePolicy");
-    const bool gets_group =
-        v->sandbox == 0 && v->pod->fs_group >= 0 && !volume->read_only && !volume->is_block && !volume->is_shared;
+    const bool gets_group = (v->sandbox == 0 || v->only_new) && v->pod->fs_group >= 0 && !volume->read_only &&
+                            !volume->is_block && !volume->is_shared;
     const char *group = arena_printf(v->arena, "%lld", (long long)v->pod->fs_group);
     const char *when = slice_is(policy, "OnRootMismatch") ? "once" : "always";
     const char *own[] = {"own", group, when, volume->path};
@@ -389,12 +389,17 @@ int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err
                    as_device ? "Filesystem" : "Block", as_device ? "volumeDevices" : "volumeMounts");
 }
 
+static bool needs_setup(const struct volumes *v, const struct pod_volume *volume)
+{
+    return v->only_new ? volume->is_new : volumes_is_used(volume);
+}
+
 static int prepare_all(const struct volumes *v, struct err *reterr)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
         struct pod_volume real;
-        if (!volumes_is_used(volume))
+        if (!needs_setup(v, volume))
             continue;
         int rv = volumes_resolve(v, volume, &real, reterr);
         if (rv == 0 && volume->kind == POD_VOLUME_CLAIM)
@@ -459,11 +464,11 @@ bool volumes_slow_walks(const char *const *argv, size_t count)
 size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)
 {
     while (*index < v->pod->volume_count) {
+        const struct pod_volume *volume = &v->pod->volumes[(*index)++];
         struct pod_volume real;
-        if (volumes_resolve(v, &v->pod->volumes[(*index)++], &real, NULL) < 0) /* volumes_prepare reports it */
+        if (!needs_setup(v, volume) || volumes_resolve(v, volume, &real, NULL) < 0) /* volumes_prepare reports it */
             continue;
-        size_t count =
-            types[real.kind].slow == NULL || !volumes_is_used(&real) ? 0 : types[real.kind].slow(v, &real, argv);
+        size_t count = types[real.kind].slow == NULL ? 0 : types[real.kind].slow(v, &real, argv);
         if (count > 0)
             return count;
     }

@@ -399,8 +399,7 @@ static struct pod_action advance(const struct pod *p, size_t i, const struct pod
         return wait_for(left(at_ms, now_ms));
     if (p->wants_devices && !o->devices_ready)
         return now_ms < o->devices_retry_at_ms ? wait_for(left(o->devices_retry_at_ms, now_ms)) : act(POD_PREPARE_DEVICES, 0);
-    /* A restarted agent does not know which volumes are new, but it has a refresh due. */
-    const bool may_lack_volumes = i >= p->own_count && (o->has_new_volumes || o->refresh_due);
+    const bool may_lack_volumes = i >= p->own_count && o->has_new_volumes;
     if (may_lack_volumes || (o->sandbox == POD_SANDBOX_NONE && p->has_sources && !o->volumes_written))
         return now_ms < o->volumes_retry_at_ms ? wait_for(left(o->volumes_retry_at_ms, now_ms)) : act(POD_WRITE_VOLUMES, 0);
     if (o->sandbox == POD_SANDBOX_NONE)

@@ -99,6 +99,7 @@ struct pod_worker {
     bool has_credentials; /* they were fetched for the pull that comes now */
     struct csi_call csi;
     bool asking_drivers;
+    bool lacks_new_volume; /* in this write of volumes, which goes on so that the others stay current */
     uint64_t attach_limit_ms; /* since when the node's limit has kept a volume from being attached; 0: it does not */
     struct devices_call devices;
     struct local_resize *resize; /* NULL: none is running */
@@ -608,6 +609,8 @@ static void failure_tell(struct pod_worker *w, const char *reason, const struct 
 /* Pods wait for their volumes; where files only are out of date, what stands is kept and tried again. */
 static void volumes_written(struct pod_worker *w, int status, const struct err *why)
 {
+    if (status == 0 && w->lacks_new_volume)
+        status = ERR_CANCELED; /* the failure has its Event already */
     w->observed.refresh_due = false;
     w->observed.has_new_volumes &= status < 0;
     w->observed.volumes_written = status == 0 || w->observed.volumes_written;
@@ -755,6 +758,8 @@ static void mark_shared_volumes(struct pod_worker *w)
         struct pod_volume *volume = &w->pod->volumes[i], real;
         if (volume->kind != POD_VOLUME_CLAIM || !volumes_is_used(volume))
             continue;
+        if (w->observed.sandbox == POD_SANDBOX_READY && !volume->is_new)
+            continue;
         if (volume_claim_resolve(w->pod, volume, w->fetched, &arena, &real, NULL) < 0) /* the runtime reports it */
             continue;
 
@@ -794,7 +799,7 @@ static void act(struct pod_worker *w)
         tell_killing(w, w->action.index);
     if (w->action.kind == POD_GET_IMAGE && spec->pull == POD_PULL_ALWAYS)
         tell(w, spec->name, false, "Pulling", "Pulling image \"%s\"", spec->image);
-    if (w->action.kind == POD_WRITE_VOLUMES && w->observed.sandbox != POD_SANDBOX_READY && w->pod->fs_group >= 0)
+    if (w->action.kind == POD_WRITE_VOLUMES && w->pod->fs_group >= 0)
         mark_shared_volumes(w);
     w->called_ms = clock_monotonic_ms(&w->o->env->clock);
     runtime_call(w->o->runtime, &w->call);
@@ -822,6 +827,7 @@ static void on_drivers_mounted(struct csi_call *call, int status, const struct e
     w->asking_drivers = false;
     w->observed.volumes_held = csi_holds(w->o->csi, w->uid);
     bool runs = w->observed.sandbox == POD_SANDBOX_READY; /* then it goes on, whatever the driver says */
+    w->lacks_new_volume |= status < 0 && w->observed.has_new_volumes;
     if (status < 0 && status != ERR_CANCELED && runs)
         failure_tell(w, "FailedMount", why);
     if ((status == 0 || runs) && !w->closing) {
@@ -868,8 +874,42 @@ static void drivers_ask(struct pod_worker *w)
         csi_unmount(w->o->csi, &w->csi);
 }
 
+static bool is_awaited(const struct pod_worker *w, const struct pod_volume *volume)
+{
+    return w->observed.sandbox == POD_SANDBOX_READY && volume->first_user >= w->pod->own_count &&
+           w->observed.containers[volume->first_user].attempts == 0;
+}
+
+/* The scheduler sees to this, too, but not for pods that name their node themselves. */
+static int claim_check(const struct pod_worker *w, const struct pod_volume *v, struct err *reterr)
+{
+    if (v->kind == POD_VOLUME_CLAIM && volume_claim_is_exclusive(w->fetched, v->claim) &&
+        w->o->claim_user(w->o->arg, w->pod, v) != NULL)
+        return err_set(reterr, ERR_UNAVAILABLE,
+                       "MountVolume.SetUp failed for volume \"%s\" : volume uses the ReadWriteOncePod access mode and is "
+                       "already in use by another pod", v->name);
+    return 0;
+}
+
+static void mark_new_volumes(struct pod_worker *w)
+{
+    w->lacks_new_volume = false;
+    for (size_t i = 0; i < w->pod->volume_count; i++) {
+        struct pod_volume *volume = &w->pod->volumes[i];
+        struct err why;
+
+        volume->is_new = w->observed.has_new_volumes && is_awaited(w, volume);
+        if (volume->is_new && claim_check(w, volume, &why) < 0) {
+            volume->is_new = false;
+            w->lacks_new_volume = true;
+            failure_tell(w, "FailedMount", &why);
+        }
+    }
+}
+
 static void volumes_write(struct pod_worker *w)
 {
+    mark_new_volumes(w);
     if (w->o->csi != NULL && csi_wanted(w->pod, w->fetched))
         drivers_ask(w);
     else
@@ -967,18 +1007,12 @@ static void volumes_resize(struct pod_worker *w)
 
 /* --- what actions need from the API --- */
 
-/* The scheduler sees to this, too, but not for pods that name their node themselves. */
 static int claims_check(const struct pod_worker *w, struct err *reterr)
 {
-    for (size_t i = 0; i < w->pod->volume_count; i++) {
-        const struct pod_volume *v = &w->pod->volumes[i];
-        if (v->kind == POD_VOLUME_CLAIM && volume_claim_is_exclusive(w->fetched, v->claim) &&
-            w->o->claim_user(w->o->arg, w->pod, v) != NULL)
-            return err_set(reterr, ERR_UNAVAILABLE,
-                           "MountVolume.SetUp failed for volume \"%s\" : volume uses the ReadWriteOncePod access mode and is "
-                           "already in use by another pod", v->name);
-    }
-    return 0;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < w->pod->volume_count; i++)
+        rv = claim_check(w, &w->pod->volumes[i], reterr);
+    return rv;
 }
 
 /* Static pods and those in the host's network may be what netproxy needs to recover. */
@@ -1496,6 +1530,8 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     pod_recall(p, &w->observed, w->accepted_ms);
     adopt_restart(w);
     w->observed.refresh_due = w->observed.sandbox == POD_SANDBOX_READY; /* older agents left /var/lib/kubelet/pods empty */
+    for (size_t i = 0; i < w->pod->volume_count; i++)
+        w->observed.has_new_volumes |= is_awaited(w, &w->pod->volumes[i]);
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
     w->observed.devices_held = devices_holds(w->o->devices, w->uid);
