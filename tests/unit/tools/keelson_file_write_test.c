@@ -24,7 +24,7 @@ static int record_sync(int fd)
 
 #define fsync record_sync
 #include "tools/keelson/state/file_write.c" /* NOLINT(bugprone-suspicious-include) */
-#include "common/file_replace.c"              /* NOLINT(bugprone-suspicious-include) */
+#include "common/file_replace.c"            /* NOLINT(bugprone-suspicious-include) */
 
 static void a_new_path_is_synced(void **state)
 {
