@@ -214,7 +214,7 @@ $(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),
 # These files become part of the objects.
 $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
 $(B)/common/kube/flags/flag_table.o: common/kube/flags/table.txt
-$(B)/netproxy/ingress/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
+$(B)/netproxy/ingress/router/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
 $(B)/tools/keelson/install/ingress_objects.o: examples/gateway-definitions.yaml
 
 define library
@@ -287,7 +287,7 @@ $(B)/sim: $(SIM_OBJECTS) $(B)/libraftstore.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
 # Without the node agent's system calls, so that one which tests/sim/cluster/node_host.c lacks cannot reach this machine.
-$(B)/libhosted.a: $(call objects,$(filter-out nodeagent/host/host_linux%,$(call sources,nodeagent)) $(call sources,$(addprefix tools/keelson/,balancer cluster manifests membership settings undo)))
+$(B)/libhosted.a: $(call objects,$(filter-out nodeagent/host/host_linux%,$(call sources,nodeagent)) $(call sources,$(addprefix tools/keelson/,api balancer caller cluster manifests membership process settings state store undo)))
 	@rm -f $@ && ar rcs $@ $^
 
 $(B)/cluster-sim: $(call objects,$(wildcard tests/sim/cluster/*.c) tests/support/placement.c) $(B)/libsim.a $(B)/libhosted.a $(filter-out %/libnodeagent.a,$(LIBS))

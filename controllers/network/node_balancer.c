@@ -8,6 +8,7 @@
 
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
+#include "common/kube/ingress_names.h"
 #include "common/kube/network_parts.h"
 #include "common/kube/reserved_ports.h"
 #include "common/map.h"
@@ -22,7 +23,6 @@
 #define KEY SLICE("nodes")
 #define COMPONENT "service-controller"
 #define SLICES "endpointslices.discovery.k8s.io"
-#define INGRESS_LABEL SLICE("keelson.io/ingress")
 #define ADDRESSES_MAX_PER_FAMILY 16
 #define PORT_ENTRIES_MAX 512 /* per family: each address repeats the ports */
 #define NODES_READ_MAX 64    /* for one list of addresses */
@@ -103,7 +103,7 @@ static void take_service(void *arg, struct object *o)
 static void take_node(void *arg, struct object *o)
 {
     struct balancing *b = arg;
-    b->has_ingress = b->has_ingress || object_label(o, INGRESS_LABEL).data != NULL;
+    b->has_ingress = b->has_ingress || object_label(o, SLICE(INGRESS_NODE_LABEL)).data != NULL;
     if (!node_can_serve(o) || object_label(o, SLICE(NODE_BALANCER_EXCLUDED)).data != NULL)
         return;
     ARRAY_GROW(b->nodes, b->node_count, b->node_capacity, 16);
@@ -148,28 +148,22 @@ static bool is_ours(const struct candidate *s)
 
 /* --- ports --- */
 
-static struct slice protocol_of(const struct json *port)
-{
-    return json_get(port, "protocol") == NULL ? SLICE("TCP") : json_string_at(port, "protocol");
-}
-
 static struct slice port_key(const struct balancing *b, const struct json *port)
 {
-    return slice_str(arena_printf(&b->plan->arena, "%lld/%.*s", (long long)json_int_at(port, "port", 0),
-                                  SLICE_ARGS(protocol_of(port))));
+    return port_text(&b->plan->arena, port, "port");
 }
 
 /* What the port is reserved for, or NULL. */
 static const char *reservation(const struct balancing *b, const struct json *port)
 {
     const int64_t number = json_int_at(port, "port", 0);
-    const char *purpose = reserved_port_purpose(number, protocol_of(port));
+    const char *purpose = reserved_port_purpose(number, port_protocol(port));
     if (purpose != NULL)
         return purpose;
-    if (number >= 30000 && number <= 32767) /* a wider range would leave no usual port to load balancers */
+    if (port_is_usual_node_port(number)) /* a wider range would leave no usual port to load balancers */
         return "node ports";
 
-    const bool is_web = (number == 80 || number == 443) && slice_is(protocol_of(port), "TCP");
+    const bool is_web = (number == 80 || number == 443) && slice_is(port_protocol(port), "TCP");
     return b->has_ingress && is_web ? "the built-in ingress controller" : NULL;
 }
 
@@ -202,7 +196,7 @@ static void judge_port(const struct balancing *b, const struct candidate *s, con
     const struct slice key = port_key(b, port);
     const struct candidate *owner = map_get(&b->owners, key);
     json_set_int(d, entry, "port", json_int_at(port, "port", 0));
-    json_set_string(d, entry, "protocol", protocol_of(port));
+    json_set_string(d, entry, "protocol", port_protocol(port));
     json_append(v->ports, entry);
     if (owner == s)
         return;

@@ -27,25 +27,13 @@
 #include "common/process/health.h"
 #include "common/process/oom_score.h"
 #include "tools/keelson/cluster/uplink.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/inherit.h"
 
 #define OUTPUT_MAX (1024 * 1024)
 #define END_WAIT_MS 10000
 #define PIDS_MAX 4096
 #define CGROUP2_MAGIC 0x63677270
-
-uint64_t monotonic_ms(void)
-{
-    struct timespec t;
-    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* always there */
-    return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
-}
-
-void sleep_ms(unsigned ms)
-{
-    (void)nanosleep(&(struct timespec){.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L}, NULL); /* a signal ends it early */
-}
 
 /* --- commands --- */
 

@@ -4,7 +4,7 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cmd/ingress_check.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/install/identities.h"
 
 #include <stdio.h>
@@ -14,8 +14,9 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/distribution.h"
-#include "tools/keelson/cluster/files.h"
+#include "common/kube/ingress_names.h"
+#include "tools/keelson/process/distribution.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
@@ -104,7 +105,7 @@ static int turn_on(struct cluster *c, const struct member *m, struct api *a, str
                        install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
     int rv = bind_role(c, true, reterr);
     if (rv == 0)
-        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, true, reterr);
+        rv = node_label_set(a, c->host, INGRESS_NODE_LABEL, true, reterr);
     c->ingress = true;
     if (rv == 0)
         rv = cluster_save(c, reterr);
@@ -134,7 +135,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     c->ingress = false;
     rv = cluster_save(c, reterr);
     if (rv == 0)
-        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, false, reterr);
+        rv = node_label_set(a, c->host, INGRESS_NODE_LABEL, false, reterr);
     if (rv == 0)
         rv = bind_role(c, false, reterr);
     if (rv == 0 && c->masters == 0)
@@ -192,7 +193,7 @@ int keelson_ingress(struct keelson_args a)
     struct flags_result given;
     struct err err;
     if (take_flags(a, flags, &given, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = given.argument_count;
     const char *what = count > 0 ? given.arguments[0] : "";
     o.path = count == 2 ? given.arguments[1] : NULL;

@@ -11,8 +11,8 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/generated.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/state/generated.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/membership/clocks.h"
 
@@ -66,7 +66,7 @@ int keelson_init(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (configure_take_flags(a, none, &given, &o, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const int code = result.argument_count > 0 ? complain_usage(KEELSON_INIT_USAGE)
                      : init(&o, &err) != 0     ? complain(&err)
                                                : 0;

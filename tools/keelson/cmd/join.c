@@ -18,7 +18,7 @@
 #include "tools/keelson/pki/rotation.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/install/token.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -33,7 +33,7 @@
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
@@ -496,7 +496,7 @@ int keelson_join(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (configure_take_flags(a, flags, &j.given, &o, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const bool pods = o.node;
     const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
     const bool none = result.argument_count == 0 && token[0] == '\0' && j.hash[0] == '\0' && has_cluster(o.directory);

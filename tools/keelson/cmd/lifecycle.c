@@ -17,11 +17,11 @@
 #include "common/process/flags.h"
 #include "common/kube/archive_api.h"
 #include "common/mem.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/removed_early.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
@@ -217,7 +217,7 @@ int keelson_down(struct keelson_args a)
         {0}};
     struct flags_result given;
     if (take_flags(a, flags, &given, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const bool is_done = given.argument_count == 0 && remains_remove(directory);
     flags_release(&given);
     int rv = is_done ? 0 : cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);

@@ -12,7 +12,7 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/health/report.h"
-#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/verdict.h"
 
 #include <errno.h>
@@ -25,7 +25,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cmd/commands.h"
@@ -347,7 +347,7 @@ int keelson_snapshot(struct keelson_args a)
     struct flags_result result;
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     const size_t count = result.argument_count;
     const char *verb = count > 0 ? result.arguments[0] : "";
     r.given.backup = count == 2 ? result.arguments[1] : NULL;

@@ -16,9 +16,9 @@
 #include "common/mem.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
-#include "tools/keelson/cluster/distribution.h"
+#include "tools/keelson/process/distribution.h"
 #include "tools/keelson/cluster/uplink.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "common/crypto/tls.h"
@@ -301,7 +301,7 @@ int keelson_up(struct keelson_args a)
     struct err err;
     char endpoint[64];
     if (take_flags(a, flags, &result, &err) < 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     bool stray = result.argument_count > 0;
     flags_release(&result);
     ingress |= nginx || gateway_api;

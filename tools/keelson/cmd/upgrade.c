@@ -4,8 +4,8 @@
 
 #include <stdio.h>
 
-#include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/remote.h"
+#include "tools/keelson/state/files.h"
+#include "tools/keelson/remote/remote.h"
 #include "tools/keelson/upgrade/all_hosts.h"
 #include "tools/keelson/upgrade/upgrade.h"
 
@@ -40,7 +40,7 @@ static int run(const struct all_hosts *all, struct cluster *c, const char *to)
         return 2;
     }
     if (check_flags(all, c, &err) != 0)
-        return complain(&err) + 1;
+        return complain_flags(&err);
     if (all->is_wanted)
         return all_hosts_upgrade(all, c);
 

@@ -2,7 +2,7 @@
  * function per check, which prints nothing if it finds no problem. */
 #include "common/base.h"
 #include "tools/keelson/balancer/address.h"
-#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/doctor/doctor.h"
 #include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/health/report.h"
@@ -24,9 +24,9 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "tools/keelson/cluster/distribution.h"
+#include "tools/keelson/process/distribution.h"
 #include "tools/keelson/backup/archive.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
@@ -390,9 +390,8 @@ static void kubelet_certificates(struct doctor *d)
     struct json_doc *doc = json_doc_new();
     struct json_iterator i = json_iterate(d->c->masters > 0 ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
     for (unsigned asked = 0; asked < NAMED_MAX && json_next(&i);) {
-        const struct slice name = json_string_at(i.value, "metadata.name"),
-                           version = json_string_at(i.value, "status.nodeInfo.kubeletVersion");
-        if (!node_is_ready(i.value) || slice_has_suffix(version, SLICE("keelson")))
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        if (!node_is_ready(i.value) || !node_has_kubelet(i.value))
             continue;
 
         struct json *response = NULL;

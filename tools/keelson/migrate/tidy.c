@@ -7,7 +7,7 @@
 #include "common/kube/host_names.h"
 #include "common/kube/network_parts.h"
 #include "tools/keelson/backup/backup.h"
-#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/state/files.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/rbac.h"
 #include "tools/keelson/membership/membership.h"
