@@ -3,7 +3,7 @@
 #include "raftstore/archive/append.h"
 
 #include "common/text_file.h"
-#include "raftstore/archive/difference.h"
+#include "raftstore/archive/encrypted.h"
 #include "raftstore/archive/timeline.h"
 
 #define FILE_PLAIN_BYTES ((uint64_t)64 << 20) /* after which a file of changes ends */
@@ -161,7 +161,7 @@ static void add_change(struct archive_append *a, struct change c)
 {
     struct buf difference = {0};
     if (a->writes_differences && a->is_restorable && c.kv.version % WHOLE_EVERY != 0 &&
-        difference_make(c.replaced, c.kv.value, &difference)) {
+        encrypted_difference_make(a->head, c.kv.key, c.replaced, c.kv.value, &difference)) {
         c.kv.value = buf_slice(&difference);
         c.previous = SLICE("");
         c.is_difference = a->entry.has_differences = true;

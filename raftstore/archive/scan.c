@@ -5,6 +5,7 @@
 #include <inttypes.h>
 
 #include "raftstore/archive/difference.h"
+#include "raftstore/archive/encrypted.h"
 #include "raftstore/archive/timeline.h"
 #include "raftstore/state/mvcc_internal.h"
 
@@ -39,13 +40,14 @@ static void remember(struct archive_state *s, const struct change *c, size_t byt
 }
 
 /* The change then borrows from `s` and `value`. False: `s` lacks its predecessor. */
-static bool make_whole(const struct archive_state *s, struct change *c, struct buf *value)
+static bool make_whole(const struct archive_state *s, struct change *c, struct slice head, struct buf *value)
 {
     if (!c->is_difference)
         return true;
 
     const struct kv *from = map_get(&s->versions, c->kv.key);
-    if (from == NULL || from->version != c->kv.version - 1 || !difference_apply(from->value, c->kv.value, value))
+    if (from == NULL || from->version != c->kv.version - 1 ||
+        !encrypted_difference_apply(head, c->kv.key, from->value, c->kv.value, value))
         return false;
 
     c->is_difference = false;
@@ -74,10 +76,10 @@ struct progress {
     struct buf value;
 };
 
-static int resolve(const struct archive *a, struct progress *p, struct change *c, struct err *reterr)
+static int resolve(const struct archive *a, struct progress *p, struct change *c, struct slice head, struct err *reterr)
 {
     static const struct kv_span all = {SLICE("\0"), SLICE("\0")};
-    if (p->scan->omits_values || make_whole(&p->large, c, &p->value))
+    if (p->scan->omits_values || make_whole(&p->large, c, head, &p->value))
         return 0;
 
     struct loading l = {.span = &all, .bytes_min = DIFFERENCE_FROM_BYTES, .state = &p->large};
@@ -85,7 +87,7 @@ static int resolve(const struct archive *a, struct progress *p, struct change *c
     const int rv = load(a, c->kv.mod_revision - 1, &l, reterr);
     if (rv != 0)
         return rv;
-    return make_whole(&p->large, c, &p->value) ? 0 : refuse_difference(c->kv.mod_revision, reterr);
+    return make_whole(&p->large, c, head, &p->value) ? 0 : refuse_difference(c->kv.mod_revision, reterr);
 }
 
 static void pass(struct progress *p, const struct change *c, size_t number, struct slice head)
@@ -120,7 +122,7 @@ static int scan_file(const struct archive *a, const struct archive_entry *e, str
         s->position = MIN(revision - 1, until);
         if (revision > until || (p->stops && revision != p->partial))
             break;
-        rv = resolve(a, p, &c, reterr);
+        rv = resolve(a, p, &c, buf_slice(&r.head), reterr);
         if (rv == 0)
             pass(p, &c, number, buf_slice(&r.head));
     }
@@ -193,14 +195,14 @@ int archive_scan(const struct archive *a, struct archive_scan *s, struct err *re
 
 /* --- states --- */
 
-static bool apply_change(struct archive_scan *scan, const struct change *c, UNUSED struct slice head)
+static bool apply_change(struct archive_scan *scan, const struct change *c, struct slice head)
 {
     struct loading *l = container_of(scan, struct loading, scan);
     struct change whole = *c;
     if (!span_holds(l->span, c->kv.key))
         return true;
 
-    if (make_whole(l->state, &whole, &l->value))
+    if (make_whole(l->state, &whole, head, &l->value))
         remember(l->state, &whole, l->bytes_min);
     else
         l->unreadable = c->kv.mod_revision;

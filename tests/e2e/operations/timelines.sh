@@ -152,28 +152,38 @@ case_old_release() {
     expect "the history" "readable again$" "$(values "$files")"
 }
 
-case_differences() {
+edit_large() { # kind, its field for binary data, further arguments of kubectl create
     local before grown i
-    configure '{archive: {differences: true}}'
     head -c 700000 /dev/urandom >"$work/value"
-    must create configmap large --from-file "$work/value"
+    must create "$1" "${@:3}" large --from-file "$work/value"
     archived created
-    succeeds 1 snapshot save "$work/large.backup"
+    succeeds 1 snapshot save "$work/$1.backup"
 
     before=$(du -sb "$copies" --exclude '*.backup' | cut -f1)
     for i in {1..12}; do
-        must label --overwrite configmap large "edit=$i"
+        must label --overwrite "$1" large "edit=$i"
         ((i % 3)) || archived "edit-$i"
     done
     grown=$(($(du -sb "$copies" --exclude '*.backup' | cut -f1) - before))
     echo "twelve edits took $grown bytes"
     ((grown < 200000)) || fail "the edits were archived whole"
 
-    undoes cm/large
-    has 11 .metadata.labels.edit cm large
-    restore "$work/large.backup" --archive "$copies" --at "$revision"
-    has 12 .metadata.labels.edit cm large
-    field .binaryData.value cm large | base64 -d | cmp - "$work/value" || fail "the restored value differs"
+    undoes "$1/large"
+    has 11 .metadata.labels.edit "$1" large
+    restore "$work/$1.backup" --archive "$copies" --at "$revision"
+    has 12 .metadata.labels.edit "$1" large
+    field ".$2.value" "$1" large | base64 -d | cmp - "$work/value" || fail "the restored value differs"
+}
+
+case_differences() {
+    configure '{archive: {differences: true}}'
+    edit_large configmap binaryData
+}
+
+case_encrypted_differences() {
+    configure '{archive: {differences: true}, encryptSecrets: true}'
+    edit_large secret data generic
+    expect "the archived Secret" k8s:enc:aesgcm "$(archive "$copies" get -k secret large | head -c 200 | tr -d '\0')"
 }
 
 case_old_release_with_differences() {
@@ -275,7 +285,7 @@ use 1
 cp "$work/1/backup.key" "$work/key"
 
 [ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
-    newer_backup damaged_record drill clock
+    encrypted_differences newer_backup damaged_record drill clock
 for case in "$@"; do
     step "$case"
     "case_$case"

@@ -17,6 +17,7 @@
 
 #include <inttypes.h>
 
+#include "raftstore/archive/difference.h"
 #include "raftstore/archive/expiry.h"
 #include "tests/support/scratch_archive.h"
 
@@ -109,12 +110,42 @@ static void put(struct revision *r, int key, struct slice value)
                                .version = old.version + 1};
 }
 
+/* Two keys have one name. The third secret is not in the head. */
+#define HEAD                                                                                                           \
+    "{\"encryption\":[\"resources: [{providers: [{aesgcm: {keys: [{name: k, secret: "                                  \
+    "MTExMTExMTExMTExMTExMQ==}]}}]}]\","                                                                               \
+    "\"resources: [{providers: [{aesgcm: {keys: [{name: k, secret: MDAwMDAwMDAwMDAwMDAwMA==}]}},"                      \
+    " {aescbc: {keys: [{name: k, secret: MDAwMDAwMDAwMDAwMDAwMA==}]}}]}]\"]}"
+
+/* As an API server does it, for the first key. */
+static struct slice encrypted(struct slice plain, bool is_gcm, int64_t which)
+{
+    static const char *const secrets[] = {"0000000000000000", "1111111111111111", "2222222222222222"};
+    const struct slice secret = slice_str(secrets[which]);
+    const uint64_t nonce[] = {prng_next(&world.prng), prng_next(&world.prng)};
+
+    struct buf value = {0};
+    buf_printf(&value, "k8s:enc:%s:v1:k:", is_gcm ? "aesgcm" : "aescbc");
+    buf_append(&value, nonce, is_gcm ? CIPHER_GCM_NONCE_SIZE : CIPHER_CBC_BLOCK_SIZE);
+    if (is_gcm)
+        cipher_gcm_seal(secret, (const uint8_t *)nonce, SLICE("0"), plain, &value);
+    else
+        cipher_cbc_seal(secret, (const uint8_t *)nonce, plain, &value);
+
+    const struct slice copy = arena_slice(&world.memory, buf_slice(&value));
+    buf_release(&value);
+    return copy;
+}
+
 static struct slice value_for(int key)
 {
     const size_t size = key == 0 && below(8) > 0 ? DIFFERENCE_FROM_BYTES - 4 + (size_t)below(64) : 16;
     const uint64_t noise = prng_next(&world.prng);
     char *bytes = memset(arena_alloc(&world.memory, size), 'x', size);
     memcpy(bytes + below(size - sizeof noise), &noise, sizeof noise);
+
+    if (key == 0 && world.seed % 4 < 2 && below(10) > 0)
+        return encrypted(slice_of(bytes, size), world.seed % 4 == 0, below(6) == 0 ? below(3) : 0);
     return slice_of(bytes, size);
 }
 
@@ -237,7 +268,7 @@ static void run_archiver(int64_t renames)
     struct archive_append a = {.env = &env,
                                .archive = &world.archive,
                                .cluster = world.current->store->cluster,
-                               .head = SLICE("{}"),
+                               .head = SLICE(HEAD),
                                .limits = {30 * TICK_MS, UINT64_MAX},
                                .room_bytes = UINT64_MAX,
                                .publish = publish,
@@ -609,9 +640,36 @@ static int remove_failed_archive(UNUSED void **state)
     return 0;
 }
 
+static void an_encrypted_difference_is_small_and_needs_its_key(UNUSED void **state)
+{
+    static char plain[2 * DIFFERENCE_FROM_BYTES];
+    struct buf difference = {0}, result = {0};
+    for (int is_gcm = 0; is_gcm < 2; is_gcm++) {
+        memset(plain, 'x', sizeof plain);
+        const struct slice from = encrypted(slice_of(plain, sizeof plain), is_gcm, 0);
+        memcpy(plain + 100, "password", sizeof "password");
+        const struct slice to = encrypted(slice_of(plain, sizeof plain), is_gcm, 0);
+
+        assert_false(encrypted_difference_make(SLICE("{}"), SLICE("0"), from, to, &difference));
+        assert_true(encrypted_difference_make(SLICE(HEAD), SLICE("0"), from, to, &difference));
+        assert_true(difference.size < 200);
+        assert_null(memmem(difference.data, difference.size, "password", strlen("password")));
+
+        assert_false(encrypted_difference_apply(SLICE("{}"), SLICE("0"), from, buf_slice(&difference), &result));
+        assert_false(encrypted_difference_apply(SLICE(HEAD), SLICE("0"), to, buf_slice(&difference), &result));
+        assert_true(encrypted_difference_apply(SLICE(HEAD), SLICE("0"), from, buf_slice(&difference), &result));
+        assert_true(slice_equal(buf_slice(&result), to));
+    }
+
+    buf_release(&difference);
+    buf_release(&result);
+    arena_clear(&world.memory);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_encrypted_difference_is_small_and_needs_its_key),
         cmocka_unit_test_teardown(a_time_gives_the_state_of_that_time, remove_failed_archive),
         cmocka_unit_test_teardown(the_file_after_a_gap_has_no_time_of_the_gap, remove_failed_archive),
         cmocka_unit_test_teardown(a_sleep_of_the_host_is_no_jump, remove_failed_archive),
