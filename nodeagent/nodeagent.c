@@ -287,6 +287,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                              .node = a->name,
                                              .root = a->root,
                                              .directory = a->volumes_folder,
+                                             .volumes_id = a->volumes_id,
                                              .self = o->self};
     a->reclaim = volume_reclaim_new(&reclaim);
     if (o->reverse_tunnel != NULL && strcmp(o->reverse_tunnel, REVERSE_TUNNEL_NEVER) != 0)

@@ -8,6 +8,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/write/write_parts.h"
+#include "common/kube/archive_api.h"
 #include "common/kube/node_labels.h"
 #include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
@@ -237,9 +238,24 @@ static int check_claim(struct api_request *r, struct slice node, const struct js
                      SLICE_ARGS(node));
 }
 
-/* A node may only report that it has removed the directory of a deleted PV. */
+static bool only_reports_data(struct json_doc *d, const struct json *object, const struct json *old)
+{
+    if (volume_kept_data(old).size == 0 || volume_kept_data(object).size == 0)
+        return false;
+
+    struct json *now = json_copy(d, object), *was = json_copy(d, old);
+    json_set_string(d, json_at(was, "metadata.annotations"), KEPT_DATA_ANNOTATION, volume_kept_data(object));
+    (void)json_remove(json_get(was, "metadata"), "managedFields"); /* either may lack them */
+    (void)json_remove(json_get(now, "metadata"), "managedFields");
+    return json_equal(now, was);
+}
+
+/* A node may only report that it has removed the directory of a deleted PV, or whether a restored one has its data. */
 static int check_volume(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {
+    if (only_reports_data(r->doc, object, old))
+        return 0;
+
     struct json *now = json_copy(r->doc, object), *was = json_copy(r->doc, old), *meta = json_get(was, "metadata");
     struct json_iterator i = json_iterate(json_get(meta, "finalizers"));
     while (json_next(&i))

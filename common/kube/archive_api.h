@@ -15,6 +15,17 @@
 #define KEEP_DELETED_S_MAX (365 * 86400)
 #define DELETED_VOLUMES ".deleted" /* in a node's directory of volumes: the data that it keeps for an undo */
 
+/* An undo gives this annotation to a volume that relies on kept data. Its node then replaces the first value. */
+#define KEPT_DATA_ANNOTATION "keelson.io/kept-data"
+#define KEPT_DATA_UNKNOWN "unknown"
+#define KEPT_DATA_FOUND "found"
+#define KEPT_DATA_MISSING "missing"
+
+static inline struct slice volume_kept_data(const struct json *volume)
+{
+    return json_string(json_get(json_at(volume, "metadata.annotations"), KEPT_DATA_ANNOTATION));
+}
+
 /* For a PersistentVolume. An invalid duration counts as a day, so that a typing error deletes nothing. */
 static inline int64_t volume_keep_deleted_s(const struct json *volume)
 {

@@ -2,6 +2,7 @@
  *
  *   RESTING ──(a volume is deleted, or kept data is due)──▶ CONFIRMING ──▶ HELPING ──▶ RELEASING the finalizer
  *      │                                                       └──(its data is kept, deleted_volumes.h)──▶ RELEASING
+ *      ├──(an undo has restored a volume)──▶ REPORTING whether it has its data
  *      └──(kept data is measured, or its removal continues)──▶ HELPING
  *
  * Each state can return to RESTING. The cache may be stale, so only a fresh read of the volume decides a removal.
@@ -14,6 +15,7 @@
 #include "common/kube/archive_api.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/early_removals.h"
+#include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/text_file.h"
@@ -26,16 +28,17 @@
 #define SWEEP_MS 10000           /* while deleted volumes are kept */
 #define REMOVE_TIMEOUT_MS 600000 /* the next attempt continues the removal */
 
-enum reclaim_state { RECLAIM_RESTING, RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING };
+enum reclaim_state { RECLAIM_RESTING, RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING, RECLAIM_REPORTING };
 
 struct volume_reclaim {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    char *node, *self, *made, *removals, *directory_of_all, *directory_of_deleted;
+    char *node, *self, *made, *removals, *directory_of_all, *directory_of_deleted, *volumes_id;
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
     struct map failed;                      /* names of volumes that wait for the retry timer */
+    struct map restored;                    /* names of volumes whose data is to be looked for */
     char *name, *uid, *version, *directory; /* describe the current volume; `uid` NULL: it is gone */
     struct deleted_volumes kept;
     struct deleted_step step; /* from the last sweep */
@@ -102,16 +105,22 @@ static void forget(struct volume_reclaim *r)
 static void rest(struct volume_reclaim *r)
 {
     forget(r);
-    TRANSITION(r->state, FROM(RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING), RECLAIM_RESTING);
+    TRANSITION(r->state, FROM(RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING, RECLAIM_REPORTING),
+               RECLAIM_RESTING);
     if (!r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
+}
+
+static void retry_later(struct volume_reclaim *r)
+{
+    if (!timer_armed(&r->timer))
+        loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
 }
 
 static void postpone(struct volume_reclaim *r)
 {
     (void)map_put(&r->failed, slice_str(r->name), r);
-    if (!timer_armed(&r->timer))
-        loop_timer_start(&r->env->loop, &r->timer, VOLUME_RECLAIM_RETRY_MS);
+    retry_later(r);
 }
 
 static void failed(struct volume_reclaim *r, const char *why)
@@ -129,6 +138,8 @@ static void reclaim_free(struct volume_reclaim *r)
     forget(r);
     map_release(&r->failed);
     deleted_volumes_release(&r->kept);
+    map_release(&r->restored);
+    mem_free(r->volumes_id);
     mem_free(r->node);
     mem_free(r->removals);
     mem_free(r->unrecorded);
@@ -340,6 +351,84 @@ static void on_measured(struct volume_reclaim *r, struct slice output)
     rest(r);
 }
 
+/* --- restored volumes --- */
+
+static bool awaits_data(const struct json *volume)
+{
+    return volume_kept_data(volume).size > 0 && !slice_is(volume_kept_data(volume), KEPT_DATA_FOUND) &&
+           json_at(volume, "metadata.deletionTimestamp") == NULL;
+}
+
+static void note_restored(struct volume_reclaim *r, const struct object *volume)
+{
+    struct json_doc *d = json_doc_new();
+    if (awaits_data(object_tree(volume, d)))
+        (void)map_put(&r->restored, volume->name, r);
+    json_doc_free(d);
+}
+
+/* A volume that no pod has used has neither a directory nor a marker, and has lost nothing. */
+static bool has_data(const struct volume_reclaim *r, const struct json *volume)
+{
+    const char *name = json_string_at(volume, "metadata.name").data;
+    const struct slice id = json_string(json_get(json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION));
+    struct arena a = {0};
+    struct host_stat st;
+    const bool exists = host_stat(arena_printf(&a, "%s/%s", r->directory_of_all, name), &st) == 0;
+    const bool is_unmarked = host_stat(arena_printf(&a, "%s/%s", r->made, name), &st) == ERR_NOT_FOUND;
+
+    arena_clear(&a);
+    return exists || (is_unmarked && (id.size == 0 || slice_is(id, r->volumes_id)));
+}
+
+static void on_reported(struct kube_call *call, int status, UNUSED struct slice body, const struct err *why)
+{
+    struct volume_reclaim *r = call->data;
+    if (status < 0 && status != ERR_CANCELED)
+        log_warn(r->env->log, "cannot report on the data of a restored volume; retrying later", "volume=%s why=%s",
+                 r->name, why->message);
+
+    rest(r);
+    if (r->close.begun)
+        informer_close(r->volumes, on_volumes_closed, r);
+}
+
+/* It is repeated until the volume shows that its data is found, because a disk may be mounted later. */
+static void report_data(struct volume_reclaim *r, const struct json *volume)
+{
+    const char *result = has_data(r, volume) ? KEPT_DATA_FOUND : KEPT_DATA_MISSING;
+    retry_later(r);
+    if (slice_is(volume_kept_data(volume), result))
+        return;
+
+    r->name = mem_slice_dup(json_string_at(volume, "metadata.name"));
+    char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
+    char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"annotations\":{\"" KEPT_DATA_ANNOTATION "\":\"%s\"}}}",
+                            json_string_at(volume, "metadata.uid").data, result);
+    TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_REPORTING);
+    r->call = (struct kube_call){.done = on_reported, .data = r};
+    kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
+    mem_free(path);
+    mem_free(body);
+}
+
+/* Call it just after a sweep, which has moved the kept data back. True: a report has begun. */
+static bool report_next(struct volume_reclaim *r)
+{
+    while (r->state == RECLAIM_RESTING && r->restored.size > 0) {
+        const struct slice name = slice_str(map_next(&r->restored, &(size_t){0})->key);
+        const struct object *volume = informer_get(r->volumes, name);
+        (void)map_remove(&r->restored, name);
+
+        struct json_doc *d = json_doc_new();
+        const struct json *tree = volume == NULL ? NULL : object_tree(volume, d);
+        if (awaits_data(tree))
+            report_data(r, tree);
+        json_doc_free(d);
+    }
+    return r->state == RECLAIM_REPORTING;
+}
+
 /* --- the fresh read --- */
 
 static int act_on_list(struct volume_reclaim *r, struct slice body, struct err *reterr)
@@ -416,6 +505,8 @@ static void sweep(struct volume_reclaim *r)
         record_early_removal(r);
     r->step =
         informer_synced(r->volumes) ? deleted_volumes_sweep(&r->kept) : (struct deleted_step){.action = DELETED_KEEP};
+    if (informer_synced(r->volumes) && report_next(r))
+        return;
 
     if (r->step.action == DELETED_WAIT)
         loop_timer_start(&r->env->loop, &r->sweep, SHORTAGE_CHECK_MS);
@@ -457,7 +548,10 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     struct volume_reclaim *r = arg;
     if (old != NULL && new == NULL) /* an undo may bring the name back */
         (void)map_remove(&r->failed, old->name);
-    if (new != NULL && (new->deleting || old == NULL || strcmp(old->uid, new->uid) != 0) &&
+    if (new != NULL)
+        note_restored(r, new);
+
+    if (new != NULL && (r->restored.size > 0 || new->deleting || old == NULL || strcmp(old->uid, new->uid) != 0) &&
         r->state == RECLAIM_RESTING && !r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
 }
@@ -467,6 +561,10 @@ static void on_timer(struct timer *t)
     struct volume_reclaim *r = container_of(t, struct volume_reclaim, timer);
     map_release(&r->failed);
     r->failed = (struct map){0};
+
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(informer_objects(r->volumes), &at)) != NULL;)
+        note_restored(r, e->value);
     loop_defer(&r->env->loop, &r->deferred);
 }
 
@@ -482,6 +580,7 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     r->made = mem_printf("%s/" VOLUMES_MADE, o->root);
     r->directory_of_all = mem_strdup(o->directory);
     r->directory_of_deleted = mem_printf("%s/" DELETED_VOLUMES, o->directory);
+    r->volumes_id = mem_strdup(o->volumes_id);
     r->node = mem_strdup(o->node);
     r->removals = mem_printf("%s/" EARLY_REMOVALS_OF_NODE, o->root);
     r->kept = (struct deleted_volumes){.volumes = r->directory_of_all,
@@ -511,7 +610,7 @@ void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg), v
     loop_timer_stop(&r->env->loop, &r->timer);
     loop_timer_stop(&r->env->loop, &r->sweep);
     loop_undefer(&r->env->loop, &r->deferred);
-    if (r->state == RECLAIM_CONFIRMING || r->state == RECLAIM_RELEASING)
+    if (r->state == RECLAIM_CONFIRMING || r->state == RECLAIM_RELEASING || r->state == RECLAIM_REPORTING)
         kube_cancel(r->client, &r->call);
     else
         informer_close(r->volumes, on_volumes_closed, r);

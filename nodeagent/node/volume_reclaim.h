@@ -1,6 +1,7 @@
 /* Removes the directories of this node's local-path volumes, and then their finalizers. The only trigger is a
  * PersistentVolume that is being deleted and has no other finalizer. A volume that is missing from the API, or in
- * use, keeps its directory. nodeagent.c owns this. */
+ * use, keeps its directory. It also reports whether a volume that an undo has restored has its data.
+ * nodeagent.c owns this. */
 #ifndef NODEAGENT_NODE_VOLUME_RECLAIM_H
 #define NODEAGENT_NODE_VOLUME_RECLAIM_H
 
@@ -22,10 +23,11 @@ struct volume_reclaim_options {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    const char *node;      /* its name */
-    const char *root;      /* the agent's directory */
-    const char *directory; /* holds this node's volumes; nothing outside it is removed */
-    const char *self;      /* the agent's executable, for helpers (host.h) */
+    const char *node;       /* its name */
+    const char *root;       /* the agent's directory */
+    const char *directory;  /* holds this node's volumes; nothing outside it is removed */
+    const char *volumes_id; /* see HOST_VOLUMES_ID_ANNOTATION */
+    const char *self;       /* the agent's executable, for helpers (host.h) */
 }; /* texts are copied */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o);

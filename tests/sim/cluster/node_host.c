@@ -32,14 +32,20 @@ int host_usage(const char *folder, struct host_usage *ret, struct err *reterr)
 
 int host_cgroup_version(void) { return 2; }
 
-/* --- reads find nothing --- */
+/* A provisioned volume never loses its directory. */
+int host_stat(const char *path, struct host_stat *ret)
+{
+    *ret = (struct host_stat){0};
+    return strstr(path, "/pvc-") != NULL ? 0 : ERR_NOT_FOUND;
+}
+
+/* --- other reads find nothing --- */
 
 static int absent(const char *path, struct err *reterr)
 {
     return err_set(reterr, ERR_NOT_FOUND, "%s: no such file", path);
 }
 
-int host_stat(const char *path, struct host_stat *ret) { return ERR_NOT_FOUND; }
 int host_read_link(const char *path, struct buf *out) { return ERR_NOT_FOUND; }
 int host_list(const char *path, void (*each)(void *arg, const char *name), void *arg, struct err *reterr) { return 0; }
 
