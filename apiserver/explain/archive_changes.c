@@ -4,6 +4,7 @@
  *            └──they have none──▶ read the store's history ──┘  └─▶ read a namespace's creation ──▶ judge
  *
  * With `at`, it serves one collection at that revision instead: from the store, or from the files if that has compacted it.
+ * With `owners` too, it searches all pages of that state before it responds, because `next` would show a hidden name.
  *
  * The caller sees what /keelson.io/v1/changes would show of the past: nothing without the verb list, and nothing from
  * before the creation of the namespace that grants it. Other changes are left out. A request that can show
@@ -38,6 +39,8 @@ void archive_query_free(struct archive_query *q)
     buf_release(&q->user);
     buf_release(&q->owners);
     buf_release(&q->gaps);
+    buf_release(&q->hidden);
+    map_release(&q->asked);
     map_release(&q->access);
     map_release(&q->created);
     arena_clear(&q->memory);
@@ -195,23 +198,34 @@ static void print_version(struct archive_query *q, const struct archive_item *it
         buf_append_str(out, ",\"unreadable\":true}");
 }
 
-/* A caller who may list an object learns the resources of its deleted dependents, so that an undo can say that it is
- * incomplete. */
-static void print_hidden(struct archive_query *q, struct buf *out)
+/* A caller who may list an object learns the resources of its dependents, so that an undo can say that it is
+ * incomplete. A state names each owner once. */
+static void collect_hidden(struct archive_query *q)
 {
-    buf_append_str(out, ",\"hidden\":[");
-    for (size_t i = 0, shown = 0; i < q->count; i++) {
+    struct buf *out = &q->hidden;
+    for (size_t i = 0; i < q->count; i++) {
         const struct archive_item *item = &q->items[i], *dependent = &q->items[item->dependent];
         if (item->owner.size == 0 || !is_visible(q, item) || is_visible(q, dependent))
             continue;
+        if (q->at > 0 && map_remove(&q->asked, item->owner) == NULL)
+            continue;
 
-        buf_printf(out, "%s{\"revision\":%" PRId64, shown++ > 0 ? "," : "", item->change.kv.mod_revision);
-        print_text("owner", item->owner, out);
+        buf_printf(out, "%s{\"owner\":", out->size > 0 ? "," : "");
+        json_print_string(item->owner, out);
         print_text("group", dependent->key.group, out);
         print_text("resource", dependent->key.resource, out);
+        if (q->at == 0)
+            buf_printf(out, ",\"revision\":%" PRId64, item->change.kv.mod_revision);
         buf_append_char(out, '}');
     }
-    buf_append_char(out, ']');
+}
+
+static bool has_deleted_namespace(const struct archive_query *q)
+{
+    for (size_t i = 0; i < q->count; i++)
+        if (q->items[i].change.is_delete && q->items[i].key.namespace.size == 0)
+            return true;
+    return false;
 }
 
 static void respond(struct archive_query *q)
@@ -233,7 +247,9 @@ static void respond(struct archive_query *q)
     else
         buf_printf(&out, ",\"after\":%" PRId64, MAX(q->after, (int64_t)0));
     if (q->owners.size > 0)
-        print_hidden(q, &out);
+        buf_printf(&out, ",\"hidden\":[%s]", q->hidden.size > 0 ? q->hidden.data : "");
+    if (q->wants_predecessor)
+        buf_printf(&out, ",\"predecessor\":%s", has_deleted_namespace(q) ? "true" : "false");
     buf_append_str(&out, "}\n");
     if (q->waits)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
@@ -268,6 +284,8 @@ static void read_creation(struct archive_query *q, struct slice namespace, void 
     buf_release(&key);
 }
 
+static void continue_search(struct archive_query *q);
+
 static void judge(struct archive_query *q)
 {
     struct api_request *r = q->request;
@@ -281,20 +299,19 @@ static void judge(struct archive_query *q)
         read_creation(q, k->namespace, judge);
         return;
     }
-    respond(q);
+
+    collect_hidden(q);
+    if (q->at > 0 && q->owners.size > 0)
+        continue_search(q);
+    else
+        respond(q);
 }
 
 static void judge_changes(struct archive_query *q)
 {
-    struct map asked = {0};
-    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
-        (void)map_put(&asked, slice_cut(&rest, ','), q);
-
-    for (size_t i = 0; asked.size > 0 && i < q->count; i++)
+    for (size_t i = 0; q->asked.size > 0 && i < q->count; i++)
         if (q->items[i].change.is_delete)
-            archive_query_add_owners(q, &asked, i, readable(q, &q->items[i], q->items[i].change.previous));
-    map_release(&asked);
-
+            archive_query_add_owners(q, i, readable(q, &q->items[i], q->items[i].change.previous));
     judge(q);
 }
 
@@ -370,6 +387,14 @@ static void judge_state(struct archive_query *q)
 {
     q->position = q->at;
     q->is_last = q->next.size == 0;
+    for (size_t i = 0, count = q->count; q->asked.size > 0 && i < count; i++) {
+        const struct slice object = readable(q, &q->items[i], q->items[i].change.kv.value);
+        if (object.size == 0 && !q->waits) {
+            request_fail_with(q->request, ERR_CONFLICT, "an object is damaged, or its encryption key is gone");
+            return;
+        }
+        archive_query_add_owners(q, i, object);
+    }
     judge(q);
 }
 
@@ -397,6 +422,12 @@ static void on_stored_state(struct api_request *r, struct store_call *call, int 
     }
 }
 
+static void read_state(struct archive_query *q)
+{
+    const struct kv_range range = {.span = q->span, .limit = STATE_KEYS_MAX, .revision = q->at};
+    store_range(q->request->api->store, &request_op(q->request, on_stored_state)->call, &range, STORE_TIMEOUT_MS);
+}
+
 /* A state of the namespace's earlier tenant is refused whole, because even `next` would show a name. */
 static void authorize_state(struct archive_query *q)
 {
@@ -412,9 +443,42 @@ static void authorize_state(struct archive_query *q)
     } else if (access == ACCESS_NONE || (access == ACCESS_NAMESPACE && *created > q->at)) {
         request_fail_with(r, ERR_FORBIDDEN, "you may not list these objects at that revision");
     } else {
-        const struct kv_range range = {.span = q->span, .limit = STATE_KEYS_MAX, .revision = q->at};
-        store_range(r->api->store, &request_op(r, on_stored_state)->call, &range, STORE_TIMEOUT_MS);
+        read_state(q);
     }
+}
+
+/* --- the search of a state for dependents --- */
+
+/* It keeps only one page in memory, and responds without items. */
+static void continue_search(struct archive_query *q)
+{
+    char *from = mem_slice_dup(q->next);
+    q->count = q->judged = q->bytes = 0;
+    q->next = SLICE("");
+    map_release(&q->created);
+    q->created = (struct map){0};
+    arena_clear(&q->memory);
+
+    const struct object_key k = selector_parse(buf_slice(&q->selectors));
+    archive_query_set_span(q, &k, slice_str(from));
+    mem_free(from);
+    if (q->is_last || q->waits)
+        respond(q);
+    else
+        read_state(q);
+}
+
+/* Each owner is authorized when a dependent names its kind. */
+static void authorize_search(struct archive_query *q)
+{
+    const bool may_see = may_list_anything(q->request);
+    if (request_decides_again(q->request))
+        return;
+
+    if (may_see)
+        read_state(q);
+    else
+        request_fail_with(q->request, ERR_FORBIDDEN, "you may not list these owners");
 }
 
 /* --- the request --- */
@@ -427,13 +491,15 @@ static int parse_state(struct api_request *r, struct archive_query *q)
 
     const struct slice text = buf_slice(&q->selectors);
     const struct object_key k = selector_parse(text);
-    if (q->at < 0 || slice_find(text, '\0') < text.size || !is_one_collection(&k) || !slice_is(k.name, "*") ||
-        !archive_query_has_collection(&k))
+    const bool is_search = q->owners.size > 0 && !slice_is(k.resource, "*"); /* it may cover all namespaces */
+    if (q->at < 0 || slice_find(text, '\0') < text.size || !(is_search || is_one_collection(&k)) ||
+        !slice_is(k.name, "*") || !archive_query_has_collection(&k))
         return failure_set(&r->failure, ERR_BAD_REQUEST,
                            "at must be a revision, with select=GROUP/RESOURCE/NAMESPACE/*");
 
     struct buf from = {0};
-    (void)request_query(r, "from", &from); /* absent is empty */
+    if (!is_search)                            /* it would show the name of a hidden dependent */
+        (void)request_query(r, "from", &from); /* absent is empty */
     archive_query_set_span(q, &k, buf_slice(&from));
     buf_release(&from);
     return 0;
@@ -451,6 +517,26 @@ static int check_owners(struct api_request *r, const struct archive_query *q)
     return 0;
 }
 
+static int check_predecessor(struct api_request *r, const struct archive_query *q)
+{
+    const struct slice text = buf_slice(&q->selectors);
+    const struct object_key k = selector_parse(text);
+    const bool is_one = slice_find(text, ',') == text.size && is_one_collection(&k) && k.namespace.size > 0;
+
+    if (q->wants_predecessor && (!is_one || q->user.size > 0 || q->at > 0))
+        return failure_set(&r->failure, ERR_BAD_REQUEST,
+                           "predecessor needs one resource in one namespace, and neither user nor at");
+    return 0;
+}
+
+/* A caller with a permission in a namespace learns that an earlier one was deleted, but nothing of its objects. */
+static void select_namespace(struct archive_query *q)
+{
+    const struct slice name = arena_slice(&q->memory, selector_parse(buf_slice(&q->selectors)).namespace);
+    buf_append_str(&q->selectors, ",/namespaces//");
+    buf_append_slice(&q->selectors, name);
+}
+
 static void authorize_changes(struct archive_query *q)
 {
     static const struct job_ops ops = {.run = read_files, .done = on_files};
@@ -458,6 +544,8 @@ static void authorize_changes(struct archive_query *q)
     if (request_decides_again(q->request))
         return;
 
+    if (may_see && q->wants_predecessor)
+        select_namespace(q);
     if (may_see) {
         request_lend(q->request, &ops, q, JOB_WEIGHT_SLOW);
     } else {
@@ -476,6 +564,9 @@ static int parse_query(struct api_request *r, struct archive_query *q)
     (void)request_query(r, "select", &q->selectors); /* absent is empty */
     (void)request_query(r, "user", &q->user);
     (void)request_query(r, "owners", &q->owners);
+    for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
+        (void)map_put(&q->asked, slice_cut(&rest, ','), q);
+    q->wants_predecessor = query_bool(r->x->request.query, "predecessor");
     q->since_ms = since_us / 1000;
     q->wants_objects = query_bool(r->x->request.query, "objects");
     q->wants_deliberate = query_bool(r->x->request.query, "deliberate");
@@ -505,8 +596,11 @@ bool archive_changes_serve(struct api_request *r)
     store_client_print_cluster(r->api->store, &q->cluster);
     if (q->directory == NULL)
         request_fail_with(r, ERR_NOT_FOUND, "this API server records no changes, because it has no --archive-dir");
-    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0 || check_owners(r, q) != 0)
+    else if (parse_query(r, q) != 0 || parse_state(r, q) != 0 || check_owners(r, q) != 0 ||
+             check_predecessor(r, q) != 0)
         request_fail(r);
+    else if (q->at > 0 && q->owners.size > 0)
+        authorize_search(q);
     else if (q->at > 0)
         authorize_state(q);
     else

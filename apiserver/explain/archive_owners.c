@@ -1,4 +1,4 @@
-/* Adds the owners of deleted objects to a page; see archive_query.h. */
+/* Adds the owners of objects to a page; see archive_query.h. */
 #include "common/base.h"
 #include "apiserver/explain/archive_query.h"
 
@@ -36,8 +36,28 @@ static void add_owner(struct archive_query *q, size_t dependent, const struct ki
     q->items[q->count++] = owner;
 }
 
-void archive_query_add_owners(struct archive_query *q, const struct map *asked, size_t dependent, struct slice object)
+/* A token Secret goes with its ServiceAccount, but names it only in an annotation. */
+static void add_account(struct archive_query *q, size_t dependent, struct slice secret)
 {
+    static const char *const path = "metadata.annotations";
+    struct json_doc *d = json_doc_new();
+    struct json *annotations = NULL;
+    struct slice text;
+    if (json_pick(secret, &path, 1, &text, NULL) == 0 && text.size > 0)
+        (void)json_parse(d, text, &annotations, NULL); /* the whole object has been checked */
+
+    const struct slice uid = json_string(json_get(annotations, "kubernetes.io/service-account.uid"));
+    if (uid.size > 0 && map_get(&q->asked, uid) != NULL)
+        add_owner(q, dependent, owner_kind(q->request, SLICE("v1"), SLICE("ServiceAccount")),
+                  arena_slice(&q->memory, uid));
+    json_doc_free(d);
+}
+
+void archive_query_add_owners(struct archive_query *q, size_t dependent, struct slice object)
+{
+    if (q->items[dependent].key.group.size == 0 && slice_is(q->items[dependent].key.resource, "secrets"))
+        add_account(q, dependent, object);
+
     static const char *const path = "metadata.ownerReferences", *const names[] = {"uid", "apiVersion", "kind"};
     struct slice owners, reference, values[ARRAY_LEN(names)];
     if (json_pick(object, &path, 1, &owners, NULL) != 0 || !slice_has_prefix(owners, SLICE("[")))
@@ -48,7 +68,7 @@ void archive_query_add_owners(struct archive_query *q, const struct map *asked, 
             continue;
 
         const struct slice uid = json_unquoted(values[0]);
-        if (uid.size > 0 && map_get(asked, uid) != NULL)
+        if (uid.size > 0 && map_get(&q->asked, uid) != NULL)
             add_owner(q, dependent, owner_kind(q->request, json_unquoted(values[1]), json_unquoted(values[2])), uid);
     }
 }

@@ -31,7 +31,7 @@ struct archive_query {
     struct buf selectors, user; /* the parameters; empty: any */
     struct buf owners;          /* the UIDs whose hidden dependents are reported, separated by commas */
     int64_t after, since_ms;    /* `after` -1: the page begins at `since_ms` */
-    bool wants_objects, wants_deliberate;
+    bool wants_objects, wants_deliberate, wants_predecessor;
 
     int64_t at;          /* the page has the state at this revision instead of changes; 0: it has changes */
     struct kv_span span; /* the keys of that state */
@@ -48,7 +48,9 @@ struct archive_query {
     struct arena memory;
     struct archive_item *items;
     size_t count, capacity, bytes, seen_bytes;
-    struct buf gaps; /* JSON objects, separated by commas */
+    struct buf gaps;   /* JSON objects, separated by commas */
+    struct buf hidden; /* likewise */
+    struct map asked;  /* the UIDs in `owners` */
 
     struct map access;  /* "GROUP/RESOURCE/NAMESPACE" → enum access */
     struct map created; /* namespace → its create revision, in `memory` */
@@ -74,7 +76,7 @@ void archive_query_take_versions(struct archive_query *q, const struct kv *sorte
                                  struct slice head);
 void archive_query_read_state(struct archive_query *q);
 
-/* Adds an item for each owner of a deleted object whose UID is in `asked`, so that it is authorized like the others. */
-void archive_query_add_owners(struct archive_query *q, const struct map *asked, size_t dependent, struct slice object);
+/* Adds an item for each owner of an object whose UID is in `asked`, so that it is authorized like the others. */
+void archive_query_add_owners(struct archive_query *q, size_t dependent, struct slice object);
 
 #endif

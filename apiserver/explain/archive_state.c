@@ -23,7 +23,7 @@ bool archive_query_has_collection(const struct object_key *k)
 {
     const struct kind *kind = stored_kind(k);
     if (kind != NULL)
-        return kind->namespaced == (k->namespace.size > 0);
+        return slice_is(k->namespace, "*") || kind->namespaced == (k->namespace.size > 0);
     return slice_find(k->group, '.') < k->group.size && k->resource.size > 0 && k->resource.data[0] != '_';
 }
 
@@ -37,8 +37,9 @@ static const char *prefix_of(struct arena *a, const struct object_key *k)
 void archive_query_set_span(struct archive_query *q, const struct object_key *collection, struct slice from)
 {
     struct arena *a = &q->memory;
-    const char *prefix = arena_printf(a, "/registry/%s%s%.*s", prefix_of(a, collection),
-                                      collection->namespace.size > 0 ? "/" : "", SLICE_ARGS(collection->namespace));
+    const struct slice namespace = slice_is(collection->namespace, "*") ? SLICE("") : collection->namespace;
+    const char *prefix = arena_printf(a, "/registry/%s%s%.*s", prefix_of(a, collection), namespace.size > 0 ? "/" : "",
+                                      SLICE_ARGS(namespace));
     q->span = (struct kv_span){slice_str(arena_printf(a, "%s/%.*s", prefix, SLICE_ARGS(from))),
                                slice_str(arena_printf(a, "%s%c", prefix, '/' + 1))};
     q->span.key.size++; /* with its terminator, it is the first key after `from` */
