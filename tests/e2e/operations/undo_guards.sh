@@ -12,7 +12,7 @@ too_soon() {
     database soon
     must -n soon delete statefulset db --wait=false
     undoes statefulset/db -n soon
-    expect "what it cannot know" '^not checked: the data of persistentvolumes/' "$out"
+    has found '.metadata.annotations.keelson\.io/kept-data' pv "$(field .spec.volumeName -n soon pvc data-db-0)"
     has_rows soon
 }
 scaled_down() {

@@ -175,7 +175,7 @@ END
     fails_with 3 'may not list .* its secrets$' configmap/parent --kubeconfig "$work/kim" --yes
     fails_with 3 'may not list .* its cogs.example.com$' crd/cogs.example.com --kubeconfig "$work/kim" --yes
     undoes_once deployment/plain --kubeconfig "$work/kim"
-    expect "what it cannot know" '^not checked: dependents that you may not list' "$out"
+    refuse "the result" '^not checked' "$out"
     expect "a name" BadRequest "$(kubectl --as kim get --raw "$feed&select=*/*/*/child" 2>&1)"
     undoes_once configmap/parent
     stays secret child
@@ -203,6 +203,61 @@ foreign_owner() {
     tenant left max
     expect "the next tenant" '^\[\]$' "$(hidden_from max "$uid")"
 }
+hidden_survivors() {
+    local i object search flags=(-n survived --kubeconfig "$work/pia")
+    on 1 "$bin/keelson" kubeconfig --user pia --dir "$work/1" >"$work/pia" 2>/dev/null || fail "kubeconfig"
+    tenant survived pia
+    tenant beside quin
+    must -n survived create role accounts --verb='*' --resource=serviceaccounts
+    must -n survived create rolebinding accounts --role=accounts --user=pia
+    must -n survived create serviceaccount robot
+    for object in orphaning held childless; do must -n survived create configmap "$object"; done
+    # The dependents are on the second page of the state.
+    must -n survived create -f - <<END
+$(for i in {1..110}; do echo "---"$'\n'"{apiVersion: v1, kind: Secret, metadata: {name: a$i}}"; done)
+$(owned survived Secret orphan ConfigMap orphaning)
+$(owned survived Secret slow ConfigMap held)
+---
+{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+ metadata: {name: robot, annotations: {kubernetes.io/service-account.name: robot}}}
+END
+    until_output 20 "its token" . field .data.token -n survived secret robot
+    must -n survived patch secret slow -p '{"metadata": {"finalizers": ["example.com/a"]}}' \
+        -o 'jsonpath={.metadata.resourceVersion}'
+    search="/keelson.io/v1/archive/changes?at=$out&owners=$(field .metadata.uid -n survived configmap held)"
+    search+='&select=/secrets/*/*&from=z'
+
+    must -n survived delete configmap orphaning childless --cascade=orphan
+    must -n survived delete configmap/held serviceaccount/robot
+    for object in configmap/orphaning configmap/held serviceaccount/robot; do
+        fails_with 3 '^DIFFERS: .*may not list .* its secrets$' "$object" "${flags[@]}" --yes
+    done
+    undoes_once configmap/childless "${flags[@]}"
+
+    expect "its tenant" '"items":\[\],"next":"","hidden":\[\{' "$(kubectl --as pia get --raw "$search")"
+    expect "another tenant" '"items":\[\],"next":"","hidden":\[\]' "$(kubectl --as quin get --raw "$search")"
+    expect "a user without rights" Forbidden "$(kubectl --as nobody get --raw "$search" 2>&1)"
+}
+# No report of the host names the removal.
+removed_data() {
+    local volume node=(--as system:node:h1 --as-group system:nodes)
+    database emptied
+    volume=$(field .spec.volumeName -n emptied pvc data-db-0)
+    must -n emptied delete statefulset db
+    until_true 60 "the volume is gone" is_gone pv "$volume"
+    mv "$work"/1/data/node/volumes/.deleted/*-"$volume" "$work/removed" || fail "no data is kept"
+
+    succeeds 1 stop node
+    fails_with 3 "^DIFFERS: persistentvolumes/$volume: its node has not confirmed" sts/db -n emptied --yes --wait 1s
+    succeeds 1 start node
+    fails_with 3 "^DIFFERS: persistentvolumes/$volume: its node does not have its data" sts/db -n emptied --yes
+    expect "a node's other changes" 'can only remove' "$(kubectl "${node[@]}" patch pv "$volume" --type merge \
+        -p '{"metadata": {"annotations": {"keelson.io/kept-data": "found", "other": "x"}}}' 2>&1)"
+
+    mv "$work/removed" "$work/1/data/node/volumes/$volume"
+    until_output 60 "the node finds the data" found field '.metadata.annotations.keelson\.io/kept-data' pv "$volume"
+    undoes sts/db -n emptied
+}
 hidden_scope() {
     local flags
     on 1 "$bin/keelson" kubeconfig --user ned --dir "$work/1" >"$work/ned" 2>/dev/null || fail "kubeconfig"
@@ -221,6 +276,12 @@ hidden_predecessor() {
     local began revision since flags=(--kubeconfig "$work/oda" --yes --force)
     on 1 "$bin/keelson" kubeconfig --user oda --dir "$work/1" >"$work/oda" 2>/dev/null || fail "kubeconfig"
     tenant reborn oda
+    must -n reborn create configmap first
+    undoes configmap/first -n reborn "${flags[@]}"
+    must -n reborn create configmap second
+    undoes -n reborn --since 10m "${flags[@]}"
+    is_gone -n reborn configmap first && is_gone -n reborn configmap second || fail "a namespace without a predecessor: $out"
+
     must -n reborn create configmap settings
     began=$(now)
     revision=$(field .metadata.resourceVersion -n reborn configmap settings)
@@ -228,6 +289,9 @@ hidden_predecessor() {
     tenant reborn oda
     as gitops -n reborn create configmap settings
 
+    fails_with 1 'namespace reborn is new' configmap/settings -n reborn "${flags[@]}"
+    expect "another user" '"predecessor":false' "$(kubectl --as nobody get --raw \
+        '/keelson.io/v1/archive/changes?after=0&select=/configmaps/reborn/*&predecessor=true')"
     for since in "$began" "$revision" 10m; do
         fails_with 1 'namespace reborn is new' -n reborn --since "$since" "${flags[@]}"
     done
@@ -242,7 +306,7 @@ hidden_predecessor() {
 
     began=$(now)
     must -n reborn create configmap later
-    until_true 90 "a time after the namespace's creation" undo -n reborn --since "$began" "${flags[@]}"
+    undoes -n reborn --since "$began" "${flags[@]}"
     is_gone -n reborn configmap later || fail "a later span has no effect: $out"
 }
 # No driver runs, so the volume stays as it is while a driver deletes it.
@@ -358,6 +422,44 @@ END
     expect "the plan" "it gets a new token" "$out"
     until_output 20 "a new token" . field .data.token secret robot
 }
+# A webhook without a Service holds the undo between the ServiceAccount and its owner.
+interrupted() {
+    local run
+    must create namespace halted
+    must -n halted create secret generic parent
+    must create -f <(owned halted ServiceAccount child Secret parent)
+    must -n halted delete secret parent
+    until_true 30 "the garbage collector" is_gone -n halted serviceaccount child
+    must create -f - <<'END'
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: halt}, webhooks: [
+ {name: halt.example.com, admissionReviewVersions: [v1], sideEffects: None,
+  clientConfig: {service: {namespace: halted, name: absent}},
+  rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [secrets]}]}]}
+END
+
+    on 1 sh -c 'echo $$ >"$0" && exec "$@"' "$work/pid" "$bin/keelson" undo secret/parent -n halted --yes &
+    run=$!
+    until_true 30 "the first write" kubectl -n halted get serviceaccount child
+    on 1 sh -c "kill $(<"$work/pid")"
+    wait "$run" && fail "an interrupted undo succeeds"
+
+    must delete validatingwebhookconfiguration halt
+    undoes_once secret/parent -n halted
+    has "$(field .metadata.uid -n halted secret parent)" '.metadata.ownerReferences[0].uid' -n halted sa child
+}
+moving_span() {
+    local deleted_ms
+    must create namespace moving
+    must -n moving create configmap settings
+    must delete namespace moving
+    deleted_ms=$(date +%s%3N)
+    undoes_once namespace/moving
+
+    undoes -n moving --since "$(($(date +%s%3N) - deleted_ms))ms"
+    stays -n moving configmap settings
+    fails_with 0 ' UTC is ' configmap/absent -n moving --since "$(date -u +%H:%M) UTC" --yes
+}
 many() {
     must create namespace many
     for i in {1..120}; do
@@ -374,7 +476,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
-all+=" foreign_owner hidden_scope hidden_predecessor"
+all+=" foreign_owner hidden_scope hidden_predecessor hidden_survivors removed_data interrupted moving_span"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

@@ -514,17 +514,15 @@ static void removed_early(const char *names, int64_t time_ms)
     buf_release(&list);
 }
 
-static void a_full_report_of_removals_promises_nothing(UNUSED void **state)
+static void a_reported_removal_restores_no_volume(UNUSED void **state)
 {
     delete_claim(true);
-    removed_early("abcdef", NOON_MS - 1000);
-    removed_early("abcd", NOON_MS + 1000);
+    removed_early("abcdef", NOON_MS);
     assert_plan(NOON_MS, "+ " VOLUMES "/v\n+ " CLAIMS "/c -n n\n");
 
-    removed_early("vabcde", NOON_MS + 1000);
-    assert_plan(NOON_MS,
-                "+ " VOLUMES "/v\n+ " CLAIMS "/c -n n\n"
-                "    DIFFERS: a node may have removed more volumes early than it reports: check that the pod starts\n");
+    removed_early("v", NOON_MS);
+    make_plan(NOON_MS);
+    assert_string_equal(at(VOLUMES "//v")->step.shortfall, "its data has been deleted");
 }
 
 static void a_clock_that_was_ahead_takes_no_change_out_of_a_span(UNUSED void **state)
@@ -537,38 +535,47 @@ static void a_clock_that_was_ahead_takes_no_change_out_of_a_span(UNUSED void **s
     assert_plan(NOON_MS, "+ secrets/before -n n\n");
 }
 
-static bool is_unchecked(bool is_limited, const char *subject)
-{
-    struct buf text = {0};
-    undo_print_unchecked(&plan, is_limited, &text);
-    const bool is_named = text.size > 0 && strstr(text.data, subject) != NULL;
-    buf_release(&text);
-    return is_named;
-}
-
-static void data_without_a_report_is_named_as_unchecked(UNUSED void **state)
+/* Writes the volume as the plan wants it. */
+static struct undo_object *restore_volume(void)
 {
     delete_claim(true);
     make_plan(NOON_MS);
-    assert_true(is_unchecked(false, "the data of " VOLUMES "/v."));
+    struct undo_object *volume = at(VOLUMES "//v");
+    json_set_str(graph.doc, json_get(volume->step.target, "metadata"), "uid", "3");
 
-    removed_early("v", NOON_MS);
-    make_plan(NOON_MS);
-    assert_false(is_unchecked(false, "the data"));
+    struct buf text = {0};
+    json_print(volume->step.target, &text);
+    happens("undo", "created", VOLUMES "//v", NULL, text.data);
+    is_now(VOLUMES "//v", text.data);
+    buf_release(&text);
+    return volume;
 }
 
-static void hidden_dependents_are_named_as_unchecked(UNUSED void **state)
+static const char *difference_with(struct undo_object *volume, const char *report)
 {
-    happens("ann", "changed", "configmaps/n/edited", "{'data':{'a':'1'}}", "{'data':{'a':'2'}}");
-    is_now("configmaps/n/edited", "{'data':{'a':'2'}}");
-    choose_user("ann");
+    if (report != NULL)
+        json_set_str(graph.doc, json_at(volume->live, "metadata.annotations"), KEPT_DATA_ANNOTATION, report);
     make_plan(NOON_MS);
-    assert_false(is_unchecked(true, "dependents"));
+    assert_int_equal(volume->step.action, UNDO_NOTHING);
+    return difference_of(&plan, volume).reason;
+}
 
-    happens("ann", "deleted", "configmaps/n/owner", "{'metadata':{'uid':'1'}}", NULL);
-    make_plan(NOON_MS);
-    assert_true(is_unchecked(true, "dependents"));
-    assert_false(is_unchecked(false, "dependents"));
+static void a_restored_volume_differs_until_its_data_is_confirmed(UNUSED void **state)
+{
+    struct undo_object *volume = restore_volume();
+    assert_non_null(difference_with(volume, NULL));
+    assert_non_null(difference_with(volume, KEPT_DATA_MISSING));
+    assert_null(difference_with(volume, KEPT_DATA_FOUND));
+
+    volume->is_mounted = true;
+    assert_null(difference_with(volume, KEPT_DATA_UNKNOWN));
+}
+
+static void data_may_expire_while_the_question_is_open(UNUSED void **state)
+{
+    struct undo_object *volume = restore_volume();
+    volume->changes[1].time_ms += DAY_MS;
+    assert_non_null(difference_with(volume, KEPT_DATA_FOUND));
 }
 
 static void a_dry_run_names_all_that_is_left_out(UNUSED void **state)
@@ -741,10 +748,10 @@ int main(void)
         CASE(no_time_overrides_an_earlier_undo),
         CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
         CASE(a_snapshot_returns_without_its_content),
-        CASE(a_full_report_of_removals_promises_nothing),
+        CASE(a_reported_removal_restores_no_volume),
         CASE(a_clock_that_was_ahead_takes_no_change_out_of_a_span),
-        CASE(data_without_a_report_is_named_as_unchecked),
-        CASE(hidden_dependents_are_named_as_unchecked),
+        CASE(a_restored_volume_differs_until_its_data_is_confirmed),
+        CASE(data_may_expire_while_the_question_is_open),
         CASE(a_dry_run_names_all_that_is_left_out),
         CASE(data_that_was_removed_early_is_not_promised),
         CASE(a_claim_is_verified_only_when_it_is_bound),

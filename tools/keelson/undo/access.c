@@ -4,6 +4,9 @@
 
 #include <inttypes.h>
 
+#include "common/decimal.h"
+#include "common/kube/path.h"
+
 struct rights {
     const char *forbidden; /* the first resource that the caller may not list, or NULL */
     bool has_any;
@@ -76,6 +79,12 @@ int undo_check_access(struct undo_session *s, struct err *reterr)
                    scope->has_contents ? "the objects in " : "", scope->resource, scope->name);
 }
 
+/* They go with their Service, but do not name it as their owner. */
+static bool has_manual_endpoints(const struct json *service)
+{
+    return json_at(service, "spec.selector") == NULL && json_at(service, "spec.externalName") == NULL;
+}
+
 /* A RoleBinding of a restored namespace does not show the former objects. */
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr)
 {
@@ -89,43 +98,76 @@ int undo_find_hidden_contents(struct undo_session *s, struct err *reterr)
             rv = review_namespaced(s, "", &rights, reterr);
         else if (undo_is(o, CRDS))
             rv = review(s, o->name, "", &rights, reterr);
+        else if (undo_is(o, "services") && has_manual_endpoints(undo_loss(o)->previous))
+            rv = review(s, "endpoints", o->namespace, &rights, reterr);
         o->forbidden = rights.forbidden;
     }
     return rv;
 }
 
-/* --- a span that begins before its namespace --- */
+/* --- an earlier namespace of the same name --- */
 
-static int refuse_hidden_past(const struct undo_session *s, const char *namespace, struct err *reterr)
+static int64_t first_undone_in(const struct undo_graph *g, const char *namespace)
 {
     int64_t first = INT64_MAX;
-    UNDO_EACH (o, &s->graph)
+    UNDO_EACH (o, g)
         if (strcmp(o->namespace, namespace) == 0 && undo_first_undone(o) != NULL)
             first = MIN(first, undo_first_undone(o)->revision);
-
-    undo_say(s, "if the namespace had no predecessor, use --since %" PRId64 " to DELETE the objects created in it",
-             first - 1);
-    return err_set(reterr, ERR_FORBIDDEN,
-                   "nothing was written: the namespace %s is new, and you may not see whether it replaces a deleted "
-                   "one: ask an administrator",
-                   namespace);
+    return first;
 }
 
-/* An age counts twice, as in undo_check_replacements, so that a refused command does not pass a moment later. */
+static int refuse_hidden_past(const struct undo_session *s, const char *namespace, bool is_certain, struct err *reterr)
+{
+    const int64_t first = first_undone_in(&s->graph, namespace);
+    if (s->options->since == NULL)
+        undo_say(s, "use --revision %" PRId64 " to DELETE the present object", first);
+    else
+        undo_say(s, "use --since %" PRId64 " to DELETE the objects created in the present namespace", first - 1);
+
+    return err_set(reterr, ERR_FORBIDDEN,
+                   "nothing was written: the namespace %s %s a deleted one, whose objects you may not see: ask an "
+                   "administrator",
+                   namespace, is_certain ? "is new, and replaces" : "may replace");
+}
+
+/* An API server of release 1.0 names no predecessor. False also if the namespace cannot be read. */
+static bool is_older_than(struct undo_session *s, const char *namespace, int64_t after, int64_t since_ms)
+{
+    char *path = kube_path("/api/v1/namespaces/%s", namespace);
+    struct undo_request r = {.method = "GET", .path = path};
+    const int status = undo_send(s, &r, s->graph.doc);
+    mem_free(path);
+    if (status != 200)
+        return false;
+
+    if (after < 0)
+        return object_is_older_than(r.response, since_ms);
+    return decimal_parse(json_string_at(r.response, "metadata.resourceVersion"), INT64_MAX / 2) <= after;
+}
+
+/* An age counts twice, as in undo_check_replacements, so that a refused command does not pass a moment later. An
+ * object's last change is judged by the whole archive, as in undo_find_last_change. */
 static int check_past_of(struct undo_session *s, const struct undo_object *o, struct err *reterr)
 {
     const struct undo_scope *scope = &s->plan.scope;
+    const int64_t since_ms = MAX(scope->since_ms - scope->age_ms, (int64_t)0);
+    int64_t after = s->options->since == NULL ? 0 : scope->after;
+    if (undo_scope_is_by_time(scope))
+        after = -1;
+    if (after == first_undone_in(&s->graph, o->namespace) - 1)
+        return 0;
+
     struct rights everywhere = {0};
+    enum undo_predecessor predecessor = PREDECESSOR_NONE;
     int rv = review(s, o->resource, "", &everywhere, reterr);
-    if (rv != 0 || everywhere.has_any)
+    if (rv == 0 && !everywhere.has_any)
+        rv = undo_find_predecessor(s, o, after, since_ms, &predecessor, reterr);
+    if (rv != 0 || predecessor == PREDECESSOR_NONE)
         return rv;
 
-    int64_t before = scope->after;
-    if (undo_scope_is_by_time(scope))
-        rv = undo_revision_before(s, MAX(scope->since_ms - scope->age_ms, (int64_t)0), &before, reterr);
-    if (rv == 0)
-        rv = undo_probe_state(s, o, before, reterr);
-    return rv == ERR_FORBIDDEN ? refuse_hidden_past(s, o->namespace, reterr) : rv;
+    if (predecessor == PREDECESSOR_UNKNOWN && is_older_than(s, o->namespace, after, since_ms))
+        return 0;
+    return refuse_hidden_past(s, o->namespace, predecessor == PREDECESSOR_DELETED, reterr);
 }
 
 int undo_check_hidden_past(struct undo_session *s, struct err *reterr)

@@ -152,8 +152,6 @@ void undo_graph_add_report(struct undo_graph *g, struct slice text)
     struct json *report = NULL;
     (void)json_parse(d, text, &report, NULL); /* not every host has one */
 
-    size_t count = 0;
-    int64_t oldest_s = INT64_MAX / 2000;
     for (struct json_iterator i = json_iterate(json_get(report, "removedEarly")); json_next(&i);) {
         struct slice rest = json_string_at(i.value, "text");
         if (!slice_has_prefix(rest, SLICE(EARLY_REMOVAL_OF_VOLUME)))
@@ -161,12 +159,7 @@ void undo_graph_add_report(struct undo_graph *g, struct slice text)
 
         rest = slice_from(rest, strlen(EARLY_REMOVAL_OF_VOLUME));
         (void)map_put(&g->removed, slice_cut(&rest, ','), g);
-        oldest_s = MIN(oldest_s, json_int_at(i.value, "time", 0));
-        count++;
     }
-
-    if (count >= EARLY_REMOVALS_MAX && oldest_s > 0)
-        g->forgotten_ms = MAX(g->forgotten_ms, (oldest_s + 1) * 1000);
     json_doc_free(d);
 }
 

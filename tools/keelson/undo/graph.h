@@ -36,6 +36,7 @@ struct undo_object {
     const char *unavailable;     /* why `live` is unknown; NULL: it is known */
     const char *forbidden;       /* a resource that the caller may not list, of objects that went with it; or NULL */
     bool is_immutable;           /* a dry run has shown that no update can restore it */
+    bool is_mounted;             /* for a volume: a pod has started with it */
 
     struct undo_step step;
     struct undo_attempt attempt;
@@ -52,8 +53,7 @@ struct undo_graph {
     struct map states;   /* "RESOURCE/NAMESPACE/REVISION" → struct undo_state */
     struct map unlisted; /* resource or group → why its live objects are unknown */
 
-    struct map removed;   /* the names of the volumes whose data a host has removed early */
-    int64_t forgotten_ms; /* a host's report may lack such removals before this time */
+    struct map removed; /* the names of the volumes whose data a host has removed early */
 };
 
 /* A collection at a past revision. */

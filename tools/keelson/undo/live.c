@@ -83,12 +83,16 @@ static void note_unlisted(struct undo_session *s, const char *name, bool is_expe
 /* Returns what api_request does. */
 static int list_or_note(struct undo_session *s, const struct json *resource, const char *namespace)
 {
+    const char *name = json_string_at(resource, "fullName").data;
     struct err why;
     const int status = list_collection(s, resource, namespace, &why);
     if (status != 200 && status != 404)
-        note_unlisted(s, json_string_at(resource, "fullName").data, status == 403, why.message);
+        note_unlisted(s, name, status == 403, why.message);
 
-    s->is_limited |= status == 403;
+    if (status == 403) {
+        s->is_limited = true;
+        (void)map_put(&s->forbidden, slice_str(UNDO_TEXT(&s->plan, "%s/%s", name, namespace)), s);
+    }
     return status;
 }
 
@@ -177,6 +181,27 @@ int undo_list_pods(struct undo_session *s, const char *namespace, struct err *re
     const struct json *pods;
     const int rv = discovery_find(&s->discovery, SLICE("v1"), "name", SLICE("pods"), &pods, reterr);
     return rv != 0 ? rv : api_result(list_collection(s, pods, namespace, reterr), reterr);
+}
+
+/* The graph may still have pods that are gone. After an error the volume stays unconfirmed, which is reported. */
+void undo_look_for_mount(struct undo_session *s, struct undo_object *volume)
+{
+    const struct undo_object *claim = undo_graph_live_owner(&s->graph, json_at(volume->live, "spec.claimRef"));
+    struct err why;
+    if (claim == NULL || undo_graph_volume(&s->graph, claim->live) != volume ||
+        undo_list_pods(s, claim->namespace, &why) != 0)
+        return;
+
+    UNDO_EACH (pod, &s->graph) {
+        struct undo_request r = {.method = "GET"};
+        if (!undo_uses_claim(pod, claim))
+            continue;
+
+        struct json_doc *d = json_doc_new();
+        if (undo_send_for(s, pod, &r, d) == 200 && object_is_same(r.response, pod->live))
+            volume->is_mounted |= slice_is(json_string_at(r.response, "status.phase"), "Running");
+        json_doc_free(d);
+    }
 }
 
 /* --- whole objects --- */
@@ -390,6 +415,8 @@ static int read_all(struct undo_session *s, struct err *reterr)
         rv = undo_find_hidden_contents(s, reterr);
     if (rv == 0)
         rv = undo_find_orphans(s, reterr);
+    if (rv == 0)
+        undo_find_hidden_survivors(s);
     return rv != 0 ? rv : undo_read_again(s, reterr);
 }
 

@@ -383,10 +383,11 @@ struct json *object_comparable(struct json_doc *d, const struct json *object)
 {
     struct json *copy = object_essence(d, object);
     remove_finalizers(copy, "service.kubernetes.io/load-balancer-cleanup");
-    object_remove(json_at(copy, "metadata.annotations"),
-                  "deployment.kubernetes.io/revision deprecated.daemonset.template.generation "
-                  "keelson.io/load-balancer-node volume.kubernetes.io/selected-node "
-                  "volume.kubernetes.io/storage-provisioner volume.beta.kubernetes.io/storage-provisioner");
+    object_remove(
+        json_at(copy, "metadata.annotations"),
+        "deployment.kubernetes.io/revision deprecated.daemonset.template.generation "
+        "keelson.io/load-balancer-node volume.kubernetes.io/selected-node "
+        "volume.kubernetes.io/storage-provisioner volume.beta.kubernetes.io/storage-provisioner " KEPT_DATA_ANNOTATION);
     prune_metadata(copy);
     return copy;
 }

@@ -44,22 +44,15 @@ int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *rete
     return rv;
 }
 
-/* No object has the selected name. */
-int undo_revision_before(struct undo_session *s, int64_t time_ms, int64_t *ret, struct err *reterr)
+/* The end of a span is as ambiguous as the beginning of the next one. No object has the selected name. */
+int undo_locate_end(struct undo_session *s, struct err *reterr)
 {
     char since[TIME_TEXT_MAX];
     struct json *page;
-    time_format(time_ms * 1000, 3, since);
+    time_format((s->plan.scope.until_ms + 1) * 1000, 3, since);
 
     const int rv = get_page(s, kube_path("?select=*/*/*/.&since=%s", since), s->graph.doc, &page, reterr);
-    *ret = json_int_at(page, "after", 0);
-    return rv;
-}
-
-/* The end of a span is as ambiguous as the beginning of the next one. */
-int undo_locate_end(struct undo_session *s, struct err *reterr)
-{
-    const int rv = undo_revision_before(s, s->plan.scope.until_ms + 1, &s->plan.scope.reached, reterr);
+    s->plan.scope.reached = json_int_at(page, "after", 0);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--until");
 }
 
@@ -123,6 +116,7 @@ struct query {
     int64_t since_ms;
     struct buf owners;
     bool ignores_gaps;
+    enum undo_predecessor *predecessor; /* gets the response to that question; NULL: it is not asked */
 };
 
 static void note_gaps(struct undo_session *s, const struct json *page)
@@ -144,17 +138,31 @@ static enum object_role role_of_dependent(struct json_doc *d, const char *resour
     return object_role(resource, dependent);
 }
 
-static void note_hidden(struct undo_graph *g, const struct json *item)
+static void note_forbidden(struct undo_graph *g, struct undo_object *owner, const char *resource)
 {
-    struct undo_object *owner = undo_graph_with_uid(g, json_string_at(item, "owner"));
-    const struct undo_change *loss = undo_loss(owner);
-    if (loss == NULL || json_int_at(item, "revision", 0) < loss->cause)
-        return;
-
-    char *resource = undo_item_resource(item);
-    if (role_of_dependent(g->doc, resource, loss->previous) == ROLE_ORDINARY)
+    if (undo_loss(owner) != NULL && role_of_dependent(g->doc, resource, undo_loss(owner)->previous) == ROLE_ORDINARY)
         owner->forbidden = arena_strdup(&g->memory, slice_str(resource));
-    mem_free(resource);
+}
+
+/* Only a deleted dependent has a revision. */
+static void note_hidden(struct undo_session *s, const struct json *page)
+{
+    s->lacks_hidden |= json_get(page, "hidden") == NULL;
+    for (struct json_iterator i = json_iterate(json_get(page, "hidden")); json_next(&i);) {
+        struct undo_object *owner = undo_graph_with_uid(&s->graph, json_string_at(i.value, "owner"));
+        char *resource = undo_item_resource(i.value);
+        if (undo_loss(owner) != NULL && json_int_at(i.value, "revision", INT64_MAX) >= undo_loss(owner)->cause)
+            note_forbidden(&s->graph, owner, resource);
+        mem_free(resource);
+    }
+}
+
+static void note_predecessor(enum undo_predecessor *predecessor, const struct json *page)
+{
+    if (json_bool_at(page, "predecessor", false))
+        *predecessor = PREDECESSOR_DELETED;
+    else if (json_get(page, "predecessor") == NULL && *predecessor == PREDECESSOR_NONE)
+        *predecessor = PREDECESSOR_UNKNOWN;
 }
 
 /* `g` gets the changes, and may be NULL. */
@@ -167,13 +175,16 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
     for (bool more = true; rv == 0 && more && q->after < q->until;) {
         struct json_doc *d = json_doc_new();
         struct json *page;
-        char *query = kube_path("?select=%s&user=%s&after=%s&since=%s&owners=%.*s", q->select, q->user,
-                                decimal_text(q->after, room).data, since, SLICE_ARGS(buf_slice(&q->owners)));
+        char *query = kube_path("?select=%s&user=%s&after=%s&since=%s&owners=%.*s&predecessor=%s", q->select, q->user,
+                                decimal_text(q->after, room).data, since, SLICE_ARGS(buf_slice(&q->owners)),
+                                q->predecessor != NULL ? "true" : "false");
         rv = get_page(s, query, d, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); g != NULL && json_next(&i);)
             undo_graph_add_change(g, i.value);
-        for (struct json_iterator i = json_iterate(json_get(page, "hidden")); json_next(&i);)
-            note_hidden(&s->graph, i.value);
+        if (rv == 0 && q->owners.size > 0)
+            note_hidden(s, page);
+        if (q->predecessor != NULL)
+            note_predecessor(q->predecessor, page);
         if (!q->ignores_gaps)
             note_gaps(s, page);
 
@@ -221,6 +232,20 @@ int undo_survey(struct undo_session *s, struct err *reterr)
     s->position = s->mistake.first_revision - 1;
     select_places(&survey, &s->places);
     undo_graph_release(&survey);
+    return rv;
+}
+
+/* No object has the selected name. */
+int undo_find_predecessor(struct undo_session *s, const struct undo_object *o, int64_t after, int64_t since_ms,
+                          enum undo_predecessor *ret, struct err *reterr)
+{
+    struct buf select = {0};
+    add_selector(&select, o->resource, o->namespace, ".");
+    struct query q = {select.data, "", after, INT64_MAX, since_ms, .ignores_gaps = true, .predecessor = ret};
+
+    *ret = PREDECESSOR_NONE;
+    const int rv = read_changes(s, &q, NULL, reterr);
+    buf_release(&select);
     return rv;
 }
 
@@ -353,25 +378,6 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
     return 0;
 }
 
-/* Names sort before "~", so the page is empty. The server authorizes a request before it finds the revision expired. */
-int undo_probe_state(struct undo_session *s, const struct undo_object *o, int64_t revision, struct err *reterr)
-{
-    char room[DECIMAL_TEXT_SIZE];
-    struct buf select = {0};
-    add_selector(&select, o->resource, o->namespace, "");
-    char *path = kube_path(ARCHIVE_CHANGES_PATH "?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&from=~", select.data,
-                           decimal_text(MAX(revision, (int64_t)1), room).data);
-
-    struct undo_request r = {.method = "GET", .path = path};
-    const int status = undo_send(s, &r, s->graph.doc);
-    mem_free(path);
-    buf_release(&select);
-
-    if (status == 200 || status == 410)
-        return 0;
-    return err_set(reterr, status == 403 ? ERR_FORBIDDEN : ERR_UNAVAILABLE, "%s", r.why.message);
-}
-
 /* A user's deletion has the version before it. What followed from it may have been changed by the teardown. */
 int undo_read_past(struct undo_session *s, struct err *reterr)
 {
@@ -389,12 +395,13 @@ int undo_read_past(struct undo_session *s, struct err *reterr)
 
 /* --- dependents that the caller may not list --- */
 
-/* Appends the UIDs of the next lost objects. `*at` starts as 0. */
-static void collect_owners(const struct undo_graph *g, size_t *at, struct buf *out)
+/* Appends the UIDs of the next lost objects in a namespace, or anywhere for NULL. `*at` starts as 0. */
+static void collect_owners(const struct undo_graph *g, const char *namespace, size_t *at, struct buf *out)
 {
     for (; *at < g->count && out->size < OWNERS_BYTES_MAX; ++*at) {
         const struct undo_change *loss = undo_loss(g->objects[*at]);
-        if (loss != NULL && loss->role == ROLE_ORDINARY)
+        if (loss != NULL && loss->role == ROLE_ORDINARY &&
+            (namespace == NULL || strcmp(g->objects[*at]->namespace, namespace) == 0))
             buf_printf(out, "%s%.*s", out->size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous)));
     }
 }
@@ -404,12 +411,70 @@ int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr)
     int rv = 0;
     for (size_t at = 0; rv == 0 && at < s->graph.count;) {
         struct query q = {s->places.data, "", s->mistake.first_revision, INT64_MAX, .ignores_gaps = true};
-        collect_owners(&s->graph, &at, &q.owners);
+        collect_owners(&s->graph, NULL, &at, &q.owners);
         if (q.owners.size > 0)
             rv = read_changes(s, &q, NULL, reterr);
         buf_release(&q.owners);
     }
     return rv;
+}
+
+/* INT64_MAX: nothing is lost. */
+static int64_t revision_before_losses(const struct undo_graph *g)
+{
+    int64_t revision = INT64_MAX;
+    UNDO_EACH (o, g)
+        if (undo_loss(o) != NULL)
+            revision = MIN(revision, undo_loss(o)->cause - 1);
+    return revision;
+}
+
+static int search_state(struct undo_session *s, const char *select, struct slice owners, int64_t revision,
+                        struct err *reterr)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    char *query = kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&owners=%.*s", select,
+                            decimal_text(revision, room).data, SLICE_ARGS(owners));
+    struct json *page;
+    const int rv = get_page(s, query, s->graph.doc, &page, reterr);
+    if (rv == 0)
+        note_hidden(s, page);
+    return rv;
+}
+
+/* The earlier state has the orphans' owners. The later one has the dependents that were created between two losses. */
+static void search_collection(struct undo_session *s, const char *resource, const char *namespace, struct slice owners)
+{
+    struct buf select = {0};
+    struct err why;
+    add_selector(&select, resource, or_anywhere(namespace), "");
+    int rv = search_state(s, select.data, owners, revision_before_losses(&s->graph), &why);
+    if (rv == 0)
+        rv = search_state(s, select.data, owners, s->position, &why);
+    buf_release(&select);
+    if (rv == 0)
+        return;
+
+    undo_say(s, "the %s cannot be searched for dependents, so some are assumed: %s", resource, why.message);
+    while (owners.size > 0)
+        note_forbidden(&s->graph, undo_graph_with_uid(&s->graph, slice_cut(&owners, ',')), resource);
+}
+
+void undo_find_hidden_survivors(struct undo_session *s)
+{
+    const struct map_entry *e;
+    for (size_t i = 0; !s->is_interrupted && (e = map_next(&s->forbidden, &i)) != NULL;) {
+        struct slice namespace = slice_str(e->key);
+        const char *resource = arena_strdup(&s->graph.memory, slice_cut(&namespace, '/'));
+
+        for (size_t at = 0; at < s->graph.count;) {
+            struct buf owners = {0};
+            collect_owners(&s->graph, namespace.data, &at, &owners);
+            if (owners.size > 0)
+                search_collection(s, resource, namespace.data, buf_slice(&owners));
+            buf_release(&owners);
+        }
+    }
 }
 
 /* --- orphans --- */
@@ -433,15 +498,11 @@ static void note_former_owners(struct undo_graph *g, struct undo_object *o, cons
 
 int undo_find_orphans(struct undo_session *s, struct err *reterr)
 {
-    int64_t revision = INT64_MAX;
+    const int64_t revision = revision_before_losses(&s->graph);
     bool is_by_policy = false;
-    UNDO_EACH (o, &s->graph) {
-        const struct undo_change *loss = undo_loss(o);
-        if (loss == NULL)
-            continue;
-        revision = MIN(revision, loss->cause - 1);
-        is_by_policy |= json_has(json_at(loss->object, "metadata.finalizers"), "orphan");
-    }
+    UNDO_EACH (o, &s->graph)
+        if (undo_loss(o) != NULL)
+            is_by_policy |= json_has(json_at(undo_loss(o)->object, "metadata.finalizers"), "orphan");
 
     int rv = 0;
     UNDO_EACH (o, &s->graph) {

@@ -172,7 +172,7 @@ static void want(struct undo_plan *p, struct undo_object *o)
     if (o->former_owners != NULL && s->wanted != NULL && undo_is_present(o))
         want_former_owners(g, o);
     if (s->is_lost && o->forbidden != NULL)
-        s->shortfall = UNDO_TEXT(p, "objects that you may not list do not return, such as its %s", o->forbidden);
+        s->shortfall = UNDO_TEXT(p, "objects that you may not list are not restored, such as its %s", o->forbidden);
 }
 
 /* A reference gets the UID that its owner has now. The writer does that for an owner that has yet to return. */

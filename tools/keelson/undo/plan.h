@@ -60,8 +60,6 @@ struct undo_tally {
 struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out);
 /* For a plan that was made after the writes: a line for each object that is not as before. */
 struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out);
-/* A line for each loss that may remain without a trace. `is_limited`: the caller may not list some resource. */
-void undo_print_unchecked(struct undo_plan *p, bool is_limited, struct buf *out);
 /* What the controllers have yet to do for the object, or NULL. */
 const char *undo_find_pending(struct undo_plan *p, const struct undo_object *o);
 

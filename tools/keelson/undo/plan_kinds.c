@@ -40,10 +40,33 @@ static bool has_data(struct undo_plan *p, const struct undo_object *volume)
     return keep_s > 0 && p->now_ms < deletion->time_ms + keep_s * 1000; /* this clock may be behind the master's */
 }
 
+/* A node forgets data that has expired, and then takes the volume for an unused one. */
+static bool has_returned_late(const struct undo_object *volume)
+{
+    const struct undo_change *creation = volume->step.creation;
+    if (creation == NULL || creation == volume->changes)
+        return false;
+
+    const struct undo_change *deletion = creation - 1;
+    return !volume_is_retained(deletion->previous) &&
+           creation->time_ms >= deletion->time_ms + volume_keep_deleted_s(deletion->previous) * 1000;
+}
+
+/* A host's report of an early removal may be late, unreadable or absent, so the node is asked. */
 static void limit_volume(struct undo_plan *p, struct undo_object *volume)
 {
+    struct undo_step *s = &volume->step;
+    struct json_doc *d = p->graph->doc;
     if (volume->live == NULL && !has_data(p, volume))
-        volume->step = (struct undo_step){.is_planned = true, .shortfall = "its data has been deleted"};
+        *s = (struct undo_step){.is_planned = true, .shortfall = "its data has been deleted"};
+    if (!s->is_lost || !volume_is_local(s->wanted) || volume_is_retained(undo_loss(volume)->previous))
+        return;
+
+    json_set_str(d, json_at(s->wanted, "metadata.annotations"), KEPT_DATA_ANNOTATION, KEPT_DATA_UNKNOWN);
+    if (slice_is(volume_kept_data(volume->live), KEPT_DATA_MISSING))
+        s->shortfall = "its node does not have its data, so no pod starts with it";
+    else if (has_returned_late(volume))
+        s->shortfall = "its data had expired when it was restored, so it may be empty";
 }
 
 /* A provisioner does not stop a deletion that it has begun, and nothing in the API shows whether it has. */
@@ -66,8 +89,6 @@ static const char *find_doubt(const struct undo_graph *g, const struct undo_obje
         return NULL;
     if (map_get(&g->removed, slice_str(volume->name)) != NULL)
         return "its node has removed its volume's data early";
-    if (loss->time_ms < g->forgotten_ms)
-        return "a node may have removed more volumes early than it reports: check that the pod starts";
     return NULL;
 }
 

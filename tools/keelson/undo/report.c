@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
+#include "common/kube/archive_api.h"
 #include "common/kube/changes.h"
 #include "common/kube/fields.h"
 
@@ -179,6 +180,9 @@ const char *undo_find_pending(struct undo_plan *p, const struct undo_object *o)
         return UNDO_TEXT(p, "it is not bound to its volume %.*s",
                          SLICE_ARGS(json_string_at(s->wanted, "spec.volumeName")));
 
+    if (undo_is(o, VOLUMES) && s->is_lost && slice_is(volume_kept_data(o->live), KEPT_DATA_UNKNOWN) && !o->is_mounted)
+        return "its node has not confirmed that it has the data, and no pod has started with it";
+
     const struct slice address = service_external_address(s->original);
     if (undo_is(o, "services") && address.size > 0 && !undo_has_original_status(o))
         return UNDO_TEXT(p, "it does not have its external address %s", address.data);
@@ -226,31 +230,4 @@ struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out)
         t.failures += d.is_failure;
     }
     return t;
-}
-
-/* --- unchecked losses --- */
-
-/* A host's report of an early removal may be late, expired, unreadable or absent. */
-static bool relies_on_kept_data(const struct undo_object *o)
-{
-    return undo_is(o, VOLUMES) && volume_is_local(undo_loss(o)->previous) &&
-           !volume_is_retained(undo_loss(o)->previous);
-}
-
-void undo_print_unchecked(struct undo_plan *p, bool is_limited, struct buf *out)
-{
-    bool has_loss = false;
-    UNDO_EACH (o, p->graph) {
-        if (undo_loss(o) == NULL || o->step.wanted == NULL)
-            continue;
-
-        has_loss = true;
-        if (relies_on_kept_data(o))
-            buf_printf(out, "not checked: the data of %s. If its node has removed that early, its pod does not start\n",
-                       undo_title(p->graph, o));
-    }
-
-    if (has_loss && is_limited)
-        buf_append_str(out, "not checked: dependents that you may not list. They may be orphaned, deleted or still "
-                            "being deleted: let an administrator run the same command\n");
 }

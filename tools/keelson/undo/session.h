@@ -24,6 +24,9 @@ struct undo_session {
     struct buf gaps;   /* a line for each thing that may hide a part of the mistake */
     bool is_limited;   /* the caller may not list some resource in the scope or in those places */
     bool lacks_states; /* an API server of an earlier release has responded */
+    bool lacks_hidden; /* likewise, to a question about dependents that the caller may not list */
+
+    struct map forbidden; /* "RESOURCE/NAMESPACE" of each list that was refused; no namespace stands for all */
 };
 
 /* --- requests.c --- */
@@ -67,18 +70,23 @@ int undo_read_past(struct undo_session *s, struct err *reterr);
 int undo_find_orphans(struct undo_session *s, struct err *reterr);
 /* Sets `forbidden` for the lost objects whose deleted dependents the caller may not list. */
 int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr);
+/* Likewise for those that were orphaned, or that are yet to be deleted. Call it first, so that none is missed. */
+void undo_find_hidden_survivors(struct undo_session *s);
 /* Refuses an age if an earlier run of the same command may have kept an object that this one deletes. */
 int undo_check_replacements(struct undo_session *s, struct err *reterr);
 int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *reterr);
-/* For a time that is not archived yet, it is the archive's last revision. */
-int undo_revision_before(struct undo_session *s, int64_t time_ms, int64_t *ret, struct err *reterr);
-/* ERR_FORBIDDEN: the caller may not see the object's collection as it was at that revision. */
-int undo_probe_state(struct undo_session *s, const struct undo_object *o, int64_t revision, struct err *reterr);
+
+enum undo_predecessor { PREDECESSOR_NONE, PREDECESSOR_DELETED, PREDECESSOR_UNKNOWN };
+/* Was a namespace of the same name as the object's deleted after that revision? `after` -1: from `since_ms` on. */
+int undo_find_predecessor(struct undo_session *s, const struct undo_object *o, int64_t after, int64_t since_ms,
+                          enum undo_predecessor *ret, struct err *reterr);
 
 /* --- live.c --- */
 
 int undo_list_surroundings(struct undo_session *s, struct err *reterr);
 int undo_list_pods(struct undo_session *s, const char *namespace, struct err *reterr);
+/* Sets `is_mounted`. A node of release 1.0 does not report on kept data, but starts no pod without it. */
+void undo_look_for_mount(struct undo_session *s, struct undo_object *volume);
 /* Fills the graph. It waits for the mistake's deletions that are in progress. */
 int undo_read(struct undo_session *s, struct err *reterr);
 /* Brings the graph up to date, without new lists. */
@@ -88,7 +96,7 @@ int undo_read_again(struct undo_session *s, struct err *reterr);
 
 /* After the survey. Sets `is_limited`, and fails if the scope looks unchanged only because all of it is hidden. */
 int undo_check_access(struct undo_session *s, struct err *reterr);
-/* Sets `forbidden` for the lost namespaces and CRDs whose former objects the caller may not list. */
+/* Sets `forbidden` for the lost namespaces, CRDs and Services whose former objects the caller may not list. */
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr);
 /* Refuses a plan that deletes an object whose predecessor in an earlier namespace would be hidden from the caller. */
 int undo_check_hidden_past(struct undo_session *s, struct err *reterr);

@@ -134,11 +134,10 @@ static struct undo_tally print(struct undo_session *s,
     return t;
 }
 
-static void print_unchecked(struct undo_session *s)
+static void print_unchecked(const struct undo_session *s)
 {
-    struct buf text = {0};
-    undo_print_unchecked(&s->plan, s->is_limited, &text);
-    say_lines(s, &text);
+    if (s->lacks_hidden)
+        undo_say(s, "not checked: dependents that you may not list, because the API server is of an earlier release");
 }
 
 static void print_advice(const struct undo_session *s, struct undo_tally t)
@@ -254,6 +253,8 @@ static int await_controllers(struct undo_session *s, struct err *reterr)
                 break;
             if (polls == 4)
                 undo_say(s, "waiting for %s: %s", undo_title(&s->graph, o), undo_find_pending(&s->plan, o));
+            if (polls % 4 == 3 && undo_is(o, VOLUMES))
+                undo_look_for_mount(s, o);
             rv = undo_get(s, o, reterr);
             has_waited = true;
         }
@@ -334,7 +335,7 @@ static int run(struct undo_session *s, struct err *reterr)
     s->plan.now_ms = clock_wall_ms(api_clock(s->api));
     undo_rehearse(s);
     rv = s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : undo_check_replacements(s, reterr);
-    if (rv == 0 && s->options->since != NULL)
+    if (rv == 0 && s->options->revision == 0)
         rv = undo_check_hidden_past(s, reterr);
     if (rv != 0)
         return rv;
@@ -374,5 +375,6 @@ int undo_run(struct api *api, const struct undo_options *o)
     undo_graph_release(&s.graph);
     buf_release(&s.places);
     buf_release(&s.gaps);
+    map_release(&s.forbidden);
     return result < 0 ? 1 : result;
 }
