@@ -95,6 +95,7 @@ struct pod_volume {
     const char *spec_name;   /* and its name; also of any other PersistentVolume */
     size_t first_user;     /* the index of the first container that names it, or 0 */
     bool is_new;           /* the sandbox runs without it, and an ephemeral container waits; the worker sets this */
+    bool is_withheld;      /* it would be new, but another pod has its ReadWriteOncePod claim; the worker sets this */
     bool is_shared;        /* another pod had it first, so fsGroup leaves it alone; the worker sets this */
     bool is_block;         /* containers get the disk itself */
     bool is_provisioned;   /* a folder that is made for its claim, once */

@@ -243,7 +243,7 @@ static int nfs_source(const struct volumes *v, const struct pod_volume *volume, 
 
 /* --- csi --- */
 
-/* The volume is mounted before the sandbox starts, which copies the agent's mounts. */
+/* The sandbox copies the agent's mounts, and later ones propagate to it. */
 static int csi_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
@@ -353,7 +353,10 @@ int volumes_failed(const struct pod_volume *volume, int code, struct err *reterr
     return err_wrap(reterr, code, "MountVolume.SetUp failed for volume \"%s\" ", volume->name);
 }
 
-bool volumes_is_used(const struct pod_volume *volume) { return volume->is_mounted || volume->is_device; }
+bool volumes_is_used(const struct pod_volume *volume)
+{
+    return (volume->is_mounted || volume->is_device) && !volume->is_withheld;
+}
 
 bool volumes_has_claim(const struct volumes *v, const char *namespace, const struct pod_volume *wanted)
 {

@@ -39,7 +39,8 @@ struct volumes {
 int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, struct pod_volume *ret,
                     struct err *reterr);
 
-bool volumes_is_used(const struct pod_volume *volume); /* by a container; a kubelet ignores the others */
+/* True if a container names it, and it is not withheld. A kubelet also ignores volumes that no container names. */
+bool volumes_is_used(const struct pod_volume *volume);
 /* True if the pod uses that PVC. If `wanted` is resolved to a local volume, any PVC with its path counts. */
 bool volumes_has_claim(const struct volumes *v, const char *namespace, const struct pod_volume *wanted);
 /* `real` is the result of volumes_resolve. */

@@ -899,7 +899,8 @@ static void mark_new_volumes(struct pod_worker *w)
         struct err why;
 
         volume->is_new = w->observed.has_new_volumes && is_awaited(w, volume);
-        if (volume->is_new && claim_check(w, volume, &why) < 0) {
+        volume->is_withheld = volume->is_new && claim_check(w, volume, &why) < 0;
+        if (volume->is_withheld) {
             volume->is_new = false;
             w->lacks_new_volume = true;
             failure_tell(w, "FailedMount", &why);
@@ -1280,6 +1281,12 @@ static size_t used_volume_count(const struct pod *p)
     return count;
 }
 
+static void keep_withheld_volumes(struct pod *next, const struct pod *p)
+{
+    for (size_t i = 0; i < MIN(next->volume_count, p->volume_count); i++)
+        next->volumes[i].is_withheld = p->volumes[i].is_withheld;
+}
+
 static void step(struct pod_worker *w)
 {
     if (w->closing || w->state != WORKER_IDLE || w->pod == NULL)
@@ -1287,6 +1294,7 @@ static void step(struct pod_worker *w)
     const bool is_new_spec = w->next != NULL && w->next->generation != w->pod->generation;
     if (w->next != NULL) {
         w->observed.refresh_due |= w->next->has_files && meta_differs(w->pod, w->next);
+        keep_withheld_volumes(w->next, w->pod);
         w->observed.has_new_volumes |= used_volume_count(w->next) > used_volume_count(w->pod);
         if (w->next->deleting && !w->pod->deleting) /* failed starts must not delay its removal */
             w->observed.sandbox_backoff = (struct pod_backoff){0};

@@ -49,14 +49,14 @@ until_true 20 "it is known" is_registered
 until_output 10 "the node's annotation" "\"$driver\":\"here\"" kubectl get node node-1 -o yaml
 expect "the node's label" "^a$" "$(kubectl get node node-1 -o 'jsonpath={.metadata.labels.story\.example/zone}')"
 
-volume() { # name, further members of its source; its mode
+volume() { # name, further members of its source; its mode. `access` may name its access mode.
     kubectl apply -f - >"$work/said" 2>&1 <<YAML || fail "apply the volume $1: $(cat "$work/said")"
 apiVersion: v1
 kind: PersistentVolume
 metadata: {name: $1}
 spec:
   capacity: {storage: 1Gi}
-  accessModes: [ReadWriteMany]
+  accessModes: [${access:-ReadWriteMany}]
   storageClassName: by-hand
   volumeMode: ${3:-Filesystem}
   csi: {driver: $driver, volumeHandle: handle-$1${2:+, $2}}
@@ -64,7 +64,7 @@ spec:
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: $1}
-spec: {accessModes: [ReadWriteMany], storageClassName: by-hand, volumeMode: ${3:-Filesystem}, volumeName: $1, resources: {requests: {storage: 1Gi}}}
+spec: {accessModes: [${access:-ReadWriteMany}], storageClassName: by-hand, volumeMode: ${3:-Filesystem}, volumeName: $1, resources: {requests: {storage: 1Gi}}}
 YAML
     refuse_output "what is said of the volume $1" Warning cat "$work/said"
 }

@@ -79,10 +79,26 @@ kind: PersistentVolumeClaim
 metadata: {name: disk}
 spec: {accessModes: [ReadWriteOncePod], storageClassName: "", volumeName: disk, resources: {requests: {storage: 1Gi}}}
 END
-for name in first second; do idle_pod $name "persistentVolumeClaim: {claimName: disk}"; done
+for name in first second third; do idle_pod $name "persistentVolumeClaim: {claimName: disk}"; done
 debug first
 until_output 30 "the first writes" "^$disk /data ext4 " kubectl logs first -c late
-debug second
-waits second ReadWriteOncePod
+for name in second third; do
+    debug $name
+    waits $name ReadWriteOncePod
+done
+
+step "pods that wait for the disk do not keep it from each other"
+writers() { for name in second third; do kubectl logs $name -c late; done 2>&1 | grep -c "^$disk /data ext4 "; }
 kubectl delete pod first >/dev/null || fail "delete"
-until_output 30 "the second writes" "^$disk /data ext4 " kubectl logs second -c late
+until_output 30 "one of them writes" '^1$' writers
+
+step "a driver that republishes gets no call for a pod that waits"
+kubectl patch csidriver "$driver" -p '{"spec": {"requiresRepublish": true}}' >/dev/null || fail "patch"
+access=ReadWriteOncePod volume single
+for name in holder rival; do idle_pod $name "persistentVolumeClaim: {claimName: single}"; done
+debug holder
+until_true 30 "the holder writes" test -e "$work/data/handle-single/written"
+debug rival
+waits rival ReadWriteOncePod
+expect "the holder's calls" "$(kubectl get pod holder -o 'jsonpath={.metadata.uid}')" "$(<"$work/data/calls")"
+refuse_output "the rival's calls" "$(kubectl get pod rival -o 'jsonpath={.metadata.uid}')" cat "$work/data/calls"
