@@ -15,18 +15,21 @@
 #define KEY SLICE("ports")
 #define SLICES "endpointslices.discovery.k8s.io"
 
-/* A filter that parses nothing. It finds both nodePort and healthCheckNodePort. */
-static bool has_unusual_port(const struct object *service)
+/* The digits of the next nodePort or healthCheckNodePort outside the default range; empty at the end. This parses
+ * nothing, because every Service can have such a port. */
+static struct slice next_unusual_port(struct slice *json)
 {
     const struct slice member = SLICE("odePort\":");
-    const char *at = service->json->data, *end = at + service->json->size;
 
-    while ((at = memmem(at, (size_t)(end - at), member.data, member.size)) != NULL) {
-        at += member.size; /* the object's last brace ends any number */
-        if (!port_is_usual_node_port(strtoll(at, NULL, 10)))
-            return true;
+    for (const char *at; (at = memmem(json->data, json->size, member.data, member.size)) != NULL;) {
+        *json = slice_from(*json, (size_t)(at - json->data) + member.size);
+
+        char *end;
+        const int64_t number = strtoll(json->data, &end, 10); /* the object's last brace ends any number */
+        if (number > 0 && !port_is_usual_node_port(number))
+            return slice_of(json->data, (size_t)(end - json->data));
     }
-    return false;
+    return SLICE("");
 }
 
 static bool runs_ingress(const struct object *node)
@@ -43,7 +46,8 @@ static bool is_of_gateway(const struct object *slice)
 
 static void service_keys(UNUSED const struct view *v, struct object *service, controller_add_fn *add, void *arg)
 {
-    if (has_unusual_port(service) || node_balancer_has_served(service))
+    struct slice json = slice_of(service->json->data, service->json->size);
+    if (next_unusual_port(&json).size > 0 || node_balancer_has_served(service))
         add(arg, KEY);
 }
 
@@ -76,19 +80,26 @@ static const struct controller_watch watches[] = {
 struct survey {
     const struct view *view;
     struct plan *plan;
-    struct map holders; /* a node port such as "80/TCP" → its Service's struct object *, until that is warned */
+    struct map holders; /* a node port's digits → its Service's struct object *, until that is warned */
 };
 
 static void take_node_ports(void *arg, struct object *service)
 {
     struct survey *s = arg;
-    if (!has_unusual_port(service))
-        return;
+    struct slice json = slice_of(service->json->data, service->json->size);
 
+    for (struct slice number; (number = next_unusual_port(&json)).size > 0;)
+        map_put(&s->holders, number, service);
+}
+
+static bool has_node_port(struct survey *s, const struct object *service, struct slice port)
+{
     const struct json *spec = json_get(object_tree(service, s->plan->doc), "spec");
+
     for (struct json_iterator i = json_iterate(json_get(spec, "ports")); json_next(&i);)
-        map_put(&s->holders, port_text(&s->plan->arena, i.value, "nodePort"), service);
-    map_put(&s->holders, port_text(&s->plan->arena, spec, "healthCheckNodePort"), service);
+        if (slice_equal(port_text(&s->plan->arena, i.value, "nodePort"), port))
+            return true;
+    return slice_equal(port_text(&s->plan->arena, spec, "healthCheckNodePort"), port);
 }
 
 static void warn(struct survey *s, const struct object *service, const char *message)
@@ -101,8 +112,10 @@ static void warn(struct survey *s, const struct object *service, const char *mes
 static void check_port(struct survey *s, struct slice port, const struct object *rival)
 {
     struct arena *arena = &s->plan->arena;
-    const struct object *holder = map_get(&s->holders, port);
-    if (holder == NULL || holder == rival)
+    struct slice rest = port;
+    const struct slice number = slice_cut(&rest, '/');
+    const struct object *holder = map_get(&s->holders, number);
+    if (holder == NULL || holder == rival || !has_node_port(s, holder, port))
         return;
 
     const char *user = rival == NULL ? "built-in ingress controller" : arena_printf(arena, "Service %s", rival->key);
@@ -110,7 +123,7 @@ static void check_port(struct survey *s, struct slice port, const struct object 
         arena, "Port %.*s is a node port of the Service %s, and the %s needs it too. Change the node port.",
         SLICE_ARGS(port), holder->key, user);
 
-    map_remove(&s->holders, port);
+    map_remove(&s->holders, number);
     warn(s, holder, message);
     if (rival != NULL)
         warn(s, rival, message);
