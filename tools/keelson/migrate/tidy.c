@@ -5,6 +5,7 @@
 #include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
 #include "common/kube/host_names.h"
+#include "common/kube/ingress_names.h"
 #include "common/kube/network_parts.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/state/files.h"
@@ -37,11 +38,11 @@ static int record_directory(struct move_host *h, struct api *a, struct err *rete
 
 #define OWN_MAPS                                                                                                       \
     BACKUPS_NAME " " CLUSTER_NETWORK_NAME " " CLUSTER_SETTINGS_NAME " " HOST_NODE_NAMES " " HOST_RESERVED_NAMES        \
-                 " " NETWORK_PARTS_NAME " " REPORTS_NAME " " ROTATION_NAME " keelson-masters"
+                 " " INGRESS_CLAIMS_NAME " " NETWORK_PARTS_NAME " " REPORTS_NAME " " ROTATION_NAME " keelson-masters"
 
 static const struct collection {
     const char *path;
-    const char *names; /* of keelson's objects; NULL: those with its prefix for roles and bindings */
+    const char *names; /* keelson's objects; NULL: those with its prefix for roles and bindings */
 } collections[] = {
     {RBAC "clusterrolebindings", NULL},
     {RBAC "clusterroles", NULL},
