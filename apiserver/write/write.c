@@ -126,14 +126,29 @@ static void load_done(struct api_request *r, struct store_call *call, int status
         write_decide(r, call->range.kvs[0].value, call->range.kvs[0].mod_revision);
 }
 
-void write_load_from_store(struct api_request *r)
+/* A write that leaves the cached object as it is need not be decided again if the store has that very object. */
+static void no_op_checked(struct api_request *r, struct store_call *call, int status, const struct err *why)
+{
+    const struct write *w = r->write;
+    const struct kv *stored = status == 0 && call->range.kv_count > 0 ? call->range.kvs : NULL;
+    if (stored != NULL && !call->outdated && stored->mod_revision == w->revision &&
+        slice_equal(stored->value, buf_slice(&w->result.bytes)))
+        write_reserve_again(r);
+    else
+        load_done(r, call, status, why);
+}
+
+static void read_stored(struct api_request *r,
+                        void (*done)(struct api_request *r, struct store_call *call, int status, const struct err *why))
 {
     struct kv_range range = {.span = {buf_slice(&r->write->key), {NULL, 0}}};
     r->write->from_cache = false;
-    struct store_op *op = request_op(r, load_done);
+    struct store_op *op = request_op(r, done);
     op->is_current = true;
     store_range(r->api->store, &op->call, &range, STORE_TIMEOUT_MS);
 }
+
+void write_load_from_store(struct api_request *r) { read_stored(r, load_done); }
 
 void write_load_fresh(struct api_request *r, int status)
 {
@@ -539,7 +554,7 @@ static enum stage_end reserve(struct api_request *r)
         return STAGE_REFUSED;
     }
     if (r->write->result.action == VERB_NOTHING && r->write->from_cache) {
-        write_load_from_store(r); /* a no-op must not return a stale object */
+        read_stored(r, no_op_checked); /* a no-op must not return a stale object */
         return STAGE_OVER;
     }
     if (r->write->result.action == VERB_NOTHING && r->write->outdated && r->write->kind != WRITE_DELETE &&

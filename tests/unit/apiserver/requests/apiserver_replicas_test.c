@@ -527,6 +527,47 @@ static void the_guards_of_others_cost_a_write_nothing(UNUSED void **unused)
     assert_int_equal(world.f->d.calls, calls + 1);
 }
 
+static const struct probe no_op = {"local", "PATCH " MAPS "/kept", "{'metadata':{'labels':{'hook':''}}}", {0}};
+
+static void prepare_no_op(void (*during_webhook)(void))
+{
+    mem_free(respond_to(&no_op, 200));
+    expect(world.f, "POST " ADMISSION "validatingwebhookconfigurations",
+           NAMED("updates") ",'webhooks':[{'name':'a.b.io','sideEffects':'None','admissionReviewVersions':['v1'],"
+                            "'clientConfig':{" URL "},'rules':[{'apiGroups':[''],'apiVersions':['v1'],"
+                            "'operations':['UPDATE'],'resources':['configmaps']}]}]}",
+           201, "");
+    world.during_webhook = during_webhook;
+}
+
+static void a_no_op_is_admitted_once(UNUSED void **unused)
+{
+    prepare_no_op(NULL);
+    mem_free(respond_to(&no_op, 200));
+    assert_int_equal(world.http.calls, 1);
+}
+
+static void rewrite_once(void)
+{
+    rewrite("/registry/configmaps/a/kept");
+    world.during_webhook = NULL;
+}
+
+static void a_no_op_on_a_stale_object_is_admitted_again(UNUSED void **unused)
+{
+    prepare_no_op(rewrite_once);
+    mem_free(respond_to(&no_op, 200));
+    assert_int_equal(world.http.calls, 2);
+}
+
+static void remove_rights(void) { direct_delete(&world.f->d, SLICE("/registry/rolebindings/a/local")); }
+
+static void a_no_op_needs_current_rights(UNUSED void **unused)
+{
+    prepare_no_op(remove_rights);
+    mem_free(respond_to(&no_op, 403));
+}
+
 static void a_deletecollection_continues_after_a_change_of_its_rights(UNUSED void **unused)
 {
     struct direct *d = &world.f->d;
@@ -602,6 +643,9 @@ int main(void)
         WORLD_TEST(a_contested_guard_does_not_weaken_the_others),
         WORLD_TEST(nothing_is_created_in_a_contested_namespace_that_terminates),
         WORLD_TEST(the_guards_of_others_cost_a_write_nothing),
+        WORLD_TEST(a_no_op_is_admitted_once),
+        WORLD_TEST(a_no_op_on_a_stale_object_is_admitted_again),
+        WORLD_TEST(a_no_op_needs_current_rights),
         WORLD_TEST(a_write_waits_for_the_status_of_a_new_quota),
         WORLD_TEST(a_starved_charge_goes_before_changes_of_its_quota),
         WORLD_TEST(a_deletecollection_continues_after_a_change_of_its_rights),
