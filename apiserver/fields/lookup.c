@@ -137,8 +137,10 @@ void seen_release(struct seen *s)
 
 bool names_add(struct names *n, struct slice name)
 {
+    if (name.data == NULL)
+        name = SLICE("");
     if (n->many.size > 0)
-        return map_put(&n->many, name, n) == NULL;
+        return map_put_borrowed(&n->many, name, n) == NULL;
     for (size_t i = 0; i < n->count; i++)
         if (slice_equal(n->few[i], name))
             return false;
@@ -147,8 +149,8 @@ bool names_add(struct names *n, struct slice name)
         return true;
     }
     for (size_t i = 0; i < n->count; i++)
-        (void)map_put(&n->many, n->few[i], n); /* all differ */
-    return map_put(&n->many, name, n) == NULL;
+        (void)map_put_borrowed(&n->many, n->few[i], n); /* all differ */
+    return map_put_borrowed(&n->many, name, n) == NULL;
 }
 
 bool names_have(const struct names *n, struct slice name)

@@ -189,7 +189,7 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
 {
     const struct json *spec = json_get(object, "spec"), *was = json_get(old, "spec");
     check_pod_annotation_changes(c, object, old);
-    if (!keeps_containers(c, object, old))
+    if (json_same(spec, was) || !keeps_containers(c, object, old))
         return;
     check_pod_deadline(c, spec, was);
     check_gates(c, spec, was);
