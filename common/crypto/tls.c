@@ -695,10 +695,17 @@ int tls_session_start(struct tls_session *s, struct buf *wire, struct err *reter
     return handshake(s, reterr);
 }
 
+/* SSL_get_error needs an empty queue. It nearly always is, and clearing it takes far longer than looking. */
+static void forget_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+}
+
 int tls_session_receive(struct tls_session *s, struct slice received, struct buf *plain, struct buf *wire, bool *ret_open,
                         struct err *reterr)
 {
-    ERR_clear_error();
+    forget_errors();
     ASSERT(received.size <= INT32_MAX);
     s->received = received;
     s->wire = wire;
@@ -711,7 +718,7 @@ int tls_session_receive(struct tls_session *s, struct slice received, struct buf
 
 int tls_session_send(struct tls_session *s, struct slice plain, struct buf *wire, struct err *reterr)
 {
-    ERR_clear_error();
+    forget_errors();
     s->wire = wire;
     while (plain.size > 0) {
         int n = SSL_write(s->ssl, plain.data, (int)MIN(plain.size, (size_t)1 << 20));
