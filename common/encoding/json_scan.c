@@ -11,6 +11,7 @@
 #endif
 
 #define BLOCK 64
+#define IN_LINE inline __attribute__((always_inline))
 
 struct masks {
     uint64_t quotes, escapes, opens, closes;
@@ -25,6 +26,7 @@ static uint64_t equal16(__m128i bytes, char c)
 static struct masks masks_of(const char *block)
 {
     struct masks m = {0};
+#pragma GCC unroll 4
     for (unsigned i = 0; i < BLOCK / 16; i++) {
         __m128i bytes = _mm_loadu_si128((const __m128i *)(const void *)(block + (size_t)i * 16));
         __m128i folded = _mm_or_si128(bytes, _mm_set1_epi8(0x20)); /* '[' and '{', ']' and '}' differ by this bit */
@@ -53,6 +55,7 @@ static struct masks masks_of(const char *block)
 /* Bit i: is the number of bits up to i odd? */
 static uint64_t running_xor(uint64_t bits)
 {
+#pragma GCC unroll 6
     for (unsigned shift = 1; shift < 64; shift *= 2)
         bits ^= bits << shift;
     return bits;
@@ -88,7 +91,7 @@ struct walk {
 
 /* Where in a block the container ends: one behind its last bracket; 0: not here. `counts`: the processor counts bits.
  */
-static inline __attribute__((always_inline)) size_t ends_in(struct walk *w, struct masks m, bool counts)
+static IN_LINE size_t ends_in(struct walk *w, struct masks m, bool counts)
 {
     uint64_t escaped = m.escapes == 0 && !w->carry ? 0 : escaped_by(m.escapes, &w->carry);
     uint64_t inside = running_xor(m.quotes & ~escaped) ^ w->inside;
@@ -125,7 +128,7 @@ static size_t skip_blocks(struct slice s, size_t at, struct walk *w, bool *ret_e
 }
 
 #ifdef __x86_64__
-__attribute__((target("avx2,popcnt,bmi"))) static size_t skip_blocks_avx2(struct slice s, size_t at, struct walk *w,
+__attribute__((target("avx2,popcnt,bmi"))) static size_t skip_blocks_avx2(struct slice s, size_t at, struct walk *restrict w,
                                                                           bool *ret_ended)
 {
     const __m256i quote = _mm256_set1_epi8('"'), escape = _mm256_set1_epi8('\\'), open = _mm256_set1_epi8('{'),
@@ -134,6 +137,7 @@ __attribute__((target("avx2,popcnt,bmi"))) static size_t skip_blocks_avx2(struct
     *ret_ended = true;
     for (; s.size - at >= BLOCK; at += BLOCK) {
         struct masks m = {0};
+#pragma GCC unroll 2
         for (unsigned half = 0; half < 2; half++) {
             __m256i bytes = _mm256_loadu_si256((const __m256i *)(const void *)(s.data + at + (size_t)half * 32));
             __m256i folded = _mm256_or_si256(bytes, fold);
@@ -150,7 +154,8 @@ __attribute__((target("avx2,popcnt,bmi"))) static size_t skip_blocks_avx2(struct
 }
 #endif
 
-static size_t skip_container(struct slice s, size_t at)
+/* Inlined, its stack frame would be set up for every string and number too. */
+__attribute__((noinline)) static size_t skip_container(struct slice s, size_t at)
 {
     struct walk w = {0};
     bool ended;
@@ -169,7 +174,7 @@ static size_t skip_container(struct slice s, size_t at)
 }
 
 /* Past the string that begins at `at` (its opening quote); 0 when it does not end. */
-static size_t skip_string(struct slice s, size_t at)
+static IN_LINE size_t skip_string(struct slice s, size_t at)
 {
     at++;
 #ifdef __x86_64__
@@ -252,7 +257,7 @@ static struct rests rests_below(const struct picking *p, struct rests r, struct 
 
 /* `at` is behind a container's opening bracket or a member: finds the next member's name, and where its value begins.
  * 1; 0 at the closing bracket, with *ret_end behind it; -1 when there is neither. */
-static int next_name(struct slice s, size_t at, struct slice *ret_name, size_t *ret_value, size_t *ret_end)
+static IN_LINE int next_name(struct slice s, size_t at, struct slice *ret_name, size_t *ret_value, size_t *ret_end)
 {
     size_t name = skip_blanks(s, at);
     if (name < s.size && s.data[name] == '}') {

@@ -71,7 +71,7 @@ void time_format(int64_t wall_us, int digits, char text[TIME_TEXT_MAX])
 }
 
 /* Reads exactly `count` digits. */
-static bool take_number(struct slice *s, int count, int *ret)
+static inline bool take_number(struct slice *s, int count, int *ret)
 {
     if (s->size < (size_t)count)
         return false;
@@ -133,7 +133,7 @@ int time_parse(struct slice text, int64_t *ret_wall_us)
     if (mo < 1 || mo > 12 || d < 1 || d > 31 || h > 23 || mi > 59 || sec > 60)
         return ERR_BAD_REQUEST;
     const int64_t days = days_from_civil(y, (unsigned)mo, (unsigned)d);
-    if (mo < 12 && days >= days_from_civil(y, (unsigned)mo + 1, 1)) /* the month is shorter */
+    if (d > 28 && mo < 12 && days >= days_from_civil(y, (unsigned)mo + 1, 1)) /* the month is shorter */
         return ERR_BAD_REQUEST;
     int64_t seconds = days * 86400 + h * 3600 + mi * 60 + sec - offset * 60;
     *ret_wall_us = seconds * 1000000 + micros;
