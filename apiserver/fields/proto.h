@@ -22,9 +22,10 @@ int proto_decode(struct json_doc *d, const struct type *t, struct slice message,
 /* Appends the message of the object that `json` begins with. The type is one of our tables, not made of a schema.
  * False, with nothing appended, if the text is found to be no JSON. */
 MUST_USE bool proto_encode(const struct type *t, struct slice json, struct buf *out);
-/* Appends the envelope around a message. */
-void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out);
-/* The envelope up to the message, which the caller sends behind it. */
-void proto_seal_head(struct slice api_version, struct slice kind, size_t message_size, struct buf *out);
+
+/* An envelope has this head, the message as a field, and the tail: an empty encoding and content type. */
+void proto_seal_head(struct slice api_version, struct slice kind, struct buf *out);
+#define PROTO_SEALED_MESSAGE 2
+#define PROTO_SEAL_TAIL SLICE("\x1a\0\x22\0")
 
 #endif

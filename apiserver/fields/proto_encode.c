@@ -22,6 +22,7 @@
 #define ONE_BYTE_MAX 0x7f /* the largest varint of one byte */
 #define INT64_DIGITS 18   /* so many digits always fit */
 #define SORTS_MAX 64      /* in one message; only repeated keys need more, and would take quadratic time */
+#define LONG_DEPTH_MAX 2  /* down to a pod's containers and managers, most messages are long */
 
 /* A call costs as much as the translation of a short string. */
 #define IN_LINE inline __attribute__((always_inline))
@@ -215,8 +216,19 @@ static IN_LINE const char *put_string(struct encoder *e, const char *p, unsigned
     return p;
 }
 
+static const char *put_long_object(struct encoder *e, const char *p, const struct type *t, unsigned number)
+{
+    const size_t mark = proto_begin_long(&e->out, number);
+    p = put_message(e, p, t);
+    proto_end_long(&e->out, mark);
+    return p;
+}
+
 static IN_LINE const char *put_object(struct encoder *e, const char *p, const struct type *t, unsigned number)
 {
+    if (e->depth <= LONG_DEPTH_MAX)
+        return put_long_object(e, p, t, number);
+
     const size_t mark = nested_begin(e, number);
     p = put_message(e, p, t);
     nested_end(e, mark);
@@ -316,10 +328,15 @@ OUT_OF_LINE static const char *put_other(struct encoder *e, const char *p, const
     if (f->type == FIELD_BOOL || f->type == FIELD_INT32 || f->type == FIELD_INT64 || f->type == FIELD_DOUBLE)
         return put_literal(e, p, f->type, number);
 
-    const size_t mark = nested_begin(e, number);
-    if (f->type == FIELD_RAW)
+    if (f->type == FIELD_RAW) {
+        const size_t mark = proto_begin_long(&e->out, number);
         p = put_raw(e, p, owner, f);
-    else if (f->type == FIELD_INT_OR_STRING)
+        proto_end_long(&e->out, mark);
+        return p;
+    }
+
+    const size_t mark = nested_begin(e, number);
+    if (f->type == FIELD_INT_OR_STRING)
         p = put_int_or_string(e, p);
     else
         p = put_formatted(e, p, f->type);
@@ -483,21 +500,11 @@ bool proto_encode(const struct type *t, struct slice json, struct buf *out)
     return accepted;
 }
 
-void proto_seal_head(struct slice api_version, struct slice kind, size_t message_size, struct buf *out)
+void proto_seal_head(struct slice api_version, struct slice kind, struct buf *out)
 {
     buf_append(out, "k8s", sizeof "k8s");
     const size_t mark = proto_begin(out, 1);
     proto_add_bytes(out, 1, api_version);
     proto_add_bytes(out, 2, kind);
     proto_end(out, mark);
-    proto_varint(out, 2 << 3 | 2); /* the field `raw`, with a length */
-    proto_varint(out, message_size);
-}
-
-void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out)
-{
-    proto_seal_head(api_version, kind, message.size, out);
-    buf_append_slice(out, message);
-    proto_add_bytes(out, 3, SLICE("")); /* contentEncoding */
-    proto_add_bytes(out, 4, SLICE("")); /* contentType */
 }

@@ -442,22 +442,25 @@ static struct bytes *item_frame(struct watch_stream *w, struct cached *o, size_t
 {
     struct api_request *r = w->request;
     const bool partial = r->accept.format == EVENT_PARTIAL;
-    struct buf item = {0};
+    const struct kind *k = r->route.kind;
+    char *place;
 
     if (kept_item_exists(o, partial)) {
-        buf_reserve(&item, kept_item_size(o, partial));
-        kept_item_copy(o, partial, item.data);
-        item.size = kept_item_size(o, partial);
-    } else {
-        struct bytes *json = cached_json(o);
-        protobuf_list_item(r->route.kind, partial, bytes_slice(json), &item);
-        bytes_unref(json);
-        *work += o->json_size - MIN((size_t)o->json_size, item.size); /* the caller counts what is sent */
-        if (w->initial_count >= KEPT_EVENTS_MIN)
-            kept_items_add(&r->api->kept_items, r->route.kind, o, partial, buf_slice(&item));
+        struct bytes *frame = protobuf_item_event(k, partial, kept_item_size(o, partial), !w->over_socket, &place);
+        kept_item_copy(o, partial, place);
+        return frame;
     }
 
-    struct bytes *frame = protobuf_item_event(r->route.kind, partial, buf_slice(&item), !w->over_socket);
+    struct buf item = {0};
+    struct bytes *json = cached_json(o);
+    protobuf_list_item(k, partial, bytes_slice(json), &item);
+    bytes_unref(json);
+    *work += o->json_size - MIN((size_t)o->json_size, item.size); /* the caller counts what is sent */
+    if (w->initial_count >= KEPT_EVENTS_MIN)
+        kept_items_add(&r->api->kept_items, k, o, partial, buf_slice(&item));
+
+    struct bytes *frame = protobuf_item_event(k, partial, item.size, !w->over_socket, &place);
+    memcpy(place, item.data, item.size);
     buf_release(&item);
     return frame;
 }

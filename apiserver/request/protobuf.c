@@ -98,14 +98,20 @@ static struct slice text_of(struct slice json, const char *name) { return json_u
 static bool put_sealed(const struct type *t, struct slice version, struct slice name, struct slice json,
                        struct buf *out)
 {
-    struct buf message = {0};
-    const bool is_json = proto_encode(t, json, &message);
-    if (is_json) {
-        buf_reserve(out, message.size + ENVELOPE_BYTES);
-        proto_seal(version, name, buf_slice(&message), out);
+    const size_t before = out->size;
+    buf_reserve(out, json.size + ENVELOPE_BYTES);
+    proto_seal_head(version, name, out);
+
+    const size_t mark = proto_begin_long(out, PROTO_SEALED_MESSAGE);
+    if (!proto_encode(t, json, out)) {
+        out->size = before;
+        out->data[before] = '\0';
+        return false;
     }
-    buf_release(&message);
-    return is_json;
+
+    proto_end_long(out, mark);
+    buf_append_slice(out, PROTO_SEAL_TAIL);
+    return true;
 }
 
 /* In protobuf, the verbs of a resource are a message of their own. */
@@ -181,10 +187,10 @@ bool protobuf_response(struct slice json, struct buf *out)
 
 static void put_nested(const struct type *t, unsigned number, struct slice json, struct buf *out)
 {
-    const size_t mark = proto_begin(out, number);
+    const size_t mark = proto_begin_long(out, number);
     const bool is_json = proto_encode(t, json, out);
     ASSERT(is_json); /* the cache has checked it, or this server has printed it */
-    proto_end(out, mark);
+    proto_end_long(out, mark);
 }
 
 void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items)
@@ -194,16 +200,23 @@ void protobuf_list_item(const struct kind *k, bool partial, struct slice json, s
         return;
     }
 
-    const size_t mark = proto_begin(items, LIST_ITEMS);
+    const size_t mark = proto_begin_long(items, LIST_ITEMS);
     put_nested(&type_object_meta, METADATA, json_from_member(json, "metadata"), items);
-    proto_end(items, mark);
+    proto_end_long(items, mark);
+}
+
+static void put_field_head(unsigned number, size_t size, struct buf *out)
+{
+    proto_varint(out, number << 3 | PROTO_BYTES);
+    proto_varint(out, size);
 }
 
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out)
 {
     struct buf metadata = {0};
     put_nested(&type_list_meta, METADATA, json_member(empty_list, "metadata"), &metadata);
-    proto_seal_head(text_of(empty_list, "apiVersion"), text_of(empty_list, "kind"), metadata.size + item_bytes, out);
+    proto_seal_head(text_of(empty_list, "apiVersion"), text_of(empty_list, "kind"), out);
+    put_field_head(PROTO_SEALED_MESSAGE, metadata.size + item_bytes, out);
     buf_append_slice(out, buf_slice(&metadata));
     buf_release(&metadata);
 }
@@ -211,19 +224,18 @@ void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *
 /* The size of a field with a length, whose tag has one byte. */
 static size_t field_bytes(size_t size) { return 1 + proto_varint_size(size) + size; }
 
-/* {1: type, 2: {1: the object in its envelope}} */
-static struct bytes *event_around(const char *type, struct slice sealed, bool framed)
+/* {1: type, 2: {1: the object in its envelope}}. The caller fills the last `missing` bytes, which follow `sealed`. */
+static struct bytes *event_around(const char *type, struct slice sealed, size_t missing, bool framed)
 {
+    const size_t size = sealed.size + missing;
     struct buf head = {0};
     if (framed)
-        buf_append_be32(&head, (uint32_t)(field_bytes(strlen(type)) + field_bytes(field_bytes(sealed.size))));
+        buf_append_be32(&head, (uint32_t)(field_bytes(strlen(type)) + field_bytes(field_bytes(size))));
     proto_add_bytes(&head, 1, slice_str(type));
-    proto_varint(&head, 2 << 3 | PROTO_BYTES);
-    proto_varint(&head, field_bytes(sealed.size));
-    proto_varint(&head, 1 << 3 | PROTO_BYTES);
-    proto_varint(&head, sealed.size);
+    put_field_head(2, field_bytes(size), &head);
+    put_field_head(1, size, &head);
 
-    struct bytes *event = bytes_alloc(head.size + sealed.size);
+    struct bytes *event = bytes_alloc(head.size + size);
     memcpy(event->data, head.data, head.size);
     if (sealed.size > 0)
         memcpy(event->data + head.size, sealed.data, sealed.size);
@@ -235,27 +247,25 @@ struct bytes *protobuf_event(const char *type, struct slice object, bool framed)
 {
     struct buf sealed = {0};
     (void)protobuf_response(object, &sealed); /* an event without an object makes the client list again */
-    struct bytes *event = event_around(type, buf_slice(&sealed), framed);
+    struct bytes *event = event_around(type, buf_slice(&sealed), 0, framed);
     buf_release(&sealed);
     return event;
 }
 
-struct bytes *protobuf_item_event(const struct kind *k, bool partial, struct slice item, bool framed)
+struct bytes *protobuf_item_event(const struct kind *k, bool partial, size_t item_size, bool framed, char **ret_item)
 {
-    struct proto_reader r = proto_reader(item);
-    struct proto_field message;
-    const bool is_item = proto_next(&r, &message);
-    ASSERT(is_item);
-
+    _Static_assert(LIST_ITEMS == PROTO_SEALED_MESSAGE, "an item has the tag that an envelope needs");
+    const struct slice tail = PROTO_SEAL_TAIL;
     char version[API_VERSION_MAX];
-    struct buf sealed = {0};
-    buf_reserve(&sealed, item.size + ENVELOPE_BYTES);
+    struct buf head = {0};
     if (partial)
-        proto_seal(SLICE("meta.k8s.io/v1"), SLICE("PartialObjectMetadata"), message.bytes, &sealed);
+        proto_seal_head(SLICE("meta.k8s.io/v1"), SLICE("PartialObjectMetadata"), &head);
     else
-        proto_seal(slice_str(kinds_api_version(k, version)), slice_str(k->name), message.bytes, &sealed);
+        proto_seal_head(slice_str(kinds_api_version(k, version)), slice_str(k->name), &head);
 
-    struct bytes *event = event_around("ADDED", buf_slice(&sealed), framed);
-    buf_release(&sealed);
+    struct bytes *event = event_around("ADDED", buf_slice(&head), item_size + tail.size, framed);
+    *ret_item = event->data + event->size - tail.size - item_size;
+    memcpy(*ret_item + item_size, tail.data, tail.size);
+    buf_release(&head);
     return event;
 }

@@ -20,7 +20,7 @@ void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *
 /* A watch event for an object or a Status. `framed`: its length precedes it, as a stream without frames of its own
  * needs. */
 struct bytes *protobuf_event(const char *type, struct slice object, bool framed);
-/* The event ADDED for a result of protobuf_list_item. */
-struct bytes *protobuf_item_event(const struct kind *k, bool partial, struct slice item, bool framed);
+/* The event ADDED for a result of protobuf_list_item, which the caller copies to *ret_item. */
+struct bytes *protobuf_item_event(const struct kind *k, bool partial, size_t item_size, bool framed, char **ret_item);
 
 #endif

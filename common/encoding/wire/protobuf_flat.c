@@ -117,15 +117,26 @@ size_t proto_begin(struct buf *out, unsigned number)
     return out->size;
 }
 
-void proto_end(struct buf *out, size_t mark)
+size_t proto_begin_long(struct buf *out, unsigned number)
+{
+    (void)proto_begin(out, number); /* the mark is one byte later */
+    buf_append_char(out, 0);
+    return out->size;
+}
+
+/* The field's length replaces the `reserved` bytes before the mark. */
+static void put_length(struct buf *out, size_t mark, size_t reserved)
 {
     char bytes[10];
-    const size_t size = out->size - mark, n = encode(size, bytes);
-    if (n > 1) {
-        buf_reserve(out, n - 1);
-        memmove(out->data + mark + n - 1, out->data + mark, size);
-        out->size += n - 1;
+    const size_t size = out->size - mark, n = encode(size, bytes), start = mark - reserved;
+    if (n != reserved) {
+        buf_reserve(out, n);
+        memmove(out->data + start + n, out->data + mark, size);
+        out->size = start + n + size;
         out->data[out->size] = '\0';
     }
-    memcpy(out->data + mark - 1, bytes, n);
+    memcpy(out->data + start, bytes, n);
 }
+
+void proto_end(struct buf *out, size_t mark) { put_length(out, mark, 1); }
+void proto_end_long(struct buf *out, size_t mark) { put_length(out, mark, 2); }

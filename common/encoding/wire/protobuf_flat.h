@@ -33,6 +33,9 @@ void proto_add_bytes(struct buf *out, unsigned number, struct slice bytes);
 /* A nested message consists of what is appended between the two calls. */
 size_t proto_begin(struct buf *out, unsigned number);
 void proto_end(struct buf *out, size_t mark);
+/* The same bytes, but faster for a field of 128 bytes to 16 KiB. */
+size_t proto_begin_long(struct buf *out, unsigned number);
+void proto_end_long(struct buf *out, size_t mark);
 
 size_t proto_varint_size(uint64_t v);
 

@@ -177,7 +177,10 @@ static void check_event(const struct subject *s)
     reference_encode(s->kind->type, s->tree, &message);
     proto_add_bytes(&event, 1, SLICE("ADDED"));
     const size_t object = proto_begin(&event, 2), raw = proto_begin(&event, 1);
-    proto_seal(json_string_at(s->tree, "apiVersion"), slice_str(s->kind->name), buf_slice(&message), &event);
+    proto_seal_head(json_string_at(s->tree, "apiVersion"), slice_str(s->kind->name), &event);
+    proto_add_bytes(&event, 2, buf_slice(&message));
+    proto_add_bytes(&event, 3, SLICE(""));
+    proto_add_bytes(&event, 4, SLICE(""));
     proto_end(&event, raw);
     proto_end(&event, object);
     buf_append_be32(&expected, (uint32_t)event.size);
@@ -196,7 +199,9 @@ static void check_initial_event(const struct subject *s, bool partial)
     protobuf_list_item(s->kind, partial, s->text, &item);
     format_object(s->kind, partial ? EVENT_PARTIAL : EVENT_JSON, s->text, NOW_MS, false, &object);
 
-    struct bytes *initial = protobuf_item_event(s->kind, partial, buf_slice(&item), true);
+    char *place;
+    struct bytes *initial = protobuf_item_event(s->kind, partial, item.size, true, &place);
+    memcpy(place, item.data, item.size);
     struct bytes *live = protobuf_event("ADDED", buf_slice(&object), true);
     assert_true(slice_equal(bytes_slice(initial), bytes_slice(live)));
     bytes_unref(initial);
