@@ -45,6 +45,7 @@ enum field_flags {
     FIELD_KEEPS_NULL = 8192, /* a null that the server has set is stored (verbs/release.h) */
     FIELD_OMITTED = 16384, /* with FIELD_REQUIRED: Go omits it when it is empty, so to set it adds it */
     FIELD_GRANULAR = 32768, /* its members have their own managers, although its type is atomic */
+    FIELD_UNEDITED = 65536, /* a write may replace the value but never edits it, so decoding needs no copy */
     FIELD_ATOMIC = 128, /* of an object or a map: one owner has all of it (x-kubernetes-map-type: atomic) */
 };
 
@@ -60,7 +61,7 @@ struct field {
     enum field_shape shape;
     const struct type *object;                                    /* FIELD_OBJECT */
     uint16_t proto;                                               /* field number */
-    uint16_t flags;                                               /* of enum field_flags */
+    uint32_t flags;                                               /* of enum field_flags */
     const char *fallback;                                         /* default, as JSON text; NULL: none */
     void (*check)(struct check *check, const struct json *value); /* beyond the type; NULL: nothing */
     void (*each)(struct check *check, const struct json *value);  /* of a list: the same for every element */
@@ -188,6 +189,14 @@ struct renamed_field {
     const char *own, *stored;
 };
 
+/* The metadata that a write of the status cannot change. */
+enum kept_metadata {
+    KEPT_LABELS = 1,
+    KEPT_OWNERS = 2,
+    KEPT_FINALIZERS = 4,
+    KEPT_ALL = KEPT_LABELS | KEPT_OWNERS | KEPT_FINALIZERS,
+};
+
 struct kind {
     const char *group, *version, *name, *plural, *singular; /* "" is the core group */
     const char *list_name; /* kind of a list; NULL: the name with "List" behind it */
@@ -247,7 +256,8 @@ struct kind {
     bool update_needs_version;  /* an update without resourceVersion is refused */
     bool update_creates;        /* PUT on a missing object makes it */
     bool create_keeps_status;   /* a new object may bring its status along (Node) */
-    bool status_takes_metadata; /* a write of the status may change metadata, to remove a finalizer (CRD) */
+    uint8_t status_keeps;       /* of enum kept_metadata */
+    bool has_go_escapes;        /* it is stored as Go prints it, because clients compare its bytes */
     bool update_needs_classes;  /* admission reads the classes for an update too (PersistentVolumeClaim) */
     bool create_needs_account;  /* admission reads the ServiceAccount of a new object (Pod) */
     bool spec_has_no_manager;   /* no update can change the spec (CertificateSigningRequest) */

@@ -374,11 +374,9 @@ static int decode_bytes(struct decoder *x, const struct place *at, const struct 
                    broken ? offset_before(text, wrong) : wrong);
 }
 
-/* managedFields are half of many objects. They are replaced, but never edited, so they need no copy. */
 static struct json *as_it_is(const struct decoder *x, const struct field *f, const struct json *v)
 {
-    const bool is_managed = json_size(v) > 0 && (strcmp(f->name, "managedFields") == 0 || strcmp(f->name, "fieldsV1") == 0);
-    return x->takes || is_managed ? json_alias(x->d, v) : json_share(x->d, v);
+    return x->takes || (f->flags & FIELD_UNEDITED) ? json_alias(x->d, v) : json_share(x->d, v);
 }
 
 /* One value that is not null. */
@@ -568,7 +566,7 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
             made[slot] = NULL; /* what Go sets to nil; all else a null leaves as it was */
         seen[slot] = true;
         const struct json *old = before == NULL ? NULL : json_get_slice(before, i.key);
-        const bool has_managed = !x->takes && at->outer == NULL && slice_is(i.key, "metadata"); /* see as_it_is */
+        const bool has_managed = !x->takes && at->outer == NULL && slice_is(i.key, "metadata"); /* see FIELD_UNEDITED */
         if (old != NULL && json_type(old) != JSON_NULL && !has_managed && json_same(i.value, old)) {
             made[slot] = as_it_is(x, f, i.value);
             continue;

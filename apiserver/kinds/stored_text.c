@@ -4,8 +4,6 @@
 
 #include <ctype.h>
 
-#include "apiserver/kinds/kinds.h"
-
 /* Appends the first character or escape of a JSON text as Go writes it, and returns how many bytes it had. */
 static size_t append_as_go(struct slice text, struct buf *out)
 {
@@ -32,7 +30,7 @@ static size_t append_as_go(struct slice text, struct buf *out)
 
 void stored_text_print(const struct kind *k, const struct json *canonical, struct buf *out)
 {
-    if (k != &kind_controllerrevision) {
+    if (!k->has_go_escapes) {
         json_print(canonical, out);
         return;
     }

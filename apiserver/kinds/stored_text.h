@@ -5,7 +5,6 @@
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
 
-/* A ControllerRevision gets Go's escapes, because kubectl and Kubernetes' controllers compare the bytes of its data. */
 void stored_text_print(const struct kind *k, const struct json *canonical, struct buf *out);
 
 #endif

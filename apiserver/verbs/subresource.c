@@ -85,14 +85,28 @@ static void take_path(struct json_doc *d, struct json *to, const struct json *fr
     member_keep(d, into, dot == NULL ? from : json_at(from, parent), dot == NULL ? path : dot + 1);
 }
 
-/* Annotations come with any status. Labels come with that of a Node or a Pod: a kubelet labels its Node in that way. */
+static const struct {
+    enum kept_metadata flag;
+    const char *name;
+} keepable[] = {{KEPT_LABELS, "labels"}, {KEPT_OWNERS, "ownerReferences"}, {KEPT_FINALIZERS, "finalizers"}};
+
 static void keep_metadata(const struct kind *k, struct json_doc *d, struct json *o, const struct json *old)
 {
-    struct json *now = json_get(o, "metadata"), *was = json_get(old, "metadata");
-    if (k != &kind_node && k != &kind_pod)
-        member_keep(d, now, was, "labels");
-    member_keep(d, now, was, "ownerReferences");
-    member_keep(d, now, was, "finalizers");
+    for (size_t i = 0; i < ARRAY_LEN(keepable); i++)
+        if (k->status_keeps & keepable[i].flag)
+            member_keep(d, json_get(o, "metadata"), json_get(old, "metadata"), keepable[i].name);
+}
+
+void subresource_complete(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
+{
+    const struct part *p = part_of(v);
+    struct json *metadata = json_get(o, "metadata");
+    if (v->subresource == NULL || (p != NULL && p->metadata != METADATA_KEPT))
+        return;
+
+    for (size_t i = 0; i < ARRAY_LEN(keepable); i++)
+        if (json_get(metadata, keepable[i].name) == NULL)
+            member_keep(d, metadata, json_get(old, "metadata"), keepable[i].name);
 }
 
 /* The root of a schema may take members that no table has. */
@@ -148,7 +162,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         member_keep(d, o, old, "metadata");
         member_keep(d, json_get(o, "metadata"), given, "managedFields");
     }
-    if (p->metadata == METADATA_KEPT && !stored->status_takes_metadata)
+    if (p->metadata == METADATA_KEPT)
         keep_metadata(stored, d, o, old);
 }
 

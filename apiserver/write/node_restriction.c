@@ -229,7 +229,8 @@ static int check_claim(struct api_request *r, struct slice node, const struct js
         (void)json_remove(was, own[i]);
     }
     return json_size(now) == json_size(was) && (json_size(now) == 0 || json_equal(now, was)) &&
-                   !differ(object, old, "metadata.annotations")
+                   !differ(object, old, "metadata.annotations") && !differ(object, old, "metadata.labels") &&
+                   !differ(object, old, "metadata.finalizers") && !differ(object, old, "metadata.ownerReferences")
                ? 0
                : request_forbid(
                      r, name_of(object),

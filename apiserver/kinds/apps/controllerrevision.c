@@ -82,4 +82,5 @@ const struct kind kind_controllerrevision = {
     .row = row,
     .check_update = check_update,
     .no_generation = true,
+    .has_go_escapes = true, /* kubectl and Kubernetes' controllers compare its data */
 };

@@ -225,4 +225,5 @@ const struct kind kind_deployment = {
     .check_update = check_workload_update,
     .pod_spec = "spec.template.spec",
     .check_status = check_collisions,
+    .status_keeps = KEPT_LABELS,
 };

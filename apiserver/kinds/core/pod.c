@@ -816,4 +816,5 @@ const struct kind kind_pod = {
     .pod_spec = "spec",
     .check_status = check_pod_status,
     .complete = complete,
+    .status_keeps = KEPT_OWNERS,
 };

@@ -256,4 +256,5 @@ const struct kind kind_apiservice = {
     .prepare_create = fill_status,
     .update_needs_version = true,
     .no_generation = true,
+    .status_keeps = KEPT_ALL,
 };

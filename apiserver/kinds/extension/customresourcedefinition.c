@@ -852,5 +852,4 @@ const struct kind kind_customresourcedefinition = {
     .check_update = check_update,
     .cleanup = "customresourcecleanup.apiextensions.k8s.io",
     .update_needs_version = true,
-    .status_takes_metadata = true,
 };

@@ -447,4 +447,5 @@ const struct kind kind_flowschema = {
     .columns = columns,
     .row = row,
     .check_status = check_status_condition_types,
+    .status_keeps = KEPT_ALL,
 };

@@ -301,4 +301,5 @@ const struct kind kind_prioritylevelconfiguration = {
     .columns = columns,
     .row = row,
     .check_status = check_status_condition_types,
+    .status_keeps = KEPT_ALL,
 };

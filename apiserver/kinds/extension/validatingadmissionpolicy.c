@@ -392,4 +392,5 @@ const struct kind kind_validatingadmissionpolicy = {
     .columns = columns,
     .row = policy_row,
     .update_needs_version = true,
+    .status_keeps = KEPT_ALL,
 };

@@ -128,4 +128,5 @@ const struct kind kind_servicecidr = {
     .row = row,
     .check_update = check_update,
     .no_generation = true,
+    .status_keeps = KEPT_ALL,
 };

@@ -91,4 +91,5 @@ const struct kind kind_resourceclaim = {
     .check_status = check_claim_status,
     .no_generation = true,
     .delete_answers_object = true,
+    .status_keeps = KEPT_ALL,
 };

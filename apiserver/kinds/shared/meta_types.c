@@ -52,7 +52,7 @@ static const struct field fields_managed_fields_entry[] = {
     {.name = "apiVersion", .type = FIELD_STRING, .proto = 3, .doc = "Version that the fields are named in."},
     {.name = "time", .type = FIELD_TIME, .proto = 4, .doc = "When they were last written."},
     {.name = "fieldsType", .type = FIELD_STRING, .proto = 6, .doc = "Form of the set: FieldsV1."},
-    {.name = "fieldsV1", .type = FIELD_RAW, .proto = 7, .doc = "The set of fields."},
+    {.name = "fieldsV1", .type = FIELD_RAW, .proto = 7, .flags = FIELD_UNEDITED, .doc = "The set of fields."},
     {.name = "subresource", .type = FIELD_STRING, .proto = 8, .doc = "Subresource that they were written through."},
     {.name = NULL},
 };
@@ -126,6 +126,7 @@ static const struct field fields_object_meta[] = {
      .shape = FIELD_LIST,
      .object = &type_managed_fields_entry,
      .proto = 17,
+     .flags = FIELD_UNEDITED,
      .doc = "Which field manager owns which fields."},
     {.name = NULL},
 };

@@ -218,4 +218,5 @@ const struct kind kind_volumeattachment = {
     .no_generation = true,
     .delete_answers_object = true,
     .check_status = check_status,
+    .status_keeps = KEPT_ALL,
 };

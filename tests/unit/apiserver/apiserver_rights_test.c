@@ -542,6 +542,10 @@ static void roles_do_not_lift_the_node_restriction(void **state)
          "unexpected pod subresource"},
         {"DELETE " NS "/persistentvolumeclaims/c", "", 403, "may only update PVC status"},
         {"PATCH " NS "/persistentvolumeclaims/c/status", "{'metadata':{'annotations':{'a':'b'}}}", 403, "other than"},
+        {"PATCH " NS "/persistentvolumeclaims/c/status", "{'metadata':{'labels':{'a':'b'}}}", 403, "other than"},
+        {"PATCH " NS "/persistentvolumeclaims/c/status", "{'metadata':{'finalizers':['a.b/c']}}", 403, "other than"},
+        {"PATCH " NS "/persistentvolumeclaims/c/status",
+         "{'metadata':{'ownerReferences':[{'apiVersion':'v1','kind':'Pod','name':'p','uid':'u'}]}}", 403, "other than"},
         {"PATCH " NS "/persistentvolumeclaims/c/status", "{'status':{'capacity':{'storage':'2'}}}", 200, ""},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)

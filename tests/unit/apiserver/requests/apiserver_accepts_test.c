@@ -179,14 +179,38 @@ static struct json *parsed(struct json_doc *d, const char *text)
     return v;
 }
 
+static bool is_among(const struct kind *k, const char *names)
+{
+    for (struct slice rest = slice_str(names); rest.size > 0;)
+        if (slice_is(slice_cut(&rest, ' '), k->name))
+            return true;
+    return false;
+}
+
+/* The exceptions are those of kube-apiserver 1.34.3. */
+static struct json *after_status(struct json_doc *d, const struct kind *k)
+{
+    struct json *o = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':2}}");
+    if (is_among(k, "FlowSchema PriorityLevelConfiguration VolumeAttachment ValidatingAdmissionPolicy APIService "
+                    "ServiceCIDR ResourceClaim"))
+        return o;
+
+    if (!is_among(k, "Deployment"))
+        json_set_str(d, json_at(o, "metadata.labels"), "a", "c");
+    if (!is_among(k, "Pod"))
+        json_set(d, json_get(o, "metadata"), "ownerReferences", parsed(d, "[{'uid':'u'}]"));
+    json_set(d, json_get(o, "metadata"), "finalizers", parsed(d, "['a.b/c']"));
+    return o;
+}
+
 /* The same of each kind that has one. */
 static void test_every_status(void **state)
 {
     (void)state;
     size_t count = 0;
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
-        if (kinds_subresource(*k, SLICE("status")) == NULL || *k == &kind_customresourcedefinition)
-            continue; /* a definition's status takes its metadata, too */
+        if (kinds_subresource(*k, SLICE("status")) == NULL)
+            continue;
         struct json_doc *d = json_doc_new();
         struct verb_facts v = {.kind = *k, .subresource = "status"};
         struct json *old = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':1}}"),
@@ -195,16 +219,29 @@ static void test_every_status(void **state)
         struct buf text = {0};
         subresource_keep(&v, d, sent, old);
         json_print(sent, &text);
-        struct json *wanted = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':2}}");
-        if (*k == &kind_node || *k == &kind_pod)
-            json_set_str(d, json_at(wanted, "metadata.labels"), "a", "c");
-        if (!json_same(sent, wanted))
+        if (!json_same(sent, after_status(d, *k)))
             fail_msg("%s: %s", (*k)->name, text.data);
         count++;
         buf_release(&text);
         json_doc_free(d);
     }
     assert_true(count > 10);
+}
+
+/* Cloud controllers hold and release a Service in this way. */
+static void test_metadata_through_a_status(void **state)
+{
+#define SERVICE_LIST "/api/v1/namespaces/default/services"
+    const char *service = "{'metadata':{'name':'s'},'spec':{'clusterIP':'10.96.0.77','ports':[{'port':80}]}}";
+    run(*state, "POST " SERVICE_LIST, service, 201, "{");
+    run(*state, "PATCH " SERVICE_LIST "/s/status", "{'metadata':{'labels':{'a':'b'},'finalizers':['a.b/c']}}", 200,
+        "{");
+
+    run(*state, "PUT " SERVICE_LIST "/s/status", "{'metadata':{'name':'s'},'status':{}}", 200, "'labels':{'a':'b'}");
+    run(*state, "DELETE " SERVICE_LIST "/s", "", 200, "'finalizers':['a.b/c']");
+
+    run(*state, "PATCH " SERVICE_LIST "/s/status", "{'metadata':{'finalizers':null}}", 200, "{");
+    run(*state, "POST " SERVICE_LIST, service, 201, "{"); /* its name and its address are free */
 }
 
 /* Finalizers of others hold a namespace beside our own. */
@@ -419,6 +456,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_selectors, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shares, setup, teardown),
         cmocka_unit_test_setup_teardown(test_status_alone, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_metadata_through_a_status, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pod_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_filled_in, setup, teardown),
         cmocka_unit_test_setup_teardown(test_kept, setup, teardown),
