@@ -9,6 +9,8 @@
 
 #define PROTO_DEPTH_MAX 64
 
+struct proto_memo;
+
 /* Opens Kubernetes' envelope ("k8s\0", then message Unknown). Slices are borrowed from `body`. ERR_BAD_REQUEST. */
 struct proto_envelope {
     struct slice api_version, kind, raw, content_type;
@@ -20,8 +22,8 @@ int proto_open(struct slice body, struct proto_envelope *ret, struct err *reterr
 int proto_decode(struct json_doc *d, const struct type *t, struct slice message, struct json **ret, struct err *reterr);
 
 /* Appends the message of the object that `json` begins with. The type is one of our tables, not made of a schema.
- * False, with nothing appended, if the text is found to be no JSON. */
-MUST_USE bool proto_encode(const struct type *t, struct slice json, struct buf *out);
+ * False, with nothing appended, if the text is found to be no JSON. `memo` may be NULL. */
+MUST_USE bool proto_encode(const struct type *t, struct slice json, struct proto_memo *memo, struct buf *out);
 
 /* An envelope has this head, the message as a field, and the tail: an empty encoding and content type. */
 void proto_seal_head(struct slice api_version, struct slice kind, struct buf *out);

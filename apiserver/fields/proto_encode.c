@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/proto.h"
+#include "apiserver/fields/proto_memo.h"
 #include "common/duration.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/json_scan.h"
@@ -33,6 +34,8 @@ struct encoder {
     unsigned depth;
     struct buf out; /* not terminated during the pass */
     struct buf scratch;
+    struct proto_memo *memo; /* may be NULL */
+    size_t element;          /* the index in the innermost list */
 };
 
 /* --- the message --- */
@@ -362,9 +365,14 @@ OUT_OF_LINE static const char *put_list(struct encoder *e, const char *p, const 
     if (!is_at(e, p, '[') || is_at(e, p + 1, ']'))
         return skip_value(e, p);
 
-    do
+    const size_t outer = e->element;
+    e->element = 0;
+    do {
         p = put_value(e, p + 1, owner, f, f->proto);
-    while (is_at(e, p, ','));
+        e->element++;
+    } while (is_at(e, p, ','));
+
+    e->element = outer;
     return is_at(e, p, ']') ? p + 1 : NULL;
 }
 
@@ -392,6 +400,22 @@ static IN_LINE const char *put_field(struct encoder *e, const char *p, const str
     if (f->shape == FIELD_ONE)
         return put_value(e, p, owner, f, f->proto);
     return f->shape == FIELD_LIST ? put_list(e, p, owner, f) : put_map(e, p, owner, f);
+}
+
+OUT_OF_LINE static const char *put_with_memo(struct encoder *e, const char *p, const struct type *owner,
+                                             const struct field *f)
+{
+    struct proto_memo_value *last = proto_memo_at(e->memo, f, e->element);
+    if (last != NULL && last->json.size > 0 && slice_has_prefix(between(p, e->end), last->json)) {
+        buf_append_slice(&e->out, buf_slice(&last->encoded));
+        return p + last->json.size;
+    }
+
+    const size_t before = e->out.size;
+    const char *after = put_field(e, p, owner, f);
+    if (last != NULL && after != NULL)
+        proto_memo_set(last, between(p, after), slice_from(buf_slice(&e->out), before));
+    return after;
 }
 
 static IN_LINE bool is_named(const struct field *f, struct slice key)
@@ -436,7 +460,11 @@ static IN_LINE const char *put_members(struct encoder *e, const char *p, const s
         }
 
         const size_t last = e->out.size;
-        p = put_field(e, p, t, f);
+        if (e->memo != NULL && (f->shape != FIELD_ONE || f->type == FIELD_RAW))
+            p = put_with_memo(e, p, t, f);
+        else
+            p = put_field(e, p, t, f);
+
         if (f->proto >= highest)
             highest = f->proto;
         else if (++sorts <= SORTS_MAX)
@@ -468,10 +496,10 @@ static const char *put_message(struct encoder *e, const char *p, const struct ty
     return after;
 }
 
-static bool encode_compact(const struct type *t, struct slice json, struct buf *out)
+static bool encode_compact(const struct type *t, struct slice json, struct proto_memo *memo, struct buf *out)
 {
     buf_reserve(out, json.size);
-    struct encoder e = {.end = json.data + json.size, .out = *out};
+    struct encoder e = {.end = json.data + json.size, .out = *out, .memo = memo};
     const bool accepted = put_message(&e, json.data, t) != NULL;
 
     if (!accepted)
@@ -482,10 +510,10 @@ static bool encode_compact(const struct type *t, struct slice json, struct buf *
     return accepted;
 }
 
-bool proto_encode(const struct type *t, struct slice json, struct buf *out)
+bool proto_encode(const struct type *t, struct slice json, struct proto_memo *memo, struct buf *out)
 {
     ASSERT(t->fields != NULL);
-    if (encode_compact(t, json, out))
+    if (encode_compact(t, json, memo, out))
         return true;
 
     struct json_doc *d = json_doc_new();
@@ -494,7 +522,7 @@ bool proto_encode(const struct type *t, struct slice json, struct buf *out)
     if (json_parse(d, slice_of(json.data, json_skip(json, 0)), &v, NULL) == 0)
         json_print(v, &compact);
 
-    const bool accepted = compact.size > 0 && encode_compact(t, buf_slice(&compact), out);
+    const bool accepted = compact.size > 0 && encode_compact(t, buf_slice(&compact), NULL, out);
     buf_release(&compact);
     json_doc_free(d);
     return accepted;

@@ -214,15 +214,17 @@ static size_t piece_weight(const struct api_request *r, const struct piece *p)
 
 static void print_protobuf(const struct api_request *r, struct piece *p)
 {
+    struct proto_memo memo = {.count = 0};
     for (size_t i = 0; i < p->count; i++) {
         struct item *item = &p->items[i];
         const size_t before = p->out.size;
         if (item->source == FROM_KEPT)
             buf_append_slice(&p->out, item->text);
         else
-            protobuf_list_item(r->route.kind, is_partial(r), item->text, &p->out);
+            protobuf_list_item(r->route.kind, is_partial(r), item->text, &memo, &p->out);
         item->encoded_size = p->out.size - before;
     }
+    proto_memo_release(&memo);
 }
 
 static void print_json(const struct api_request *r, struct piece *p)

@@ -453,7 +453,7 @@ static struct bytes *item_frame(struct watch_stream *w, struct cached *o, size_t
 
     struct buf item = {0};
     struct bytes *json = cached_json(o);
-    protobuf_list_item(k, partial, bytes_slice(json), &item);
+    protobuf_list_item(k, partial, bytes_slice(json), NULL, &item);
     bytes_unref(json);
     *work += o->json_size - MIN((size_t)o->json_size, item.size); /* the caller counts what is sent */
     if (w->initial_count >= KEPT_EVENTS_MIN)

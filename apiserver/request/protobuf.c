@@ -103,7 +103,7 @@ static bool put_sealed(const struct type *t, struct slice version, struct slice 
     proto_seal_head(version, name, out);
 
     const size_t mark = proto_begin_long(out, PROTO_SEALED_MESSAGE);
-    if (!proto_encode(t, json, out)) {
+    if (!proto_encode(t, json, NULL, out)) {
         out->size = before;
         out->data[before] = '\0';
         return false;
@@ -185,23 +185,25 @@ bool protobuf_response(struct slice json, struct buf *out)
     return put_sealed(&list, version, name, json, out);
 }
 
-static void put_nested(const struct type *t, unsigned number, struct slice json, struct buf *out)
+static void put_nested(const struct type *t, unsigned number, struct slice json, struct proto_memo *memo,
+                       struct buf *out)
 {
     const size_t mark = proto_begin_long(out, number);
-    const bool is_json = proto_encode(t, json, out);
+    const bool is_json = proto_encode(t, json, memo, out);
     ASSERT(is_json); /* the cache has checked it, or this server has printed it */
     proto_end_long(out, mark);
 }
 
-void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items)
+void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct proto_memo *memo,
+                        struct buf *items)
 {
     if (!partial) {
-        put_nested(k->type, LIST_ITEMS, json, items);
+        put_nested(k->type, LIST_ITEMS, json, memo, items);
         return;
     }
 
     const size_t mark = proto_begin_long(items, LIST_ITEMS);
-    put_nested(&type_object_meta, METADATA, json_from_member(json, "metadata"), items);
+    put_nested(&type_object_meta, METADATA, json_from_member(json, "metadata"), memo, items);
     proto_end_long(items, mark);
 }
 
@@ -214,7 +216,7 @@ static void put_field_head(unsigned number, size_t size, struct buf *out)
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out)
 {
     struct buf metadata = {0};
-    put_nested(&type_list_meta, METADATA, json_member(empty_list, "metadata"), &metadata);
+    put_nested(&type_list_meta, METADATA, json_member(empty_list, "metadata"), NULL, &metadata);
     proto_seal_head(text_of(empty_list, "apiVersion"), text_of(empty_list, "kind"), out);
     put_field_head(PROTO_SEALED_MESSAGE, metadata.size + item_bytes, out);
     buf_append_slice(out, buf_slice(&metadata));

@@ -3,6 +3,7 @@
 #define APISERVER_REQUEST_PROTOBUF_H
 
 #include "apiserver/fields/kind.h"
+#include "apiserver/fields/proto_memo.h"
 #include "common/base.h"
 #include "common/buf.h"
 
@@ -13,8 +14,9 @@
 bool protobuf_response(struct slice json, struct buf *out);
 
 /* A list in pieces: `items` collects the items, and protobuf_list_head prints what precedes them, with the kind and
- * the metadata of `empty_list`. */
-void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items);
+ * the metadata of `empty_list`. `memo` may be NULL. */
+void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct proto_memo *memo,
+                        struct buf *items);
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out);
 
 /* A watch event for an object or a Status. `framed`: its length precedes it, as a stream without frames of its own

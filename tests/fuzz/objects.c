@@ -36,7 +36,7 @@ static void translate(const struct type *t, const struct json *canonical)
     json_print(canonical, &text);
     reference_encode(t, canonical, &expected);
 
-    const bool accepted = proto_encode(t, buf_slice(&text), &message);
+    const bool accepted = proto_encode(t, buf_slice(&text), NULL, &message);
     ASSERT(accepted);
     /* Decoding does not check the raw values of a CRD's schema, and their meaning is open if their types are wrong. */
     ASSERT(strcmp(t->name, "CustomResourceDefinition") == 0 || slice_equal(buf_slice(&message), buf_slice(&expected)));
@@ -79,7 +79,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct failure f = {0};
     struct verb_facts v = fuzz_facts(k, &strict);
     struct buf message = {0};
-    const bool accepted = proto_encode(k->type, slice_of(data + 2, size - 2), &message);
+    const bool accepted = proto_encode(k->type, slice_of(data + 2, size - 2), NULL, &message);
     ASSERT(accepted || message.size == 0);
     buf_release(&message);
     if (read_body(d, k, data[0], slice_of(data + 2, size - 2), &tree) == 0) {

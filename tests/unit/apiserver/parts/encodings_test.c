@@ -137,6 +137,21 @@ static void add_members(struct generator *g, const struct type *t, struct json *
         json_set(g->d, out, ONE_OF(g, "", "nam", "namee", "n\"ew"), parsed(g->d, SLICE("{\"name\":[\"}\"]}")));
 }
 
+/* Gives new values to a few fields at any depth. */
+static void change_some(struct generator *g, const struct type *t, struct json *object)
+{
+    for (const struct field *f = t->fields; f->name != NULL; f++) {
+        struct json *value = json_get(object, f->name);
+        if (value == NULL)
+            continue;
+
+        if (f->type == FIELD_OBJECT)
+            change_some(g, f->object, f->shape == FIELD_ONE ? value : json_element(value, 0));
+        else if (below(g, 8) == 0)
+            json_set(g->d, object, f->name, random_field(g, f));
+    }
+}
+
 /* --- the comparisons --- */
 
 struct subject {
@@ -158,8 +173,8 @@ static void expect(const struct subject *s, const char *what, struct slice got, 
 static void check_items(const struct subject *s)
 {
     struct buf got = {0}, expected = {0};
-    protobuf_list_item(s->kind, false, s->text, &got);
-    protobuf_list_item(s->kind, true, s->text, &got);
+    protobuf_list_item(s->kind, false, s->text, NULL, &got);
+    protobuf_list_item(s->kind, true, s->text, NULL, &got);
 
     put_object(s->kind->type, 2, s->tree, &expected);
     const size_t mark = proto_begin(&expected, 2);
@@ -196,7 +211,7 @@ static void check_event(const struct subject *s)
 static void check_initial_event(const struct subject *s, bool partial)
 {
     struct buf item = {0}, object = {0};
-    protobuf_list_item(s->kind, partial, s->text, &item);
+    protobuf_list_item(s->kind, partial, s->text, NULL, &item);
     format_object(s->kind, partial ? EVENT_PARTIAL : EVENT_JSON, s->text, NOW_MS, false, &object);
 
     char *place;
@@ -208,6 +223,26 @@ static void check_initial_event(const struct subject *s, bool partial)
     bytes_unref(live);
     buf_release(&item);
     buf_release(&object);
+}
+
+static void check_similar_items(const struct subject *s, struct generator *g)
+{
+    struct proto_memo memo = {.count = 0};
+    struct buf texts[4] = {{0}}, got = {0}, expected = {0};
+    struct json *tree = json_copy(s->d, s->tree);
+
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
+        json_print(tree, &texts[i]);
+        protobuf_list_item(s->kind, false, buf_slice(&texts[i]), &memo, &got);
+        put_object(s->kind->type, 2, tree, &expected);
+        change_some(g, s->kind->type, tree);
+    }
+
+    expect(s, "a list of similar items", buf_slice(&got), &expected);
+    proto_memo_release(&memo);
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        buf_release(&texts[i]);
+    buf_release(&got);
 }
 
 static void check_row(const struct subject *s)
@@ -243,7 +278,7 @@ static void check_truncated(const struct subject *s, size_t size)
 {
     struct buf message = {0};
     char *part = mem_dup(s->text.data, size);
-    assert_false(proto_encode(s->kind->type, slice_of(part, size), &message));
+    assert_false(proto_encode(s->kind->type, slice_of(part, size), NULL, &message));
     assert_int_equal(message.size, 0);
     buf_release(&message);
     mem_free(part);
@@ -260,6 +295,7 @@ static void check_object(const struct kind *k, unsigned seed)
 
     const struct subject s = {k, seed, g.d, tree, buf_slice(&text)};
     check_items(&s);
+    check_similar_items(&s, &g);
     check_event(&s);
     check_initial_event(&s, false);
     check_initial_event(&s, true);

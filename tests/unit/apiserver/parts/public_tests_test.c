@@ -101,7 +101,7 @@ static bool encodes_again(const struct type *t, const struct json *decoded, stru
 {
     struct buf text = {0}, again = {0};
     json_print(decoded, &text);
-    assert_true(proto_encode(t, buf_slice(&text), &again));
+    assert_true(proto_encode(t, buf_slice(&text), NULL, &again));
     buf_release(&text);
     const bool equal = slice_equal(buf_slice(&again), message);
     if (!equal)
