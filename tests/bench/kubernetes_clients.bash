@@ -36,7 +36,7 @@ add_side() { # name, cluster, port, archiver, servers
 add_keelson() { # name, programs, cluster
     local apiserver store siblings
     jq '.archiveEvery = "1s"' "$3/cluster.json" >"$work/settings" && mv "$work/settings" "$3/cluster.json"
-    "$2/keelson" keep --dir "$3" 2>"$work/$1-archiver.log" &
+    OPENSSL_CONF=$(offering X25519) "$2/keelson" keep --dir "$3" 2>"$work/$1-archiver.log" &
     started+=($!)
 
     read -r apiserver _ <"$3/pids/master-1.apiserver"

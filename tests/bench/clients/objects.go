@@ -129,15 +129,10 @@ func (o *subject) fill(s *side, namespace string) {
 	})
 }
 
-// change makes keelson lose all that it keeps of earlier lists. The peer keeps nothing, so one change is enough there.
+// change makes keelson lose all that it keeps of earlier lists.
 func (o *subject) change(s *side) {
-	count := *objects
-	if s.isPeer() {
-		count = 1
-	}
-
 	s.serial++
-	inParallel(count, func(i int) {
+	inParallel(*objects, func(i int) {
 		patch := fmt.Appendf(nil, `{"metadata":{"labels":{"stamp":%q}}}`, nameOf(i+s.serial))
 		request := s.client.RESTClient().Patch(types.MergePatchType).AbsPath(o.path(listed), nameOf(i))
 		check(request.Body(patch).Do(ctx).Error())

@@ -113,6 +113,9 @@ func (o *subject) listRequests(name string, list func(s *side)) []request {
 		}) / float64(*lists)
 	}
 	first := func(s *side) float64 {
+		if s.isPeer() { // it keeps nothing of earlier lists, and a single one would omit its garbage collection
+			return repeated(s)
+		}
 		prepare(s)
 		o.change(s)
 		return costOf(s.servers, func() { list(s) })
