@@ -38,7 +38,7 @@ struct stream_end {
     struct list inbox;
     uint64_t last_us;     /* arrival of the newest one in it */
     size_t unacked;
-    bool closing;
+    bool closing, paused;
     struct sim_event turn;
     struct deferred closed;
     struct timer timeout; /* of connecting */
@@ -201,6 +201,8 @@ static bool look(struct stream_end *e, struct segment *g)
         receive_nobody(e, g);
     } else if (e->host->up && e->host->paused_until_us > s->now_us) {
         arm(e, e->host->paused_until_us);
+    } else if (e->paused && g->kind == SEGMENT_DATA) {
+        arm(e, s->now_us + CUT_POLL_US);
     } else {
         list_remove(&g->link);
         receive(e, g);
@@ -349,8 +351,8 @@ static void write_op(struct net_conn *c, const struct slice *parts, size_t n)
 
 static void read_pause_op(struct net_conn *c, bool paused)
 {
-    (void)c, (void)paused;
-    PANIC("the store's front has begun to pause reading: teach it to the simulated streams");
+    struct stream_end *e = c->impl;
+    e->paused = paused;
 }
 
 static void close_op(struct net_conn *c, bool flush)

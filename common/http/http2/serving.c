@@ -232,13 +232,18 @@ static void run_flush(struct deferred *d)
     }
 }
 
-static void flush_late(struct timer *t) { flush_soon(container_of(t, struct http2_serving, late_flush)); }
+static void flush_late(struct timer *t)
+{
+    struct http2_serving *s = container_of(t, struct http2_serving, late_flush);
+    net_read_pause(&s->env->net, s->conn, false);
+    flush_soon(s);
+}
 
-/* Go's client returns credit for each object that it decodes. A write for each would cost more than the objects, and
- * a client that has used up a wide window has enough to read meanwhile. */
+/* Go's client returns credit for each object that it decodes. A read and a write for each would cost more than the
+ * objects, and a client that has used up a wide window has enough to read meanwhile. */
 static bool gathers_credit(const struct http2_serving *s)
 {
-    return s->has_only_credit && s->copied + s->shared > 0 &&
+    return s->has_only_credit && s->has_awaited_credit &&
            nghttp2_session_get_remote_settings(s->session, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE) >= WIDE_WINDOW_BYTES &&
            nghttp2_session_get_remote_window_size(s->session) >= WIDE_WINDOW_BYTES;
 }
@@ -331,12 +336,20 @@ static void take_content(struct http2_exchange *x, const nghttp2_frame *frame)
         http2_guard_idle(x->serving, 1);
 }
 
+/* The client has yet to read most of a wide window, and more follows. */
+static bool awaits_credit(const struct http2_exchange *x)
+{
+    return http2_exchange_unsent(x) > 0 &&
+           nghttp2_session_get_stream_remote_window_size(x->serving->session, x->id) < WIDE_WINDOW_BYTES / 2;
+}
+
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
 {
     struct http2_serving *s = arg;
     struct http2_exchange *x = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     const uint8_t type = frame->hd.type;
     s->has_only_credit &= type == NGHTTP2_WINDOW_UPDATE && frame->window_update.window_size_increment < 4 * FRAME_BYTES;
+    s->has_awaited_credit |= s->has_only_credit && x != NULL && awaits_credit(x);
     if (type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0)
         take_ping(s, frame->ping.opaque_data);
     if (x != NULL && (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA))
@@ -461,6 +474,7 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
     if (s->is_over)
         return;
     s->heard = s->has_only_credit = true;
+    s->has_awaited_credit = false;
     const ssize_t taken = nghttp2_session_mem_recv(s->session, (const uint8_t *)bytes.data, bytes.size);
     if (taken == NGHTTP2_ERR_TOO_MANY_CONTINUATIONS)
         http2_give_up(s, HTTP2_LIMIT_CONTINUATIONS, NGHTTP2_ENHANCE_YOUR_CALM);
@@ -469,10 +483,12 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
     else if (taken < 0 || nghttp2_session_get_outbound_queue_size(s->session) > HTTP2_UNREAD_FRAMES_MAX)
         http2_give_up(s, HTTP2_LIMIT_UNREAD_FRAMES, NGHTTP2_ENHANCE_YOUR_CALM);
 
-    if (s->is_over || !gathers_credit(s))
+    if (s->is_over || !gathers_credit(s)) {
         flush_soon(s);
-    else if (!timer_armed(&s->late_flush))
+    } else if (!timer_armed(&s->late_flush)) {
+        net_read_pause(&s->env->net, s->conn, true);
         loop_timer_start(&s->env->loop, &s->late_flush, LATE_FLUSH_MS);
+    }
 }
 
 /* Most writes leave nothing waiting. */

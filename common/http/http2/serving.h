@@ -69,7 +69,8 @@ struct http2_serving {
     size_t exchange_count;
     struct buf wire;
     struct timer late_ack, late_flush;
-    bool has_only_credit; /* the current read has had no frames but small WINDOW_UPDATEs */
+    bool has_only_credit;    /* the current read has had no frames but small WINDOW_UPDATEs */
+    bool has_awaited_credit; /* some of it was for a stream that waits for it */
     struct deferred flush;
     size_t copied, shared; /* unsent bytes of all responses */
     int32_t last_id;       /* the last stream that was started */

@@ -660,6 +660,31 @@ static void pings_of_who_reads_nothing(void **state)
 
 /* --- time --- */
 
+/* As Go's client does, it returns little credit at a time. */
+static void reading_resumes_after_credit_was_gathered(void **state)
+{
+    struct fixture *f = *state;
+    struct raw_http2 *c = &f->client;
+    const uint32_t id = c->next_id;
+    raw_setting(&c->out, NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, 4 * MIB);
+    ask(c, "/hold", SMALL);
+    send_all(f, c);
+
+    http_begin(f->held, 200, NULL, 0);
+    for (int i = 0; i < 5; i++)
+        http_write(f->held, f->large);
+    http_end(f->held, true);
+    run(f, 2000);
+
+    for (int i = 0; i < 32; i++) {
+        assert_int_equal(c->answers, 0);
+        raw_number(&c->out, NGHTTP2_WINDOW_UPDATE, id, MIB / 32);
+        send_all(f, c);
+    }
+    assert_int_equal(c->answers, 1);
+    expect_answered(f, c);
+}
+
 /* The payload is bdpPing of grpc-go's internal/transport/bdp_estimator.go. Keepalives have another one. */
 static void only_the_window_estimate_is_acknowledged_late(void **state)
 {
@@ -880,6 +905,7 @@ int main(void)
         ON_SERVER(the_server_resets_what_it_cannot_hold),
         ON_SERVER(the_server_refuses_who_leaves_shared_bytes),
         ON_SERVER(pings_of_who_reads_nothing),
+        ON_SERVER(reading_resumes_after_credit_was_gathered),
         ON_STORE(only_the_window_estimate_is_acknowledged_late),
         ON_BOTH(a_half_open_connection_ends),
         ON_SERVER(a_running_server_sends_clients_elsewhere),
