@@ -902,6 +902,8 @@ static void call_pod_image(struct call *c)
     image_ensure(c->rt->images, &c->image);
 }
 
+static void sandbox_admitted(struct runtime_work *w) { sandbox_start(container_of(w, struct call, w)); }
+
 static void oci_call(void *impl, struct runtime_call *request)
 {
     static void (*const verbs[])(struct call *c) = {
@@ -921,6 +923,10 @@ static void oci_call(void *impl, struct runtime_call *request)
     c->w.request = request;
     request->impl = c;
     runtime_work_begin(&c->w, &rt->counts, call_free);
+    if (request->verb == RUNTIME_SANDBOX_START && !request->pod->host_network) { /* the others may provide the network */
+        start_queue_add(&rt->sandboxes, &c->w);
+        return;
+    }
     list_push_back(&rt->calls, &c->w.link);
     verbs[request->verb](c);
 }
@@ -949,6 +955,8 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     list_init(&rt->shims);
     list_init(&rt->calls);
     list_init(&rt->streams);
+    rt->sandboxes = (struct start_queue){.place = &rt->place, .calls = &rt->calls, .start = sandbox_admitted};
+    start_queue_init(&rt->sandboxes);
     runtime_counts_init(&rt->counts);
     rt->state = mem_printf("%s/runtime", o->root); /* not below /run: it goes with the node's folder */
     rt->program = mem_strdup(o->program);
@@ -988,6 +996,7 @@ void runtime_oci_free(struct runtime_oci *rt)
     if (rt == NULL)
         return;
     ASSERT(list_empty(&rt->calls));
+    ASSERT(list_empty(&rt->sandboxes.waiting));
     ASSERT(list_empty(&rt->streams));
     runtime_counts_release(&rt->counts);
     runtime_oci_shims_free(rt);

@@ -6,6 +6,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/runtime_counts.h"
 #include "nodeagent/oci/runtime_oci.h"
+#include "nodeagent/oci/start_queue.h"
 #include "nodeagent/runtime/runtime_work.h"
 
 /* One running container, or the sandbox. */
@@ -39,6 +40,7 @@ struct runtime_oci {
     unsigned request_ms;
     int64_t upgraded_ms; /* when this node last ran a release that gave users the group 0; 0: it never did */
     struct list shims, calls, streams;
+    struct start_queue sandboxes;
     struct runtime_counts counts;
     uint64_t exec_count; /* names their folders */
 };
