@@ -406,7 +406,7 @@ OUT_OF_LINE static const char *put_with_memo(struct encoder *e, const char *p, c
                                              const struct field *f)
 {
     struct proto_memo_value *last = proto_memo_at(e->memo, f, e->element);
-    if (last != NULL && last->json.size > 0 && slice_has_prefix(between(p, e->end), last->json)) {
+    if (last != NULL && last->json.size > 0 && slice_has_prefix(between(p, e->end), buf_slice(&last->json))) {
         buf_append_slice(&e->out, buf_slice(&last->encoded));
         return p + last->json.size;
     }

@@ -24,13 +24,17 @@ void proto_memo_set(struct proto_memo_value *v, struct slice json, struct slice 
     if (!shows_its_end || json.size > JSON_BYTES_MAX)
         return;
 
-    v->json = json;
+    buf_reset(&v->json);
+    buf_append_slice(&v->json, json);
     buf_reset(&v->encoded);
     buf_append_slice(&v->encoded, encoded);
 }
 
 void proto_memo_release(struct proto_memo *m)
 {
-    while (m->count > 0)
-        buf_release(&m->values[--m->count].encoded);
+    for (size_t i = 0; i < m->count; i++) {
+        buf_release(&m->values[i].json);
+        buf_release(&m->values[i].encoded);
+    }
+    m->count = 0;
 }

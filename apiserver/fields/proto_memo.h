@@ -12,12 +12,12 @@ struct field;
 
 struct proto_memo_value {
     const struct field *field;
-    size_t element;    /* the index in the innermost list around it */
-    struct slice json; /* borrowed; empty: none yet */
+    size_t element;  /* the index in the innermost list around it */
+    struct buf json; /* empty: none yet */
     struct buf encoded;
 };
 
-/* Zeroed, it is empty. The translated texts must outlive it. */
+/* Zeroed, it is empty. */
 struct proto_memo {
     struct proto_memo_value values[PROTO_MEMO_VALUES];
     size_t count;

@@ -22,6 +22,9 @@
 #define MEASURED_OBJECTS_MAX 16384      /* whose known sizes a piece adds up */
 #define JSON_END "]}\n"
 
+/* HTTP/2 sends so much in one iteration. Making more in advance would only push it out of the CPU's cache. */
+#define PIECE_BYTES (224 * 1024)
+
 struct item {
     struct cached *object; /* a reference */
     enum { FROM_JSON, FROM_VIEW, FROM_KEPT } source;
@@ -155,7 +158,7 @@ static struct piece *piece_to_send(struct api_request *r)
     struct list_stream *l = r->list;
     struct piece *p = NEW(struct piece);
     size_t reduced = 0;
-    while (l->next < l->count && (!l->begun || (p->bytes < RESPONSE_CHUNK_BYTES && reduced < REDUCED_BYTES_MAX)))
+    while (l->next < l->count && (!l->begun || (p->bytes < PIECE_BYTES && reduced < REDUCED_BYTES_MAX)))
         piece_add(r, p, l->objects[l->next++], &reduced);
 
     p->now_ms = clock_wall_ms(&r->api->env->clock);
@@ -174,7 +177,7 @@ static struct piece *piece_to_measure(struct api_request *r)
     const size_t end = MIN(l->count, l->measured + MEASURED_OBJECTS_MAX);
     ASSERT(l->view == NULL);
 
-    while (l->measured < end && p->bytes < RESPONSE_CHUNK_BYTES) {
+    while (l->measured < end && p->bytes < PIECE_BYTES) {
         struct cached *o = l->objects[l->measured++];
         const size_t known = kept_item_size(o, is_partial(r));
         l->item_bytes += known;
@@ -214,17 +217,15 @@ static size_t piece_weight(const struct api_request *r, const struct piece *p)
 
 static void print_protobuf(const struct api_request *r, struct piece *p)
 {
-    struct proto_memo memo = {.count = 0};
     for (size_t i = 0; i < p->count; i++) {
         struct item *item = &p->items[i];
         const size_t before = p->out.size;
         if (item->source == FROM_KEPT)
             buf_append_slice(&p->out, item->text);
         else
-            protobuf_list_item(r->route.kind, is_partial(r), item->text, &memo, &p->out);
+            protobuf_list_item(r->route.kind, is_partial(r), item->text, &r->list->memo, &p->out);
         item->encoded_size = p->out.size - before;
     }
-    proto_memo_release(&memo);
 }
 
 static void print_json(const struct api_request *r, struct piece *p)
@@ -349,10 +350,7 @@ static struct piece *next_piece(struct api_request *r)
     return l->next == l->count && l->more ? NULL : piece_to_send(r);
 }
 
-static bool client_takes_more(const struct api_request *r)
-{
-    return r->x != NULL && r->x->pending_bytes < STREAM_WINDOW_BYTES;
-}
+static bool client_takes_more(const struct api_request *r) { return r->x != NULL && r->x->pending_bytes < PIECE_BYTES; }
 
 static void piece_done(struct api_request *r, void *data)
 {
@@ -361,7 +359,7 @@ static void piece_done(struct api_request *r, void *data)
         flow_work(r, list_pump);
 }
 
-/* Copies fill the client's window at once. Other pieces take turns with the loop's other work. */
+/* Pieces take turns with the loop's other work. */
 void list_pump(struct api_request *r)
 {
     static const struct job_ops ops = {.run = piece_make, .done = piece_done, .release = piece_free};
@@ -378,11 +376,10 @@ void list_pump(struct api_request *r)
             return;
         }
 
-        const bool is_copy = is_plain(r, p) && r->list->view == NULL;
         piece_make(r, p);
         piece_deliver(r, p);
         piece_free(p);
-        if (!is_copy && flow_cuts(r) && client_takes_more(r)) {
+        if (flow_cuts(r) && client_takes_more(r)) {
             flow_work(r, list_pump);
             return;
         }

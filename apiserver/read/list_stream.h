@@ -4,6 +4,7 @@
 #define APISERVER_READ_LIST_STREAM_H
 
 #include "apiserver/cache/cached_view.h"
+#include "apiserver/fields/proto_memo.h"
 #include "common/base.h"
 
 struct api_request;
@@ -30,10 +31,11 @@ struct list_stream {
 
     /* the response */
     bool begun;
-    size_t written;    /* objects */
-    size_t measured;   /* so many of `objects` are counted in `item_bytes` */
-    size_t item_bytes; /* in protobuf, of the items that are not yet written */
-    bool rereads;      /* measured pages of the history were released */
+    size_t written;         /* objects */
+    size_t measured;        /* so many of `objects` are counted in `item_bytes` */
+    size_t item_bytes;      /* in protobuf, of the items that are not yet written */
+    bool rereads;           /* measured pages of the history were released */
+    struct proto_memo memo; /* a job may use it, because a list makes one piece at a time */
 };
 
 void list_pump(struct api_request *r);       /* list_send.c: continues the response */

@@ -113,6 +113,7 @@ void list_free(struct list_stream *l)
     buf_release(&l->start);
     buf_release(&l->position);
     selection_release(&l->selection);
+    proto_memo_release(&l->memo);
     mem_free(l);
 }
 

@@ -50,10 +50,19 @@ struct watch_stream {
     int64_t last_sent;               /* highest revision the client knows of; with a view: by a bookmark */
     struct cached **initial;
     size_t initial_count, initial_next;
+    struct proto_memo *memo; /* while many initial events are translated; else NULL */
     struct heartbeat heartbeat;
     struct timer timeout, bookmark;
     uint64_t timeout_ms;
 };
+
+static void drop_memo(struct watch_stream *w)
+{
+    if (w->memo != NULL)
+        proto_memo_release(w->memo);
+    mem_free(w->memo);
+    w->memo = NULL;
+}
 
 void watch_stream_free(struct watch_stream *w)
 {
@@ -67,6 +76,7 @@ void watch_stream_free(struct watch_stream *w)
     for (size_t i = w->initial_next; i < w->initial_count; i++)
         cached_unref(w->initial[i]);
     mem_free(w->initial);
+    drop_memo(w);
     if (w->live && w->roll_call != NULL)
         roll_call_start(w->roll_call);
     heartbeat_stop(&w->heartbeat);
@@ -420,6 +430,7 @@ static int join(struct watch_stream *w, struct err *reterr)
 static void go_live(struct watch_stream *w)
 {
     struct err why;
+    drop_memo(w);
     if (join(w, &why) != 0) {
         cut(w, why.message);
         return;
@@ -453,7 +464,7 @@ static struct bytes *item_frame(struct watch_stream *w, struct cached *o, size_t
 
     struct buf item = {0};
     struct bytes *json = cached_json(o);
-    protobuf_list_item(k, partial, bytes_slice(json), NULL, &item);
+    protobuf_list_item(k, partial, bytes_slice(json), w->memo, &item);
     bytes_unref(json);
     *work += o->json_size - MIN((size_t)o->json_size, item.size); /* the caller counts what is sent */
     if (w->initial_count >= KEPT_EVENTS_MIN)
@@ -576,6 +587,8 @@ static void select_initial(struct watch_stream *w, const struct watch_cache *c)
     ASSERT(known); /* it was waited for */
     w->initial = all.objects;
     w->initial_count = all.count;
+    if (w->request->accept.protobuf && all.count >= KEPT_EVENTS_MIN)
+        w->memo = NEW(struct proto_memo);
 }
 
 /* As in Kubernetes, a list from a future revision fails inside the stream. */

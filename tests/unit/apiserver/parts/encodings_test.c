@@ -228,20 +228,20 @@ static void check_initial_event(const struct subject *s, bool partial)
 static void check_similar_items(const struct subject *s, struct generator *g)
 {
     struct proto_memo memo = {.count = 0};
-    struct buf texts[4] = {{0}}, got = {0}, expected = {0};
+    struct buf text = {0}, got = {0}, expected = {0};
     struct json *tree = json_copy(s->d, s->tree);
 
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        json_print(tree, &texts[i]);
-        protobuf_list_item(s->kind, false, buf_slice(&texts[i]), &memo, &got);
+    for (size_t i = 0; i < 4; i++) {
+        buf_reset(&text);
+        json_print(tree, &text);
+        protobuf_list_item(s->kind, false, buf_slice(&text), &memo, &got);
         put_object(s->kind->type, 2, tree, &expected);
         change_some(g, s->kind->type, tree);
     }
 
     expect(s, "a list of similar items", buf_slice(&got), &expected);
     proto_memo_release(&memo);
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        buf_release(&texts[i]);
+    buf_release(&text);
     buf_release(&got);
 }
 
