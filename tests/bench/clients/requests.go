@@ -29,6 +29,9 @@ const (
 		"application/json;as=Table;v=v1beta1;g=meta.k8s.io,application/json"
 )
 
+// The peer collects its garbage about once in ten short lists. A turn has enough CPU time for several collections.
+const peerTurnMs = 1500
+
 var fromCache = metav1.ListOptions{ResourceVersion: "0"}
 
 type request struct {
@@ -106,11 +109,11 @@ func (o *subject) listRequests(name string, list func(s *side)) []request {
 	}
 	repeated := func(s *side) float64 {
 		prepare(s)
-		return costOf(s.servers, func() {
-			for i := 0; i < *lists; i++ {
-				list(s)
-			}
-		}) / float64(*lists)
+		count, cost := 0, 0.0
+		for ; count < *lists || (s.isPeer() && cost < peerTurnMs); count++ {
+			cost += costOf(s.servers, func() { list(s) })
+		}
+		return cost / float64(count)
 	}
 	first := func(s *side) float64 {
 		if s.isPeer() { // it keeps nothing of earlier lists, and a single one would omit its garbage collection
