@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/proto.h"
+#include "apiserver/fields/proto_memo.h"
 #include "common/duration.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/json_scan.h"
@@ -22,6 +23,7 @@
 #define ONE_BYTE_MAX 0x7f /* the largest varint of one byte */
 #define INT64_DIGITS 18   /* so many digits always fit */
 #define SORTS_MAX 64      /* in one message; only repeated keys need more, and would take quadratic time */
+#define LONG_DEPTH_MAX 2  /* down to a pod's containers and managers, most messages are long */
 
 /* A call costs as much as the translation of a short string. */
 #define IN_LINE inline __attribute__((always_inline))
@@ -32,6 +34,8 @@ struct encoder {
     unsigned depth;
     struct buf out; /* not terminated during the pass */
     struct buf scratch;
+    struct proto_memo *memo; /* may be NULL */
+    size_t element;          /* the index in the innermost list */
 };
 
 /* --- the message --- */
@@ -215,8 +219,19 @@ static IN_LINE const char *put_string(struct encoder *e, const char *p, unsigned
     return p;
 }
 
+static const char *put_long_object(struct encoder *e, const char *p, const struct type *t, unsigned number)
+{
+    const size_t mark = proto_begin_long(&e->out, number);
+    p = put_message(e, p, t);
+    proto_end_long(&e->out, mark);
+    return p;
+}
+
 static IN_LINE const char *put_object(struct encoder *e, const char *p, const struct type *t, unsigned number)
 {
+    if (e->depth <= LONG_DEPTH_MAX)
+        return put_long_object(e, p, t, number);
+
     const size_t mark = nested_begin(e, number);
     p = put_message(e, p, t);
     nested_end(e, mark);
@@ -316,10 +331,15 @@ OUT_OF_LINE static const char *put_other(struct encoder *e, const char *p, const
     if (f->type == FIELD_BOOL || f->type == FIELD_INT32 || f->type == FIELD_INT64 || f->type == FIELD_DOUBLE)
         return put_literal(e, p, f->type, number);
 
-    const size_t mark = nested_begin(e, number);
-    if (f->type == FIELD_RAW)
+    if (f->type == FIELD_RAW) {
+        const size_t mark = proto_begin_long(&e->out, number);
         p = put_raw(e, p, owner, f);
-    else if (f->type == FIELD_INT_OR_STRING)
+        proto_end_long(&e->out, mark);
+        return p;
+    }
+
+    const size_t mark = nested_begin(e, number);
+    if (f->type == FIELD_INT_OR_STRING)
         p = put_int_or_string(e, p);
     else
         p = put_formatted(e, p, f->type);
@@ -345,9 +365,14 @@ OUT_OF_LINE static const char *put_list(struct encoder *e, const char *p, const 
     if (!is_at(e, p, '[') || is_at(e, p + 1, ']'))
         return skip_value(e, p);
 
-    do
+    const size_t outer = e->element;
+    e->element = 0;
+    do {
         p = put_value(e, p + 1, owner, f, f->proto);
-    while (is_at(e, p, ','));
+        e->element++;
+    } while (is_at(e, p, ','));
+
+    e->element = outer;
     return is_at(e, p, ']') ? p + 1 : NULL;
 }
 
@@ -375,6 +400,22 @@ static IN_LINE const char *put_field(struct encoder *e, const char *p, const str
     if (f->shape == FIELD_ONE)
         return put_value(e, p, owner, f, f->proto);
     return f->shape == FIELD_LIST ? put_list(e, p, owner, f) : put_map(e, p, owner, f);
+}
+
+OUT_OF_LINE static const char *put_with_memo(struct encoder *e, const char *p, const struct type *owner,
+                                             const struct field *f)
+{
+    struct proto_memo_value *last = proto_memo_at(e->memo, f, e->element);
+    if (last != NULL && last->json.size > 0 && slice_has_prefix(between(p, e->end), buf_slice(&last->json))) {
+        buf_append_slice(&e->out, buf_slice(&last->encoded));
+        return p + last->json.size;
+    }
+
+    const size_t before = e->out.size;
+    const char *after = put_field(e, p, owner, f);
+    if (last != NULL && after != NULL)
+        proto_memo_set(last, between(p, after), slice_from(buf_slice(&e->out), before));
+    return after;
 }
 
 static IN_LINE bool is_named(const struct field *f, struct slice key)
@@ -419,7 +460,11 @@ static IN_LINE const char *put_members(struct encoder *e, const char *p, const s
         }
 
         const size_t last = e->out.size;
-        p = put_field(e, p, t, f);
+        if (e->memo != NULL && (f->shape != FIELD_ONE || f->type == FIELD_RAW))
+            p = put_with_memo(e, p, t, f);
+        else
+            p = put_field(e, p, t, f);
+
         if (f->proto >= highest)
             highest = f->proto;
         else if (++sorts <= SORTS_MAX)
@@ -451,10 +496,10 @@ static const char *put_message(struct encoder *e, const char *p, const struct ty
     return after;
 }
 
-static bool encode_compact(const struct type *t, struct slice json, struct buf *out)
+static bool encode_compact(const struct type *t, struct slice json, struct proto_memo *memo, struct buf *out)
 {
     buf_reserve(out, json.size);
-    struct encoder e = {.end = json.data + json.size, .out = *out};
+    struct encoder e = {.end = json.data + json.size, .out = *out, .memo = memo};
     const bool accepted = put_message(&e, json.data, t) != NULL;
 
     if (!accepted)
@@ -465,10 +510,10 @@ static bool encode_compact(const struct type *t, struct slice json, struct buf *
     return accepted;
 }
 
-bool proto_encode(const struct type *t, struct slice json, struct buf *out)
+bool proto_encode(const struct type *t, struct slice json, struct proto_memo *memo, struct buf *out)
 {
     ASSERT(t->fields != NULL);
-    if (encode_compact(t, json, out))
+    if (encode_compact(t, json, memo, out))
         return true;
 
     struct json_doc *d = json_doc_new();
@@ -477,27 +522,17 @@ bool proto_encode(const struct type *t, struct slice json, struct buf *out)
     if (json_parse(d, slice_of(json.data, json_skip(json, 0)), &v, NULL) == 0)
         json_print(v, &compact);
 
-    const bool accepted = compact.size > 0 && encode_compact(t, buf_slice(&compact), out);
+    const bool accepted = compact.size > 0 && encode_compact(t, buf_slice(&compact), NULL, out);
     buf_release(&compact);
     json_doc_free(d);
     return accepted;
 }
 
-void proto_seal_head(struct slice api_version, struct slice kind, size_t message_size, struct buf *out)
+void proto_seal_head(struct slice api_version, struct slice kind, struct buf *out)
 {
     buf_append(out, "k8s", sizeof "k8s");
     const size_t mark = proto_begin(out, 1);
     proto_add_bytes(out, 1, api_version);
     proto_add_bytes(out, 2, kind);
     proto_end(out, mark);
-    proto_varint(out, 2 << 3 | 2); /* the field `raw`, with a length */
-    proto_varint(out, message_size);
-}
-
-void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out)
-{
-    proto_seal_head(api_version, kind, message.size, out);
-    buf_append_slice(out, message);
-    proto_add_bytes(out, 3, SLICE("")); /* contentEncoding */
-    proto_add_bytes(out, 4, SLICE("")); /* contentType */
 }
