@@ -11,7 +11,7 @@
 
 struct start_queue {
     const struct runtime_place *place;
-    struct list *calls; /* of struct runtime_work: all that run */
+    struct list *calls; /* each struct runtime_work in progress */
     void (*start)(struct runtime_work *w);
 
     struct list waiting;
