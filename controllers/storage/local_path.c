@@ -301,17 +301,20 @@ static bool has_node(const struct view *v, struct plan *plan, struct slice hostn
     return there;
 }
 
+static bool is_simulated(const struct view *v, struct plan *plan, const struct json *volume)
+{
+    const struct object *node = view_get(v, "nodes", hostname_in(volume));
+    return node != NULL &&
+           slice_is(volume_annotation(object_tree(node, plan->doc), DIRECTORY_ANNOTATION), HOST_SIMULATED_VOLUMES);
+}
+
 static void volume_end(const struct view *v, const struct object *o, struct plan *plan)
 {
     const struct json *volume = object_tree(o, plan->doc);
     struct json *rest = volume_finalizers_without(plan->doc, volume, LOCAL_PATH_PROVISIONER);
     struct slice hostname = hostname_in(volume);
-    const struct object *node = view_get(v, "nodes", hostname);
-    const bool is_simulated =
-        node != NULL &&
-        slice_is(volume_annotation(object_tree(node, plan->doc), DIRECTORY_ANNOTATION), HOST_SIMULATED_VOLUMES);
-    const bool deletes =
-        !is_simulated && slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
+    const bool deletes = !is_simulated(v, plan, volume) &&
+                         slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
     if (rest == NULL || json_size(rest) > 0 || (deletes && has_node(v, plan, hostname)))
         return; /* in use, or the agent will remove it */
     plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
@@ -325,6 +328,25 @@ static void volume_end(const struct view *v, const struct object *o, struct plan
         if_node_is_gone(plan, hostname);
 }
 
+/* An undo waits for the node's report. A simulated node makes none, and has no data to lose. */
+static void confirm_data(const struct object *o, struct plan *plan)
+{
+    struct json *annotations = json_new_object(plan->doc);
+    json_set_str(plan->doc, annotations, KEPT_DATA_ANNOTATION, KEPT_DATA_FOUND);
+    plan_patch_metadata(plan, VOLUMES, o, "annotations", annotations);
+}
+
+static void local_volume_reconcile(const struct view *v, const struct object *o, struct plan *plan)
+{
+    const struct json *volume = object_tree(o, plan->doc);
+    if (o->deleting)
+        volume_end(v, o, plan);
+    else if (slice_is(volume_kept_data(volume), KEPT_DATA_UNKNOWN) && is_simulated(v, plan, volume))
+        confirm_data(o, plan);
+    else
+        follow_class(v, o, plan);
+}
+
 static void local_path_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     bool of_claim = slice_find(key, '/') < key.size;
@@ -332,7 +354,7 @@ static void local_path_reconcile(const struct view *v, struct slice key, struct 
     if (o == NULL || (of_claim && o->deleting))
         return;
     if (!of_claim) {
-        (o->deleting ? volume_end : follow_class)(v, o, plan);
+        local_volume_reconcile(v, o, plan);
         return;
     }
     const struct json *claim = object_tree(o, plan->doc);

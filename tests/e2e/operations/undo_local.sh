@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# In a cluster of keelson up, the undo of a claim needs no pod, on a real node and on a simulated one. Needs root.
+# check-all: operations
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/undo.bash
+undo() { out=$("$bin/keelson" undo "$@" 2>&1 </dev/null); }
+
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
+pki=$CLUSTER_DIR/pki
+"$bin/nodeagent" --hollow 1 --name simulated --apiservers "$server" --ca "$pki/ca.crt" --cert "$pki/admin.crt" \
+    --key "$pki/admin.key" --listen-http 127.0.0.1:0 2>"$work/hollow.log" &
+helpers+=($!)
+
+for node in node-1 simulated-0; do
+    step "$node"
+    until_true 30 "the node is registered" kubectl get node "$node"
+    must create -f - <<END
+---
+{apiVersion: v1, kind: PersistentVolumeClaim,
+ metadata: {name: $node, annotations: {volume.kubernetes.io/selected-node: $node}},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+END
+    until_output 30 "the claim is bound" Bound field .status.phase pvc "$node"
+    volume=$(field .spec.volumeName pvc "$node")
+    must delete pvc "$node"
+    until_true 30 "the volume is gone" is_gone pv "$volume"
+
+    undoes "pvc/$node"
+    has "$volume" .spec.volumeName pvc "$node"
+done
