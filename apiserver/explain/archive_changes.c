@@ -38,6 +38,7 @@ void archive_query_free(struct archive_query *q)
     buf_release(&q->selectors);
     buf_release(&q->user);
     buf_release(&q->owners);
+    buf_release(&q->owner_resource);
     buf_release(&q->gaps);
     buf_release(&q->hidden);
     map_release(&q->asked);
@@ -468,10 +469,18 @@ static void continue_search(struct archive_query *q)
         read_state(q);
 }
 
-/* Each owner is authorized when a dependent names its kind. */
+/* A dependent is in its owner's namespace, so no other one is read. `judge` authorizes each owner that is found. */
 static void authorize_search(struct archive_query *q)
 {
-    const bool may_see = may_list_anything(q->request);
+    struct slice rest = buf_slice(&q->owner_resource);
+    const struct slice group = slice_cut(&rest, '/'), namespace = selector_parse(buf_slice(&q->selectors)).namespace;
+    if (rest.size == 0) {
+        request_fail_with(q->request, ERR_BAD_REQUEST, "at with owners needs ownerResource=GROUP/RESOURCE");
+        return;
+    }
+
+    const struct object_key owners = {.group = group, .resource = rest};
+    const bool may_see = may_list(q->request, &owners, slice_is(namespace, "*") ? SLICE("") : namespace);
     if (request_decides_again(q->request))
         return;
 
@@ -564,6 +573,7 @@ static int parse_query(struct api_request *r, struct archive_query *q)
     (void)request_query(r, "select", &q->selectors); /* absent is empty */
     (void)request_query(r, "user", &q->user);
     (void)request_query(r, "owners", &q->owners);
+    (void)request_query(r, "ownerResource", &q->owner_resource);
     for (struct slice rest = buf_slice(&q->owners); rest.size > 0;)
         (void)map_put(&q->asked, slice_cut(&rest, ','), q);
     q->wants_predecessor = query_bool(r->x->request.query, "predecessor");

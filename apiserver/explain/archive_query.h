@@ -30,6 +30,7 @@ struct archive_query {
 
     struct buf selectors, user; /* the parameters; empty: any */
     struct buf owners;          /* the UIDs whose hidden dependents are reported, separated by commas */
+    struct buf owner_resource;  /* "GROUP/RESOURCE" of one of them, which authorizes the search of a state */
     int64_t after, since_ms;    /* `after` -1: the page begins at `since_ms` */
     bool wants_objects, wants_deliberate, wants_predecessor;
 

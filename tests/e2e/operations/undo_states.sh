@@ -88,16 +88,19 @@ addresses() {
     has "$before" "$paths" -n exposed services
     has "" '.items[*].spec.loadBalancerIP' -n exposed services
 }
-manual_endpoints() {
-    must create -f - <<'END'
+lose_manual_endpoints() { # namespace
+    must -n "$1" create -f - <<'END'
 ---
 {apiVersion: v1, kind: Service, metadata: {name: outside}, spec: {ports: [{port: 80}]}}
 ---
 {apiVersion: v1, kind: Endpoints, metadata: {name: outside},
  subsets: [{addresses: [{ip: 203.0.113.1}], ports: [{port: 80}]}]}
 END
-    must delete service outside
-    until_true 20 "its Endpoints go" is_gone endpoints outside
+    must -n "$1" delete service outside
+    until_true 20 "its Endpoints go" is_gone -n "$1" endpoints outside
+}
+manual_endpoints() {
+    lose_manual_endpoints default
     undoes_once service/outside
     has 203.0.113.1 .subsets..ip endpoints outside
 }
@@ -225,7 +228,7 @@ END
     must -n survived patch secret slow -p '{"metadata": {"finalizers": ["example.com/a"]}}' \
         -o 'jsonpath={.metadata.resourceVersion}'
     search="/keelson.io/v1/archive/changes?at=$out&owners=$(field .metadata.uid -n survived configmap held)"
-    search+='&select=/secrets/*/*&from=z'
+    search+='&ownerResource=/configmaps&select=/secrets/survived/*&from=z'
 
     must -n survived delete configmap orphaning childless --cascade=orphan
     must -n survived delete configmap/held serviceaccount/robot
@@ -235,8 +238,29 @@ END
     undoes_once configmap/childless "${flags[@]}"
 
     expect "its tenant" '"items":\[\],"next":"","hidden":\[\{' "$(kubectl --as pia get --raw "$search")"
-    expect "another tenant" '"items":\[\],"next":"","hidden":\[\]' "$(kubectl --as quin get --raw "$search")"
+    expect "another tenant" Forbidden "$(kubectl --as quin get --raw "$search" 2>&1)"
+    expect "all namespaces" Forbidden "$(kubectl --as pia get --raw "${search/survived/*}" 2>&1)"
     expect "a user without rights" Forbidden "$(kubectl --as nobody get --raw "$search" 2>&1)"
+    expect "no resource" BadRequest "$(kubectl --as pia get --raw "${search/\/configmaps/}" 2>&1)"
+
+    must -n survived create rolebinding quin --role=accounts --user=quin
+    expect "a user who may list only other owners" '"items":\[\],"next":"","hidden":\[\]' \
+        "$(kubectl --as quin get --raw "${search/configmaps/serviceaccounts}")"
+}
+hidden_endpoints() {
+    local flags=(-n routed --kubeconfig "$work/rae")
+    on 1 "$bin/keelson" kubeconfig --user rae --dir "$work/1" >"$work/rae" 2>/dev/null || fail "kubeconfig"
+    must create namespace routed
+    must -n routed create role services --verb='*' --resource=services
+    must -n routed create rolebinding services --role=services --user=rae
+    must -n routed create service clusterip selecting --tcp 80
+    lose_manual_endpoints routed
+    must -n routed delete service selecting
+
+    undoes_once service/selecting "${flags[@]}"
+    fails_with 3 '^DIFFERS: .*may not list .* its endpoints$' service/outside "${flags[@]}" --yes
+    undoes_once service/outside -n routed
+    has 203.0.113.1 .subsets..ip -n routed endpoints outside
 }
 # No report of the host names the removal.
 removed_data() {
@@ -280,7 +304,8 @@ hidden_predecessor() {
     undoes configmap/first -n reborn "${flags[@]}"
     must -n reborn create configmap second
     undoes -n reborn --since 10m "${flags[@]}"
-    is_gone -n reborn configmap first && is_gone -n reborn configmap second || fail "a namespace without a predecessor: $out"
+    is_gone -n reborn configmap first && is_gone -n reborn configmap second ||
+        fail "a namespace without a predecessor: $out"
 
     must -n reborn create configmap settings
     began=$(now)
@@ -477,6 +502,7 @@ use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
 all+=" foreign_owner hidden_scope hidden_predecessor hidden_survivors removed_data interrupted moving_span"
+all+=" hidden_endpoints"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

@@ -138,9 +138,13 @@ static enum object_role role_of_dependent(struct json_doc *d, const char *resour
     return object_role(resource, dependent);
 }
 
+/* A Service owns the Endpoints that are rebuilt from its selector. undo_find_hidden_contents covers the others. */
 static void note_forbidden(struct undo_graph *g, struct undo_object *owner, const char *resource)
 {
-    if (undo_loss(owner) != NULL && role_of_dependent(g->doc, resource, undo_loss(owner)->previous) == ROLE_ORDINARY)
+    if (undo_loss(owner) == NULL || (undo_is(owner, "services") && strcmp(resource, "endpoints") == 0))
+        return;
+
+    if (role_of_dependent(g->doc, resource, undo_loss(owner)->previous) == ROLE_ORDINARY)
         owner->forbidden = arena_strdup(&g->memory, slice_str(resource));
 }
 
@@ -395,15 +399,25 @@ int undo_read_past(struct undo_session *s, struct err *reterr)
 
 /* --- dependents that the caller may not list --- */
 
-/* Appends the UIDs of the next lost objects in a namespace, or anywhere for NULL. `*at` starts as 0. */
-static void collect_owners(const struct undo_graph *g, const char *namespace, size_t *at, struct buf *out)
+struct owners {
+    struct buf uids;
+    const char *resource; /* the last one has it */
+};
+
+/* The next lost objects in a namespace, or anywhere for NULL. `*at` starts as 0. The caller releases the UIDs. */
+static struct owners collect_owners(const struct undo_graph *g, const char *namespace, size_t *at)
 {
-    for (; *at < g->count && out->size < OWNERS_BYTES_MAX; ++*at) {
-        const struct undo_change *loss = undo_loss(g->objects[*at]);
-        if (loss != NULL && loss->role == ROLE_ORDINARY &&
-            (namespace == NULL || strcmp(g->objects[*at]->namespace, namespace) == 0))
-            buf_printf(out, "%s%.*s", out->size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous)));
+    struct owners owners = {0};
+    for (; *at < g->count && owners.uids.size < OWNERS_BYTES_MAX; ++*at) {
+        const struct undo_object *o = g->objects[*at];
+        const struct undo_change *loss = undo_loss(o);
+        if (loss == NULL || loss->role != ROLE_ORDINARY || (namespace != NULL && strcmp(o->namespace, namespace) != 0))
+            continue;
+
+        buf_printf(&owners.uids, "%s%.*s", owners.uids.size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous)));
+        owners.resource = o->resource;
     }
+    return owners;
 }
 
 int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr)
@@ -411,7 +425,7 @@ int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr)
     int rv = 0;
     for (size_t at = 0; rv == 0 && at < s->graph.count;) {
         struct query q = {s->places.data, "", s->mistake.first_revision, INT64_MAX, .ignores_gaps = true};
-        collect_owners(&s->graph, NULL, &at, &q.owners);
+        q.owners = collect_owners(&s->graph, NULL, &at).uids;
         if (q.owners.size > 0)
             rv = read_changes(s, &q, NULL, reterr);
         buf_release(&q.owners);
@@ -429,12 +443,16 @@ static int64_t revision_before_losses(const struct undo_graph *g)
     return revision;
 }
 
-static int search_state(struct undo_session *s, const char *select, struct slice owners, int64_t revision,
+static int search_state(struct undo_session *s, const char *select, const struct owners *owners, int64_t revision,
                         struct err *reterr)
 {
     char room[DECIMAL_TEXT_SIZE];
-    char *query = kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&owners=%.*s", select,
-                            decimal_text(revision, room).data, SLICE_ARGS(owners));
+    struct slice group = slice_str(owners->resource);
+    const struct slice plural = slice_cut(&group, '.');
+    char *query =
+        kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&owners=%s&ownerResource=%.*s/%.*s", select,
+                  decimal_text(revision, room).data, owners->uids.data, SLICE_ARGS(group), SLICE_ARGS(plural));
+
     struct json *page;
     const int rv = get_page(s, query, s->graph.doc, &page, reterr);
     if (rv == 0)
@@ -443,7 +461,8 @@ static int search_state(struct undo_session *s, const char *select, struct slice
 }
 
 /* The earlier state has the orphans' owners. The later one has the dependents that were created between two losses. */
-static void search_collection(struct undo_session *s, const char *resource, const char *namespace, struct slice owners)
+static void search_collection(struct undo_session *s, const char *resource, const char *namespace,
+                              const struct owners *owners)
 {
     struct buf select = {0};
     struct err why;
@@ -456,8 +475,8 @@ static void search_collection(struct undo_session *s, const char *resource, cons
         return;
 
     undo_say(s, "the %s cannot be searched for dependents, so some are assumed: %s", resource, why.message);
-    while (owners.size > 0)
-        note_forbidden(&s->graph, undo_graph_with_uid(&s->graph, slice_cut(&owners, ',')), resource);
+    for (struct slice rest = buf_slice(&owners->uids); rest.size > 0;)
+        note_forbidden(&s->graph, undo_graph_with_uid(&s->graph, slice_cut(&rest, ',')), resource);
 }
 
 void undo_find_hidden_survivors(struct undo_session *s)
@@ -468,11 +487,10 @@ void undo_find_hidden_survivors(struct undo_session *s)
         const char *resource = arena_strdup(&s->graph.memory, slice_cut(&namespace, '/'));
 
         for (size_t at = 0; at < s->graph.count;) {
-            struct buf owners = {0};
-            collect_owners(&s->graph, namespace.data, &at, &owners);
-            if (owners.size > 0)
-                search_collection(s, resource, namespace.data, buf_slice(&owners));
-            buf_release(&owners);
+            struct owners owners = collect_owners(&s->graph, namespace.data, &at);
+            if (owners.uids.size > 0)
+                search_collection(s, resource, namespace.data, &owners);
+            buf_release(&owners.uids);
         }
     }
 }
