@@ -25,6 +25,7 @@ undoes namespace/shop
 has unknown '.items[0].metadata.annotations.keelson\.io/kept-data' pv
 has Running .status.phase -n shop pod db-0
 has_rows shop
+undoes namespace/shop --wait 0s # as for a volume whose turn comes after the deadline
 
 step "a namespace's user deletes only within the present namespace's time"
 must -n shop create rolebinding ann --clusterrole edit --user ann

@@ -253,9 +253,10 @@ static int await_controllers(struct undo_session *s, struct err *reterr)
                 break;
             if (polls == 4)
                 undo_say(s, "waiting for %s: %s", undo_title(&s->graph, o), undo_find_pending(&s->plan, o));
-            if (polls % 4 == 3 && undo_is(o, VOLUMES))
-                undo_look_for_mount(s, o);
+
             rv = undo_get(s, o, reterr);
+            if (rv == 0 && polls % 4 == 0 && undo_is(o, VOLUMES) && undo_find_pending(&s->plan, o) != NULL)
+                undo_look_for_mount(s, o);
             has_waited = true;
         }
     }
