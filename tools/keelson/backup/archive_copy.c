@@ -15,6 +15,7 @@
 #define UNSENT KEELSON_ARCHIVE_DIR "/unsent"
 #define COMMAND_FILE UNSENT "/command" /* the command for which the markers are */
 #define FILES_IN_A_RUN 100             /* the next run has the current settings */
+#define FAILURES_IN_A_RUN 5            /* with so many, the command is taken to fail for all files */
 
 bool archive_is_copied(const struct cluster *c)
 {
@@ -107,29 +108,6 @@ int64_t archive_copied_revision(const struct cluster *c)
     return copied;
 }
 
-/* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between or the
- * file expires. Returns the path of the oldest marked file, or NULL.
- * The target can restore a time only when it has all files before it. */
-static char *next_file(const struct cluster *c, struct archive_entry *ret)
-{
-    struct archive_index markers;
-    char *unsent = mem_printf(UNSENT, c->directory), *found = NULL;
-    (void)archive_index_list(unsent, &markers, NULL); /* it is empty then */
-    for (size_t i = 0; found == NULL && i < markers.total; i++) {
-        *ret = markers.entries[i];
-        found = file_path(c, ret);
-        if (!is_missing(found))
-            break;
-        if (i + 1 < markers.count)
-            marker_remove(c, ret);
-        mem_free(found);
-        found = NULL;
-    }
-    archive_index_release(&markers);
-    mem_free(unsent);
-    return found;
-}
-
 int64_t archive_copy_due_s(const struct cluster *c)
 {
     struct archive_entry unused;
@@ -179,16 +157,51 @@ static int send_record(const struct cluster *c, struct archive_entry e, const ch
     return rv;
 }
 
+/* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between or the
+ * file expires. */
+static int send_marked(const struct cluster *c, const struct archive_entry *e, bool is_newest, struct err *reterr)
+{
+    char *path = file_path(c, e);
+    const bool exists = !is_missing(path);
+    int rv = 0;
+    if (exists)
+        rv = e->is_timeline ? send_record(c, *e, path, reterr) : backup_command_run(c, path, reterr);
+
+    if (rv == 0 && (exists || !is_newest))
+        marker_remove(c, e);
+    mem_free(path);
+    return rv;
+}
+
+/* The oldest files go first, because the target can restore a time only when it has all files before it.
+ * A command may refuse a file that an interrupted run has left at the target, so the later files do not wait for it.
+ * It keeps its marker, because that copy may be incomplete. No file passes the record that explains it. */
 int archive_copy_run(const struct cluster *c, struct err *reterr)
 {
-    struct archive_entry e;
-    int rv = 0;
-    char *path;
-    for (int i = 0; rv == 0 && i < FILES_IN_A_RUN && archive_is_copied(c) && (path = next_file(c, &e)) != NULL; i++) {
-        rv = e.is_timeline ? send_record(c, e, path, reterr) : backup_command_run(c, path, reterr);
-        if (rv == 0)
-            marker_remove(c, &e);
-        mem_free(path);
+    if (!archive_is_copied(c))
+        return 0;
+
+    struct archive_index markers;
+    char *unsent = mem_printf(UNSENT, c->directory);
+    (void)archive_index_list(unsent, &markers, NULL); /* it is empty then */
+
+    int rv = 0, failures = 0;
+    for (size_t i = 0; i < markers.total && i < FILES_IN_A_RUN && failures < FAILURES_IN_A_RUN; i++) {
+        const struct archive_entry *e = &markers.entries[i];
+        struct err why;
+        const int result = send_marked(c, e, i + 1 >= markers.count, &why);
+        if (result == 0)
+            continue;
+
+        char name[ARCHIVE_NAME_MAX];
+        archive_entry_name(e, name);
+        if (failures++ == 0)
+            rv = err_set(reterr, result, "copy a file of the archive: %s (%s)", why.message, name);
+        if (e->is_timeline)
+            break;
     }
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "copy a file of the archive");
+
+    archive_index_release(&markers);
+    mem_free(unsent);
+    return rv;
 }
