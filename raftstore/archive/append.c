@@ -25,6 +25,8 @@ static struct archive_reading reading_now(const struct archive_append *a)
 
 static int file_begin(struct archive_append *a)
 {
+    ASSERT(a->writer.path == NULL);
+
     const struct archive_reading now = reading_now(a);
     struct buf head = {0};
     if (now.revision != 0)
@@ -140,6 +142,8 @@ static void on_base(struct store_call *call, int status, const struct err *why)
 
 static void base_begin(struct archive_append *a, void (*done)(struct store_call *, int, const struct err *))
 {
+    ASSERT(a->writer.path == NULL);
+
     const struct kv_range all = {.span = {SLICE("\0"), SLICE("\0")}, .revision = a->entry.after};
     a->entry.is_base = true;
     a->entry.begin_ms = 0;
@@ -159,6 +163,9 @@ static void cut_file(struct archive_append *a)
 
 static void add_change(struct archive_append *a, struct change c)
 {
+    ASSERT(!a->entry.is_base);
+    ASSERT(!c.is_difference);
+
     struct buf difference = {0};
     if (a->writes_differences && a->is_restorable && c.kv.version % WHOLE_EVERY != 0 &&
         encrypted_difference_make(a->head, c.kv.key, c.replaced, c.kv.value, &difference)) {

@@ -118,6 +118,8 @@ static void wipe(struct buf *b)
 
 static bool try_provider(struct pair *p, const struct json *provider)
 {
+    ASSERT(p->out->size == p->to.header.size);
+
     const struct json *keys = json_at(provider, p->from.is_gcm ? "aesgcm.keys" : "aescbc.keys");
     const struct slice secret = json_string_at(json_find(keys, "name", p->from.name), "secret");
     const bool fits = base64_decode(secret, &p->secret) == 0 && cipher_key_fits(buf_slice(&p->secret)) && p->convert(p);

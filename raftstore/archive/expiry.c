@@ -59,5 +59,10 @@ static struct archive_expiry for_limits(const struct archive_index *x, const str
 
 struct archive_expiry archive_expiry_decide(const struct archive_index *x, const struct archive_demand *demand)
 {
-    return demand->missing_bytes > 0 ? for_space(x, demand) : for_limits(x, demand);
+    const struct archive_expiry expiry = demand->missing_bytes > 0 ? for_space(x, demand) : for_limits(x, demand);
+    if (expiry.base != NULL) {
+        ASSERT(expiry.base->is_base);
+        ASSERT(IMPLIES(expiry.base->last > demand->copied, expiry.cause == ARCHIVE_BY_BACKLOG));
+    }
+    return expiry;
 }

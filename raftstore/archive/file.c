@@ -56,6 +56,8 @@ static int flush(struct archive_writer *w, struct err *reterr)
 
 int archive_writer_add(struct archive_writer *w, const struct change *c, struct err *reterr)
 {
+    ASSERT(w->path != NULL);
+
     change_pack(c, &w->records);
     if (w->records.size > PLAIN_BYTES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "a change at revision %lld is too large for the archive",
@@ -65,6 +67,8 @@ int archive_writer_add(struct archive_writer *w, const struct change *c, struct 
 
 int archive_writer_end(struct archive_writer *w, const struct archive_entry *e, struct err *reterr)
 {
+    ASSERT(w->path != NULL);
+
     char name[ARCHIVE_NAME_MAX];
     archive_entry_name(e, name);
     const int rv = flush(w, reterr);

@@ -152,6 +152,8 @@ static int by_revision(const void *left, const void *right)
 
 void archive_index_sort(struct archive_index *x, size_t count)
 {
+    ASSERT(count <= x->total);
+
     x->count = count;
     if (x->count > 1)
         qsort(x->entries, x->count, sizeof x->entries[0], by_revision);

@@ -24,6 +24,8 @@ static int load(const struct archive *a, int64_t revision, struct loading *l, st
 
 static void remember(struct archive_state *s, const struct change *c, size_t bytes_min)
 {
+    ASSERT(!c->is_difference);
+
     if (c->is_delete || c->kv.value.size < bytes_min) {
         mem_free(map_remove(&s->versions, c->kv.key));
         return;
@@ -92,6 +94,8 @@ static int resolve(const struct archive *a, struct progress *p, struct change *c
 
 static void pass(struct progress *p, const struct change *c, size_t number, struct slice head)
 {
+    ASSERT(IMPLIES(c->is_difference, p->scan->omits_values));
+
     if (c->kv.mod_revision != p->partial) {
         p->partial = c->kv.mod_revision;
         p->passed = 0;

@@ -211,6 +211,7 @@ struct undo_mistake undo_find_mistake(struct undo_graph *g, const struct undo_sc
     UNDO_EACH (o, g) {
         const size_t before = m.count;
         UNDO_EACH_CHANGE (c, o) {
+            ASSERT(IMPLIES(c->cause != 0, c->cause <= c->revision));
             m.count += c->cause != 0 && !undo_is_rebuilt(g, c);
             m.skips_undo |= c->is_undo && c->role == ROLE_ORDINARY && m.count == before && has_change(s, o, c);
         }

@@ -20,6 +20,8 @@ bool undo_is_due(const struct undo_plan *p, const struct undo_object *o)
 
 bool undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason)
 {
+    ASSERT(reason != NULL);
+
     if (o->step.hold >= hold)
         return false;
 
@@ -99,6 +101,9 @@ static struct json *settled_essence(struct json_doc *d, const struct undo_object
  * because other users may have edited it too. */
 static void walk_back(struct undo_graph *g, struct undo_object *o)
 {
+    ASSERT(o->step.first != NULL);
+    ASSERT(o->step.first->cause != 0);
+
     struct undo_step *s = &o->step;
     int64_t before = INT64_MAX;
     s->wanted = o->live != NULL ? settled_essence(g->doc, o) : object_reborn(g->doc, o->resource, undo_last_version(o));

@@ -88,6 +88,8 @@ int undo_send(struct undo_session *s, struct undo_request *r, struct json_doc *d
 int undo_send_for(struct undo_session *s, const struct undo_object *o, struct undo_request *r, struct json_doc *d)
 {
     const bool is_write = strcmp(r->method, "GET") != 0;
+    ASSERT(IMPLIES(is_write && s->options->dry_run, r->is_dry_run));
+
     struct buf path = {0};
     discovery_path(slice_str(o->version), slice_str(o->resource), slice_str(o->namespace), &path);
     if (strcmp(r->method, "POST") != 0)

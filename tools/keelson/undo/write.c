@@ -116,6 +116,8 @@ static int update(struct writing *w, struct undo_object *o, const struct json *b
 
 static int delete_object(struct writing *w, struct undo_object *o)
 {
+    ASSERT(o->step.action == UNDO_DELETE || o->step.action == UNDO_REPLACE);
+
     const struct json *judged = o->live;
     for (int i = 1;; i++) {
         const struct api_deletion evidence = {.judged = o->live,
@@ -259,6 +261,9 @@ static int vacate_claim(struct writing *w, struct undo_object *claim, struct und
 
 static int vacate(struct writing *w, struct undo_object *o)
 {
+    ASSERT(!w->is_dry_run);
+    ASSERT(o->step.action == UNDO_REPLACE);
+
     const struct slice volume = json_string_at(o->live, "spec.volumeName");
     if (undo_is(o, CLAIMS) && volume.size > 0)
         return vacate_claim(w, o, undo_graph_object(w->g, VOLUMES, SLICE(""), volume));
@@ -295,6 +300,8 @@ static int take_over(struct writing *w, struct undo_object *o)
 
 static int restore(struct writing *w, struct undo_object *o)
 {
+    ASSERT(!w->is_dry_run);
+
     for (int i = 0; i < RACES_MAX; i++) {
         int status = create(w, o);
         if (status != 409)
@@ -314,6 +321,8 @@ static int restore(struct writing *w, struct undo_object *o)
 /* A claim goes only now that its old volume is reserved, because a StatefulSet creates the next one at once. */
 static int take_step(struct writing *w, struct undo_object *o)
 {
+    ASSERT(undo_is_due(&w->s->plan, o));
+
     int status = 200;
     switch (o->step.action) {
     case UNDO_DELETE: return delete_object(w, o);
@@ -398,6 +407,8 @@ static int finish_object(struct writing *w, struct undo_object *o, uint64_t dead
 /* The own volume of a replaced claim has no step. */
 static int finish_step(struct writing *w, struct undo_object *o, uint64_t deadline_ms)
 {
+    ASSERT(o->attempt.result == ATTEMPT_WRITTEN);
+
     struct undo_object *volume = undo_is(o, CLAIMS) ? undo_graph_volume(w->g, o->step.target) : NULL;
     const int status = finish_object(w, o, deadline_ms);
     if (!is_success(status) || volume == NULL || volume->step.action != UNDO_NOTHING || volume->step.interim == NULL)
