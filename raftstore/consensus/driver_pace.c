@@ -50,7 +50,8 @@ void driver_pace_persisted(struct driver *d, uint64_t index)
 
 bool driver_outpaced(struct driver *d, uint64_t member)
 {
-    const struct contact *c = consensus_role(d->consensus) == ROLE_LEADER ? driver_contact(d, member) : NULL;
+    const bool is_follower = consensus_role(d->consensus) == ROLE_LEADER && member != d->options.member_id;
+    const struct contact *c = is_follower ? driver_contact(d, member) : NULL;
     const uint64_t now_ms = driver_now_ms(d);
     if (c == NULL)
         return false;

@@ -22,12 +22,28 @@ static bool majority_has_space(struct server *s)
     return voters - low - silent >= voters / 2 + 1;
 }
 
+/* False if a new leader would wait for slow disks too. Its election would then only stop the writes for several syncs. */
+static bool majority_is_faster(struct server *s)
+{
+    const struct server_consensus *consensus = &s->options.consensus;
+    const struct configuration *c = server_configuration(s, true);
+    size_t voters = 0, faster = 0;
+    if (consensus->outpaced == NULL)
+        return false;
+
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        voters += m->voter;
+        faster += m->voter && consensus->outpaced(consensus->impl, m->id);
+    }
+    return faster >= voters / 2 + 1;
+}
+
 /* 0: no member would be a better leader. */
 static uint64_t successor(struct server *s)
 {
     const struct server_consensus *consensus = &s->options.consensus;
     const struct configuration *c = server_configuration(s, true);
-    if (s->space.low ? !majority_has_space(s) : consensus->outpaced == NULL)
+    if (s->space.low ? !majority_has_space(s) : !majority_is_faster(s))
         return 0;
     for (const struct member *m = c->members; m < c->members + c->count; m++)
         if (m->voter && !m->witness && has_space(s, m->id) && consensus->in_sync(consensus->impl, m->id) &&
