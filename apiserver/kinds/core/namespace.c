@@ -158,4 +158,5 @@ const struct kind kind_namespace = {
     .own_finalizers = "spec.finalizers",
     .permanent = permanent,
     .check_status = check_status,
+    .status_keeps = KEPT_LABELS | KEPT_OWNERS, /* unlike Kubernetes: a status must not lift its policies or delete it */
 };

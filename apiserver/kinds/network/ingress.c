@@ -455,4 +455,5 @@ const struct kind kind_ingress = {
     .columns = columns,
     .row = row,
     .check_create = check_ingress_annotations,
+    .status_keeps = KEPT_OWNERS, /* unlike Kubernetes: an ingress controller could delete it with a missing owner */
 };

@@ -187,7 +187,7 @@ static bool is_among(const struct kind *k, const char *names)
     return false;
 }
 
-/* The exceptions are those of kube-apiserver 1.34.3. */
+/* The exceptions are those of kube-apiserver 1.34.3, plus Namespace and Ingress. */
 static struct json *after_status(struct json_doc *d, const struct kind *k)
 {
     struct json *o = parsed(d, "{'metadata':{'name':'x','labels':{'a':'b'}},'spec':{'a':1},'status':{'b':2}}");
@@ -195,9 +195,9 @@ static struct json *after_status(struct json_doc *d, const struct kind *k)
                     "ServiceCIDR ResourceClaim"))
         return o;
 
-    if (!is_among(k, "Deployment"))
+    if (!is_among(k, "Deployment Namespace"))
         json_set_str(d, json_at(o, "metadata.labels"), "a", "c");
-    if (!is_among(k, "Pod"))
+    if (!is_among(k, "Pod Namespace Ingress"))
         json_set(d, json_get(o, "metadata"), "ownerReferences", parsed(d, "[{'uid':'u'}]"));
     json_set(d, json_get(o, "metadata"), "finalizers", parsed(d, "['a.b/c']"));
     return o;
@@ -242,6 +242,13 @@ static void test_metadata_through_a_status(void **state)
 
     run(*state, "PATCH " SERVICE_LIST "/s/status", "{'metadata':{'finalizers':null}}", 200, "{");
     run(*state, "POST " SERVICE_LIST, service, 201, "{"); /* its name and its address are free */
+}
+
+static void test_status_keeps_pod_security(void **state)
+{
+    run(*state, "PATCH " NS, "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'baseline'}}}", 200, "{");
+    run(*state, "PATCH " NS "/status", "{'metadata':{'labels':null}}", 200, "{");
+    run(*state, "POST " NS "/pods", POD_WITH("'hostPID':true"), 403, "violates PodSecurity");
 }
 
 /* Finalizers of others hold a namespace beside our own. */
@@ -457,6 +464,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_shares, setup, teardown),
         cmocka_unit_test_setup_teardown(test_status_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(test_metadata_through_a_status, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_status_keeps_pod_security, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pod_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_filled_in, setup, teardown),
         cmocka_unit_test_setup_teardown(test_kept, setup, teardown),
