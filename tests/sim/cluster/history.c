@@ -119,10 +119,18 @@ static void report_stuck(struct shortfall s)
         timeline_violation("writes stop", written, "%s is still written", written);
 }
 
+/* A request that a user has given up can still arrive after a partition. Without one, this writes nothing. */
+static void lift_guards_again(UNUSED void *arg)
+{
+    static const struct step step = {.operation = &operation_lift_guards};
+    users_perform(&step);
+}
+
 static bool settle(void)
 {
     uint64_t begin_us = world_now(), changed_us = begin_us;
     struct shortfall last = {0};
+    world_later(3 * MINUTE, lift_guards_again, NULL);
 
     while (world_pass(LOOK_US)) {
         const struct shortfall now = progress_shortfall();

@@ -16,7 +16,7 @@ struct request {
 };
 
 struct user {
-    const struct step *steps[STEPS_MAX + 2];
+    const struct step *steps[STEPS_MAX + 3];
     size_t step_count, steps_begun;
     struct request *requests; /* of the current operation; the first is in flight */
     struct kube_call call;
