@@ -4,9 +4,11 @@
 #include <stdio.h>
 
 #include "common/buf.h"
+#include "common/decimal.h"
 #include "common/kube/amounts.h"
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
+#include "common/map.h"
 
 #define POD_MESSAGES_MAX 12288 /* bytes of termination messages */
 
@@ -495,4 +497,43 @@ void pod_status_to_patch(struct json_doc *d, struct json *status)
     add_directive(d, json_get(status, "hostIPs"), "replace");
     if (json_get(status, "podIPs") != NULL)
         add_directive(d, json_get(status, "podIPs"), "replace");
+}
+
+/* --- the stored status --- */
+
+static struct pod_status_mark mark_of(const struct json *object)
+{
+    const struct json *status = json_get(object, "status");
+    const struct json *parts[] = {json_get(status, "phase"), condition_find(status, "Ready"), json_get(status, "containerStatuses"),
+                                  json_get(status, "initContainerStatuses"), json_get(status, "ephemeralContainerStatuses")};
+    struct buf text = {0};
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        if (parts[i] != NULL)
+            json_print(parts[i], &text);
+
+    const struct pod_status_mark mark = {decimal_parse(json_string_at(object, "metadata.resourceVersion"), INT64_MAX / 2),
+                                         hash_bytes(buf_slice(&text))};
+    buf_release(&text);
+    return mark;
+}
+
+struct pod_status_mark pod_status_mark(struct slice object)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    (void)json_parse(d, object, &tree, NULL); /* the version is then unknown */
+
+    const struct pod_status_mark mark = mark_of(tree);
+    json_doc_free(d);
+    return mark;
+}
+
+bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark)
+{
+    const struct slice phase = json_string_at(object, "status.phase");
+    if (slice_is(phase, "Succeeded") || slice_is(phase, "Failed"))
+        return false;
+
+    const struct pod_status_mark now = mark_of(object);
+    return now.version > mark.version && now.hash != mark.hash;
 }

@@ -31,4 +31,14 @@ const char *pod_exit_reason(const struct runtime_exit *exit); /* of the state `t
  * the agent has seen the pod. */
 void pod_status_to_patch(struct json_doc *d, struct json *status);
 
+/* Identifies a stored pod's phase, readiness and states of containers. */
+struct pod_status_mark {
+    int64_t version; /* negative: unknown */
+    uint64_t hash;
+};
+
+struct pod_status_mark pod_status_mark(struct slice object);
+/* True if `object` is newer than the mark and differs from it, unless its phase is final. */
+bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
+
 #endif

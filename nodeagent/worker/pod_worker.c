@@ -87,6 +87,7 @@ struct pod_worker {
     bool replacing; /* pod_is_replacing, at the last look */
     unsigned last_tries; /* failed writes of the status of a deleted pod */
     char *written; /* the status last accepted */
+    struct pod_status_mark stored; /* from the response to it */
     struct buf sending;
     int64_t accepted_ms;
     int64_t active_since_ms; /* see pod_age.h */
@@ -195,9 +196,20 @@ static void told_or_ended(struct pod_worker *w)
         w->o->ended(w->o->arg);
 }
 
+static const struct json *newest_object(const struct pod_worker *w) { return w->next != NULL ? w->next->tree : w->pod->tree; }
+
+/* The control plane marks the pods of an unreachable node, and a write that was given up can arrive after a later one. */
+static void forget_replaced_status(struct pod_worker *w)
+{
+    if (w->writing || w->pod->is_static || !pod_status_is_replaced(newest_object(w), w->stored))
+        return;
+
+    mem_free(w->written);
+    w->written = NULL;
+}
+
 static void on_written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
-    (void)body;
     struct pod_worker *w = call->data;
     w->writing = false;
     if (status < 0 && w->action.kind == POD_CONFIRM)
@@ -206,6 +218,11 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
         mem_free(w->written);
         w->written = mem_slice_dup(buf_slice(&w->sending));
         buf_release(&w->sending); /* it has room for more, and pods are many */
+        w->stored = pod_status_mark(body);
+    }
+
+    forget_replaced_status(w);
+    if (status == 0) {
         status_write(w);
     } else if (status != ERR_NOT_FOUND && status != ERR_CANCELED && status != ERR_CONFLICT) {
         log_warn(w->o->env->log, "cannot update the status of a pod; retrying", "pod=%s/%s why=%s", w->pod->namespace,
@@ -224,7 +241,7 @@ static const struct json *previous_status(struct pod_worker *w, struct json_doc 
     struct json *body;
     if (w->written != NULL && json_parse(d, slice_str(w->written), &body, NULL) == 0)
         return json_get(body, "status");
-    return json_at(w->pod->tree, "status");
+    return json_get(newest_object(w), "status");
 }
 
 static void status_build(struct pod_worker *w, struct buf *out)
@@ -1580,11 +1597,7 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
     } else {
         pod_free(w->next);
         w->next = p;
-        /* The control plane marked the pod while this node was unreachable, so the stored status is not the one written last. */
-        if (slice_is(json_string_at(condition_find(json_get(p->tree, "status"), "Ready"), "reason"), "NodeNotReady")) {
-            mem_free(w->written);
-            w->written = NULL;
-        }
+        forget_replaced_status(w);
         if (p->deleting)
             wait_cancel(w);
     }

@@ -146,6 +146,11 @@ until_true 20 "its containers are ready, it is not" gate_told
 kubectl patch pod gated --subresource=status -p '{"status":{"conditions":[{"type":"example.org/open","status":"True"}]}}' >/dev/null || fail "patch"
 until_true 10 "the gate opens" ready_is gated True
 
+step "a replaced status is written again"
+kubectl patch pod gated --subresource=status >/dev/null \
+    -p '{"status":{"conditions":[{"type":"Ready","status":"False"}]}}' || fail "patch"
+until_true 20 "it is ready again" ready_is gated True
+
 step "another image for a container that runs"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "renewed"}, "spec": {"restartPolicy": "Never", "containers": [
