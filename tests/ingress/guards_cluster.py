@@ -33,7 +33,7 @@ admin = ssl.create_default_context(cafile=f"{PKI}/ca.crt")
 admin.load_cert_chain(f"{PKI}/admin.crt", f"{PKI}/admin.key")
 
 
-def call(method, made, query="", body=None):
+def call(method, made, query="", body=None, may_be_absent=False):
     """kubectl would take longer to start than the controller takes for a change."""
     version, kind, metadata = made["apiVersion"], made["kind"].lower(), made["metadata"]
     scope = f"/namespaces/{metadata['namespace']}" if metadata["namespace"] else ""
@@ -43,7 +43,8 @@ def call(method, made, query="", body=None):
     connection = http.client.HTTPSConnection(API.removeprefix("https://"), context=admin, timeout=60)
     connection.request(method, path, body, {"Content-Type": "application/apply-patch+yaml"} if body else {})
     response = connection.getresponse()
-    assert response.status < 300 or (method, response.status) == ("DELETE", 404), f"{path}: {response.read()}"
+    is_rightly_absent = response.status == 404 and (may_be_absent or method == "DELETE")
+    assert response.status < 300 or is_rightly_absent, f"{path}: {response.read()}"
     result = json.load(response)
     connection.close()
     return result

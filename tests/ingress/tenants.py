@@ -120,9 +120,14 @@ def observe(hosts: list[str]) -> dict[str, tuple]:
     return seen
 
 
+def recorded_claims() -> set[str]:
+    record = call("GET", RECORD, may_be_absent=True)
+    return set(record.get("data", {}).get("claims", "").splitlines())
+
+
 def await_record(hosts: list[str]) -> None:
     lines = {f"owner serves {host}" for host in hosts}
-    until("the record", lambda: lines <= set(call("GET", RECORD).get("data", {}).get("claims", "").splitlines()))
+    until("the record", lambda: lines <= recorded_claims())
 
 
 def await_next_second() -> None:
