@@ -126,15 +126,6 @@ static void pod_refused(struct nodeagent *a, const struct object *o, const struc
     events_post(a->events, &s, true, "Failed", "%s", why->message);
 }
 
-/* A lagging watch shows versions from before the end of the pod's worker, which has set the grace period to 0. A new
- * worker would find no containers, and replace the final phase with Failed. */
-static bool predates_its_end(struct nodeagent *a, const struct object *old, const struct pod *p, const struct object *new)
-{
-    const bool was_terminating = old != NULL && old->deleting && strcmp(old->uid, new->uid) == 0;
-    return was_terminating && agent_worker(a, new->uid) == NULL && !new->ended &&
-           json_int_at(p->tree, "metadata.deletionGracePeriodSeconds", 0) > 0;
-}
-
 static void on_changed(void *arg, struct object *old, struct object *new)
 {
     struct nodeagent *a = arg;
@@ -159,10 +150,7 @@ static void on_changed(void *arg, struct object *old, struct object *new)
         pod_refused(a, new, &err);
         return;
     }
-    if (predates_its_end(a, old, p, new))
-        pod_free(p);
-    else
-        pod_admission_update(a->admission, new, p);
+    pod_admission_update(a->admission, new, p);
 }
 
 static void on_synced(void *arg)

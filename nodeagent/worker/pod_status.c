@@ -528,12 +528,14 @@ struct pod_status_mark pod_status_mark(struct slice object)
     return mark;
 }
 
-bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark)
+bool pod_status_is_final(const struct json *object)
 {
     const struct slice phase = json_string_at(object, "status.phase");
-    if (slice_is(phase, "Succeeded") || slice_is(phase, "Failed"))
-        return false;
+    return slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
+}
 
+bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark)
+{
     const struct pod_status_mark now = mark_of(object);
-    return now.version > mark.version && now.hash != mark.hash;
+    return now.version > mark.version && now.hash != mark.hash && !pod_status_is_final(object);
 }

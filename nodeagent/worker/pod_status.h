@@ -38,6 +38,7 @@ struct pod_status_mark {
 };
 
 struct pod_status_mark pod_status_mark(struct slice object);
+bool pod_status_is_final(const struct json *object);
 /* True if `object` is newer than the mark and differs from it, unless its phase is final. */
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
 

@@ -88,6 +88,7 @@ struct pod_worker {
     unsigned last_tries; /* failed writes of the status of a deleted pod */
     char *written; /* the status last accepted */
     struct pod_status_mark stored; /* from the response to it */
+    bool may_be_stale; /* it began with a terminating pod, and has written nothing: see status_send */
     struct buf sending;
     int64_t accepted_ms;
     int64_t active_since_ms; /* see pod_age.h */
@@ -212,9 +213,11 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
 {
     struct pod_worker *w = call->data;
     w->writing = false;
-    if (status < 0 && w->action.kind == POD_CONFIRM)
+    const bool was_stale = w->may_be_stale && status == ERR_CONFLICT;
+    if (status < 0 && !was_stale && w->action.kind == POD_CONFIRM)
         w->last_tries++;
     if (status == 0) {
+        w->may_be_stale = false;
         mem_free(w->written);
         w->written = mem_slice_dup(buf_slice(&w->sending));
         buf_release(&w->sending); /* it has room for more, and pods are many */
@@ -224,7 +227,7 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
     forget_replaced_status(w);
     if (status == 0) {
         status_write(w);
-    } else if (status != ERR_NOT_FOUND && status != ERR_CANCELED && status != ERR_CONFLICT) {
+    } else if (was_stale || (status != ERR_NOT_FOUND && status != ERR_CANCELED && status != ERR_CONFLICT)) {
         log_warn(w->o->env->log, "cannot update the status of a pod; retrying", "pod=%s/%s why=%s", w->pod->namespace,
                  w->pod->name, why->message);
         loop_timer_start(&w->o->env->loop, &w->write_timer, API_RETRY_MS);
@@ -264,6 +267,8 @@ static void status_build(struct pod_worker *w, struct buf *out)
     json_doc_free(d);
 }
 
+/* A lagging watch can show a version from before the end of an earlier worker. This one then finds no containers, and
+ * would replace the final phase with Failed. */
 static void status_send(struct pod_worker *w, const char *path)
 {
     struct json_doc *d = json_doc_new();
@@ -272,6 +277,9 @@ static void status_send(struct pod_worker *w, const char *path)
 
     if (json_parse(d, buf_slice(&w->sending), &body, NULL) == 0) {
         pod_status_to_patch(d, json_get(body, "status"));
+        if (w->may_be_stale)
+            json_set_string(d, json_get(body, "metadata"), "resourceVersion",
+                            json_string_at(newest_object(w), "metadata.resourceVersion"));
         json_print(body, &patch);
         kube_patch(w->o->client, &w->write, path, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     } else { /* a runtime's message is not UTF-8, which the API server decides on */
@@ -298,7 +306,7 @@ static void status_write(struct pod_worker *w)
 {
     hold_status_while_replacing(w);
     if (w->writing || w->closing || w->gone || w->pod == NULL || w->observed.terminal || timer_armed(&w->write_timer) ||
-        (w->pod->is_static && w->mirror == NULL))
+        (w->pod->is_static && w->mirror == NULL) || (w->may_be_stale && pod_status_is_final(newest_object(w))))
         return;
     buf_reset(&w->sending);
     status_build(w, &w->sending);
@@ -1549,7 +1557,7 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     w->active_since_ms = pod_age_since_ms(p, w->o->root, w->o->boot_id, &w->o->env->clock);
     w->is_starting = !w->found_sandbox && json_at(p->tree, "status.startTime") == NULL;
     w->observed.containers = mem_zalloc(p->container_count * sizeof *w->observed.containers);
-    struct slice phase = json_string_at(p->tree, "status.phase");
+    w->may_be_stale = p->deleting && !p->is_static;
     adopt_resize(w);
     adopt_found(w);
     pod_recall(p, &w->observed, w->accepted_ms);
@@ -1557,7 +1565,7 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     w->observed.refresh_due = w->observed.sandbox == POD_SANDBOX_READY; /* older agents left /var/lib/kubelet/pods empty */
     for (size_t i = 0; i < w->pod->volume_count; i++)
         w->observed.has_new_volumes |= is_awaited(w, &w->pod->volumes[i]);
-    w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
+    w->observed.terminal = pod_status_is_final(p->tree);
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
     w->observed.devices_held = devices_holds(w->o->devices, w->uid);
     w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
