@@ -9,6 +9,7 @@
 #define SLOW_FACTOR 4 /* times as long as the follower */
 #define SLOW_WRITES 5 /* in sequence, so that one hiccup moves no leadership */
 #define SLOW_FOR_MS 3000
+#define AHEAD_MS 15000 /* is enough also for a follower that was absent when the write began */
 
 static bool is_timing(const struct driver *d)
 {
@@ -31,8 +32,8 @@ void driver_pace_heard(struct driver *d, struct contact *c)
 
 static bool is_slower(const struct driver *d, const struct contact *c, uint64_t now_ms)
 {
-    return c->pace.index == d->timed.index &&
-           now_ms - d->timed.began_ms >= MAX((uint64_t)SLOW_MS, SLOW_FACTOR * c->pace.took_ms);
+    const uint64_t slow_ms = MIN(SLOW_FACTOR * c->pace.took_ms, c->pace.took_ms + AHEAD_MS);
+    return c->pace.index == d->timed.index && now_ms - d->timed.began_ms >= MAX((uint64_t)SLOW_MS, slow_ms);
 }
 
 void driver_pace_persisted(struct driver *d, uint64_t index)
