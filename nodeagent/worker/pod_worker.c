@@ -88,6 +88,7 @@ struct pod_worker {
     unsigned last_tries; /* failed writes of the status of a deleted pod */
     char *written; /* the status last accepted */
     struct pod_status_mark stored; /* from the response to it */
+    bool was_replaced; /* another write has changed the status at least once */
     bool may_be_stale; /* it began with a terminating pod, and has written nothing: see status_send */
     struct buf sending;
     int64_t accepted_ms;
@@ -202,11 +203,15 @@ static const struct json *newest_object(const struct pod_worker *w) { return w->
 /* The control plane marks the pods of an unreachable node, and a write that was given up can arrive after a later one. */
 static void forget_replaced_status(struct pod_worker *w)
 {
-    if (w->writing || w->pod->is_static || !pod_status_is_replaced(newest_object(w), w->stored))
+    if (w->written == NULL || w->writing || w->closing || w->pod->is_static ||
+        !pod_status_is_replaced(newest_object(w), w->stored))
         return;
 
     mem_free(w->written);
     w->written = NULL;
+    if (w->was_replaced && !timer_armed(&w->write_timer)) /* the other writer may do the same */
+        loop_timer_start(&w->o->env->loop, &w->write_timer, API_RETRY_MS);
+    w->was_replaced = true;
 }
 
 static void on_written(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -214,8 +219,8 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
     struct pod_worker *w = call->data;
     w->writing = false;
     const bool was_stale = w->may_be_stale && status == ERR_CONFLICT;
-    if (status < 0 && !was_stale && w->action.kind == POD_CONFIRM)
-        w->last_tries++;
+    if (status < 0 && w->action.kind == POD_CONFIRM)
+        w->last_tries = status == ERR_NOT_FOUND ? LAST_STATUS_TRIES : w->last_tries + 1;
     if (status == 0) {
         w->may_be_stale = false;
         mem_free(w->written);
