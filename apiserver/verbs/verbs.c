@@ -303,7 +303,8 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
         return code;
     if (is_custom(v) && !applied) /* what is kept of `old` gets no defaults of the client's version */
         schema_default(d, v->kind->type, o);
-    const bool is_bare = json_string_at(o, "metadata.creationTimestamp").size == 0;
+    const bool is_bare = json_string_at(o, "metadata.creationTimestamp").size == 0 &&
+                         json_string_at(old, "metadata.creationTimestamp").size > 0;
     code = meta_no_new_deletion(v, o, old, f);
     meta_keep(d, o, old);
     ret->labels = v->subresource == NULL ? NULL : json_share(d, json_at(o, "metadata.labels"));
