@@ -157,7 +157,8 @@ static void a_removed_manifest_deletes_only_its_own_object(void **state)
 
 static void an_undo_gives_owners_only_to_the_object_that_it_restored(UNUSED void **state)
 {
-    struct writing writing = {.s = &(struct undo_session){.api = world.api}, .d = world.d};
+    struct undo_session session = {.api = world.api, .options = &(struct undo_options){0}};
+    struct writing writing = {.s = &session, .d = world.d};
     struct undo_object restored = {.resource = "configmaps",
                                    .namespace = "default",
                                    .name = "m",
