@@ -21,7 +21,7 @@ struct controllers_options {
     const struct pod_networks *pod_networks; /* copied; NULL: nodes bring the addresses of their pods */
     int64_t finished_pods;      /* how many stay; 0: 12 500 */
     unsigned node_grace_ms, node_startup_grace_ms; /* until a silent node is Unknown; 0: Kubernetes' defaults */
-    unsigned lease_ms, renew_ms, retry_ms; /* of the leader's Lease; 0: 5000, 3500, 1000 */
+    unsigned lease_ms, renew_ms, retry_ms; /* of the leader's Lease; 0: see leader.h */
 };
 
 struct controllers *controllers_new(struct env *env, const struct controllers_options *o);

@@ -17,7 +17,7 @@ struct scheduler_options {
     struct kube_client *client; /* outlives it */
     const char *identity;       /* unique per process */
     const struct scheduler_config *config; /* profile.h; outlives it; NULL: the defaults */
-    unsigned lease_ms, renew_ms, retry_ms; /* of the leader's Lease; 0: 5000, 3500, 1000 */
+    unsigned lease_ms, renew_ms, retry_ms; /* of the leader's Lease; 0: see leader.h */
 };
 
 struct scheduler *scheduler_new(struct env *env, const struct scheduler_options *o);

@@ -458,6 +458,13 @@ static void claim_standby(struct elector *e, const struct json *lease)
     buf_release(&patch);
 }
 
+/* A claim would conflict with an overdue renewal, which has no time for a second write. */
+static bool may_become_standby(const struct elector *e)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    return e->claim_ms != 0 && now >= e->claim_ms && now - e->observed_ms < e->options.retry_ms / 2;
+}
+
 static void release(struct elector *e);
 
 static void consider(struct elector *e, struct json_doc *d, struct json *lease)
@@ -477,8 +484,7 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         return;
     }
     const uint64_t left = ours ? 0 : expires_in(e, lease, defers);
-    if (left > 0 && is_candidate && is_vacant &&
-        (e->stands_by || (e->claim_ms != 0 && clock_monotonic_ms(&e->env->clock) >= e->claim_ms))) {
+    if (left > 0 && is_candidate && is_vacant && (e->stands_by || may_become_standby(e))) {
         claim_standby(e, lease);
         return;
     }

@@ -202,19 +202,24 @@ static void on_stopped(void *arg)
 
 static void on_standing_by(void *arg, bool stands_by) { (void)arg, (void)stands_by; }
 
+static void start_elector(size_t i)
+{
+    const struct elector_options o = {.namespace = "kube-system",
+                                      .name = "kube-scheduler",
+                                      .identity = i == 0 ? "a" : "b",
+                                      .lease_ms = 5000,
+                                      .renew_ms = 4500,
+                                      .retry_ms = 1500,
+                                      .started = on_started,
+                                      .stopped = on_stopped,
+                                      .standing_by = on_standing_by};
+    w.electors[i] = elector_new(w.clients[i], &o);
+}
+
 static void start_electors(void)
 {
     for (size_t i = 0; i < 2; i++) {
-        const struct elector_options o = {.namespace = "kube-system",
-                                          .name = "kube-scheduler",
-                                          .identity = i == 0 ? "a" : "b",
-                                          .lease_ms = 5000,
-                                          .renew_ms = 4500,
-                                          .retry_ms = 1500,
-                                          .started = on_started,
-                                          .stopped = on_stopped,
-                                          .standing_by = on_standing_by};
-        w.electors[i] = elector_new(w.clients[i], &o);
+        start_elector(i);
         run(5000);
     }
 }
@@ -259,6 +264,23 @@ static void a_changed_annotation_costs_a_renewal_no_second_write(void **state)
 
     assert_int_equal(w.http.count, 1);
     assert_non_null(stored("GET " LEASE, "metadata.annotations.owner"));
+}
+
+static void a_new_standby_leaves_an_overdue_renewal_alone(void **state)
+{
+    (void)state;
+    start_elector(0);
+    run(5000);
+    w.http.frozen = "PUT " A LEASE;
+    w.http.counted = "PATCH " B LEASE;
+    start_elector(1);
+    run(2600);
+    assert_int_equal(w.http.count, 0);
+
+    w.http.frozen = NULL;
+    run(10000);
+    assert_true(elector_leads(w.electors[0]));
+    assert_true(elector_stands_by(w.electors[1]));
 }
 
 static void distant_masters_get_a_longer_lease(void **state)
@@ -648,6 +670,7 @@ int main(void)
         CASE(a_lease_follows_the_speed_of_writes),
         CASE(a_leader_survives_a_sudden_slowdown),
         CASE(a_changed_annotation_costs_a_renewal_no_second_write),
+        CASE(a_new_standby_leaves_an_overdue_renewal_alone),
         CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
