@@ -57,8 +57,16 @@ static const char *check_surge(const struct object_write *w)
     return active <= replicas + (replicas + 3) / 4 ? NULL : TEXT("is pod %ld for %ld replicas", active, replicas);
 }
 
-/* A Deployment may shrink a ReplicaSet by the pods that its status counts as unavailable. That status comes from a cache. */
-static bool served_when_set_shrank(const struct record *pod)
+static bool served_at(const struct record *pod, uint64_t at_us)
+{
+    bool served = false;
+    FOR_EACH_VERSION(v, pod, at_us) { served = is_serving_pod(v->json); }
+    return served;
+}
+
+/* A Deployment may shrink a ReplicaSet by the pods that its status counts as unavailable. That status comes from a cache.
+ * If they become ready meanwhile, the ReplicaSet may delete as many of its other pods instead. */
+static bool leaves_fewer_than_counted(const struct record *pod)
 {
     const struct record *set = record_controller(pod);
     if (!record_is(set, "ReplicaSet"))
@@ -68,18 +76,19 @@ static bool served_when_set_shrank(const struct record *pod)
     while (scaled->previous != NULL && json_same(json_get(scaled->previous->json, "spec"), json_get(set->json, "spec")))
         scaled = scaled->previous;
 
-    const bool keeps_available =
-        json_int_at(scaled->json, "spec.replicas", 0) >= json_int_at(scaled->json, "status.availableReplicas", 0);
-    const uint64_t counted_us = keeps_available ? MIN(scaled->at_us, faults_cache_horizon()) : scaled->at_us;
+    const long kept = json_int_at(scaled->json, "spec.replicas", 0);
+    if (kept < json_int_at(scaled->json, "status.availableReplicas", 0))
+        return served_at(pod, scaled->at_us);
 
-    bool served = false;
-    FOR_EACH_VERSION(v, pod, counted_us) { served = is_serving_pod(v->json); }
-    return served;
+    const uint64_t counted_us = MIN(scaled->at_us, faults_cache_horizon());
+    long counted = 0;
+    FOR_EACH_EVER(other, "Pod") { counted += record_controller(other) == set && served_at(other, counted_us); }
+    return served_at(pod, counted_us) && count_pods(set, is_serving_pod) < counted;
 }
 
 static bool takes_replica(const struct object_write *w)
 {
-    return begins_deletion(w) && is_serving_pod(w->before) && served_when_set_shrank(w->record) &&
+    return begins_deletion(w) && is_serving_pod(w->before) && leaves_fewer_than_counted(w->record) &&
            (is_of_steady(w, "Deployment") || is_of_steady(w, "StatefulSet"));
 }
 
