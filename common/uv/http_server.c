@@ -20,6 +20,7 @@
 #define HTTP_SERVER_OWN_FILES 256 /* of the process' descriptors: for files, for connections that it makes itself */
 #define HTTP_SERVER_FULL_TOLD_MS 60000 /* at most one line in so long */
 #define HTTP_SERVER_LOOK_MS 1000       /* for deadlines that have passed */
+#define HTTP_SERVER_NEW_MS 5000        /* for a connection's first request during a shutdown, as in Go's server */
 
 void http_server_hit(const struct http_server *s, enum http_server_limit which)
 {
@@ -230,10 +231,12 @@ void http_server_retire(struct http_server *s)
 
 bool http_server_works(const struct http_server *s)
 {
+    const uint64_t now_ms = clock_monotonic_ms(&s->env->clock);
     LIST_FOR_EACH(at, &s->connections)
     {
         const struct connection *c = container_of(at, struct connection, link);
-        if (c->protocol != NULL && c->protocol->works(c))
+        const bool is_new = !c->judged && now_ms - c->accepted_ms < HTTP_SERVER_NEW_MS;
+        if (is_new || (c->protocol != NULL && c->protocol->works(c)))
             return true;
     }
     return false;

@@ -87,7 +87,7 @@ int http_server_join(struct http_server *s, const struct net_peer *peer, struct 
 /* It will close soon: clients that would stay are told to go elsewhere with what they ask next, by GOAWAY over HTTP/2 and
  * by `Connection: close` over HTTP/1.1. */
 void http_server_retire(struct http_server *s);
-/* Is a request being answered? Streams that go on, such as watches, and tunnels do not count. */
+/* Is a request being answered, or due on a new connection? Streams that go on, such as watches, and tunnels do not count. */
 bool http_server_works(const struct http_server *s);
 /* Stops accepting, calls `gone` of every open exchange and on_close of every tunnel, then `closed`; the server is freed
  * before it. */

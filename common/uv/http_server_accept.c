@@ -50,6 +50,7 @@ struct connection *http_connection_new(struct http_server *s)
 {
     struct connection *c = NEW(struct connection);
     *c = (struct connection){.server = s, .net = {.callbacks = &callbacks, .data = c}};
+    c->accepted_ms = clock_monotonic_ms(&s->env->clock);
     list_push_back(&s->connections, &c->link);
     list_init(&c->unused);
     s->connection_count++;

@@ -66,7 +66,8 @@ struct connection {
     const struct http_protocol *protocol; /* NULL: it shakes hands */
     void *speaker;                        /* of the protocol */
     struct list link, unused;
-    bool judged;
+    uint64_t accepted_ms;
+    bool judged;               /* by its first request */
     struct http_identity *who; /* large; NULL: no certificate was shown */
     struct fair_claim share;
     bool evicted;

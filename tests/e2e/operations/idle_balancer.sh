@@ -20,8 +20,11 @@ ask '/api/v1/namespaces?watch=1' >"$work/watch" 2>&1 &
 watch=$!
 helpers+=("$watch")
 until_true 10 "a watch runs" grep ADDED "$work/watch"
-address=$(sed -nE 's/.*chose the API server.*address=(.*):6443/\1/p' "$work/balance.log" | tail -n 1)
-master=$(jq -r --arg address "$address" '.members[] | select(.address == $address) | .name' "$CLUSTER_DIR/cluster.json")
+find_chosen() {
+    address=$(sed -nE 's/.*chose the API server.*address=(.*):6443/\1/p' "$work/balance.log" | tail -n 1)
+    master=$(jq -r --arg address "$address" '.members[] | select(.address == $address) | .name' "$CLUSTER_DIR/cluster.json")
+}
+find_chosen
 
 step "probes are seconds apart"
 last_pause_is_long() {
@@ -36,6 +39,13 @@ signal_all STOP "$frozen"
 has_ended() { ! kill -0 "$watch"; }
 until_true 12 "the watch has ended" has_ended
 until_true 10 "another master responds" ask /api/v1/namespaces/default
+
+step "a connection that got no response goes to another master"
+signal_all CONT "$frozen"
+find_chosen
+read -r frozen _ <"$CLUSTER_DIR/pids/$master.apiserver"
+signal_all STOP "$frozen"
+expect "the first attempt" '"kind": ?"Namespace"' "$(ask /api/v1/namespaces/default 2>&1)"
 
 step "without a usable master, a connection ends at once"
 echo 1 >"$work/learned.epoch" # as after a restore or a move: a master that has not responded may be obsolete

@@ -54,6 +54,7 @@
 #define QUIET_MS 100      /* after a response: no request is in flight */
 #define ROUND_TRIPS_MIN 3 /* marks a persistent connection: the first two are the handshake and one request */
 #define PENDING_BYTES_MAX (256 * 1024)
+#define HELLO_BYTES_MAX (16 * 1024)
 
 /* A late target was ready. Its probes time out, but no other target does better. */
 enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_LATE, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
@@ -83,9 +84,10 @@ struct pair {
     struct target *target;
     uint64_t responded_ms; /* when the server last sent data; 0: the client has sent data since */
     bool has_responded;
+    bool is_bound;        /* to its target; before that, `held` can go to another one */
     unsigned round_trips; /* how often the client has sent data after a response */
     unsigned tried;       /* bit set of targets */
-    struct buf held;      /* the client's data, until the server is connected */
+    struct buf held;      /* the client's data, until it is bound */
     struct list link;
 };
 
@@ -162,13 +164,18 @@ static void probe_later(struct target *t)
         loop_timer_start(&t->balance->env->loop, &t->timer, t->idle_until_ms - MIN(t->idle_until_ms, now_ms_of(t)));
 }
 
+static void shun_if_silent(const struct pair *p)
+{
+    if (p->target != NULL && p->round_trips > 0 && !p->has_responded)
+        p->target->shunned_until_ms = now_ms_of(p->target) + SHUNNED_MS;
+}
+
 static void pair_check(struct pair *p)
 {
     if (p->client_open || p->server_open)
         return;
     struct balance *b = p->balance;
-    if (p->target != NULL && p->round_trips > 0 && !p->has_responded)
-        p->target->shunned_until_ms = now_ms_of(p->target) + SHUNNED_MS;
+    shun_if_silent(p);
     b->connections--;
     list_remove(&p->link);
     buf_release(&p->held);
@@ -202,18 +209,29 @@ static void on_client_open(struct net_conn *c)
         other_close(p, false);
 }
 
+/* Until the server responds, a TLS client has sent no request. So no request is ever repeated. */
+static void pair_bind(struct pair *p)
+{
+    p->is_bound = true;
+    buf_release(&p->held);
+}
+
 static void on_client_read(struct net_conn *c, struct slice bytes)
 {
     struct pair *p = c->data;
     p->round_trips += p->round_trips == 0 || p->responded_ms != 0;
     p->responded_ms = 0;
+    if (!p->is_bound)
+        buf_append_slice(&p->held, bytes);
+
     if (p->server_connected) {
+        if (p->held.size > HELLO_BYTES_MAX)
+            pair_bind(p);
         p->target->sends++;
         probe_within(p->target, PROBE_MS);
         forward(p, &p->client, &p->server, bytes);
         return;
     }
-    buf_append_slice(&p->held, bytes);
     if (p->held.size > PENDING_BYTES_MAX)
         net_read_pause(&p->balance->env->net, c, true);
 }
@@ -241,7 +259,6 @@ static void on_server_open(struct net_conn *c)
     if (p->held.size > 0) {
         struct slice held = buf_slice(&p->held);
         net_write(&p->balance->env->net, c, &held, 1);
-        buf_release(&p->held);
     }
     if (p->client_open)
         net_read_pause(&p->balance->env->net, &p->client, false);
@@ -252,6 +269,7 @@ static void on_server_read(struct net_conn *c, struct slice bytes)
     struct pair *p = c->data;
     p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
     p->has_responded = true;
+    pair_bind(p);
     p->target->liveness.received_ms = p->responded_ms;
     probe_later(p->target);
     if (p->client_open)
@@ -269,12 +287,13 @@ static void on_server_close(struct net_conn *c, const struct err *why)
 {
     (void)why;
     struct pair *p = c->data;
-    bool connected = p->server_connected;
+    if (p->server_connected)
+        shun_if_silent(p);
     p->server_open = p->server_connected = false;
     p->target->idle_until_ms = 0;
     probe_soon(p->target);
-    if (!connected && p->client_open && !p->balance->closing) {
-        pair_connect(p); /* nothing was sent yet, so try the next target */
+    if (!p->is_bound && p->client_open && !p->balance->closing) {
+        pair_connect(p);
         return;
     }
     other_close(p, true);
@@ -375,8 +394,10 @@ static void cut(struct target *t, bool flush)
     LIST_FOR_EACH(at, &t->pairs)
     {
         struct pair *p = container_of(at, struct pair, link);
-        if (p->server_connected)
+        if (p->server_connected && p->is_bound)
             other_close(p, flush);
+        else if (p->server_connected)
+            net_close(&t->balance->env->net, &p->server, false);
     }
 }
 

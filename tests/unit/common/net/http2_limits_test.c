@@ -763,6 +763,20 @@ static void a_stopping_server_sends_clients_elsewhere(void **state)
     assert_false(http_server_works(&f->server));
 }
 
+static void a_stopping_server_awaits_a_first_request(void **state)
+{
+    struct fixture *f = *state;
+    struct connection *c = LIST_FIRST(&f->server.connections, struct connection, link);
+    c->judged = false;
+    c->accepted_ms = clock_monotonic_ms(&f->server.env->clock);
+
+    run(f, 4900);
+    assert_true(http_server_works(&f->server));
+    run(f, 200);
+    assert_false(http_server_works(&f->server));
+    c->judged = true;
+}
+
 /* --- gRPC --- */
 
 static void bad_messages(void **state)
@@ -910,6 +924,7 @@ int main(void)
         ON_BOTH(a_half_open_connection_ends),
         ON_SERVER(a_running_server_sends_clients_elsewhere),
         ON_SERVER(a_stopping_server_sends_clients_elsewhere),
+        ON_SERVER(a_stopping_server_awaits_a_first_request),
         ON_STORE(bad_messages),
         ON_SERVER(trailers_change_nothing),
         ON_STORE(long_messages_on_streams_that_last),
