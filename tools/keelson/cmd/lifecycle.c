@@ -9,9 +9,13 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
+#include <fnmatch.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
@@ -25,6 +29,14 @@
 #include "tools/keelson/health/removed_early.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
+
+/* The names that keelson creates in `data` and in `data/node`. An operator may keep other files beside them. */
+#define DATA_OF_OTHER_MEMBERS "@(witness|balance|@(master|node)-+([0-9]))"
+#define DATA_FILES "@(audit-policy.json|registries.conf|nodes|snapshot|removed-early.*|..*.new)"
+#define NODE_STATE                                                                                                     \
+    "@(run|runtime|cni|devices|ingress|kubelet|kubelet-self-bound|machine-kubelet|manifests|manifests-mount|sent|"     \
+    "mounts.pid|cgroup-slice|netproxy-down|removed-early.*|user-lookup-since|image-store.json)"
+#define NODE_CACHES "@(images|image-access|imported|layers|pinned|sweep-images|logs)"
 
 struct kept_volumes {
     size_t live, deleted;
@@ -60,12 +72,27 @@ static struct kept_volumes volumes_find(const struct cluster *c)
 
 static bool volumes_may_exist(struct kept_volumes v) { return v.live + v.deleted > 0 || v.error != 0; }
 
+static struct slice moved_volumes(const struct cluster *c)
+{
+    return list_flag_value(c->nodeagent_arguments, "volumes-folder");
+}
+
 static void print_kept(const struct cluster *c, struct kept_volumes v)
 {
+    const bool has_data = !state_is_absent(c, "data");
+    char *moved = mem_slice_dup(moved_volumes(c));
+    const bool has_moved = !path_is_absent(moved);
+
     if (!state_is_absent(c, "backups"))
         (void)printf("cluster in %s is down; its backups and their key are kept there\n", c->directory);
     else
-        (void)printf("cluster in %s is down%s\n", c->directory, volumes_may_exist(v) ? "" : "; nothing is left");
+        (void)printf("cluster in %s is down%s\n", c->directory, has_data || has_moved ? "" : "; nothing is left");
+
+    if (has_moved)
+        (void)printf("the directory of --volumes-folder is kept: %s\n", moved);
+    if (has_data && !volumes_may_exist(v))
+        (void)printf("%s/data is kept, because it holds mounts or other files\n", c->directory);
+    mem_free(moved);
 
     if (v.live > 0)
         (void)printf("persistent volumes kept in %s/" VOLUMES
@@ -92,23 +119,35 @@ static void print_history(const struct cluster *c)
     removed_early_print_here(c);
 }
 
-/* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
-static void remove_except(const char *path, const char *kept)
+/* A link or a mount point leads to a directory that may hold other files too. */
+static bool is_plain_directory(const char *path, const char *parent)
+{
+    struct statx own;
+    struct stat above;
+    if (statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_TYPE, &own) != 0 || stat(parent, &above) != 0)
+        return false;
+    return S_ISDIR(own.stx_mode) && (own.stx_attributes & STATX_ATTR_MOUNT_ROOT) == 0 &&
+           makedev(own.stx_dev_major, own.stx_dev_minor) == above.st_dev;
+}
+
+/* Removes the entries of `path` that match the extended pattern, and enters no other disk. `path` may be a link. */
+static void entries_remove(const char *path, const char *pattern)
 {
     DIR *directory = opendir(path);
-    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
-        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+    if (directory == NULL)
+        return;
+
+    for (const struct dirent *e; (e = readdir(directory)) != NULL;) {
+        if (list_has(". ..", slice_str(e->d_name)) || fnmatch(pattern, e->d_name, FNM_EXTMATCH) != 0)
             continue;
         char *entry = mem_printf("%s/%s", path, e->d_name);
-        const size_t size = strlen(entry);
-        if (strncmp(kept, entry, size) == 0 && kept[size] == '/')
-            remove_except(entry, kept);
-        else if (!slice_has_prefix(slice_str(entry), slice_str(kept)))
+        if (is_plain_directory(entry, path))
             directory_remove(entry);
+        else
+            (void)unlink(entry); /* a mount point stays */
         mem_free(entry);
     }
-    if (directory != NULL)
-        (void)closedir(directory);
+    (void)closedir(directory);
 }
 
 /* The record of the command goes last, so that another run finds the rest. */
@@ -124,31 +163,40 @@ static void last_files_remove(const struct cluster *c)
     (void)rmdir(c->directory);
 }
 
-/* The target of a link may hold other files too, so only the volumes are removed there. */
-static void linked_node_remove(const struct cluster *c, const char *volumes)
+static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
 {
-    char *node = mem_printf("%s/data/node", c->directory), *real = realpath(node, NULL);
-    if (real != NULL && strcmp(real, node) != 0) {
-        directory_remove(volumes);
-        (void)printf("the node's images and logs are kept in %s, because it is behind a symbolic link\n", real);
-    }
+    char *node = mem_printf("%s/node", data);
+    const bool is_shared = !is_plain_directory(node, data) || moved_volumes(c).size > 0;
+    entries_remove(node, is_shared ? NODE_STATE : "!(volumes*)");
 
-    mem_free(node);
+    char *real = realpath(node, NULL);
+    if (is_plain_directory(node, data))
+        entries_remove(node, NODE_CACHES);
+    else if (real != NULL)
+        (void)printf("the node's images and logs are kept in %s, because it is behind a symbolic link or a mount\n",
+                     real);
+
+    if (!keep_volumes) {
+        entries_remove(node, is_shared ? "volumes?(-made)" : "volumes*");
+        (void)remove(node); /* a link, or an empty directory */
+    }
     free(real);
+    mem_free(node);
 }
 
 /* Removes the files that keelson created, and the directory itself only if it is then empty. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
-    char *data = mem_printf("%s/data", c->directory), *volumes = mem_printf("%s/" VOLUMES, c->directory);
-    if (keep_volumes) {
-        remove_except(data, volumes);
-    } else {
-        linked_node_remove(c, volumes);
-        directory_remove(data);
-    }
+    char *data = mem_printf("%s/data", c->directory), *master = mem_printf("%s/master", data);
+    node_remove(c, data, keep_volumes);
+    directory_remove(master); /* also if it has a disk of its own */
+    entries_remove(data, DATA_OF_OTHER_MEMBERS);
+    entries_remove(data, DATA_FILES);
+    if (!keep_volumes)
+        (void)remove(data); /* a link, or an empty directory */
     mem_free(data);
-    mem_free(volumes);
+    mem_free(master);
+
     static const char *const names[] = {
         "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "apiservers.slow", "nemesis",
         "retired", "former-masters", "former-nodes", UNFINISHED_APPLY, UNFINISHED_REMOVE,  UNFINISHED_UPGRADE};

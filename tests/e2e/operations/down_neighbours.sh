@@ -1,0 +1,56 @@
+#!/usr/bin/env bash
+# keelson down removes its own files, and leaves those that an operator keeps beside them. Needs root.
+#   SCENARIOS="plain linked_node …" selects the scenarios
+. tests/e2e/lib/lib.sh
+hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+data=$work/1/data disk=$work/disk
+
+init() { succeeds 1 init --host h1 --pods "$@"; }
+down_keeps() { # directories…; each gets a file first
+    local directory
+    for directory in "$@"; do mkdir -p "$directory" && touch "$directory/precious" || fail "write to $directory"; done
+    succeeds 1 down
+
+    for directory in "$@"; do [ -e "$directory/precious" ] || fail "$directory is deleted: $out"; done
+    for directory in master node/{run,mounts.pid}; do [ ! -e "$data/$directory" ] || fail "$directory is left"; done
+}
+
+plain() {
+    init && down_keeps
+    [ ! -e "$data" ] || fail "left in data: $(ls -A "$data")"
+}
+shared_directory() {
+    mkdir -p "$data/photos"
+    init && down_keeps "$data/photos"
+    expect "down" "data is kept, because" "$out"
+}
+linked_node() {
+    mkdir "$data" && ln -s "$disk" "$data/node"
+    init && down_keeps "$disk/photos" "$data/node/volumes/pvc-1"
+
+    init && succeeds 1 down --delete-volumes
+    [ -e "$disk/photos/precious" ] && [ ! -e "$disk/volumes" ] || fail "after --delete-volumes: $(ls "$disk")"
+    expect "down" "kept in $disk" "$out"
+}
+linked_data() {
+    ln -s "$disk" "$data"
+    init && down_keeps "$disk/photos" "$data/node/volumes/pvc-1"
+}
+mounted_node() {
+    mkdir -p "$data/node" && mount --bind "$disk" "$data/node" || fail "mount"
+    init && down_keeps "$data/node/photos" "$data/node/volumes/pvc-1"
+    umount -l "$data/node"
+}
+moved_volumes() {
+    echo "{arguments: {nodeagent: [--volumes-folder=$data/node/claims]}}" >"$work/config"
+    init --config "$work/config" && down_keeps "$data/node/claims/pvc-1"
+    [ "$(ls -A "$data/node")" = claims ] || fail "left in data/node: $(ls -A "$data/node")"
+}
+
+for scenario in ${SCENARIOS:-plain shared_directory linked_node linked_data mounted_node moved_volumes}; do
+    step "$scenario"
+    rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"
+    "$scenario"
+done
