@@ -5,7 +5,7 @@
  * be slower than its own, so each failed election lengthens the wait. None of this delays the first election after a
  * leader is lost.
  *
- * A split vote costs several syncs. So a candidate's pings ask the others to wait while its vote is being written, and
+ * A split vote costs several syncs. So each voter's pings ask the others to wait while its vote is being written, and
  * of two members whose pre-votes cross, the one with the higher ID yields, unless the other cannot hear it. */
 #include "common/base.h"
 
@@ -14,7 +14,7 @@
 #define SYNC_FACTOR 2 /* a vote can wait behind another write */
 #define QUICK_TERMS 2 /* a single split vote is no sign of slow disks */
 #define DOUBLINGS_MAX 5
-#define VOTING_MAX_MS 5000 /* a candidate with a stalled disk must not keep the others waiting */
+#define VOTING_MAX_MS 5000 /* a voter with a stalled disk must not keep the others waiting */
 #define WAIT_MAX_MS 10000  /* before it is randomized, to twice as much at most */
 
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
@@ -40,7 +40,7 @@ bool driver_patience_lasts(struct driver *d)
 
 bool driver_patience_is_voting(struct driver *d)
 {
-    return consensus_role(d->consensus) == ROLE_CANDIDATE && d->barrier != NULL &&
+    return consensus_leader(d->consensus) == 0 && consensus_vote(d->consensus) != 0 && d->barrier != NULL &&
            driver_now_ms(d) - d->barrier->began_ms < VOTING_MAX_MS;
 }
 

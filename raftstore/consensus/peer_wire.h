@@ -14,7 +14,7 @@
 #define PEER_MESSAGE_BYTES_MAX (6u * 1024 * 1024)    /* one largest entry and some */
 #define PEER_ENTRIES_MAX 65536
 #define PEER_ROUND_TIMED (1ull << 63)  /* in a ping's round: the lower bits are the sender's clock, and not a round of reads */
-#define PEER_ROUND_VOTING (1ull << 62) /* with it: the sender is a candidate whose vote is being written */
+#define PEER_ROUND_VOTING (1ull << 62) /* with it: the sender knows no leader, and its vote is being written */
 #define PEER_ROUND_RESIGNED (1ull << 61) /* as a whole round: the sender has stepped down as the leader of this term */
 
 enum peer_kind {

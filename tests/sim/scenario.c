@@ -18,6 +18,7 @@
  * watch_leader         a watch that requires a leader, through an election, a partition and an outage (scenario_watch.c)
  * rights               what a user may is taken away and given back, while members die (users.c)
  * slow_disks           elections and steady writes on disks that stay slow, and a quick failover afterwards (slow_disks.c)
+ * slow_voters          a candidate with a fast disk waits for the votes of members with slow ones
  * deaf_leader          a leader that receives nothing is replaced as soon as it steps down (deaf.c)
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
@@ -371,6 +372,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"quick_snapshots", quick_snapshots},
         {"unsettled_change", unsettled_change},
         {"slow_disks", scenario_slow_disks},
+        {"slow_voters", scenario_slow_voters},
         {"deaf_leader", scenario_deaf_leader},
         {"deaf_candidate", scenario_deaf_candidate},
         {"mute_follower", scenario_mute_follower},

@@ -384,6 +384,7 @@ struct sim_node *scenario_elect(struct sim *s); /* NULL: nobody, which is a viol
 void scenario_write(struct sim *s, struct sim_node *n, size_t count);
 void scenario_converge(struct sim *s, uint64_t within_ms);
 void scenario_slow_disks(struct sim *s); /* slow_disks.c */
+void scenario_slow_voters(struct sim *s);
 void scenario_deaf_leader(struct sim *s); /* deaf.c */
 void scenario_deaf_candidate(struct sim *s);
 void scenario_power_loss(struct sim *s);

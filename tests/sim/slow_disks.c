@@ -1,10 +1,11 @@
-/* The scenario slow_disks. The seed selects the time of each disk operation, and whether one member's disk is fast. */
+/* Scenarios with slow disks. The seed selects the time of each disk operation, and whether one disk is fast. */
 #include "common/base.h"
 
 #include "tests/sim/sim.h"
 
 #define ELECTION_SYNCS                                                                                                 \
-    60 /* a member that has just started needs several for each write, because it prepares segments */
+    60                 /* a member that has just started needs several for each write, because it prepares segments */
+#define VOTERS_SYNCS 4 /* two votes and the first entry, which may wait for another write */
 #define STEADY_SYNCS 10
 #define QUICK_FAILOVER_MS 2000
 
@@ -69,4 +70,26 @@ void scenario_slow_disks(struct sim *s)
     write_steadily(s, leader, 2 * sync_ms);
     (void)fail_over(s, leader, QUICK_FAILOVER_MS);
     scenario_converge(s, 5000);
+}
+
+/* The member with the fast disk cannot tell from its own vote how long the others' votes take. */
+void scenario_slow_voters(struct sim *s)
+{
+    static const uint64_t syncs_ms[] = {800, 2000, 4000};
+    const uint64_t sync_ms = syncs_ms[s->options.seed % 3];
+    scenario_start(s, 1ull << 40, 1);
+    struct sim_node *old = scenario_elect(s);
+    if (old == NULL)
+        return;
+    sim_run_until(s, s->now_us + 3000 * MS);
+
+    struct sim_node *fast = &s->nodes[(old->index + 1) % s->members];
+    set_latency(s, 0, sync_ms);
+    fast->disk.latency_min_us = fast->disk.latency_max_us = MS;
+
+    sim_node_crash(old);
+    (void)await_leader(s, VOTERS_SYNCS * sync_ms + QUICK_FAILOVER_MS);
+    set_latency(s, 0, 1);
+    sim_node_revive(old);
+    scenario_converge(s, STEADY_SYNCS * sync_ms);
 }
