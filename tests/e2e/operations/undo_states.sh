@@ -355,6 +355,54 @@ END
     until_output 30 "the claim is bound again" Bound field .status.phase pvc disk
     has Delete .spec.persistentVolumeReclaimPolicy pv disk
 }
+bound_claim() { # user, claim, volume
+    as "$1" create -f - <<END
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: $2},
+ spec: {accessModes: [ReadWriteOnce], storageClassName: disks, volumeName: $3, resources: {requests: {storage: 1Mi}}}}
+END
+    until_output 30 "$2 is bound" Bound field .status.phase pvc "$2"
+}
+free_volume() { # the name of a new volume, of its claim, and of the user who frees it
+    must create -f - <<END
+---
+{apiVersion: v1, kind: PersistentVolume,
+ metadata: {name: $1, annotations: {pv.kubernetes.io/provisioned-by: disks.example.com}},
+ spec: {accessModes: [ReadWriteOnce], storageClassName: disks, capacity: {storage: 1Mi},
+  persistentVolumeReclaimPolicy: Delete, csi: {driver: disks.example.com, volumeHandle: $1}}}
+END
+    bound_claim installer "$1" "$1"
+    as "$1" patch pv "$1" -p '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}'
+    as "$1" delete pvc "$1"
+    until_output 30 "$1 is released" Released field .status.phase pv "$1"
+    as "$1" patch pv "$1" -p '{"spec": {"claimRef": null}}'
+}
+# The usual way to give a volume to another claim, undone at three stages.
+moved_volume() {
+    local began disk
+    began=$(kubectl get --raw /api/v1/persistentvolumes | jq -r .metadata.resourceVersion)
+    free_volume freed
+    undoes_once --user freed --since 10min
+
+    free_volume rebound
+    bound_claim rebound rebound rebound
+    undoes_once --user rebound --since 10min
+
+    free_volume moved
+    bound_claim moved successor moved
+    as moved patch pv moved -p '{"spec": {"persistentVolumeReclaimPolicy": "Delete"}}'
+    fails_with 3 'bound to another claim' --user moved --since 10min --yes
+    undoes_once --user moved --since 10min --force
+
+    for disk in freed rebound moved; do
+        has "Delete $(field .metadata.uid pvc "$disk")" '.spec.persistentVolumeReclaimPolicy} {.spec.claimRef.uid' \
+            pv "$disk"
+    done
+    must get --raw "/api/v1/persistentvolumes?watch=true&timeoutSeconds=1&resourceVersion=$began"
+    expect "their policies while they were released" '^Retain$' "$(jq -rs '
+        map(.object | select((.metadata.name | IN("freed", "rebound", "moved")) and .status.phase == "Released")) |
+        map(.spec.persistentVolumeReclaimPolicy) | unique | join(" ")' <<<"$out")"
+}
 later_dependent() {
     local began
     must create secret generic fixed --type example.com/old
@@ -502,7 +550,7 @@ use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
 all+=" foreign_owner hidden_scope hidden_predecessor hidden_survivors removed_data interrupted moving_span"
-all+=" hidden_endpoints"
+all+=" hidden_endpoints moved_volume"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

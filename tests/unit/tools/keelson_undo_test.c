@@ -719,6 +719,80 @@ static void no_claim_is_replaced_without_force(UNUSED void **state)
     assert_false(undo_is_due(&plan, at(CLAIMS "/n/c")));
 }
 
+/* --- a volume that is given to another claim --- */
+
+#define POLICY_AND(policy, rest)                                                                                       \
+    "{'metadata':{'uid':'2'},'spec':{'persistentVolumeReclaimPolicy':'" policy "'" rest "}}"
+#define BOUND_TO(claim, uid) ",'claimRef':{'namespace':'n','name':'" claim "','uid':'" uid "'}"
+
+static const char *volume_in_state(int state)
+{
+    static const char *const references[] = {"", ",'claimRef':{'namespace':'n','name':'d'}", BOUND_TO("c", "1"),
+                                             BOUND_TO("c", "3"), BOUND_TO("d", "4")};
+    return arena_printf(&graph.memory, POLICY_AND("%s", "%s"), state % 2 == 0 ? "Retain" : "Delete",
+                        references[state / 2]);
+}
+
+/* The decimal digits are the states before an edit, after it and now, and whether the volume was then deleted. */
+static void check_binding(int history)
+{
+    const char *edited = volume_in_state(history / 10 % 10);
+    happens("ann", "changed", VOLUMES "//v", volume_in_state(history % 10), edited);
+    if (history >= 1000)
+        happens("ann", "deleted", VOLUMES "//v", edited, NULL);
+    is_now(VOLUMES "//v", history >= 2000 ? NULL : volume_in_state(history / 100 % 10));
+    choose_user("ann");
+    make_plan(NOON_MS);
+
+    const struct undo_object *volume = at(VOLUMES "//v");
+    const struct json *next = json_at(volume->step.target, "spec.claimRef");
+    if (json_get(next, "uid") != NULL && !volume_is_retained(volume->step.target) &&
+        !json_same(next, json_at(volume->live, "spec.claimRef")))
+        fail_msg("history %d releases the volume with the policy Delete", history);
+}
+
+static void no_write_releases_a_volume_for_deletion(void **state)
+{
+    for (int history = 0; history < 2100; history++) {
+        check_binding(history);
+        tear_down(state);
+        set_up(state);
+    }
+}
+
+static void a_freed_volume_is_reserved_for_its_restored_claim(UNUSED void **state)
+{
+    delete_claim(false);
+    happens("ann", "changed", VOLUMES "//v", POLICY_AND("Retain", BOUND_TO("c", "1")), POLICY_AND("Retain", ""));
+    is_now(VOLUMES "//v", POLICY_AND("Retain", ""));
+    make_plan(NOON_MS);
+    assert_true(
+        json_equal(json_at(at(VOLUMES "//v")->step.target, "spec.claimRef"), object("{'namespace':'n','name':'c'}")));
+}
+
+static void a_moved_volume_is_retained_before_its_new_claim_goes(UNUSED void **state)
+{
+    static const char claim[] = "{" NAMED("d", "4") "},'spec':{'volumeName':'v'}}";
+    struct undo_object *volume = at(VOLUMES "//v");
+    happens("ann", "changed", VOLUMES "//v", POLICY_AND("Delete", BOUND_TO("c", "1")), POLICY_AND("Delete", ""));
+    happens("ann", "created", CLAIMS "/n/d", NULL, claim);
+    is_now(VOLUMES "//v", POLICY_AND("Delete", BOUND_TO("d", "4")));
+    exists(CLAIMS, claim);
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, volume));
+
+    plan.overwrites = true;
+    make_plan(NOON_MS);
+    assert_ptr_equal(plan.steps.items[0], volume);
+    assert_non_null(volume->step.interim);
+    assert_true(undo_is_due(&plan, at(CLAIMS "/n/d")));
+
+    volume->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, at(CLAIMS "/n/d")));
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -763,6 +837,9 @@ int main(void)
         CASE(an_interrupted_undo_still_restores_a_policy),
         CASE(an_edit_does_not_bring_back_what_a_controller_has_deleted),
         CASE(no_claim_is_replaced_without_force),
+        CASE(no_write_releases_a_volume_for_deletion),
+        CASE(a_freed_volume_is_reserved_for_its_restored_claim),
+        CASE(a_moved_volume_is_retained_before_its_new_claim_goes),
     };
     return RUN_TESTS(tests);
 }

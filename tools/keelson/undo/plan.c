@@ -342,14 +342,14 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
 
 /* --- the order --- */
 
-/* First come the updates that lift a restriction or save an object from its owner's deletion. Deletions follow, in
+/* First come the updates that lift a restriction or save an object from another's deletion. Deletions follow, in
  * the opposite order of creations, because they may free an address or a port. */
 static int step_rank(const struct undo_object *o)
 {
     const int rank = resource_rank(o->resource);
     const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
     const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
-    if (o->step.action == UNDO_UPDATE && is_urgent)
+    if (o->step.action == UNDO_UPDATE && (is_urgent || undo_saves_volume(o)))
         return -2 - RANK_LAST;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }

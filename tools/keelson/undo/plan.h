@@ -41,6 +41,8 @@ void undo_refine_actions(struct undo_plan *p);
 /* Gives the step an interim state with the policy Retain. A CSI provisioner deletes a volume that is Released and has
  * the policy Delete, even if it is reserved for a claim. */
 void undo_retain_meanwhile(struct undo_graph *g, struct undo_object *volume);
+/* Whether the step gives a volume the policy Retain, which must precede the deletion of its claim. Accepts NULL. */
+bool undo_saves_volume(const struct undo_object *o);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
 
 /* --- relations.c --- */

@@ -52,11 +52,35 @@ static bool has_returned_late(const struct undo_object *volume)
            creation->time_ms >= deletion->time_ms + volume_keep_deleted_s(deletion->previous) * 1000;
 }
 
+static bool name_one_claim(const struct json *a, const struct json *b)
+{
+    return json_same(json_get(a, "namespace"), json_get(b, "namespace")) &&
+           json_same(json_get(a, "name"), json_get(b, "name"));
+}
+
+/* A claimRef with the UID of no live claim releases the volume, and the policy Delete then deletes its data. */
+static void limit_binding(struct undo_plan *p, struct undo_object *volume)
+{
+    const struct undo_step *s = &volume->step;
+    struct json *spec = json_get(s->wanted, "spec"), *former = json_get(spec, "claimRef");
+    const struct json *present = json_at(volume->live, "spec.claimRef");
+    if (json_get(former, "uid") == NULL)
+        return;
+
+    if (json_get(former, "name") == NULL) /* only what the controllers have added to a reservation is left */
+        object_remove(spec, "claimRef");
+    else if (!s->is_lost && name_one_claim(former, present) && json_get(present, "uid") != NULL)
+        json_set(p->graph->doc, spec, "claimRef", json_copy(p->graph->doc, present));
+    else if (s->is_lost || !volume_is_retained(s->wanted) || undo_has_lost_owner(p->graph, former))
+        object_remove(former, "uid resourceVersion");
+}
+
 /* A host's report of an early removal may be late, unreadable or absent, so the node is asked. */
 static void limit_volume(struct undo_plan *p, struct undo_object *volume)
 {
     struct undo_step *s = &volume->step;
     struct json_doc *d = p->graph->doc;
+    limit_binding(p, volume);
     if (volume->live == NULL && !has_data(p, volume))
         *s = (struct undo_step){.is_planned = true, .shortfall = "its data has been deleted"};
     if (!s->is_lost || !volume_is_local(s->wanted) || volume_is_retained(undo_loss(volume)->previous))
@@ -232,9 +256,32 @@ static void guard_policy(struct undo_plan *p, struct undo_object *volume)
         undo_hold(volume, HOLD_BLOCKED, "its claim is being deleted, so its former policy would delete its data");
 }
 
+/* For an update that may take a volume from its claim. The binding is a controller's write, so no change shows it. */
+static void guard_binding(struct undo_plan *p, struct undo_object *volume)
+{
+    struct json *next = json_at(volume->step.target, "spec.claimRef");
+    const struct json *present = json_at(volume->live, "spec.claimRef");
+    if (json_get(present, "uid") == NULL || name_one_claim(next, present))
+        return;
+
+    if (json_same(json_get(next, "uid"), json_get(present, "uid")))
+        object_remove(next, "uid resourceVersion");
+    undo_retain_meanwhile(p->graph, volume);
+    if (!volume_is_released(volume->live))
+        undo_hold(volume, HOLD_CONFLICT, "it is bound to another claim now");
+}
+
+bool undo_saves_volume(const struct undo_object *o)
+{
+    return o != NULL && undo_is(o, VOLUMES) && o->step.action == UNDO_UPDATE && !volume_is_released(o->live) &&
+           !volume_is_retained(o->live) && (o->step.interim != NULL || volume_is_retained(o->step.target));
+}
+
 static void refine_volume(struct undo_plan *p, struct undo_object *volume)
 {
     const struct undo_step *s = &volume->step;
+    if (s->action == UNDO_UPDATE)
+        guard_binding(p, volume);
     if (s->action == UNDO_UPDATE && volume_is_retained(volume->live) && !volume_is_retained(s->target))
         guard_policy(p, volume);
     if (s->action == UNDO_UPDATE && s->claim != NULL && is_offered_for_deletion(volume->live))

@@ -218,6 +218,10 @@ static void check_claim_deletion(struct checking *k, struct undo_object *claim)
         k->has_held |= undo_hold(claim, HOLD_CONFLICT, "its volume may hold older data");
     if (pod != NULL)
         hold_for(k, claim, HOLD_CONFLICT, "it is used by", pod);
+
+    const struct undo_object *volume = undo_graph_volume(k->graph, claim->live);
+    if (undo_saves_volume(volume))
+        hold_for(k, claim, MIN(volume->step.hold, (enum undo_hold)HOLD_DEPENDENT), "this would also delete", volume);
 }
 
 static void check_volume_deletion(struct checking *k, struct undo_object *volume)
