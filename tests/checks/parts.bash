@@ -6,6 +6,8 @@
 #   single step …                       counts as one test, although its last line counts thousands of requests
 #   builds ARGUMENT…                    runs make before any step
 #   skips PATTERN REASON                allows a skip
+#   repeats PATTERN                     later steps that match draw new seeds, like all with "new seeds" in their names:
+#                                       they run again when the part is continued
 
 # A release needs a pass of each of these on its version. All other parts belong to the search.
 release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
@@ -68,6 +70,8 @@ part_jepsen() {
 
 part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
 
+part_interruptions() { repeats power_cuts; }
+
 part_etcd() {
     tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh
     tested waits 30 "the data of a real kube-apiserver moves here" tests/isolated tests/machines/kubernetes_move.sh
@@ -99,6 +103,7 @@ part_threads() {
 part_fuzz() {
     local target seconds=${FUZZ_SECONDS:-45}
     builds CONFIG=fuzz CC=clang fuzz-build
+    repeats .
     for target in $(basename -s .c tests/fuzz/*.c | grep -vx main); do
         shown step waits $((seconds / 60 + 15)) "$target" tests/fuzz/run "$seconds" "$target"
     done
@@ -200,6 +205,7 @@ part_conformance() {
 }
 
 part_ingress() {
+    repeats 'nginx|ingress_differential'
     skips KEELSON_GATEWAY_SUITE "the suite is not in the repository"
     skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
     tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance

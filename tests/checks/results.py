@@ -1,15 +1,18 @@
 #!/usr/bin/python3 -B
 """Keeps results.txt, which has the last run of each part. tiers.bash calls it from the repository's root.
 
-results.py record PART COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU
+results.py record PART COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU [failed:STEP | skipped:STEP]...
 results.py due PART...             those that have not passed on this version
 results.py oldest_first PART...    sorts them by their last runs, which include this clone's unrecorded ones
 results.py status PART...          prints all results; fails if one is no pass, or one of these parts is due
+
+A row ends with STEP@CONFIG@COMMIT for each failure that is not fixed. STEP/TEST is a test of `make test` in that step.
 """
 
 import calendar
 import collections
 import pathlib
+import re
 import subprocess
 import sys
 import time
@@ -17,49 +20,77 @@ import time
 RESULTS = pathlib.Path("tests/checks/results.txt")
 PROGRESS = pathlib.Path("build/progress")
 TIME = "%Y-%m-%dT%H:%MZ"
-ROW = "{:14} {:8} {:11} {:17} {:12} {:8} {:>6} {:>6} {:>5} {:>7} {:>7} {:>6}\n"
-Result = collections.namedtuple("Result", "verdict version time commit config passed failed known skipped seconds cpu")
+ROW = "{:14} {:8} {:11} {:17} {:12} {:8} {:>6} {:>6} {:>5} {:>7} {:>7} {:>6} {}"
+COLUMNS = "verdict version time commit config passed failed known skipped seconds cpu unfixed".split()
+Result = collections.namedtuple("Result", COLUMNS, defaults=[""])
+Failures = dict[tuple[str, str], str]  # the commit, by step and configuration
+
+PROSE = ["*.md", "docs"]
+CHECKS_DOCS = r"(.*/e2e_)?(docs|manual|samples|config_command|newer_rules)|.*tutorial.*"
 
 
 def read_results() -> dict[str, Result]:
-    return {part: Result(*values) for part, *values in map(str.split, RESULTS.read_text().splitlines()[1:])}
+    rows = (line.split(maxsplit=len(COLUMNS)) for line in RESULTS.read_text().splitlines()[1:])
+    return {part: Result(*values) for part, *values in rows}
 
 
 def version() -> str:
     return pathlib.Path("VERSION").read_text().strip()
 
 
-def is_same_code(commit: str, other: str) -> bool:
-    command = ["git", "diff", "--quiet", commit, other, "--", f":!{RESULTS}"]
+def failures_of(result: Result | None) -> Failures:
+    if not result or result.verdict not in ("failed", "flaky"):
+        return {}
+    words = result.unfixed.split() or [f"unnamed@{result.config}@{result.commit}"]  # older rows lack the column
+    return {(step, config): commit for step, config, commit in (word.split("@") for word in words)}
+
+
+def is_same_code(step: str, commit: str, other: str) -> bool:
+    ignored = [RESULTS] if re.fullmatch(CHECKS_DOCS, step) else [RESULTS, *PROSE]
+    command = ["git", "diff", "--quiet", commit, other, "--", *(f":!{path}" for path in ignored)]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
 
 
-def verdict_of(before: Result | None, commit: str, failed: str) -> str:
-    """A second run does not hide a failure. Only a change can fix it."""
-    if failed != "0":
-        return "failed"
-    if before and before.verdict in ("failed", "flaky"):
-        return "flaky" if is_same_code(before.commit, commit) else "fixed"
-    return "passed"
+def verdict_of(before: Result | None, commit: str, config: str, outcomes: tuple[str, ...]) -> tuple[str, Failures]:
+    """A second run does not hide a failure. Only a change can fix it, and only the same test can show that."""
+    earlier = failures_of(before)
+    new = {(word.removeprefix("failed:"), config): commit for word in outcomes if word.startswith("failed:")}
+    if new:
+        return "failed", earlier | new
+    if not earlier:
+        return "passed", {}
+
+    # A run without failures is recorded only if it is complete, so each step that it has not skipped has passed.
+    verdict, left = before.verdict, {}
+    for (step, its_config), its_commit in earlier.items():
+        if its_config != config or any(f"skipped:{name}" in outcomes for name in (step, step.partition("/")[0])):
+            left[step, its_config] = its_commit
+        elif is_same_code(step, its_commit, commit):
+            left[step, its_config] = its_commit
+            verdict = "flaky"
+    return (verdict if left else "fixed"), left
 
 
-def record(part: str, commit: str, config: str, passed: str, failed: str, *rest: str) -> None:
+def record(part: str, commit: str, config: str, *rest: str) -> None:
+    figures, outcomes = rest[:6], rest[6:]
     results = read_results()
-    verdict = verdict_of(results.get(part), commit, failed)
-    now = time.strftime(TIME, time.gmtime())
-    results.pop(part, None)  # the newest run is the last line
-    results[part] = Result(verdict, version(), now, commit, config, passed, failed, *rest)
+    verdict, failures = verdict_of(results.get(part), commit, config, outcomes)
+    assert verdict == "failed" or figures[1] == "0", "a failure needs the name of its step"
 
-    rows = [("part", Result._fields), *results.items()]
-    RESULTS.write_text("".join(ROW.format(name, *values) for name, values in rows))
-    print(verdict)
+    now = time.strftime(TIME, time.gmtime())
+    unfixed = " ".join("@".join((*key, its_commit)) for key, its_commit in failures.items())
+    results.pop(part, None)  # the newest run is the last line
+    results[part] = Result(verdict, version(), now, commit, config, *figures, unfixed)
+
+    rows = [("part", COLUMNS), *results.items()]
+    RESULTS.write_text("".join(ROW.format(name, *values).rstrip() + "\n" for name, values in rows))
+    print(f"{verdict}: {obstacle(results[part], False)}" if failures else verdict)
 
 
 def obstacle(result: Result | None, is_required: bool) -> str | None:
-    if result and result.verdict == "failed":
-        return f"it failed on {result.commit}"
-    if result and result.verdict == "flaky":
-        return f"it has both failed and passed on the code of {result.commit}"
+    if failures := failures_of(result):
+        steps = (f"{step} on {commit} with TEST_CONFIG={config}" for (step, config), commit in failures.items())
+        return f"no pass after a fix has followed the failure of {', '.join(steps)}"
     if is_required and (not result or result.version != version()):
         return f"it has not run on {version()}"
     return None

@@ -1,6 +1,7 @@
 # Runs steps in parallel for tests/run. Each step has a timeout, and fails on a report of a sanitizer from any
 # process that it started. The log of a failed step stays in $kept.
 # The caller defines step_exited NAME, which runs first, and step_counts NAME STATUS, whose exit code is the step's verdict.
+# One that sets a deadline also defines step_stopped NAME SECONDS.
 jobs=${JOBS:-$(($(nproc) + 1))}
 kept=${TEST_LOGS:-$PWD/build/logs}
 log=$(mktemp -d)
@@ -110,6 +111,7 @@ end_step() { # name, status
     rm -rf "$output.evidence"
     if [ "$status" = 124 ] && is_time_up && [ $((${began[$name]} + ${limit[$name]})) -gt "$deadline" ]; then
         echo "stopped $name ($seconds s): the time is up"
+        step_stopped "$name" "$seconds"
         return
     fi
 

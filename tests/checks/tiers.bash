@@ -8,6 +8,7 @@ config=${TEST_CONFIG:-cov}
 # Linux shares the CPU among sessions, and every process of a cluster has one. In a common session, the scripts starve.
 launcher=setsid
 declare -A counted=() took=() used=() left=() may_skip=() # by part
+declare -A outcomes=() repeated=()                        # by part
 declare -A is_shown=() is_single=()                       # by step
 builds_left=(demo-images "CONFIG=$config build")
 resumes="" # set if the steps that have passed in an unfinished run are left out
@@ -34,12 +35,14 @@ shown() { is_shown["$part: $4"]=1 && "$@"; }
 single() { is_single["$part: $4"]=1 && "$@"; }
 builds() { builds_left+=("$*"); }
 skips() { may_skip[$part]+="|$1"; }
+repeats() { repeated[$part]+="|$1"; }
 profiles_of() { echo "$PWD/build/cov/profiles/$1"; }
 
 declare_part() {
     local test variables part_load
     part_load=$(recorded_load "$part")
     counted[$part]="0 0 0 0" took[$part]=0 used[$part]=0 left[$part]=0 may_skip[$part]='^$'
+    outcomes[$part]="" repeated[$part]='new seeds'
     begin_progress "$part"
     [ "$config" != cov ] || [ -n "${STEP:-}" ] || [ -s "$progress/$part" ] || rm -rf "$(profiles_of "$part")"
 
@@ -69,13 +72,32 @@ keep_pass() { # step, count, seconds, CPU time
     printf '%s\t%s\t%s\t%s\t%s\n' "$setting" "$@" >>"$progress/${1%%:*}"
 }
 
-count_earlier_pass() { # step; fails if there is none
+recorded_name() { file_of "${1#*: }"; }                                                  # step
+is_unfixed() { grep -q "^$part .* $(recorded_name "$1")[/@]" tests/checks/results.txt; } # step
+
+# The pass of a step that has failed may be older than the fix.
+count_earlier_pass() { # step; fails if there is none, or if the step must run again
     local fields
-    [ -n "$resumes" ] || return
+    [ -n "$resumes" ] && [[ ! ${1#*: } =~ ${repeated[$part]} ]] && ! is_unfixed "$1" || return
     IFS=$'\t' read -ra fields < <(grep -F "$setting"$'\t'"$1"$'\t' "$progress/$part") || return
 
     add_to_part "$part" "${fields[@]:2}"
     echo "ok     $1, in an earlier run"
+}
+
+# It has the seconds of each run that a search has stopped since the step's last verdict.
+stops_of() { echo "$progress/$(file_of "$1").stops"; } # step
+
+# A step that is longer than the search never reaches its own timeout. That fails the search, but not the part.
+step_stopped() { # name, seconds
+    local stops
+    echo "$2" >>"$(stops_of "$1")"
+    mapfile -t stops < <(sort -rn "$(stops_of "$1")")
+    [ "${#stops[@]}" -gt 1 ] || return 0
+
+    total=$(counts_add "$total" "$(counts_of_status 1)")
+    echo "FAILED $1 was stopped in ${#stops[@]} searches in a row, after at most ${stops[0]} s." \
+        "It hangs or needs more time: raise MINUTES, or run make check-all PART=${1%%:*}" >>"$log/parts"
 }
 
 # --- results ---
@@ -102,14 +124,17 @@ record() { # part; prints the outcome
         echo "not recorded: a variable has changed its steps"
     else
         printf 'recorded as '
-        # shellcheck disable=SC2086 # one word for each number
-        tests/checks/results.py record "$1" "$commit" "$config" ${counted[$1]} "${took[$1]}" $((${used[$1]} / 100))
+        # shellcheck disable=SC2086 # one word for each number and outcome
+        tests/checks/results.py record "$1" "$commit" "$config" ${counted[$1]} "${took[$1]}" $((${used[$1]} / 100)) \
+            ${outcomes[$1]}
     fi
 }
 
 end_part() { # part
     local outcome
-    outcome=$(record "$1") && [[ $outcome != *flaky ]] || total=$(counts_add "$total" "$(counts_of_status 1)")
+    if ! outcome=$(record "$1") || [[ $outcome =~ ^"recorded as "(failed|flaky) ]]; then
+        has_failures "${counted[$1]}" || total=$(counts_add "$total" "$(counts_of_status 1)")
+    fi
     echo "part $1: $(counts_text "${counted[$1]}") in ${took[$1]} s; $outcome" >>"$log/parts"
     is_shortened || forget_progress "$1"
 }
@@ -119,8 +144,27 @@ add_to_part() { # part, count, seconds, CPU time
     took[$1]=$((${took[$1]} + $3)) used[$1]=$((${used[$1]} + $4))
 }
 
+inner_outcomes() { # step, outcome, pattern of a line with a test's name; fails if there are none
+    local test
+    sed -nE "s,$3,\1,p" "$(output_of "$1")" |
+        while read -r test; do echo "$2:$(recorded_name "$1")/$(file_of "$test")"; done | grep .
+}
+
+# The tests of `make test` are named one by one, because only some of them check the docs or may be skipped.
+outcomes_of() { # step, count
+    if has_failures "$2"; then
+        inner_outcomes "$1" failed '^FAILED (.*) \([0-9]+ s\): its log .*' || echo "failed:$(recorded_name "$1")"
+    elif [[ $2 == "0 "* ]]; then
+        echo "skipped:$(recorded_name "$1")"
+    else
+        inner_outcomes "$1" skipped '^skipped (e2e/[^:]*):.*'
+    fi
+}
+
 count_step() { # step, count, seconds, CPU time
     local part=${1%%:*}
+    outcomes[$part]+=" $(outcomes_of "$1" "$2")"
+    rm -f "$(stops_of "$1")"
     add_to_part "$part" "${@:2}"
     left[$part]=$((${left[$part]} - 1))
     [[ $2 == "0 "* ]] || keep_pass "$@"

@@ -99,12 +99,56 @@ tests/check-all release >/dev/null || fail "after the tier: $(blocking)"
 for part in orphan bad; do expect "the search" "^$part$" "$(MINUTES=0 ran search)"; done
 expect "a longer search" '^bad orphan$' "$(ran search)"
 
-step "a fix of a page is a fix, and the failure stays visible"
-BREAK=1 tests/check-all good >/dev/null
-echo fixed >page.md && commit
-out=$(tests/check-all good)
-expect "after the fix" 'recorded as fixed' "$out"
-expect "the log" 'build/logs/good__good.earlier.log' "$out"
+step "only a pass of the failed step, in its configuration and on other code, clears a failure"
+cat >>tests/checks/parts.bash <<'PARTS'
+part_steps() {
+    skips 'some one|e2e/' reason
+    step alone 1 "some one" sh -c "${ONE:-true}"
+    step alone 1 manual sh -c "${MANUAL:-true}" "$$"
+}
+release_parts+=(steps)
+PARTS
+commit
+change() { echo more >>"$1" && commit; }
+recorded() { # what, verdict, exit code
+    out=$(tests/check-all steps)
+    expect "the exit code of $1" "^$3$" "$?"
+    expect "$1" "recorded as $2" "$out"
+}
+ONE=false recorded "a failure" failed 1
+expect "its row" "^steps .* some_one@cov@$(git rev-parse --short=12 HEAD)$" "$(<tests/checks/results.txt)"
+change tests/README.md
+recorded "a pass after a change of prose" flaky 1
+MANUAL='kill $0; sleep 600' tests/check-all steps >/dev/null
+change code
+expect "a pass before the fix" 'recorded as flaky' "$(ONE='exit 77' tests/check-all release)"
+MANUAL=false TEST_CONFIG=release recorded "another failure" 'failed.* some_one .* manual ' 1
+change code
+TEST_CONFIG=release recorded "another configuration" 'failed.* some_one .*=cov$' 1
+ONE='exit 77' recorded "a skip" failed 1
+expect "after these" '^steps$' "$(blocking)"
+recorded "a pass after the fix" fixed 0
+
+step "a fix of a page is a fix for a test of the docs, and the failure stays visible"
+MANUAL=false recorded "a wrong page" failed 1
+change page.md
+recorded "a fixed page" fixed 0
+expect "the log" 'build/logs/steps__manual.earlier.log' "$out"
+
+step "the tests inside a step are told apart"
+ONE='printf "FAILED e2e/%s (1 s): its log is x\n" docs pods; false' recorded "two tests" 'failed.*docs.*pods' 1
+change page.md
+recorded "a fixed page" 'flaky.* of some_one/e2e_pods [^,]*$' 1
+change code
+ONE='echo "skipped e2e/pods: why"' recorded "a skip of that test" flaky 1
+ONE='echo "skipped e2e/other: why"' recorded "a skip of another" fixed 0
+
+step "a failed row without the names of steps blocks too"
+sed -i '/^steps /s/ fixed / failed /' tests/checks/results.txt
+change page.md
+recorded "a change of prose" flaky 1
+change code
+recorded "a fix" fixed 0
 
 step "the search stops at its time, and a later one continues the part"
 cat >>tests/checks/parts.bash <<'PARTS'
@@ -120,6 +164,24 @@ expect "the counts" '^3 passed, 0 failed, 1 skipped$' "$out"
 out=$(tests/check-all search)
 expect "the first step" 'long: first, in an earlier run' "$out"
 expect "the other parts come first" '^part long: 4 passed.* recorded as passed' "$(tail -n 2 <<<"$out")"
+
+step "each search draws new seeds, and reports a step that never ends"
+cat >>tests/checks/parts.bash <<'PARTS'
+part_endless() {
+    repeats random
+    for name in "new seeds" random constant; do step alone 1 "$name" true; done
+    step alone 10 last sleep "${LAST:-600}"
+}
+PARTS
+commit
+search_endless() { touch build/progress/{bad,orphan,long} && MINUTES=0.5 tests/check-all search; }
+out=$(search_endless) || fail "one stop fails the search: $out"
+out=$(search_endless) && fail "the second stop passes: $out"
+expect "the report" '^FAILED endless: last was stopped in 2 searches' "$out"
+for name in "new seeds" random; do expect "$name" "^ok +endless: $name \(" "$out"; done
+expect "another step" 'endless: constant, in an earlier run' "$out"
+expect "its end" '^part endless: 4 passed.* recorded as passed' "$(LAST=0 tests/check-all search)"
+refuse_output "the stops after a verdict" stops ls build/progress
 
 step "an interrupted release tier keeps its passes and its failures"
 echo 'release_parts+=(long)' >>tests/checks/parts.bash
