@@ -34,6 +34,7 @@ PATTERNS = {
     "sync": [
         Pattern(call("fsync|fdatasync|syncfs"), "0", "(?!tools/keelson/doctor/)"),  # which only measures a disk
         Pattern(call("(file|directory|blob_names)_sync|file_sync_parent|host_sync_(directory|filesystem)"), "0"),
+        Pattern(call("host_run", r'[^;]*"sync",'), "0", "tools/"),
         Pattern(call("settle"), "0", "common/uv/uv_disk"),
         Pattern(r"\b(?P<site>file_write_durably)\b", "file_write"),
         Pattern(r"\b(?P<site>O_DSYNC)\b", "0"),
@@ -60,6 +61,7 @@ PATTERNS = {
             r"api_delete\([^,]+, [^,]+, (?P<site>[^,{]+(\{[^}]*\})?),",
             '(struct api_deletion){.exception = ""}',
         ),
+        Pattern(call("json_set", r'[^;]*"metadata"\), precondition,'), "(void)0", "tools/"),
         Pattern(call("txn_compare|compare", r"\s*t,"), "(void)0", "apiserver/write/"),
         Pattern(rf"\.compare_count = {VALUE}", "0", "apiserver/|tools/"),
         Pattern(call(r"\w+_preconditions"), "0", "apiserver/"),

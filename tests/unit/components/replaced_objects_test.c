@@ -249,6 +249,19 @@ static void the_status_of_a_pod(UNUSED void **state)
     replace_before("PATCH", "/pods/", "containerStatuses");
 }
 
+static void the_first_status_of_a_terminating_pod(UNUSED void **state)
+{
+    start_node();
+    stored_merge(world.f, "/registry/pods/default/p",
+                 "{'apiVersion':'v1','kind':'Pod','metadata':{'name':'p','namespace':'default',"
+                 "'uid':'00000000-0000-0000-0000-000000000001','finalizers':['a.io/kept'],"
+                 "'deletionTimestamp':'2020-01-01T00:00:00Z','deletionGracePeriodSeconds':0},"
+                 "'spec':{" ON_NODE "'containers':[{'name':'c','image':'i:1'}]},'status':{'phase':'Running'}}");
+
+    await_request("PATCH", "/pods/", "phase");
+    overtake("{'status':{'phase':'Succeeded'}}");
+}
+
 static void the_rejection_of_a_pod(UNUSED void **state)
 {
     start_node();
@@ -338,6 +351,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_name_of_a_pods_extended_claim, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_deletion_of_an_extended_claim, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_status_of_a_pod, make_world, free_world),
+        cmocka_unit_test_setup_teardown(the_first_status_of_a_terminating_pod, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_rejection_of_a_pod, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_deletion_of_a_stopped_pod, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_deletion_of_an_orphaned_mirror_pod, make_world, free_world),

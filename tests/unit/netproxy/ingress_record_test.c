@@ -109,6 +109,12 @@ static void an_unseen_record_is_not_overwritten(UNUSED void **state)
     assert_null(json_get(p.claims_record, "data"));
 }
 
+static void a_newer_record_is_not_overwritten(UNUSED void **state)
+{
+    pass_run(&p);
+    assert_slice_equal(json_string_at(p.claims_record, "metadata.resourceVersion"), "20");
+}
+
 static void a_deleted_class_keeps_the_host(UNUSED void **state)
 {
     ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: nginx, " RULES "}");
@@ -226,6 +232,17 @@ static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
     expect_owner("owner");
 }
 
+static void a_rejected_route_holds_no_host_of_a_foreign_gateway(UNUSED void **state)
+{
+    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
+    ADD(INPUT_HTTP_ROUTES, "third",
+        "spec: {rules: [{unknown: 1}], hostnames: [a.b.test], parentRefs: [{name: x, namespace: owner}]}");
+    expect_same_record();
+    expect_owner("owner");
+}
+
 static void a_route_that_yields_to_a_listener_has_no_line(UNUSED void **state)
 {
     RECORD("owner listens *.b.test\\nthird serves a.b.test\\n" BOTH, "");
@@ -258,6 +275,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_lagging_cache_removes_no_line, begin, end),
         cmocka_unit_test_setup_teardown(an_unlisted_kind_removes_no_line, begin, end),
         cmocka_unit_test_setup_teardown(an_unseen_record_is_not_overwritten, begin, end),
+        cmocka_unit_test_setup_teardown(a_newer_record_is_not_overwritten, begin, end),
         cmocka_unit_test_setup_teardown(a_deleted_class_keeps_the_host, begin, end),
         cmocka_unit_test_setup_teardown(a_missing_certificate_keeps_the_host, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_keeps_the_host, begin, end),
@@ -268,6 +286,7 @@ int main(void)
         cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
+        cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
         cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
     };

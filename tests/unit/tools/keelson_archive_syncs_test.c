@@ -46,6 +46,12 @@ static void the_marker_of_a_file_that_is_not_copied_yet(UNUSED void **state)
     mem_free(marker);
 }
 
+static void the_record_of_a_timeline(UNUSED void **state)
+{
+    assert_ok(archive_timeline_write(&(struct archive_index){0}, &(struct archive_timeline){0}, "part", NULL));
+    assert_content_synced("part");
+}
+
 static void a_file_of_another_master(UNUSED void **state)
 {
     struct err why;
@@ -120,6 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         SYNCED_TEST(the_keys),
         SYNCED_TEST(the_marker_of_a_file_that_is_not_copied_yet),
+        SYNCED_TEST(the_record_of_a_timeline),
         SYNCED_TEST(a_file_of_another_master),
         SYNCED_TEST(a_base_that_makes_older_files_expire),
         SYNCED_TEST(a_file_whose_copy_was_interrupted),

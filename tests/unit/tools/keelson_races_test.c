@@ -14,6 +14,7 @@
 #include "tools/keelson/install/network_parts.c"
 #include "tools/keelson/install/node_labels.c"
 #include "tools/keelson/manifests/objects.c"
+#include "tools/keelson/migrate/tidy.c"
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/requests.c"
 #include "tools/keelson/undo/write.c"
@@ -34,6 +35,7 @@ UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, clus
          undo_graph_object, undo_graph_owner, undo_graph_set_live, undo_has_original_status, undo_hold, undo_is_due,
          undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume,
          undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained);
+UNLINKED(cluster_load, kubeadm_await, kubeadm_read, path_replace, static_pod_file);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
 #define MAP_KEY "/registry/configmaps/default/m"
@@ -144,6 +146,16 @@ static void the_objects_of_a_later_rotation_stay(void **state)
     assert_stored(*state, MAP_KEY, "successor");
 }
 
+static void the_way_back_to_kubeadm_deletes_only_what_it_has_listed(void **state)
+{
+    const struct collection maps = {"/api/v1/namespaces/default/configmaps", "m"};
+    struct move_host host = {.doc = world.d, .plan = parse(world.d, "{\"began\":\"1970-01-01T00:00:00Z\"}")};
+    (void)map_that_will_be_replaced();
+
+    assert_true(delete_own(&host, world.api, &maps, &world.why) < 0);
+    assert_stored(*state, MAP_KEY, "successor");
+}
+
 static void a_removed_manifest_deletes_only_its_own_object(void **state)
 {
     struct objects objects = {.api = world.api, .d = world.d, .discovered = json_new_object(world.d)};
@@ -178,6 +190,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_keeps_a_new_taint, make_world, free_world),
         cmocka_unit_test_setup_teardown(only_one_master_gets_the_upgrade_lease, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_objects_of_a_later_rotation_stay, make_world, free_world),
+        cmocka_unit_test_setup_teardown(the_way_back_to_kubeadm_deletes_only_what_it_has_listed, make_world,
+                                        free_world),
         cmocka_unit_test_setup_teardown(a_removed_manifest_deletes_only_its_own_object, make_world, free_world),
         cmocka_unit_test_setup_teardown(an_undo_gives_owners_only_to_the_object_that_it_restored, make_world,
                                         free_world),

@@ -12,6 +12,7 @@
 #include "tools/keelson/state/file_write.c"
 #include "tools/keelson/state/files.c"
 #include "tools/keelson/state/generated.c"
+#include "tools/keelson/cluster/sandbox.c"
 #include "tools/keelson/cluster/units.c"
 #include "tools/keelson/cluster/uplink.c"
 #include "tools/keelson/membership/membership.c"
@@ -32,11 +33,11 @@
 /* NOLINTEND(bugprone-suspicious-include) */
 
 UNLINKED(api_await, api_close, api_open, api_request, backup_key_bytes, certificate_due_s, certificate_late_s,
-         certificates_lock, certificates_renew, epoch_of, epoch_seen, host_output, host_run, install_advice,
-         lineage_read, lineage_save, member_end, members_ask, members_do, members_fetch, members_fetch_at, members_move,
-         members_remove, membership_can_lose, membership_host, membership_own, monotonic_ms, obsolete_masters_notify,
-         obsolete_masters_successor, process_state, random_bytes, reserved_remove, reserved_set, sandbox_install,
-         sandbox_remove, sandboxes_refresh, sleep_ms, store_addresses_add, store_addresses_add_own, store_files_read,
+         certificates_lock, certificates_renew, epoch_of, epoch_seen, haproxies_end, haproxies_protect, host_output,
+         install_advice, lineage_read, lineage_save, member_end, members_ask, members_do, members_fetch,
+         members_fetch_at, members_move, members_remove, membership_can_lose, membership_host, membership_own,
+         monotonic_ms, obsolete_masters_notify, obsolete_masters_successor, process_state, random_bytes,
+         reserved_remove, reserved_set, sleep_ms, store_addresses_add, store_addresses_add_own, store_files_read,
          unfinished_is, unfinished_refuse);
 
 static const struct cluster master = {.directory = ".",
@@ -125,19 +126,51 @@ static void the_records_of_the_supervisor(UNUSED void **state)
     assert_durable("record");
 }
 
-static void the_mount_that_the_units_wait_for(UNUSED void **state)
+static void cover_host(void)
 {
     if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
         skip();
     assert_ok(mount("none", "/var/lib", "tmpfs", 0, NULL));
     assert_ok(mount("none", "/etc", "tmpfs", 0, NULL));
     assert_ok(directories_make_for(DROP_INS, 0755, NULL));
+}
 
-    assert_ok(units_link(&master, NULL));
-    assert_durable(MOUNT_DROP_IN);
-
+static void uncover_host(void)
+{
     assert_ok(umount("/etc"));
     assert_ok(umount("/var/lib"));
+}
+
+static void the_mount_that_the_units_wait_for(UNUSED void **state)
+{
+    cover_host();
+    assert_ok(units_link(&master, NULL));
+    assert_durable(MOUNT_DROP_IN);
+    uncover_host();
+}
+
+static void the_drop_in_for_a_rollback(UNUSED void **state)
+{
+    cover_host();
+    assert_int_equal(add_drop_in("scheduler", ROLLBACK_DROP_IN, "text", NULL), 1);
+    assert_durable(LOCAL_UNITS "/keelson-scheduler.service.d/" ROLLBACK_DROP_IN);
+    uncover_host();
+}
+
+/* `systemctl enable`, for a host's first unit. */
+int host_run(UNUSED struct err *reterr, const char *program, ...)
+{
+    assert_string_equal(program, "systemctl");
+    assert_ok(mkdir(ENABLED_UNITS, 0755));
+    return symlink("../unit", ENABLED_UNITS "/unit");
+}
+
+static void the_link_of_an_enabled_unit(UNUSED void **state)
+{
+    cover_host();
+    assert_ok(set_enabled("unit", true, true, NULL));
+    assert_durable(ENABLED_UNITS);
+    uncover_host();
 }
 
 static void a_file_that_is_generated_from_the_settings(UNUSED void **state)
@@ -166,6 +199,8 @@ int main(void)
         SYNCED_TEST(the_encryption_keys_of_a_retired_store),
         SYNCED_TEST(the_records_of_the_supervisor),
         SYNCED_TEST(the_mount_that_the_units_wait_for),
+        SYNCED_TEST(the_drop_in_for_a_rollback),
+        SYNCED_TEST(the_link_of_an_enabled_unit),
     };
     return RUN_TESTS(tests);
 }
