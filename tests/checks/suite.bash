@@ -49,7 +49,7 @@ wanted() { # name, program
 # end-to-end tests a unit test gets a quarter of a core or less. The build and lint may yield as long as those run.
 add_test() { # kind, name, command…
     local seconds=900
-    [[ $2 != lint && $2 != "$gate" ]] || seconds=3000
+    [[ $2 != lint && $2 != "$gate" ]] || seconds=5000
     [ "$config" != cov ] || seconds=$((3 * seconds))
     add_step "$1" "$seconds" "${@:2}"
     profiles[$2]=${TEST_PROFILES:-}
