@@ -363,7 +363,7 @@ bound_claim() { # user, claim, volume
 END
     until_output 30 "$2 is bound" Bound field .status.phase pvc "$2"
 }
-free_volume() { # the name of a new volume, of its claim, and of the user who frees it
+retained_volume() { # the name of a new volume, of its claim, and of the user who retains it
     must create -f - <<END
 ---
 {apiVersion: v1, kind: PersistentVolume,
@@ -373,6 +373,9 @@ free_volume() { # the name of a new volume, of its claim, and of the user who fr
 END
     bound_claim installer "$1" "$1"
     as "$1" patch pv "$1" -p '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}'
+}
+free_volume() { # the same
+    retained_volume "$1"
     as "$1" delete pvc "$1"
     until_output 30 "$1 is released" Released field .status.phase pv "$1"
     as "$1" patch pv "$1" -p '{"spec": {"claimRef": null}}'
@@ -402,6 +405,31 @@ moved_volume() {
     expect "their policies while they were released" '^Retain$' "$(jq -rs '
         map(.object | select((.metadata.name | IN("freed", "rebound", "moved")) and .status.phase == "Released")) |
         map(.spec.persistentVolumeReclaimPolicy) | unique | join(" ")' <<<"$out")"
+}
+claim_goes_while_asking() {
+    retained_volume asked
+    # shellcheck disable=SC2094 # the response waits for the question
+    {
+        until_true 20 "the question" grep -F '[y/N]' "$work/question" >&2
+        must delete pvc asked
+        echo y
+    } | on 1 "$bin/keelson" undo --user asked --since 10min >"$work/question"
+    has Retain .spec.persistentVolumeReclaimPolicy pv asked
+    expect "the undo" '^0 of 1 written' "$(<"$work/question")"
+}
+claim_goes_with_owner() {
+    retained_volume owned
+    must create configmap going
+    must patch configmap going -p '{"metadata": {"finalizers": ["example.com/slow"]}}'
+    must patch pvc owned -p "metadata: {ownerReferences: [
+        {apiVersion: v1, kind: ConfigMap, name: going, uid: '$(field .metadata.uid configmap going)'}]}"
+    must delete configmap going --wait=false
+    fails_with 1 'keeps the policy Retain' --user owned --since 10min --yes
+    has Retain .spec.persistentVolumeReclaimPolicy pv owned
+
+    must patch pvc owned --type merge -p '{"metadata": {"ownerReferences": null}}'
+    undoes_once --user owned --since 10min
+    has Delete .spec.persistentVolumeReclaimPolicy pv owned
 }
 later_dependent() {
     local began
@@ -550,7 +578,7 @@ use 1
 all="teardown rollouts addresses manual_endpoints created_again consent dry_run disguised unserved_version token many"
 all+=" rescued_volume hidden_contents hidden_dependents released_volume later_dependent replaced_by_force scaled_claim"
 all+=" foreign_owner hidden_scope hidden_predecessor hidden_survivors removed_data interrupted moving_span"
-all+=" hidden_endpoints moved_volume"
+all+=" hidden_endpoints moved_volume claim_goes_while_asking claim_goes_with_owner"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     "$scenario"

@@ -34,7 +34,7 @@ UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, clus
          state_read, state_remove, state_write, undo_check_relations, undo_graph_crd, undo_graph_namespace,
          undo_graph_object, undo_graph_owner, undo_graph_set_live, undo_has_original_status, undo_hold, undo_is_due,
          undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume,
-         undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained);
+         undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained, undo_confirm_claim);
 UNLINKED(cluster_load, kubeadm_await, kubeadm_read, path_replace, static_pod_file);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"

@@ -793,6 +793,60 @@ static void a_moved_volume_is_retained_before_its_new_claim_goes(UNUSED void **s
     assert_false(undo_is_due(&plan, at(CLAIMS "/n/d")));
 }
 
+/* --- a volume whose claim goes --- */
+
+static struct undo_object *edit_volume(const char *before, const char *after)
+{
+    happens("ann", "changed", VOLUMES "//v", before, after);
+    is_now(VOLUMES "//v", after);
+    choose_user("ann");
+    plan.overwrites = plan.deletes_data = true;
+    make_plan(NOON_MS);
+    return at(VOLUMES "//v");
+}
+
+static struct undo_object *create_namespace_with_claim(void)
+{
+    happens("ann", "created", NAMESPACES "//n", NULL, "{'metadata':{'uid':'9'}}");
+    is_now(NAMESPACES "//n", "{'metadata':{'uid':'9'}}");
+    exists(CLAIMS, "{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
+    return at(NAMESPACES "//n");
+}
+
+static void a_volume_without_its_claim_stays_retained_in_any_phase(UNUSED void **state)
+{
+    const struct undo_object *volume = edit_volume(VOLUME("Delete", "c"), VOLUME("Retain", "c"));
+    assert_false(undo_is_due(&plan, volume));
+
+    exists(CLAIMS, "{" NAMED("c", "3") "}}");
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, volume));
+}
+
+static void a_volume_stays_retained_if_its_claim_is_taken_along(UNUSED void **state)
+{
+    const struct undo_object *namespace = create_namespace_with_claim();
+    assert_false(undo_is_due(&plan, edit_volume(VOLUME("Delete", "c"), VOLUME("Retain", "c"))));
+    assert_true(undo_is_due(&plan, namespace));
+}
+
+static void a_volume_is_not_freed_for_a_claim_that_goes(UNUSED void **state)
+{
+    exists(CLAIMS, "{" NAMED("c", "1") ",'deletionTimestamp':'2026'}}");
+    assert_false(undo_is_due(&plan, edit_volume(POLICY_AND("Delete", ""), POLICY_AND("Retain", BOUND_TO("c", "1")))));
+}
+
+static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **state)
+{
+    const struct undo_object *namespace = create_namespace_with_claim();
+    struct undo_object *volume = edit_volume(VOLUME("Retain", "c"), VOLUME("Delete", "c"));
+    assert_true(undo_is_due(&plan, namespace));
+
+    volume->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, namespace));
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -840,6 +894,10 @@ int main(void)
         CASE(no_write_releases_a_volume_for_deletion),
         CASE(a_freed_volume_is_reserved_for_its_restored_claim),
         CASE(a_moved_volume_is_retained_before_its_new_claim_goes),
+        CASE(a_volume_without_its_claim_stays_retained_in_any_phase),
+        CASE(a_volume_stays_retained_if_its_claim_is_taken_along),
+        CASE(a_volume_is_not_freed_for_a_claim_that_goes),
+        CASE(no_claim_is_taken_along_before_its_volume_is_retained),
     };
     return RUN_TESTS(tests);
 }

@@ -204,6 +204,69 @@ void undo_look_for_mount(struct undo_session *s, struct undo_object *volume)
     }
 }
 
+/* --- a volume's claim --- */
+
+/* `o` is not a part of the graph. */
+static void peek(struct undo_session *s, struct undo_object *o)
+{
+    struct undo_request r = {.method = "GET"};
+    const int status = undo_send_for(s, o, &r, s->graph.doc);
+    o->live = status == 200 ? r.response : NULL;
+    o->unavailable = status == 200 || status == 404 ? NULL : "it cannot be read";
+}
+
+static struct undo_object peek_owner(struct undo_session *s, const struct undo_object *o, const struct json *reference)
+{
+    const struct json *resource;
+    struct err why;
+    if (discovery_find_in_group(&s->discovery, json_string_at(reference, "apiVersion"), "kind",
+                                json_string_at(reference, "kind"), &resource, &why) != 0)
+        return (struct undo_object){0};
+
+    struct undo_object owner = {.resource = json_string_at(resource, "fullName").data,
+                                .namespace = json_bool_at(resource, "namespaced", false) ? o->namespace : "",
+                                .name = json_string_at(reference, "name").data,
+                                .version = json_string_at(resource, "groupVersion").data};
+    peek(s, &owner);
+    return owner;
+}
+
+/* The garbage collector leaves an object while one of its owners stays. */
+static bool stays(struct undo_session *s, const struct undo_object *o, const struct json *reference, int *reads_left)
+{
+    const struct slice uid = json_string_at(reference, "uid");
+    if (!undo_is_present(o) || (uid.size > 0 && !slice_equal(uid, object_uid(o->live))))
+        return false;
+
+    for (struct json_iterator i = json_iterate(object_owners(o->live)); json_next(&i) && (*reads_left)-- > 0;) {
+        const struct undo_object owner = peek_owner(s, o, i.value);
+        if (stays(s, &owner, i.value, reads_left))
+            return true;
+    }
+    return json_size(object_owners(o->live)) == 0;
+}
+
+int undo_confirm_claim(struct undo_session *s, const struct undo_object *volume, struct err *reterr)
+{
+    const struct json *reference = json_at(volume->live, "spec.claimRef");
+    const struct slice place = json_string_at(reference, "namespace"), name = json_string_at(reference, "name");
+    struct undo_object claim = {.resource = CLAIMS, .namespace = place.data, .name = name.data, .version = "v1"};
+    struct undo_object namespace = {.resource = NAMESPACES, .namespace = "", .name = place.data, .version = "v1"};
+    if (place.size > 0 && name.size > 0) {
+        peek(s, &namespace);
+        peek(s, &claim);
+    }
+
+    int reads_left = UNDO_OWNER_DEPTH_MAX;
+    const bool is_unclaimed = json_get(reference, "uid") == NULL && claim.live == NULL && claim.unavailable == NULL;
+    if (is_unclaimed ||
+        (undo_is_present(&namespace) && !claim_is_condemned(claim.live) && stays(s, &claim, reference, &reads_left)))
+        return 0;
+    return err_set(reterr, ERR_CONFLICT,
+                   "the volume keeps the policy Retain, because its claim, or that claim's namespace or owner, is "
+                   "deleted or unreadable");
+}
+
 /* --- whole objects --- */
 
 struct reading {

@@ -43,6 +43,8 @@ void undo_refine_actions(struct undo_plan *p);
 void undo_retain_meanwhile(struct undo_graph *g, struct undo_object *volume);
 /* Whether the step gives a volume the policy Retain, which must precede the deletion of its claim. Accepts NULL. */
 bool undo_saves_volume(const struct undo_object *o);
+/* Whether a retained volume's step lets its data go with its present claim. Accepts NULL. */
+bool undo_exposes_volume(const struct undo_object *o);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
 
 /* --- relations.c --- */

@@ -242,17 +242,32 @@ void undo_retain_meanwhile(struct undo_graph *g, struct undo_object *volume)
     json_set_str(g->doc, json_get(s->interim, "spec"), "persistentVolumeReclaimPolicy", "Retain");
 }
 
-/* For an update that gives a retained volume the policy Delete. */
+bool undo_exposes_volume(const struct undo_object *o)
+{
+    if (o == NULL || o->step.action != UNDO_UPDATE || !volume_is_retained(o->live) ||
+        volume_is_retained(o->step.target))
+        return false;
+
+    const struct json *next = json_at(o->step.target, "spec.claimRef");
+    return json_get(next, "uid") != NULL || json_get(next, "name") == NULL; /* its claim binds a free volume again */
+}
+
+/* For an update that gives a retained volume the policy Delete. The phase lags, so only the claim shows a binding. */
 static void guard_policy(struct undo_plan *p, struct undo_object *volume)
 {
-    const struct json *reference = json_at(volume->step.target, "spec.claimRef");
+    const struct json *reference = json_at(volume->live, "spec.claimRef");
     const struct undo_object *claim = undo_graph_live_owner(p->graph, reference);
-
-    if (json_get(reference, "uid") == NULL)
+    const bool stays_bound = json_at(volume->step.target, "spec.claimRef.uid") != NULL;
+    if (!stays_bound)
         undo_retain_meanwhile(p->graph, volume);
-    else if (volume_is_released(volume->live) || (claim != NULL && claim->step.action == UNDO_DELETE))
+    if (!undo_exposes_volume(volume) || (!stays_bound && claim == NULL))
+        return;
+
+    if (volume_is_released(volume->live) || (claim != NULL && claim->step.action == UNDO_DELETE))
         volume->step = (struct undo_step){.note = "it has no claim, so its former policy would delete its data"};
-    else if (claim != NULL && object_is_terminating(claim->live))
+    else if (claim == NULL)
+        undo_hold(volume, HOLD_BLOCKED, "its claim is gone or unreadable, so its former policy could delete its data");
+    else if (object_is_terminating(claim->live))
         undo_hold(volume, HOLD_BLOCKED, "its claim is being deleted, so its former policy would delete its data");
 }
 

@@ -190,10 +190,22 @@ static void check_consent(struct checking *k, struct undo_object *o, const struc
     k->has_held = true;
 }
 
+/* The step of `o` deletes the claim. Consent to that does not cover a volume that is retained, or that was. */
+static void check_policy(struct checking *k, struct undo_object *o, const struct undo_object *claim)
+{
+    struct undo_object *volume = undo_graph_volume(k->graph, claim->live);
+    if (undo_saves_volume(volume))
+        hold_for(k, o, MIN(volume->step.hold, (enum undo_hold)HOLD_DEPENDENT), "this would also delete", volume);
+    if (undo_exposes_volume(volume))
+        hold_for(k, volume, HOLD_DEPENDENT, "its former policy would delete its data, because its claim goes with", o);
+}
+
 static void check_taken(struct checking *k, struct undo_object *o, const struct undo_object *taken)
 {
     check_earlier_undo(k, o, taken);
     check_consent(k, o, taken);
+    if (undo_is(taken, CLAIMS))
+        check_policy(k, o, taken);
 
     if (o->step.action == UNDO_DELETE && !may_go(k->graph, taken))
         hold_for(k, o, HOLD_CONFLICT, "this would also delete", taken);
@@ -218,10 +230,7 @@ static void check_claim_deletion(struct checking *k, struct undo_object *claim)
         k->has_held |= undo_hold(claim, HOLD_CONFLICT, "its volume may hold older data");
     if (pod != NULL)
         hold_for(k, claim, HOLD_CONFLICT, "it is used by", pod);
-
-    const struct undo_object *volume = undo_graph_volume(k->graph, claim->live);
-    if (undo_saves_volume(volume))
-        hold_for(k, claim, MIN(volume->step.hold, (enum undo_hold)HOLD_DEPENDENT), "this would also delete", volume);
+    check_policy(k, claim, claim);
 }
 
 static void check_volume_deletion(struct checking *k, struct undo_object *volume)

@@ -87,6 +87,8 @@ int undo_list_surroundings(struct undo_session *s, struct err *reterr);
 int undo_list_pods(struct undo_session *s, const char *namespace, struct err *reterr);
 /* Sets `is_mounted`. A node of release 1.0 does not report on kept data, but starts no pod without it. */
 void undo_look_for_mount(struct undo_session *s, struct undo_object *volume);
+/* Fails unless fresh reads show that no deletion releases the volume. It leaves the graph as the plan saw it. */
+int undo_confirm_claim(struct undo_session *s, const struct undo_object *volume, struct err *reterr);
 /* Fills the graph. It waits for the mistake's deletions that are in progress. */
 int undo_read(struct undo_session *s, struct err *reterr);
 /* Brings the graph up to date, without new lists. */

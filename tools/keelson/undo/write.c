@@ -90,6 +90,12 @@ static bool is_alike(struct writing *w, const struct undo_object *o, const struc
 
 static int send_patch(struct writing *w, struct undo_object *o, struct json *patch, const char *precondition)
 {
+    /* The claim may have gone since the plan was made, which changes at most the volume's status. */
+    const bool sets_delete = undo_is(o, VOLUMES) && !volume_is_retained(patch) && !w->is_dry_run;
+    const int rv = sets_delete ? undo_confirm_claim(w->s, o, &w->last.why) : 0;
+    if (rv != 0)
+        return rv;
+
     json_set(w->d, json_ensure_object(w->d, patch, "metadata"), precondition,
              json_copy(w->d, json_get(json_get(o->live, "metadata"), precondition)));
     return request(w, o, (struct undo_request){.method = "PATCH", .body = patch});
