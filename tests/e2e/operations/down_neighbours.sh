@@ -48,8 +48,23 @@ moved_volumes() {
     init --config "$work/config" && down_keeps "$data/node/claims/pvc-1"
     [ "$(ls -A "$data/node")" = claims ] || fail "left in data/node: $(ls -A "$data/node")"
 }
+moved_behind_link() {
+    mkdir "$data" && ln -s "$disk" "$data/node"
+    echo "{arguments: {nodeagent: [--volumes-folder=$data/node/claims]}}" >"$work/config"
+    init --config "$work/config" && down_keeps "$data/node/claims/pvc-1"
+}
+formerly_moved() { init && down_keeps "$data/node/claims/pvc-1"; }
+similar_names() { init && down_keeps "$data"/{snapshot,nodes,node-1,node/volumes.old}; }
+mounted_master() {
+    mkdir -p "$data/master" "$disk/photos" && mount --bind "$disk" "$data/master" || fail "mount"
+    init && succeeds 1 down
+    umount -l "$data/master"
+    [ "$(ls -A "$disk")" = photos ] || fail "left on the disk: $(ls -A "$disk")"
+}
 
-for scenario in ${SCENARIOS:-plain shared_directory linked_node linked_data mounted_node moved_volumes}; do
+all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
+all+=" similar_names mounted_master"
+for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"
     "$scenario"

@@ -11,6 +11,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
+#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,8 +31,9 @@
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
 
-/* The names that keelson creates in `data` and in `data/node`. An operator may keep other files beside them. */
-#define DATA_OF_OTHER_MEMBERS "@(witness|balance|@(master|node)-+([0-9]))"
+/* The names that keelson creates in `data` and its members' directories. An operator may keep other files beside them. */
+#define MEMBERS_OF_UP "@(balance|@(master|node)-+([0-9]))"
+#define STORE_STATE "@(store|store.@(retired.*|before-recovery*|restoring|part)|manifests.json|..*.new)"
 #define DATA_FILES "@(audit-policy.json|registries.conf|nodes|snapshot|removed-early.*|..*.new)"
 #define NODE_STATE                                                                                                     \
     "@(run|runtime|cni|devices|ingress|kubelet|kubelet-self-bound|machine-kubelet|manifests|manifests-mount|sent|"     \
@@ -131,7 +133,7 @@ static bool is_plain_directory(const char *path, const char *parent)
 }
 
 /* Removes the entries of `path` that match the extended pattern, and enters no other disk. `path` may be a link. */
-static void entries_remove(const char *path, const char *pattern)
+static void matches_remove(const char *path, const char *pattern, bool with_directories)
 {
     DIR *directory = opendir(path);
     if (directory == NULL)
@@ -141,7 +143,7 @@ static void entries_remove(const char *path, const char *pattern)
         if (list_has(". ..", slice_str(e->d_name)) || fnmatch(pattern, e->d_name, FNM_EXTMATCH) != 0)
             continue;
         char *entry = mem_printf("%s/%s", path, e->d_name);
-        if (is_plain_directory(entry, path))
+        if (with_directories && is_plain_directory(entry, path))
             directory_remove(entry);
         else
             (void)unlink(entry); /* a mount point stays */
@@ -149,6 +151,8 @@ static void entries_remove(const char *path, const char *pattern)
     }
     (void)closedir(directory);
 }
+
+static void entries_remove(const char *path, const char *pattern) { matches_remove(path, pattern, true); }
 
 /* The record of the command goes last, so that another run finds the rest. */
 static void last_files_remove(const struct cluster *c)
@@ -163,10 +167,31 @@ static void last_files_remove(const struct cluster *c)
     (void)rmdir(c->directory);
 }
 
+/* Removes an empty directory or a link. The path of --volumes-folder may lead through that link. */
+static void parent_remove(const struct cluster *c, const char *path)
+{
+    (void)(moved_volumes(c).size > 0 ? rmdir(path) : remove(path));
+}
+
+/* Volumes keep their paths when --volumes-folder is withdrawn. */
+static bool has_other_volumes(const char *node)
+{
+    char *pattern = mem_printf("%s/{*,*/*}/{pvc-*," DELETED_VOLUMES "}", node);
+    glob_t found = {0};
+    (void)glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found); /* usually nothing matches */
+
+    bool has = false;
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        has |= !slice_has_prefix(slice_from(slice_str(found.gl_pathv[i]), strlen(node)), SLICE("/volumes"));
+    globfree(&found);
+    mem_free(pattern);
+    return has;
+}
+
 static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
 {
     char *node = mem_printf("%s/node", data);
-    const bool is_shared = !is_plain_directory(node, data) || moved_volumes(c).size > 0;
+    const bool is_shared = !is_plain_directory(node, data) || moved_volumes(c).size > 0 || has_other_volumes(node);
     entries_remove(node, is_shared ? NODE_STATE : "!(volumes*)");
 
     char *real = realpath(node, NULL);
@@ -177,25 +202,34 @@ static void node_remove(const struct cluster *c, const char *data, bool keep_vol
                      real);
 
     if (!keep_volumes) {
-        entries_remove(node, is_shared ? "volumes?(-made)" : "volumes*");
-        (void)remove(node); /* a link, or an empty directory */
+        entries_remove(node, "volumes?(-made)");
+        parent_remove(c, node);
     }
     free(real);
     mem_free(node);
 }
 
+/* A disk or a link's target loses only keelson's names. A plain directory goes whole. */
+static void store_remove(const char *data, const char *member)
+{
+    char *path = mem_printf("%s/%s", data, member);
+    entries_remove(path, STORE_STATE);
+    entries_remove(data, member);
+    mem_free(path);
+}
+
 /* Removes the files that keelson created, and the directory itself only if it is then empty. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
-    char *data = mem_printf("%s/data", c->directory), *master = mem_printf("%s/master", data);
+    char *data = mem_printf("%s/data", c->directory);
     node_remove(c, data, keep_volumes);
-    directory_remove(master); /* also if it has a disk of its own */
-    entries_remove(data, DATA_OF_OTHER_MEMBERS);
-    entries_remove(data, DATA_FILES);
+    store_remove(data, "master");
+    store_remove(data, "witness");
+    entries_remove(data, c->installed ? "balance" : MEMBERS_OF_UP);
+    matches_remove(data, DATA_FILES, false);
     if (!keep_volumes)
-        (void)remove(data); /* a link, or an empty directory */
+        parent_remove(c, data);
     mem_free(data);
-    mem_free(master);
 
     static const char *const names[] = {
         "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "apiservers.slow", "nemesis",
