@@ -76,14 +76,14 @@ static bool leaves_fewer_than_counted(const struct record *pod)
     while (scaled->previous != NULL && json_same(json_get(scaled->previous->json, "spec"), json_get(set->json, "spec")))
         scaled = scaled->previous;
 
-    const long kept = json_int_at(scaled->json, "spec.replicas", 0);
-    if (kept < json_int_at(scaled->json, "status.availableReplicas", 0))
+    const long available = json_int_at(scaled->json, "status.availableReplicas", 0);
+    if (json_int_at(scaled->json, "spec.replicas", 0) < available)
         return served_at(pod, scaled->at_us);
 
     const uint64_t counted_us = MIN(scaled->at_us, faults_cache_horizon());
     long counted = 0;
     FOR_EACH_EVER(other, "Pod") { counted += record_controller(other) == set && served_at(other, counted_us); }
-    return served_at(pod, counted_us) && count_pods(set, is_serving_pod) < counted;
+    return served_at(pod, counted_us) && count_pods(set, is_serving_pod) < MAX(counted, available);
 }
 
 static bool takes_replica(const struct object_write *w)
