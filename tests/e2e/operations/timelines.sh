@@ -186,6 +186,41 @@ case_encrypted_differences() {
     expect "the archived Secret" k8s:enc:aesgcm "$(archive "$copies" get -k secret large | head -c 200 | tr -d '\0')"
 }
 
+edit_keys() { # jq filter for the list of keys
+    local file=$work/1/pki/encryption.json
+    jq "(.resources[0].providers[] | select(.aesgcm).aesgcm.keys) |= ($1)" "$file" >"$work/keys" &&
+        mv "$work/keys" "$file" || fail "edit the keys"
+}
+secret_keys() { # prints the names of the keys that the stored Secrets have
+    (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" get --prefix /registry/secrets/ -w json) |
+        jq -r '[.kvs[].value[:32] | @base64d | capture("^k8s:enc:aesgcm:v1:(?<key>[^:]+)").key // "plaintext"] |
+            unique | join(" ")'
+}
+rewrite_secrets() { kubectl get secrets -A -o json | kubectl replace -f - >/dev/null && secret_keys; }
+
+case_rotated_key() {
+    local before
+    configure '{encryptSecrets: true}'
+    configure '{encryptSecrets: false}' # the same state as between the two rounds that turn it on
+    succeeds 1 snapshot save "$work/key1.backup"
+    configure '{encryptSecrets: true}'
+    archived key1 && before=$revision
+
+    edit_keys "[{name: \"key2\", secret: \"$(head -c 32 /dev/urandom | base64)\"}] + ."
+    until_output 30 "all Secrets have the new key" '^key2$' rewrite_secrets
+    edit_keys '.[:1]'
+    succeeds 1 snapshot save "$work/key2.backup"
+    archived key2
+
+    restore "$work/key1.backup" --archive "$copies" --at "$revision"
+    expect "the keys after a restore from the earlier backup" '^key2$' "$(secret_keys)"
+    archived forward
+
+    restore "$work/key2.backup" --archive "$copies" --at "$before"
+    expect "the keys after a restore to the earlier time" '^key2$' "$(rewrite_secrets)"
+    archived backward
+}
+
 case_old_release_with_differences() {
     local edited
     configure '{archive: {differences: true}}'
@@ -285,7 +320,7 @@ use 1
 cp "$work/1/backup.key" "$work/key"
 
 [ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
-    encrypted_differences newer_backup damaged_record drill clock
+    encrypted_differences rotated_key newer_backup damaged_record drill clock
 for case in "$@"; do
     step "$case"
     "case_$case"

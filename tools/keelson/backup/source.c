@@ -179,12 +179,11 @@ static bool drop_known_keys(const struct json *providers, struct json *provider)
     return keys == NULL || json_size(keys) > 0;
 }
 
-/* The added providers come last, so they only decrypt. Returns true if there are any. */
-static bool add_rule(struct json_doc *d, struct json *rules, const struct json *former)
+/* The added providers come last, so they only decrypt. */
+static void add_rule(struct json_doc *d, struct json *rules, const struct json *former)
 {
     for (struct json_iterator i = json_iterate(rules); json_next(&i);) {
         struct json *providers = json_get(i.value, "providers");
-        const size_t before = json_size(providers);
         if (!json_same(json_get(i.value, "resources"), json_get(former, "resources")) ||
             json_type(providers) != JSON_ARRAY)
             continue;
@@ -193,39 +192,76 @@ static bool add_rule(struct json_doc *d, struct json *rules, const struct json *
             if (!has_provider(providers, provider) && drop_known_keys(providers, provider))
                 json_append(providers, provider);
         }
-        return json_size(providers) > before;
+        return;
     }
     json_append(rules, json_copy(d, former));
-    return true;
 }
 
-static int add_former_keys(struct source *s, const struct archive *a, struct err *reterr)
+/* The first configuration that can be parsed writes, and the others only decrypt. */
+static struct json *configurations_merge(struct json_doc *d, const struct json *texts)
+{
+    struct json *all = NULL;
+    for (struct json_iterator i = json_iterate(texts); json_next(&i);) {
+        struct json *next = configuration_parse(d, json_string(i.value));
+        if (json_type(json_get(all, "resources")) != JSON_ARRAY)
+            all = next;
+        else
+            for (struct json_iterator r = json_iterate(json_get(next, "resources")); json_next(&r);)
+                add_rule(d, json_get(all, "resources"), r.value);
+    }
+    return all;
+}
+
+/* A restore writes Secrets before the supervisor takes the moment's settings from the store. */
+static void resume_encryption(struct source *s, const struct json *all)
+{
+    struct json *shared = json_get(s->handover, "settings");
+    const struct json *writer = json_element(json_get(json_element(json_get(all, "resources"), 0), "providers"), 0);
+    if (json_bool_at(shared, "encryptionKey", false) && json_get(writer, "identity") == NULL)
+        json_set_bool(s->doc, shared, "encryptSecrets", true);
+}
+
+/* The later of the backup and the moment writes, because the other's key may have been retired. `texts` has the
+ * archive's configurations, newest first. */
+static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
+{
+    const struct slice saved = json_string_at(s->handover, "encryption.text");
+    struct json *status = NULL;
+    const int rv = slice_equal(saved, json_string(json_element(texts, 0))) ? 0 : source_verify(s, &status, reterr);
+    if (rv != 0)
+        return rv;
+
+    const bool is_later = s->revision > json_int_at(status, "revision", INT64_MAX);
+    json_insert(texts, is_later ? json_size(texts) : 0, json_new_string(s->doc, saved));
+    const struct json *all = configurations_merge(s->doc, texts);
+    resume_encryption(s, all);
+    if (json_equal(all, configuration_parse(s->doc, saved)))
+        return 0;
+
+    struct buf text = {0};
+    json_print_pretty(all, &text);
+    json_set_string(s->doc, json_get(s->handover, "encryption"), "text", buf_slice(&text));
+    buf_release(&text);
+    (void)printf("the encryption configuration %s\n", is_later
+                                                          ? "is that of the restored time; earlier keys only decrypt"
+                                                          : "gets further keys from the archive");
+    return 0;
+}
+
+static int take_archived_keys(struct source *s, const struct archive *a, struct err *reterr)
 {
     const struct archive_entry *e = a->index.entries;
-    struct json *head, *all = configuration_parse(s->doc, json_string_at(s->handover, "encryption.text"));
-    struct buf text = {0};
-    bool has_added = false;
+    struct json *head, *saved = configuration_parse(s->doc, json_string_at(s->handover, "encryption.text"));
     while (e->last < s->revision)
         e++;
     const int rv = archive_file_head(&a->index, e, &a->key, s->doc, &head, reterr);
-    if (rv != 0 || json_size(json_get(head, "encryption")) == 0)
+    if (rv != 0 || json_element(json_get(head, "encryption"), 0) == NULL)
         return rv;
-    if (json_type(json_get(all, "resources")) != JSON_ARRAY)
+    if (json_type(json_get(saved, "resources")) != JSON_ARRAY)
         return err_set(reterr, ERR_CONFLICT,
                        "the cluster encrypted its values at that time, but not at the time of %s: use a later backup",
                        s->path);
-    for (struct json_iterator i = json_iterate(json_get(head, "encryption")); json_next(&i);)
-        for (struct json_iterator r =
-                 json_iterate(json_get(configuration_parse(s->doc, json_string(i.value)), "resources"));
-             json_next(&r);)
-            has_added |= add_rule(s->doc, json_get(all, "resources"), r.value);
-    json_print_pretty(all, &text);
-    if (has_added) {
-        json_set_string(s->doc, json_get(s->handover, "encryption"), "text", buf_slice(&text));
-        (void)printf("the encryption configuration gets further keys from the archive\n");
-    }
-    buf_release(&text);
-    return 0;
+    return merge_keys(s, json_get(head, "encryption"), reterr);
 }
 
 /* --- the moment --- */
@@ -280,7 +316,7 @@ static int check_revision(struct source *s, const struct archive *a, struct err 
     int rv = archive_state_load(&branch, &(struct kv_span){.key = SLICE(AUTHOR_KEY)}, s->revision, &nothing, reterr);
     if (rv == 0) {
         memcpy(s->cluster, branch.index.entries[0].cluster, sizeof s->cluster);
-        rv = add_former_keys(s, &branch, reterr);
+        rv = take_archived_keys(s, &branch, reterr);
     }
     if (rv == 0 && strcmp(s->cluster, cluster_of(s)) != 0)
         (void)printf("that revision is on the timeline %.12s, and the backup is from %.12s\n", s->cluster,
