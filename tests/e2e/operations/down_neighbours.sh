@@ -55,6 +55,10 @@ moved_behind_link() {
 }
 formerly_moved() { init && down_keeps "$data/node/claims/pvc-1"; }
 similar_names() { init && down_keeps "$data"/{snapshot,nodes,node-1,node/volumes.old}; }
+other_roles() {
+    ln -s "$disk" "$data"
+    succeeds 1 init --host h1 && down_keeps "$disk"/{node,node/images,witness}
+}
 mounted_master() {
     mkdir -p "$data/master" "$disk/photos" && mount --bind "$disk" "$data/master" || fail "mount"
     init && succeeds 1 down
@@ -63,7 +67,7 @@ mounted_master() {
 }
 
 all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
-all+=" similar_names mounted_master"
+all+=" similar_names other_roles mounted_master"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"

@@ -188,9 +188,8 @@ static bool has_other_volumes(const char *node)
     return has;
 }
 
-static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
+static void node_state_remove(const struct cluster *c, const char *data, const char *node)
 {
-    char *node = mem_printf("%s/node", data);
     const bool is_shared = !is_plain_directory(node, data) || moved_volumes(c).size > 0 || has_other_volumes(node);
     entries_remove(node, is_shared ? NODE_STATE : "!(volumes*)");
 
@@ -200,18 +199,33 @@ static void node_remove(const struct cluster *c, const char *data, bool keep_vol
     else if (real != NULL)
         (void)printf("the node's images and logs are kept in %s, because it is behind a symbolic link or a mount\n",
                      real);
+    free(real);
+}
+
+/* On a host without pods, the directory has an operator's files or the volumes of an earlier installation. */
+static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
+{
+    char *node = mem_printf("%s/node", data);
+    const bool is_own = plan_find(c, "node") != NULL;
+    if (is_own)
+        node_state_remove(c, data, node);
 
     if (!keep_volumes) {
         entries_remove(node, "volumes?(-made)");
-        parent_remove(c, node);
+        if (is_own)
+            parent_remove(c, node);
+        else
+            (void)rmdir(node); /* only if it is empty */
     }
-    free(real);
     mem_free(node);
 }
 
 /* A disk or a link's target loses only keelson's names. A plain directory goes whole. */
-static void store_remove(const char *data, const char *member)
+static void store_remove(const struct cluster *c, const char *data, const char *member)
 {
+    if (plan_find(c, member) == NULL)
+        return;
+
     char *path = mem_printf("%s/%s", data, member);
     entries_remove(path, STORE_STATE);
     entries_remove(data, member);
@@ -223,8 +237,8 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
 {
     char *data = mem_printf("%s/data", c->directory);
     node_remove(c, data, keep_volumes);
-    store_remove(data, "master");
-    store_remove(data, "witness");
+    store_remove(c, data, "master");
+    store_remove(c, data, "witness");
     entries_remove(data, c->installed ? "balance" : MEMBERS_OF_UP);
     matches_remove(data, DATA_FILES, false);
     if (!keep_volumes)
