@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "common/duration.h"
+#include "common/env/net.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
@@ -22,7 +23,8 @@ static bool is_plain(const char *name)
     return isalnum((unsigned char)name[0]) && strlen(name) < 64;
 }
 
-static int print(const struct cluster *c, const char *user, const char *group, int64_t valid_s, struct err *reterr)
+static int print(const struct cluster *c, const char *user, const char *const *groups, int64_t valid_s,
+                 struct err *reterr)
 {
     struct buf ca = {0}, certificate = {0}, key = {0}, text = {0};
     char endpoint[320];
@@ -30,7 +32,7 @@ static int print(const struct cluster *c, const char *user, const char *group, i
     plan_public_endpoint(c, endpoint, sizeof endpoint);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0)
-        rv = user_certificate_issue(c, user, group, valid_s, &certificate, &key, reterr);
+        rv = user_certificate_issue(c, user, groups, valid_s, &certificate, &key, reterr);
     if (rv == 0) {
         plan_kubeconfig(&(struct kubeconfig){endpoint, user, buf_slice(&ca), buf_slice(&certificate), buf_slice(&key)},
                         &text);
@@ -43,15 +45,42 @@ static int print(const struct cluster *c, const char *user, const char *group, i
     return rv;
 }
 
+/* Splits `list`, which may be NULL, at its commas. Returns the exit code. */
+static int check_and_print(const struct cluster *c, const char *user, char *list, const char *valid)
+{
+    const char *groups[NET_PEER_GROUPS_MAX + 1] = {0}; /* an API server ignores further ones */
+    bool are_plain = user == NULL || is_plain(user);
+    for (size_t i = 0; list != NULL && i < NET_PEER_GROUPS_MAX; i++) {
+        groups[i] = strsep(&list, ",");
+        are_plain &= is_plain(groups[i]);
+    }
+
+    const int64_t valid_s = valid == NULL ? CERTIFICATE_S_DEFAULT : duration_parse_s(valid, CERTIFICATE_S_MAX);
+    if (valid_s < CERTIFICATE_S_MIN || !are_plain)
+        return complain_usage(KEELSON_KUBECONFIG_USAGE
+                              " (names consist of letters, digits and -_.@:+; the validity is from 1m to 87600h)");
+
+    static const char *const administrators[] = {"system:masters", NULL};
+    struct err err;
+    const int rv =
+        c->masters == 0     ? err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master")
+        : list != NULL      ? err_set(&err, ERR_BAD_REQUEST, "--group: give at most %d groups", NET_PEER_GROUPS_MAX)
+        : user != NULL      ? print(c, user, groups, valid_s, &err)
+        : groups[0] != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group requires --user")
+                            : print(c, "kubernetes-admin", administrators, valid_s, &err);
+    return rv == 0 ? 0 : complain(&err);
+}
+
 int keelson_kubeconfig(struct keelson_args a)
 {
-    const char *directory = KEELSON_STATE_DIR, *user = NULL, *group = NULL, *valid = NULL;
+    const char *directory = KEELSON_STATE_DIR, *user = NULL, *valid = NULL;
+    struct buf groups = {0};
     const struct flag flags[] = {
         {.name = "user",
          .type = FLAG_TEXT,
          .target = &user,
          .help = "user name, whose permissions come from RBAC; default: an administrator"},
-        {.name = "group", .type = FLAG_TEXT, .target = &group, .help = "group of the user"},
+        {.name = "group", .type = FLAG_LIST, .target = &groups, .help = "group of the user; repeat it for more groups"},
         {.name = "valid",
          .type = FLAG_TEXT,
          .target = &valid,
@@ -60,17 +89,9 @@ int keelson_kubeconfig(struct keelson_args a)
         {0},
     };
     struct cluster c = {0};
-    struct err err;
     int rv = cluster_open(a, flags, KEELSON_KUBECONFIG_USAGE, &directory, &c, NULL);
-    if (rv >= 0)
-        return rv;
-    const int64_t valid_s = valid == NULL ? CERTIFICATE_S_DEFAULT : duration_parse_s(valid, CERTIFICATE_S_MAX);
-    if (valid_s < CERTIFICATE_S_MIN || (user != NULL && !is_plain(user)) || (group != NULL && !is_plain(group)))
-        return complain_usage(KEELSON_KUBECONFIG_USAGE
-                              " (names consist of letters, digits and -_.@:+; the validity is from 1m to 87600h)");
-    rv = c.masters == 0 ? err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master")
-         : user == NULL && group != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group requires --user")
-         : user == NULL                  ? print(&c, "kubernetes-admin", "system:masters", valid_s, &err)
-                                         : print(&c, user, group, valid_s, &err);
-    return rv == 0 ? 0 : complain(&err);
+    if (rv < 0)
+        rv = check_and_print(&c, user, groups.data, valid);
+    buf_release(&groups);
+    return rv;
 }

@@ -39,8 +39,8 @@ static inline bool validity_covers(const struct validity *v, int64_t now_s)
 /* --- pki.c --- */
 size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX]); /* for an installed host, only its own */
 int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr); /* needs the CA's key on this host */
-/* Issues a client certificate for a user, and returns it with its key without keeping any file. */
-int user_certificate_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
+/* Issues a client certificate for a user, and returns it with its key without keeping any file. NULL ends `groups`. */
+int user_certificate_issue(const struct cluster *c, const char *user, const char *const *groups, int64_t seconds,
                            struct buf *ret_certificate, struct buf *ret_key, struct err *reterr);
 /* Creates the CAs and the ServiceAccount key unless they exist, and calls certificates_issue. */
 int certificates_make(const struct cluster *c, struct err *reterr);

@@ -393,10 +393,9 @@ int certificates_make(const struct cluster *c, struct err *reterr)
     return rv == 0 ? certificates_issue(c, reterr) : rv;
 }
 
-int user_certificate_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
+int user_certificate_issue(const struct cluster *c, const char *user, const char *const *groups, int64_t seconds,
                            struct buf *ret_certificate, struct buf *ret_key, struct err *reterr)
 {
-    const char *const organizations[] = {group, NULL};
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE], file[64];
     (void)snprintf(file, sizeof file, "person-%d", (int)getpid()); /* unique, and deleted below */
     path_of(c, "ca", "crt", ca);
@@ -407,7 +406,7 @@ int user_certificate_issue(const struct cluster *c, const char *user, const char
         .ca_certificate_file = ca,
         .ca_key_file = ca_key,
         .common_name = user,
-        .organizations = organizations,
+        .organizations = groups,
         .client = true,
         .now_s = now_s(),
         .seconds = seconds,
