@@ -386,7 +386,7 @@ static void find_all(struct api_request *r)
 
 /* The leader-election Leases of the controllers and the scheduler, which are renewed every second. A dead webhook
  * must not block them, because these components have to detect that its pod is gone. */
-static bool is_of_a_leader(const struct api_request *r)
+bool webhooks_spare_lease(const struct api_request *r)
 {
     const struct route *o = &r->route;
     return o->kind == &kind_lease && slice_is(o->namespace, "kube-system") &&
@@ -396,7 +396,7 @@ static bool is_of_a_leader(const struct api_request *r)
 bool webhooks_exist(const struct api_request *r, bool mutating)
 {
     const struct kind *k = kind_of(mutating);
-    return !is_of_a_leader(r) && view_has(r, k) && strcmp(r->route.kind->group, k->group) != 0 &&
+    return !webhooks_spare_lease(r) && view_has(r, k) && strcmp(r->route.kind->group, k->group) != 0 &&
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 

@@ -100,6 +100,8 @@ static void join(struct api_request *r, struct write_txn *t)
 {
     const struct basis *b = &r->basis;
     const bool fits = has_room(r, t);
+    /* On slow links, a leader has no time to retry its renewal for a webhook that never sees it. */
+    const bool may_share = b->floor == 0 && !webhooks_spare_lease(r);
     int64_t shared[ARRAY_LEN(shared_spans)] = {0};
     for (size_t i = 0; i < b->count; i++) {
         const struct basis_read *read = &b->reads[i];
@@ -110,7 +112,7 @@ static void join(struct api_request *r, struct write_txn *t)
                 compare_lifetime(t, read);
         } else if (read->type == BASIS_OBJECT) {
             compare(t, span_of(t, read), KV_COMPARE_MOD, KV_EQUAL, read->revision);
-        } else if (b->floor > 0 || !share_span(read, shared)) {
+        } else if (!may_share || !share_span(read, shared)) {
             compare(t, span_of(t, read), KV_COMPARE_MOD, KV_LESS, read->as_of + 1);
         }
     }

@@ -237,6 +237,7 @@ int policies_check(struct api_request *r);
 enum stage_end webhooks_decide(struct api_request *r, bool mutating);
 enum stage_end webhooks_call(struct api_request *r);
 bool webhooks_exist(const struct api_request *r, bool mutating); /* false: none can apply */
+bool webhooks_spare_lease(const struct api_request *r); /* is it the Lease of the controllers or the scheduler? */
 
 /* write_cost.c. The first grants the next row its budget, and returns the weight to use. The others enclose the row. */
 size_t write_cost_plan(struct api_request *r, size_t weight);

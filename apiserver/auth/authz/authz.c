@@ -102,7 +102,7 @@ static const struct rule rules[] = {
      .api_groups = "coordination.k8s.io",
      .namespace = "kube-system",
      .resources = "leases",
-     .verbs = "create,get,update,patch"},
+     .verbs = "create,update,patch," READ},
     {.verbs = "get", .paths = "/healthz,/healthz/*,/livez,/livez/*,/readyz,/readyz/*,/version,/version/"},
     {.group = "system:authenticated", .verbs = "get", .paths = ARCHIVE_CHANGES_PATH}, /* it authorizes each change */
     {.verbs = "get", .paths = "/ui,/ui/*"}, /* static files without cluster data */

@@ -261,6 +261,23 @@ static void lose_contested_lease(struct fixture *f, const char *line, const char
     finish_request(f, &c, 409);
 }
 
+static void a_new_webhook_costs_a_leader_no_second_transaction(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {0};
+    expect(f, "POST " LEASES, "{'metadata':{'name':'kube-scheduler'}}", 201, "");
+    client_hand(f->api, &c, "PATCH " LEASES "/kube-scheduler", NULL, "application/merge-patch+json",
+                SLICE("{\"spec\":{\"holderIdentity\":\"a\"}}"));
+    delay(f, KV_OP_PUT, "/registry/leases/kube-system/kube-scheduler");
+    expect(f, "POST /apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations", "{'metadata':{'name':'w'}}",
+           201, "");
+
+    const int64_t revision = mvcc_revision(f->d.mvcc);
+    let_through(f);
+    assert_int_equal(mvcc_revision(f->d.mvcc), revision + 1);
+    finish_request(f, &c, 200);
+}
+
 static void a_contested_lease_is_deleted(void **state) { lose_contested_lease(*state, "DELETE " LEASES "/l", ""); }
 
 static void a_contested_lease_is_taken_over(void **state)
@@ -306,6 +323,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stale_address_that_a_user_takes_stays, setup, teardown),
         cmocka_unit_test_setup_teardown(a_service_does_not_take_a_contested_address_from_a_user, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deleted_service_releases_only_its_own_address, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_webhook_costs_a_leader_no_second_transaction, setup, teardown),
         cmocka_unit_test_setup_teardown(a_contested_namespace_is_deleted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_contested_namespace_is_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(a_contested_lease_is_deleted, setup, teardown),
