@@ -221,6 +221,36 @@ case_rotated_key() {
     archived backward
 }
 
+own_configuration() { # resources, names of keys
+    jq -n --argjson resources "$1" '{apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources: [{
+        $resources, providers: [{aesgcm: {keys: [$ARGS.positional[] | {name: ., secret: (. * 8 | @base64)}]}}, {identity: {}}]
+    }]}' --args "${@:2}" >"$work/own.new" && mv "$work/own.new" "$work/own.json" || fail "write the configuration"
+}
+
+# It begins a new cluster, so it comes last.
+case_own_keys() {
+    local before
+    succeeds 1 down --break-quorum
+    rm -rf "$work/1" "$copies"/*
+    own_configuration '["secrets"]' key1
+    echo "{archive: {every: 1s}, arguments: {apiserver: [--encryption-provider-config=$work/own.json,
+        --encryption-provider-config-automatic-reload=true]}}" >"$work/config"
+    succeeds 1 init --host h1 --config "$work/config" --backup-command "$copy_command"
+    cp "$work/1/backup.key" "$work/key"
+    must create secret generic old --from-literal v=1
+    archived key1 && before=$revision
+
+    own_configuration '["secrets"]' key2 key1
+    until_output 30 "all Secrets have the new key" '^key2$' rewrite_secrets
+    own_configuration '["secrets", "pods"]' key2
+    succeeds 1 snapshot save "$work/own.backup"
+
+    restore "$work/own.backup" --archive "$copies" --at "$before"
+    expect "the warning" "own.json differs from the cluster's encryption configuration" "$out"
+    cat "$work/1/pki/cluster-encryption.yaml" >"$work/own.json"
+    until_true 30 "the old Secret is readable" kubectl get secret old
+}
+
 case_old_release_with_differences() {
     local edited
     configure '{archive: {differences: true}}'
@@ -320,7 +350,7 @@ use 1
 cp "$work/1/backup.key" "$work/key"
 
 [ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
-    encrypted_differences rotated_key newer_backup damaged_record drill clock
+    encrypted_differences rotated_key newer_backup damaged_record drill clock own_keys
 for case in "$@"; do
     step "$case"
     "case_$case"

@@ -151,6 +151,26 @@ static int write_with_directories(struct slice path, struct slice text, struct e
     return rv == 0 ? file_write_durably(path.data, text, 0600, reterr) : rv;
 }
 
+/* The administrator's file stays, but it may lack a key that the stored values need. */
+static int offer_encryption(const struct cluster *c, const char *path, struct slice text, struct err *reterr)
+{
+    struct buf present = {0};
+    const bool is_same = text_file_read(path, &present, NULL) == 0 && slice_equal(buf_slice(&present), text);
+    buf_release(&present);
+    if (is_same)
+        return 0;
+
+    char *offered = mem_printf("%s/pki/cluster-encryption.yaml", c->directory);
+    const int rv = write_with_directories(slice_str(offered), text, reterr);
+    if (rv == 0)
+        (void)fprintf(stderr,
+                      "keelson: warning: %s differs from the cluster's encryption configuration, which is saved as %s. "
+                      "If it lacks one of those keys, values stay unreadable until you add the key\n",
+                      path, offered);
+    mem_free(offered);
+    return rv;
+}
+
 static int take_encryption(const struct json *all, const struct cluster *c, struct err *reterr)
 {
     const struct slice path = json_string_at(all, "encryption.path"), text = json_string_at(all, "encryption.text");
@@ -158,7 +178,7 @@ static int take_encryption(const struct json *all, const struct cluster *c, stru
         return keys_receive(c, KEYS_ENCRYPTION, text, 0600, reterr);
     if (path.size > 0 && path_is_absent(path.data)) /* an administrator may have copied it already */
         return write_with_directories(path, text, reterr);
-    return 0;
+    return path.size > 0 && text.size > 0 ? offer_encryption(c, path.data, text, reterr) : 0;
 }
 
 int handover_take_settings(const struct json *all, struct cluster *c, struct err *reterr)

@@ -179,20 +179,31 @@ static bool drop_known_keys(const struct json *providers, struct json *provider)
     return keys == NULL || json_size(keys) > 0;
 }
 
-/* The added providers come last, so they only decrypt. */
+static bool has_wildcard(const struct json *resource) { return slice_has_prefix(json_string(resource), SLICE("*")); }
+
+static bool may_overlap(const struct json *rule, const struct json *other)
+{
+    for (struct json_iterator a = json_iterate(json_get(rule, "resources")); json_next(&a);)
+        for (struct json_iterator b = json_iterate(json_get(other, "resources")); json_next(&b);)
+            if (json_same(a.value, b.value) || has_wildcard(a.value) || has_wildcard(b.value))
+                return true;
+    return false;
+}
+
+/* Only a resource's first rule applies, so each one that may match needs the keys. They come last, and only decrypt. */
 static void add_rule(struct json_doc *d, struct json *rules, const struct json *former)
 {
     for (struct json_iterator i = json_iterate(rules); json_next(&i);) {
         struct json *providers = json_get(i.value, "providers");
-        if (!json_same(json_get(i.value, "resources"), json_get(former, "resources")) ||
-            json_type(providers) != JSON_ARRAY)
+        if (!may_overlap(i.value, former) || json_type(providers) != JSON_ARRAY)
             continue;
         for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);) {
             struct json *provider = json_copy(d, p.value);
             if (!has_provider(providers, provider) && drop_known_keys(providers, provider))
                 json_append(providers, provider);
         }
-        return;
+        if (json_same(json_get(i.value, "resources"), json_get(former, "resources")))
+            return;
     }
     json_append(rules, json_copy(d, former));
 }
@@ -205,7 +216,7 @@ static struct json *configurations_merge(struct json_doc *d, const struct json *
         struct json *next = configuration_parse(d, json_string(i.value));
         if (json_type(json_get(all, "resources")) != JSON_ARRAY)
             all = next;
-        else
+        else if (!json_same(next, all))
             for (struct json_iterator r = json_iterate(json_get(next, "resources")); json_next(&r);)
                 add_rule(d, json_get(all, "resources"), r.value);
     }
