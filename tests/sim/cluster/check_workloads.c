@@ -76,6 +76,12 @@ static bool leaves_fewer_than_counted(const struct record *pod)
     while (scaled->previous != NULL && json_same(json_get(scaled->previous->json, "spec"), json_get(set->json, "spec")))
         scaled = scaled->previous;
 
+    /* A webhook can delay the deletions of a user's scale-down, and refuse the ReplicaSet's later growth. */
+    const struct record *owner = record_controller(set);
+    if (owner != NULL &&
+        record_least(owner, "spec.replicas", scaled->at_us) < json_int_at(owner->json, "spec.replicas", 0))
+        return false;
+
     const long available = json_int_at(scaled->json, "status.availableReplicas", 0);
     if (json_int_at(scaled->json, "spec.replicas", 0) < available)
         return served_at(pod, scaled->at_us);
