@@ -222,16 +222,17 @@ case_rotated_key() {
 }
 
 own_configuration() { # resources, names of keys
-    jq -n --argjson resources "$1" '{apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources: [{
-        $resources, providers: [{aesgcm: {keys: [$ARGS.positional[] | {name: ., secret: (. * 8 | @base64)}]}}, {identity: {}}]
-    }]}' --args "${@:2}" >"$work/own.new" && mv "$work/own.new" "$work/own.json" || fail "write the configuration"
+    jq -n --argjson resources "$1" '{apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration",
+    resources: [{$resources, providers: [
+        {aesgcm: {keys: [$ARGS.positional[] | {name: ., secret: (. * 8 | @base64)}]}}, {identity: {}}
+    ]}]}' --args "${@:2}" >"$work/own.new" && mv "$work/own.new" "$work/own.json" || fail "write the configuration"
 }
 
 # It begins a new cluster, so it comes last.
 case_own_keys() {
     local before
     succeeds 1 down --break-quorum
-    rm -rf "$work/1" "$copies"/*
+    rm -rf "$work/1" "${copies:?}"/*
     own_configuration '["secrets"]' key1
     echo "{archive: {every: 1s}, arguments: {apiserver: [--encryption-provider-config=$work/own.json,
         --encryption-provider-config-automatic-reload=true]}}" >"$work/config"
