@@ -26,6 +26,9 @@ struct resource_discovery {
     struct deferred end;
     struct discovered_rows rows;
     bool requesting, again;
+    /* Requests are numbered: the latest, the latest that succeeded, and the first after the last refresh. The values
+     * of `resources.awaiting` are such numbers too. */
+    uintptr_t sent, succeeded, due;
     uint64_t next_ms; /* no look before it */
     bool patient;     /* `soon` is set for a server that is down */
     struct closing close;
@@ -198,6 +201,18 @@ static uint64_t soon_ms(const struct resource_discovery *l)
     return MAX(l->next_ms, now_ms + LOOK_SOON_MS) - now_ms;
 }
 
+static void release_covered(struct resource_discovery *l)
+{
+    struct map *awaiting = &l->rows.resources.awaiting;
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(awaiting, &at)) != NULL;) {
+        if ((uintptr_t)e->value > l->succeeded)
+            continue;
+        l->hooks.covered(l->hooks.arg, map_key(e));
+        (void)map_remove(awaiting, map_key(e));
+    }
+}
+
 static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct resource_discovery *l = call->data;
@@ -208,8 +223,12 @@ static void responded(struct kube_call *call, int status, struct slice body, con
     }
     if (status == 0)
         status = discovered_read(&l->rows, body, &l->hooks);
-    if (status != 0)
+    if (status == 0) {
+        l->succeeded = l->sent;
+        release_covered(l);
+    } else {
         log_warn(l->env->log, "resource discovery failed", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
+    }
     if (l->rows.left_out > 0)
         log_warn(l->env->log, "too many custom resources to watch: garbage collection ignores the rest",
                  "watched=%d others=%zu", DISCOVERED_MAX, l->rows.left_out);
@@ -224,6 +243,7 @@ static void responded(struct kube_call *call, int status, struct slice body, con
 static void ask(struct timer *t)
 {
     struct resource_discovery *l = container_of(t, struct resource_discovery, soon);
+    l->sent++;
     l->requesting = true;
     l->patient = false;
     l->call = (struct kube_call){
@@ -231,7 +251,7 @@ static void ask(struct timer *t)
     kube_get(l->client, &l->call, "/apis");
 }
 
-void resource_discovery_refresh(struct resource_discovery *l)
+static void ask_soon(struct resource_discovery *l)
 {
     if (l->requesting)
         l->again = true;
@@ -241,10 +261,19 @@ void resource_discovery_refresh(struct resource_discovery *l)
     }
 }
 
-bool resource_discovery_is_due(const struct resource_discovery *l)
+void resource_discovery_refresh(struct resource_discovery *l)
 {
-    return l->requesting || (timer_armed(&l->soon) && !l->patient);
+    l->due = l->sent + 1;
+    ask_soon(l);
 }
+
+void resource_discovery_cover(struct resource_discovery *l, struct slice namespace)
+{
+    (void)map_put(&l->rows.resources.awaiting, namespace, (void *)(l->sent + 1));
+    ask_soon(l);
+}
+
+bool resource_discovery_is_due(const struct resource_discovery *l) { return l->succeeded < l->due; }
 
 static void ended(struct deferred *d)
 {
@@ -282,6 +311,7 @@ void resource_discovery_close(struct resource_discovery *l, void (*closed)(void 
 void resource_discovery_free(struct resource_discovery *l)
 {
     mem_free(l->rows.list);
+    map_release(&l->rows.resources.awaiting);
     buf_release(&l->rows.silent);
     mem_free(l);
 }

@@ -16,7 +16,8 @@ struct discovered {
 
 struct resource_discovery_hooks {
     void (*added)(void *arg, struct discovered *l);
-    void (*removed)(void *arg, struct discovered *l); /* the callee takes the row and calls discovered_free */
+    void (*removed)(void *arg, struct discovered *l);   /* the callee takes the row and calls discovered_free */
+    void (*covered)(void *arg, struct slice namespace); /* it has left `resources.awaiting` */
     void *arg;
 };
 
@@ -37,6 +38,8 @@ struct resource_discovery *resource_discovery_new(struct env *env, struct kube_c
                                                   const struct resource_discovery_hooks *hooks); /* and looks */
 const struct discovered_rows *resource_discovery_rows(const struct resource_discovery *l);
 void resource_discovery_refresh(struct resource_discovery *l); /* repeats discovery soon; calls are coalesced */
+/* Keeps a terminating namespace in `resources.awaiting` until a request from after this call has succeeded. */
+void resource_discovery_cover(struct resource_discovery *l, struct slice namespace);
 /* No hook is called after this. The rows stay the caller's, and `closed` frees nothing else. */
 void resource_discovery_close(struct resource_discovery *l, void (*closed)(void *arg), void *arg);
 void resource_discovery_free(struct resource_discovery *l);

@@ -335,6 +335,11 @@ static bool has_moved(const struct object *old, const struct object *new)
     return false;
 }
 
+static bool begins_deletion(const struct object *old, const struct object *new)
+{
+    return new != NULL && new->deleting && (old == NULL || !old->deleting || strcmp(old->uid, new->uid) != 0);
+}
+
 static void changed(void *arg, struct object *old, struct object *new)
 {
     struct watched *w = arg;
@@ -358,6 +363,8 @@ static void changed(void *arg, struct object *old, struct object *new)
         defined->is_custom = true; /* discovery was ahead of this cache */
     if (is_definition || strcmp(w->resource->name, API_SERVICES) == 0)
         resource_discovery_refresh(r->discovery);
+    if (begins_deletion(old, new) && strcmp(w->resource->name, "namespaces") == 0)
+        resource_discovery_cover(r->discovery, new->name); /* the watch of the CRDs may lag behind this one */
     for (size_t n = 0; n < w->count; n++) {
         const struct interest *i = &w->interests[n];
         if (!i->runner->started ||
@@ -914,6 +921,14 @@ static void resource_removed(void *arg, struct discovered *l)
     informer_close(e->informer, extra_closed, e);
 }
 
+static void namespace_covered(void *arg, struct slice name)
+{
+    struct controller_runtime *r = arg;
+    for (struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(r->runners); runner++)
+        if (runner->controller == &controller_namespace && runner->started)
+            workqueue_add(runner->queue, name);
+}
+
 static void part_closed(void *arg)
 {
     struct controller_runtime *r = arg;
@@ -991,7 +1006,9 @@ static void begin_term(struct controller_runtime *r, uint64_t version)
     r->leads = true;
     r->term_version = version;
     r->timeline.term_us = (int64_t)clock_monotonic_ms(&r->env->clock) * 1000;
-    r->discovery = resource_discovery_new(r->env, r->client, &(struct resource_discovery_hooks){.added = resource_added, .removed = resource_removed, .arg = r});
+    const struct resource_discovery_hooks hooks = {
+        .added = resource_added, .removed = resource_removed, .covered = namespace_covered, .arg = r};
+    r->discovery = resource_discovery_new(r->env, r->client, &hooks);
     r->view.resources = &resource_discovery_rows(r->discovery)->resources; /* also of groups whose server is away */
     r->metadata_stream = metadata_stream_new(r->client);
     r->informers_open += 2;

@@ -53,6 +53,7 @@ struct resources {
     /* Versions of groups whose servers do not answer, so that nobody knows what they have: "\nexample.com/v1\n…"; NULL: none. */
     const char *silent;
     const char *custom_metrics; /* the version of custom.metrics.k8s.io to use; NULL: none is registered */
+    struct map awaiting; /* namespaces whose deletion is newer than this list, so they may hold other resources */
 };
 bool resources_is_silent(const struct resources *r, const struct resource *one);
 size_t resources_count(const struct resources *r);

@@ -14,7 +14,6 @@
 
 #define LOOK_MIN_MS 500 /* between two looks at a namespace that still has content; the longer it takes, the rarer */
 #define LOOK_MAX_MS 60000
-#define DISCOVERY_WAIT_MS 5000 /* limited, so that constant changes of CRDs keep no namespace */
 #define LOOK_AT_ONCE_MS 1 /* when nothing is left but the last step */
 
 /* The last object of a resource that leaves a namespace lets it go on. */
@@ -208,10 +207,10 @@ static int64_t terminating_ms(const struct view *v, const struct object *o, cons
 }
 
 /* Objects of a resource that is not discovered yet would outlive the namespace. */
-static bool waits_for_discovery(const struct view *v, const struct object *o, const struct json *namespace)
+static bool waits_for_discovery(const struct view *v, const struct object *o)
 {
     return v->resources_state == RESOURCES_UNKNOWN ||
-           (v->resources_state == RESOURCES_OUTDATED && terminating_ms(v, o, namespace) < DISCOVERY_WAIT_MS);
+           (v->resources != NULL && map_get(&v->resources->awaiting, o->name) != NULL);
 }
 
 static uint64_t next_look_ms(const struct view *v, const struct object *o, const struct json *namespace)
@@ -265,7 +264,7 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     plan->again_ms = next_look_ms(v, o, namespace);
     if (tell_remaining(v, plan, o, namespace) || has_pods(v, o->name) || (v->resources != NULL && v->resources->silent != NULL))
         return;
-    if (waits_for_discovery(v, o, namespace))
+    if (waits_for_discovery(v, o))
         plan->again_ms = LOOK_MIN_MS;
     else
         plan_finalize(plan, o->name, without_hold(plan->doc, namespace), empty);

@@ -33,7 +33,7 @@ static void test_what_is_discovered(void **state)
 {
     (void)state;
     struct told told = {0};
-    const struct resource_discovery_hooks hooks = {added, removed, &told};
+    const struct resource_discovery_hooks hooks = {.added = added, .removed = removed, .arg = &told};
     struct discovered_rows rows = {.count = 0};
     struct slice first =
         SLICE(DOCUMENT(GROUP("apps", VERSION("v1", RESOURCE("deployments", "Deployment", "Namespaced"))) "," GROUP(
@@ -79,7 +79,7 @@ static void test_a_silent_server(void **state)
 {
     (void)state;
     struct told told = {0};
-    const struct resource_discovery_hooks hooks = {added, removed, &told};
+    const struct resource_discovery_hooks hooks = {.added = added, .removed = removed, .arg = &told};
     struct discovered_rows rows = {.count = 0};
     struct slice there =
         SLICE(DOCUMENT(GROUP("example.com", VERSION("v1", RESOURCE("widgets", "Widget", "Namespaced")))));

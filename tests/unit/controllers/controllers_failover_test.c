@@ -426,7 +426,7 @@ static void delete_a_namespace_with_a_new_resource(struct world *w)
     must(w, "DELETE /api/v1/namespaces/doomed", "{}");
     if (w->controllers == NULL)
         start_controllers(w);
-    run(w, 1500);
+    run(w, 15000);
     w->mutes_discovery = false;
     run(w, 20000);
     assert_false(exists(w, "GET /api/v1/namespaces/doomed"));
@@ -439,6 +439,14 @@ static void a_namespace_waits_for_the_discovery_of_a_new_crd(void **state)
 {
     start_controllers(*state);
     delete_a_namespace_with_a_new_resource(*state);
+}
+
+static void a_namespace_loses_the_objects_of_a_crd_whose_watch_lags(void **state)
+{
+    struct world *w = *state;
+    start_controllers(w);
+    w->frozen = "/customresourcedefinitions";
+    delete_a_namespace_with_a_new_resource(w);
 }
 
 #define QUOTAS "/api/v1/namespaces/default/resourcequotas"
@@ -478,6 +486,7 @@ int main(void)
         CASE(a_quota_on_custom_resources_holds_before_the_first_discovery),
         CASE(a_namespace_waits_for_the_first_discovery),
         CASE(a_namespace_waits_for_the_discovery_of_a_new_crd),
+        CASE(a_namespace_loses_the_objects_of_a_crd_whose_watch_lags),
     };
     return RUN_TESTS(tests);
 }
