@@ -250,6 +250,11 @@ case_own_keys() {
     expect "the warning" "own.json differs from the cluster's encryption configuration" "$out"
     cat "$work/1/pki/cluster-encryption.yaml" >"$work/own.json"
     until_true 30 "the old Secret is readable" kubectl get secret old
+
+    succeeds 1 snapshot save "$work/merged.backup"
+    sed -i '1i # only a comment is new' "$work/own.json"
+    restore "$work/merged.backup"
+    [[ $out != *differs* ]] || fail "a comment counts as another configuration: $out"
 }
 
 case_old_release_with_differences() {

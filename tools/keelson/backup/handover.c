@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/encoding/yaml.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
@@ -151,13 +152,33 @@ static int write_with_directories(struct slice path, struct slice text, struct e
     return rv == 0 ? file_write_durably(path.data, text, 0600, reterr) : rv;
 }
 
+struct json *handover_parse_encryption(struct json_doc *d, struct slice yaml)
+{
+    struct buf text = {0};
+    struct json *all = NULL;
+    if (yaml_to_json(yaml, &text, NULL) == 0)
+        (void)json_parse(d, buf_slice(&text), &all, NULL); /* an API server has refused it too */
+    buf_release(&text);
+    return all;
+}
+
+/* Formatting and comments do not count. */
+static bool has_encryption(const char *path, struct slice text)
+{
+    struct buf present = {0};
+    struct json_doc *d = json_doc_new();
+    const struct json *wanted = handover_parse_encryption(d, text);
+    const bool is_same = wanted != NULL && text_file_read(path, &present, NULL) == 0 &&
+                         json_equal(wanted, handover_parse_encryption(d, buf_slice(&present)));
+    json_doc_free(d);
+    buf_release(&present);
+    return is_same;
+}
+
 /* The administrator's file stays, but it may lack a key that the stored values need. */
 static int offer_encryption(const struct cluster *c, const char *path, struct slice text, struct err *reterr)
 {
-    struct buf present = {0};
-    const bool is_same = text_file_read(path, &present, NULL) == 0 && slice_equal(buf_slice(&present), text);
-    buf_release(&present);
-    if (is_same)
+    if (has_encryption(path, text))
         return 0;
 
     char *offered = mem_printf("%s/pki/cluster-encryption.yaml", c->directory);

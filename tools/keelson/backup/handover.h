@@ -21,4 +21,7 @@ void handover_needed_files(const struct cluster *c, struct buf *out);
 /* Appends the text of the API servers' encryption configuration, if they have one. */
 int handover_encryption(const struct cluster *c, struct buf *out, struct err *reterr);
 
+/* Parses an EncryptionConfiguration. NULL: it is not YAML. */
+struct json *handover_parse_encryption(struct json_doc *d, struct slice yaml);
+
 #endif

@@ -10,11 +10,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/encoding/yaml.h"
 #include "common/kube/fields.h"
 #include "common/process/moment.h"
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/foreign.h"
+#include "tools/keelson/backup/handover.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -138,16 +138,6 @@ int source_verify(struct source *s, struct json **ret, struct err *reterr)
 
 /* --- the keys of encrypted values --- */
 
-static struct json *configuration_parse(struct json_doc *d, struct slice yaml)
-{
-    struct buf text = {0};
-    struct json *all = NULL;
-    if (yaml_to_json(yaml, &text, NULL) == 0)
-        (void)json_parse(d, buf_slice(&text), &all, NULL); /* an API server has refused it too */
-    buf_release(&text);
-    return all;
-}
-
 static bool has_provider(const struct json *providers, const struct json *provider)
 {
     const struct slice plugin = json_string_at(provider, "kms.name");
@@ -213,7 +203,7 @@ static struct json *configurations_merge(struct json_doc *d, const struct json *
 {
     struct json *all = NULL;
     for (struct json_iterator i = json_iterate(texts); json_next(&i);) {
-        struct json *next = configuration_parse(d, json_string(i.value));
+        struct json *next = handover_parse_encryption(d, json_string(i.value));
         if (json_type(json_get(all, "resources")) != JSON_ARRAY)
             all = next;
         else if (!json_same(next, all))
@@ -246,7 +236,7 @@ static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
     json_insert(texts, is_later ? json_size(texts) : 0, json_new_string(s->doc, saved));
     const struct json *all = configurations_merge(s->doc, texts);
     resume_encryption(s, all);
-    if (json_equal(all, configuration_parse(s->doc, saved)))
+    if (json_equal(all, handover_parse_encryption(s->doc, saved)))
         return 0;
 
     struct buf text = {0};
@@ -262,7 +252,7 @@ static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
 static int take_archived_keys(struct source *s, const struct archive *a, struct err *reterr)
 {
     const struct archive_entry *e = a->index.entries;
-    struct json *head, *saved = configuration_parse(s->doc, json_string_at(s->handover, "encryption.text"));
+    struct json *head, *saved = handover_parse_encryption(s->doc, json_string_at(s->handover, "encryption.text"));
     while (e->last < s->revision)
         e++;
     const int rv = archive_file_head(&a->index, e, &a->key, s->doc, &head, reterr);
