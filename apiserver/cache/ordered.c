@@ -3,12 +3,13 @@
 
 #include "apiserver/cache/ordered.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 /* Objects are scattered in memory and an iteration reads each, so it prefetches this many ahead. */
 #define AHEAD 12
 
-static struct slice first_key(const struct ordered_block *b) { return cached_key(b->objects[0]); }
-static struct slice last_key(const struct ordered_block *b) { return cached_key(b->objects[b->count - 1]); }
+static struct slice first_key(const struct ordered_block *b) { return cached_key(b->slots[0].object); }
+static struct slice last_key(const struct ordered_block *b) { return cached_key(b->slots[b->count - 1].object); }
 
 /* Each step of a search misses the CPU's cache. Fetching both objects that the next step may need overlaps the misses. */
 static void prefetch_key(const struct cached *o) { __builtin_prefetch(o->key); }
@@ -41,9 +42,9 @@ struct ordered_place ordered_find(const struct ordered *o, struct slice key, boo
         p.at = high;
     while (p.at < high) {
         size_t middle = p.at + (high - p.at) / 2;
-        prefetch_key(b->objects[(p.at + middle) / 2]);
-        prefetch_key(b->objects[MIN((middle + 1 + high) / 2, high - 1)]);
-        int order = slice_compare(cached_key(b->objects[middle]), key);
+        prefetch_key(b->slots[(p.at + middle) / 2].object);
+        prefetch_key(b->slots[MIN((middle + 1 + high) / 2, high - 1)].object);
+        int order = slice_compare(cached_key(b->slots[middle].object), key);
         if (order == 0) {
             *ret_found = true;
             p.at = middle;
@@ -73,8 +74,28 @@ struct cached *ordered_next(const struct ordered *o, struct ordered_place *p)
         return NULL;
     const struct ordered_block *b = &o->blocks[p->block];
     if (p->at + AHEAD < b->count)
-        __builtin_prefetch(b->objects[p->at + AHEAD], 1);
-    return b->objects[p->at++];
+        __builtin_prefetch(b->slots[p->at + AHEAD].object, 1);
+    return b->slots[p->at++].object;
+}
+
+uint64_t ordered_tag(struct slice value) { return table_hash(value); }
+
+size_t ordered_skip(const struct ordered *o, struct ordered_place *p, uint64_t tag, size_t most)
+{
+    size_t skipped = 0;
+    for (; p->block < o->block_count; *p = (struct ordered_place){p->block + 1, 0}) {
+        const struct ordered_block *b = &o->blocks[p->block];
+        const size_t end = p->at + MIN(b->count - p->at, most - skipped);
+        size_t at = p->at;
+        while (at < end && b->slots[at].tag != tag)
+            at++;
+
+        skipped += at - p->at;
+        p->at = at;
+        if (at < b->count)
+            break;
+    }
+    return skipped;
 }
 
 static void reserve(struct ordered_block *b, size_t count)
@@ -82,7 +103,7 @@ static void reserve(struct ordered_block *b, size_t count)
     if (count <= b->capacity)
         return;
     b->capacity = MIN(MAX(b->capacity * 2, MAX((uint32_t)count, 4u)), (uint32_t)ORDERED_BLOCK);
-    b->objects = mem_realloc(b->objects, b->capacity * sizeof(struct cached *));
+    b->slots = mem_realloc(b->slots, b->capacity * sizeof(struct ordered_slot));
 }
 
 static void add_block(struct ordered *o, size_t at)
@@ -92,13 +113,13 @@ static void add_block(struct ordered *o, size_t at)
         o->blocks = mem_realloc(o->blocks, o->block_capacity * sizeof o->blocks[0]);
     }
     memmove(o->blocks + at + 1, o->blocks + at, (o->block_count - at) * sizeof o->blocks[0]);
-    o->blocks[at] = (struct ordered_block){.objects = NULL};
+    o->blocks[at] = (struct ordered_block){.slots = NULL};
     o->block_count++;
 }
 
 static void drop_block(struct ordered *o, size_t at)
 {
-    mem_free(o->blocks[at].objects);
+    mem_free(o->blocks[at].slots);
     o->block_count--;
     memmove(o->blocks + at, o->blocks + at + 1, (o->block_count - at) * sizeof o->blocks[0]);
 }
@@ -118,17 +139,18 @@ static struct ordered_place split_if_full(struct ordered *o, struct ordered_plac
     reserve(next, ORDERED_BLOCK);
     next->count = b->count / 2;
     b->count -= next->count;
-    memcpy(next->objects, b->objects + b->count, next->count * sizeof(struct cached *));
+    memcpy(next->slots, b->slots + b->count, next->count * sizeof(struct ordered_slot));
     return p.at <= b->count ? p : (struct ordered_place){p.block + 1, p.at - b->count};
 }
 
 struct cached *ordered_put(struct ordered *o, struct cached *object)
 {
+    const struct ordered_slot slot = {object, object->field_count > 0 ? ordered_tag(cached_field_at(object, 0)) : 0};
     bool found;
     struct ordered_place p = ordered_find(o, cached_key(object), &found);
     if (found) {
-        struct cached *old = o->blocks[p.block].objects[p.at];
-        o->blocks[p.block].objects[p.at] = object;
+        struct cached *old = o->blocks[p.block].slots[p.at].object;
+        o->blocks[p.block].slots[p.at] = slot;
         return old;
     }
     if (o->block_count == 0)
@@ -136,8 +158,8 @@ struct cached *ordered_put(struct ordered *o, struct cached *object)
     p = split_if_full(o, p);
     struct ordered_block *b = &o->blocks[p.block];
     reserve(b, b->count + 1);
-    memmove(b->objects + p.at + 1, b->objects + p.at, (b->count - p.at) * sizeof(struct cached *));
-    b->objects[p.at] = object;
+    memmove(b->slots + p.at + 1, b->slots + p.at, (b->count - p.at) * sizeof(struct ordered_slot));
+    b->slots[p.at] = slot;
     b->count++;
     o->count++;
     return NULL;
@@ -150,15 +172,15 @@ struct cached *ordered_remove(struct ordered *o, struct slice key)
     if (!found)
         return NULL;
     struct ordered_block *b = &o->blocks[p.block], *next = b + 1;
-    struct cached *old = b->objects[p.at];
+    struct cached *old = b->slots[p.at].object;
     b->count--;
     o->count--;
-    memmove(b->objects + p.at, b->objects + p.at + 1, (b->count - p.at) * sizeof(struct cached *));
+    memmove(b->slots + p.at, b->slots + p.at + 1, (b->count - p.at) * sizeof(struct ordered_slot));
     if (b->count == 0) {
         drop_block(o, p.block);
     } else if (p.block + 1 < o->block_count && b->count + next->count <= ORDERED_BLOCK / 2) {
         reserve(b, b->count + next->count);
-        memcpy(b->objects + b->count, next->objects, next->count * sizeof(struct cached *));
+        memcpy(b->slots + b->count, next->slots, next->count * sizeof(struct ordered_slot));
         b->count += next->count;
         drop_block(o, p.block + 1);
     }
@@ -170,7 +192,7 @@ bool ordered_shrink(struct ordered *o, size_t count)
     while (o->block_count > 0 && count > 0) {
         const struct ordered_block *b = &o->blocks[o->block_count - 1];
         for (size_t n = 0; n < b->count; n++)
-            cached_unref(b->objects[n]);
+            cached_unref(b->slots[n].object);
         o->count -= b->count;
         count -= MIN(count, (size_t)b->count);
         drop_block(o, o->block_count - 1);
@@ -182,8 +204,8 @@ void ordered_clear(struct ordered *o)
 {
     for (size_t i = 0; i < o->block_count; i++) {
         for (size_t n = 0; n < o->blocks[i].count; n++)
-            cached_unref(o->blocks[i].objects[n]);
-        mem_free(o->blocks[i].objects);
+            cached_unref(o->blocks[i].slots[n].object);
+        mem_free(o->blocks[i].slots);
     }
     mem_free(o->blocks);
     *o = (struct ordered){.blocks = NULL};

@@ -8,9 +8,14 @@
 
 #define ORDERED_BLOCK 1024
 
+struct ordered_slot {
+    struct cached *object;
+    uint64_t tag; /* ordered_tag of its first selectable field, such as a pod's node */
+};
+
 struct ordered_block {
-    struct cached **objects;  /* never empty */
-    uint32_t count, capacity; /* up to ORDERED_BLOCK: most resources have few objects */
+    struct ordered_slot *slots; /* never empty */
+    uint32_t count, capacity;   /* up to ORDERED_BLOCK: most resources have few objects */
 };
 
 /* Zero-initialised is empty. */
@@ -28,6 +33,11 @@ struct ordered_place ordered_find(const struct ordered *o, struct slice key, boo
 size_t ordered_rank(const struct ordered *o, struct ordered_place p); /* the number of objects before it */
 /* Returns the object at the position and advances; NULL at the end. */
 struct cached *ordered_next(const struct ordered *o, struct ordered_place *p);
+
+uint64_t ordered_tag(struct slice value);
+/* Advances to the next object with the tag, but by at most `most` objects. Returns their number. It reads no object,
+ * so it avoids a miss of the CPU's cache for each. */
+size_t ordered_skip(const struct ordered *o, struct ordered_place *p, uint64_t tag, size_t most);
 
 /* Takes the reference. Returns the replaced object, whose reference passes to the caller, or NULL. */
 struct cached *ordered_put(struct ordered *o, struct cached *object);

@@ -34,6 +34,7 @@
 #define DORMANT_AFTER_MS 600000 /* far longer than a request reads a cache that it has waited for */
 #define PACK_SOON_MS 10 /* while the object is still in the CPU's cache */
 #define SHRINK_OBJECTS 8192
+#define TAGGED_OBJECTS_USUAL ((size_t)128) /* a node has up to 110 pods by default */
 #define PLAIN_BYTES (32 * 1024) /* the first objects stay as they are: a compressor takes more, and most resources have few */
 _Static_assert((RING_EVENTS_MAX & (RING_EVENTS_MAX - 1)) == 0 && RING_EVENTS_MAX >= RING_BEGIN, "it doubles up to there");
 
@@ -970,6 +971,13 @@ static size_t begin_at(const struct watch_cache *c, struct slice start, struct o
     return most - MIN(most, passed - before);
 }
 
+/* The value that the selection requires of the field that ordered.h tags. NULL: any. */
+static const char *tagged_value(const struct kind *k, const struct selection *s)
+{
+    const char *label = k->selectable == NULL ? NULL : k->selectable[0].label;
+    return label == NULL ? NULL : selector_required(&s->fields, label);
+}
+
 bool watch_cache_select(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
                         struct cache_page *ret)
 {
@@ -981,8 +989,14 @@ bool watch_cache_select(const struct watch_cache *c, const struct selection *s, 
     size_t most = span_of(c, s, &at);
     if (start.size > 0)
         most = begin_at(c, start, &at, most);
-    *ret = (struct cache_page){.objects = mem_alloc((limit > 0 ? MIN(limit, most) : most) * sizeof(struct cached *))};
+
+    const char *value = tagged_value(c->kind, s);
+    const uint64_t tag = value == NULL ? 0 : ordered_tag(slice_str(value));
+    size_t capacity = MIN(most, value != NULL ? TAGGED_OBJECTS_USUAL : limit > 0 ? limit : most);
+    *ret = (struct cache_page){.objects = mem_alloc(capacity * sizeof(struct cached *))};
     for (; most > 0 && ret->next == NULL; most--) {
+        if (value != NULL)
+            most -= ordered_skip(&c->objects, &at, tag, most - 1);
         struct cached *o = ordered_next(&c->objects, &at);
         if (!selection_matches(s, c->kind, o))
             continue;
@@ -990,6 +1004,7 @@ bool watch_cache_select(const struct watch_cache *c, const struct selection *s, 
             ret->next = o;
             ret->rest = most;
         } else {
+            ARRAY_GROW(ret->objects, ret->count, capacity, 1);
             ret->objects[ret->count++] = cached_ref(o);
         }
     }

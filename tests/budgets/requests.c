@@ -85,6 +85,7 @@ static const struct request {
     {"list-metadata", "GET " PODS, NULL, PROTOBUF AS("PartialObjectMetadataList"), NULL, NULL, LISTS},
     {"list-table", "GET " PODS, NULL, JSON AS("Table"), NULL, NULL, LISTS},
     {"list-streaming", "GET " PODS STREAMING, NULL, PROTOBUF, NULL, NULL, LISTS},
+    {"list-empty-node", "GET " PODS "?fieldSelector=spec.nodeName%3Dnode-2", NULL, JSON, NULL, NULL, LISTS},
     {"delete", "DELETE " PODS, "?gracePeriodSeconds=0", JSON, NULL, NULL, OBJECTS},
     {"create-protobuf", "POST " PODS, NULL, PROTOBUF, PROTOBUF, pod_in_protobuf, OBJECTS},
 };

@@ -1,13 +1,13 @@
 /* Objects in order, against a plain sorted list: put, replaced, removed, found, counted and walked at random. */
 #include "tests/test.h"
 
-#include "apiserver/cache/cached_view.h"
 #include "apiserver/cache/ordered.h"
-#include "common/mem.h"
+#include "apiserver/kinds/core/core.h"
 
 #include <stdio.h>
 
 #define KEYS 6000
+#define NODES 1000
 
 /* The same numbers in each run. */
 static unsigned below(unsigned bound)
@@ -19,10 +19,30 @@ static unsigned below(unsigned bound)
 
 static struct cached *object(unsigned number)
 {
-    struct cached *o = mem_zalloc(sizeof *o + 16 + sizeof(struct cached_forms));
-    o->references = 1;
-    o->key_size = (uint32_t)snprintf(o->key, 16, "k%05u", number); /* fits */
+    char key[16], text[96];
+    struct cached *o;
+    (void)snprintf(key, sizeof key, "k%05u", number); /* fits */
+    (void)snprintf(text, sizeof text, "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"nodeName\":\"%u\"}}", key,
+                   below(NODES));
+    assert_int_equal(cached_new(&kind_pod, slice_str(key), slice_str(text), 1, true, &o, NULL), 0);
     return o;
+}
+
+/* A skip ends at the same object as a walk that reads each node. */
+static void check_skip(const struct ordered *o, struct ordered_place from)
+{
+    char node[16];
+    (void)snprintf(node, sizeof node, "%u", below(NODES)); /* fits */
+    const size_t most = below(KEYS);
+    struct ordered_place walk = from;
+    size_t others = 0;
+    const struct cached *pod = ordered_next(o, &walk);
+    for (; pod != NULL && others < most && !slice_is(cached_field(&kind_pod, pod, SLICE("spec.nodeName")), node);
+         others++)
+        pod = ordered_next(o, &walk);
+
+    assert_int_equal(ordered_skip(o, &from, ordered_tag(slice_str(node)), most), others);
+    assert_ptr_equal(ordered_next(o, &from), pod);
 }
 
 static void check(const struct ordered *o, struct cached *const all[KEYS], size_t count)
@@ -37,6 +57,8 @@ static void check(const struct ordered *o, struct cached *const all[KEYS], size_
         struct ordered_place at = ordered_find(o, slice_str(key), &found);
         assert_int_equal(found, all[i] != NULL);
         assert_int_equal(ordered_rank(o, at), rank);
+        if (i % 20 == 0)
+            check_skip(o, at);
         if (all[i] == NULL)
             continue;
         assert_ptr_equal(ordered_next(o, &at), all[i]);
