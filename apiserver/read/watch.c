@@ -340,7 +340,7 @@ static void send_progress(struct watch_stream *w)
     if (w->view != NULL && view_has_room(&w->member))
         send_bookmark(w, w->last_sent = MAX(fanout_revision(&w->member), w->last_sent), false);
     else if (w->view == NULL && watch_cache_has_read_all(c, &w->watcher))
-        send_bookmark(w, MAX(watch_cache_revision(c), w->last_sent), false);
+        send_bookmark(w, w->last_sent = MAX(watch_cache_revision(c), w->last_sent), false);
 }
 
 static void cut(struct watch_stream *w, const char *text)
@@ -374,9 +374,10 @@ static void pump_live(struct watch_stream *w)
             finish(w);
             return;
         }
-        if (event_type_for(e, &w->selection, w->request->route.kind, &type))
+        if (event_type_for(e, &w->selection, w->request->route.kind, &type)) {
             send_event(w, e, type);
-        w->last_sent = e->revision;
+            w->last_sent = e->revision;
+        }
     }
 }
 
@@ -394,8 +395,8 @@ static void view_lost(struct fanout_member *m)
         cut(w, FELL_BEHIND);
 }
 
-/* Events that the view omits still fill the ring. With an old revision, the client could not resume on another server. */
-static void view_beats(struct heartbeat *h)
+/* Events that a view or a selector omits still fill the ring. With an old revision, the client could not resume. */
+static void heartbeat_sent(struct heartbeat *h)
 {
     struct watch_stream *w = container_of(h, struct watch_stream, heartbeat);
     if (w->bookmarks && watch_cache_changed(request_cache(w->request)) > w->last_sent)
@@ -414,11 +415,11 @@ static int join(struct watch_stream *w, struct err *reterr)
     static const struct fanout_member_ops ops = {view_has_room, view_write, view_lost};
     struct api_request *r = w->request;
     struct watch_cache *c = request_cache(r);
+    w->heartbeat.beats = heartbeat_sent;
     if (w->view != NULL) {
         if (w->selection.namespace.size > 0)
             keep_namespace(w);
         w->member.ops = &ops;
-        w->heartbeat.beats = view_beats;
         return fanout_join(&w->member, &(struct fanout_options){&r->api->env->loop, c, {r->route.kind, w->view, &w->selection}, w->revision}, reterr);
     }
     const int rv = watch_cache_join(c, &w->watcher, w->revision, reterr);

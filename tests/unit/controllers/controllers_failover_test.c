@@ -274,6 +274,18 @@ static void a_watch_leaves_a_frozen_server(void **state)
     assert_int_equal(w->lists, 1);
 }
 
+static void a_narrow_watch_learns_of_omitted_changes_with_a_heartbeat(void **state)
+{
+    struct world *w = *state;
+    start_informer(w, (struct informer_options){.field_selector = "metadata.name=mine"});
+    const uint64_t listed = informer_version(w->informer);
+    must(w, "POST " MAPS, "{'metadata':{'name':'other'}}");
+    run(w, HEARTBEAT_PERIOD_MS);
+    assert_true(informer_version(w->informer) > listed);
+    assert_false(cached(w, "default/other"));
+    assert_int_equal(w->watches, 1);
+}
+
 static void a_watch_leaves_a_server_that_never_responds(void **state)
 {
     struct world *w = *state;
@@ -475,6 +487,7 @@ int main(void)
         CASE(an_interrupted_feed_leaves_nothing),
         CASE(a_first_list_is_stale_only_without_a_store),
         CASE(a_watch_leaves_a_frozen_server),
+        CASE(a_narrow_watch_learns_of_omitted_changes_with_a_heartbeat),
         CASE(a_watch_leaves_a_server_that_never_responds),
         CASE(a_refused_watch_resumes_elsewhere),
         CASE(a_leader_recovers_from_edits_of_its_lease),
