@@ -230,7 +230,8 @@ static void responded(struct kube_call *call, int status, struct slice body, con
         log_warn(l->env->log, "resource discovery failed", "why=\"%s\"", why == NULL ? err_text(status) : why->message);
     }
     if (l->rows.left_out > 0)
-        log_warn(l->env->log, "too many custom resources to watch: garbage collection ignores the rest",
+        log_warn(l->env->log,
+                 "too many custom resources to watch: garbage collection and namespace deletion ignore the rest",
                  "watched=%d others=%zu", DISCOVERED_MAX, l->rows.left_out);
     l->next_ms = clock_monotonic_ms(&l->env->clock) + l->rows.count / ROWS_PER_MS;
     if (status != 0 || l->again)
