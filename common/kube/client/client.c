@@ -31,7 +31,7 @@
 
 struct endpoint {
     char *url;
-    uint64_t heard_ms;    /* its last response or event; heartbeats do not prove that requests work */
+    uint64_t heard_ms;    /* its last response or event; heartbeats and bookmarks do not prove that requests work */
     uint64_t transfer_ms; /* the last part of an incomplete response or event, which may delay everything else */
     struct patience patience;
     struct kube_call check; /* the health check */
@@ -607,6 +607,8 @@ static void deliver_line(struct request *r, struct slice line)
         log_warn(r->client->env->log, "watch sent a line that is not an event", "path=%s", r->path);
         return;
     }
+    if (!slice_is(v[0], "\"BOOKMARK\""))
+        endpoint_of(r)->heard_ms = r->received_ms;
     if (slice_is(v[0], "\"ERROR\"") && blames_server(v[1]))
         next_endpoint(r);
     r->stream->on_event(r->stream, slice_of(v[0].data + 1, v[0].size - 2), v[1]);
@@ -618,10 +620,8 @@ static void note_stream_progress(struct request *r, struct slice bytes)
     r->received_ms = now_of(r->client);
     r->factor = patience_factor(&e->patience);
 
-    if (!slice_is(bytes, "\n"))
-        e->heard_ms = r->received_ms;
     if (!slice_has_suffix(bytes, SLICE("\n")))
-        e->transfer_ms = r->received_ms;
+        e->heard_ms = e->transfer_ms = r->received_ms;
 }
 
 static void stream_data(struct http_call *http, struct slice bytes)

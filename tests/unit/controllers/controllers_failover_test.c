@@ -286,6 +286,30 @@ static void a_narrow_watch_learns_of_omitted_changes_with_a_heartbeat(void **sta
     assert_int_equal(w->watches, 1);
 }
 
+static void note_status(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    (void)body, (void)why;
+    *(int *)call->data = status;
+}
+
+static void bookmarks_do_not_hide_that_requests_hang(void **state)
+{
+    struct world *w = *state;
+    int status = ERR_TIMEOUT;
+    struct kube_call call = {.done = note_status, .data = &status};
+    start_informer(w, (struct informer_options){.field_selector = "metadata.name=mine"});
+    w->frozen = A "/livez";
+    kube_get(w->client, &call, "/livez/ping");
+
+    for (unsigned second = 0; second < 15; second++) {
+        must(w, "POST " MAPS, "{'metadata':{'name':'other-%u'}}", second);
+        run(w, 1000);
+    }
+    const int status_in_time = status;
+    run(w, 90000); /* the call must end before its memory does */
+    assert_ok(status_in_time);
+}
+
 static void a_watch_leaves_a_server_that_never_responds(void **state)
 {
     struct world *w = *state;
@@ -487,6 +511,7 @@ int main(void)
         CASE(an_interrupted_feed_leaves_nothing),
         CASE(a_first_list_is_stale_only_without_a_store),
         CASE(a_watch_leaves_a_frozen_server),
+        CASE(bookmarks_do_not_hide_that_requests_hang),
         CASE(a_narrow_watch_learns_of_omitted_changes_with_a_heartbeat),
         CASE(a_watch_leaves_a_server_that_never_responds),
         CASE(a_refused_watch_resumes_elsewhere),
