@@ -312,6 +312,7 @@ static void trim_ring(struct watch_cache *c)
 static void push_event(struct watch_cache *c, struct cache_event *e)
 {
     e->seen_ms = clock_monotonic_ms(&c->env->clock);
+    e->signature = watcher_index_signature(e->object) | watcher_index_signature(e->previous);
     trim_ring(c);
     if (c->head - c->tail == c->ring_capacity)
         grow_ring(c);
@@ -1070,9 +1071,10 @@ struct cache_event *watch_cache_next(struct watch_cache *c, struct cache_watcher
     *ret_lost = !w->is_asleep && w->sequence < c->tail;
     if (w->is_asleep)
         return NULL;
+    const uint64_t wanted = w->group != NULL ? w->signature : 0;
     while (!*ret_lost && w->sequence != c->head) {
         struct cache_event *e = *ring_slot(c, w->sequence++);
-        if (e->revision > w->after)
+        if (e->revision > w->after && (e->signature & wanted) == wanted)
             return e;
     }
     if (!*ret_lost && w->group != NULL)

@@ -87,6 +87,7 @@ struct cache_event {
     uint64_t seen_ms;        /* when it came here */
     struct cached *object;   /* after it; of a deletion: the last state with the deletion's revision */
     struct cached *previous; /* before it; NULL for an addition */
+    uint64_t signature;      /* of both objects: watcher_index_signature */
     bool is_delete;
     struct event_frames *frames; /* NULL: there are none; owned */
 };
@@ -106,6 +107,7 @@ struct cache_watcher {
     void (*wake)(struct cache_watcher *w);                 /* something came, or the revision moved */
     void (*lost)(struct cache_watcher *w, int64_t oldest); /* the cache was rebuilt: this watcher must end with 410 */
     struct watcher_group *group;                           /* of watch_cache_narrow; NULL: every event wakes it */
+    uint64_t signature;                                    /* bits that all its events have, if it is in a group */
     bool is_asleep;                                        /* it has read everything; `sequence` is then out of date */
 };
 

@@ -3,6 +3,7 @@
 #include "apiserver/cache/watcher_index.h"
 
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 enum { FIELD_NAME, FIELD_NAMESPACE, FIELD_SELECTABLE, FIELDS_MAX = 64 };
 
@@ -18,6 +19,20 @@ static void key_print(unsigned field, struct slice value, struct buf *out)
     buf_reset(out);
     buf_append_char(out, (char)field);
     buf_append_slice(out, value);
+}
+
+static uint64_t signature_of(struct slice value)
+{
+    const uint64_t hash = table_hash(value);
+    return UINT64_C(1) << hash % 64 | UINT64_C(1) << hash / 64 % 64;
+}
+
+uint64_t watcher_index_signature(const struct cached *o)
+{
+    if (o == NULL)
+        return 0;
+    const uint64_t field = o->field_count > 0 ? signature_of(cached_field_at(o, 0)) : 0;
+    return signature_of(o->name) | signature_of(o->namespace) | field;
 }
 
 /* Chooses the requirement that is likely to match the fewest objects. */
@@ -53,6 +68,7 @@ void watcher_index_join(struct watcher_index *s, struct cache_watcher *w, const 
         s->fields |= (uint64_t)1 << key.data[0];
     }
     w->group->members++;
+    w->signature = key.data[0] <= FIELD_SELECTABLE ? signature_of(slice_from(buf_slice(&key), 1)) : 0;
     buf_release(&key);
 }
 

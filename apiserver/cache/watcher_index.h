@@ -23,4 +23,8 @@ void watcher_index_rest(struct cache_watcher *w);
 /* Moves those that may select `o` to the list `awake`, with `sequence` as their next event. `o` NULL: all. */
 void watcher_index_wake(struct watcher_index *s, const struct cached *o, uint64_t sequence, struct list *awake);
 
+/* A Bloom filter of the object's name, namespace and first selectable field; 0 for NULL. A watcher that resumes skips
+ * most events by it, without reading their objects. */
+uint64_t watcher_index_signature(const struct cached *o);
+
 #endif

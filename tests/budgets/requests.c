@@ -17,6 +17,7 @@
 #define PROTOBUF "application/vnd.kubernetes.protobuf"
 #define APPLY "application/apply-patch+yaml"
 #define STREAMING "?watch=1&sendInitialEvents=1&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=1"
+#define RESUMING "?watch=1&resourceVersion=2&catchUp=true"
 #define AS(kind) ";as=" kind ";v=v1;g=meta.k8s.io"
 
 static int64_t held_bytes, peak_bytes;
@@ -86,6 +87,7 @@ static const struct request {
     {"list-table", "GET " PODS, NULL, JSON AS("Table"), NULL, NULL, LISTS},
     {"list-streaming", "GET " PODS STREAMING, NULL, PROTOBUF, NULL, NULL, LISTS},
     {"list-empty-node", "GET " PODS "?fieldSelector=spec.nodeName%3Dnode-2", NULL, JSON, NULL, NULL, LISTS},
+    {"resume-node", "GET " PODS RESUMING "&fieldSelector=spec.nodeName%3Dnode-2", NULL, JSON, NULL, NULL, LISTS},
     {"delete", "DELETE " PODS, "?gracePeriodSeconds=0", JSON, NULL, NULL, OBJECTS},
     {"create-protobuf", "POST " PODS, NULL, PROTOBUF, PROTOBUF, pod_in_protobuf, OBJECTS},
 };
@@ -109,7 +111,7 @@ static struct prepared prepare(const struct request *r, int number)
 static int64_t send_one(struct fixture *f, const struct request *r, struct prepared *p)
 {
     struct client c = {.status = 0};
-    const bool watches = strstr(r->line, STREAMING) != NULL;
+    const bool watches = strstr(r->line, "?watch=") != NULL;
     if (strstr(r->name, "gzip") != NULL)
         c.headers[c.header_count++] = (struct http_header){SLICE("Accept-Encoding"), SLICE("gzip")};
 
