@@ -176,6 +176,7 @@ part_migration() {
 }
 
 part_package() {
+    e2e 45 installed_cluster RELEASE=7aa37fe2
     step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
     step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \
         env FILE_SYSTEM=btrfs KUBECTL_FROM=bookworm bash tests/e2e/operations/tutorial.sh

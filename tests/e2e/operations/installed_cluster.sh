@@ -2,12 +2,18 @@
 # Two masters with a virtual IP, a witness and a node. Each has the package, systemd, a disk, and an address from DHCP.
 # After every stage the cluster is healthy, and has all acknowledged writes. Needs root and a Debian mirror.
 #   tests/e2e/operations/installed_cluster.sh [power] [networkd] [rotation] [upgrade] [restore]
+#   RELEASE=7aa37fe2 tests/e2e/operations/installed_cluster.sh      begins with that release, upgrades and rolls back
 # check-all: package
 # release build: it installs the package
+if [ -n "${RELEASE:-}" ]; then
+    old=$(tests/released/build.sh "$RELEASE") || exit # before the home becomes another
+    [ $# -gt 0 ] || set -- from_release power to_release
+fi
 [ $# -gt 0 ] || set -- power networkd rotation upgrade restore
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
+. tests/e2e/lib/older_package.bash
 uses_dhcp=1 virtual=$network.100 state=/var/lib/keelson
 hosts=(1 2 3 4) members=(1 2 3) # of the store
 
@@ -139,9 +145,11 @@ create_cluster() {
     join_others "$out"
     fetch_credentials
 
-    step "the node loses power as soon as it has joined"
-    cut_power_of 4
-    boot_hosts 4
+    if [ -z "${RELEASE:-}" ]; then # an earlier release is not under test
+        step "the node loses power as soon as it has joined"
+        cut_power_of 4
+        boot_hosts 4
+    fi
 
     kubectl create deployment web --image keelson/demo:1 >/dev/null &&
         kubectl expose deployment web --port 80 --target-port 8080 >/dev/null || fail "the application"
@@ -207,6 +215,12 @@ allow_ssh_from_host_1() {
     must systemctl start ssh
 }
 
+allow_ssh() {
+    local host
+    must ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
+    for host in 2 3 4; do at "$host" allow_ssh_from_host_1; done
+}
+
 # The next release is this one, with a mark at the end of each program.
 build_next_package() { # version
     local tree=$work/next program
@@ -218,18 +232,13 @@ build_next_package() { # version
     dpkg-deb --root-owner-group -Znone --build "$tree" "$root/root/next.deb" >/dev/null || fail "the next package"
 }
 
-marks() { # of the programs that the units run
-    local pid
-    for pid in $(on systemctl show --value -p MainPID 'keelson-*' | grep -vx 0); do
-        on tail -c 4 "/proc/$pid/exe"
-    done | cat -v
-}
+unit_programs() { on systemctl show --value -p MainPID 'keelson-*' | sed -nE 's|^[1-9].*|/proc/&/exe|p'; }
+marks() { unit_programs | on xargs tail -qc 4 | cat -v; }
 
 stage_upgrade() {
     local host
     step "keelson upgrade --all"
-    must ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
-    for host in 2 3 4; do at "$host" allow_ssh_from_host_1; done
+    allow_ssh
     build_next_package 99.0.0
 
     start_writer 0.5
@@ -239,6 +248,46 @@ stage_upgrade() {
     stop_writer
 
     for host in "${hosts[@]}"; do expect "the programs of host-$host" '^(next)+$' "$(at "$host" marks)"; done
+}
+
+begin_with_release() { # sets `current_package`
+    [ -n "$package" ] || build_package
+    current_package=$package package=$work/keelson_older.deb
+    package_of_release "$RELEASE" "$old" "$current_package" "$package"
+}
+
+checksums() { unit_programs | on xargs sha256sum | cut -c-64; }
+
+all_hosts_run() { # package
+    local host running
+    dpkg-deb --fsys-tarfile "$1" | tar -x --to-command sha256sum | cut -c-64 | sort >"$work/checksums"
+    for host in "${hosts[@]}"; do
+        running=$(at "$host" checksums) || fail "the programs of host-$host"
+        refuse_output "other programs on host-$host" . comm -13 "$work/checksums" <(sort -u <<<"$running")
+    done
+}
+
+stage_from_release() {
+    step "all hosts are upgraded from $RELEASE"
+    all_hosts_run "$package"
+    allow_ssh
+    cp "$current_package" "$root/root/current.deb" || fail "copy the package"
+
+    start_writer 0.1
+    must dpkg -i /root/current.deb
+    must keelson upgrade --all --yes --package /root/current.deb
+    await_writes
+    stop_writer
+    all_hosts_run "$current_package"
+}
+
+stage_to_release() {
+    step "all hosts are rolled back to $RELEASE"
+    start_writer 0.1
+    must keelson upgrade --all --yes --roll-back --package "/root/${package##*/}"
+    await_writes
+    stop_writer
+    all_hosts_run "$package"
 }
 
 stage_restore() {
@@ -262,6 +311,7 @@ stage_restore() {
 
 for stage; do declare -F "stage_$stage" >/dev/null || fail "there is no stage $stage"; done
 touch "$work/acknowledged"
+[ -z "${RELEASE:-}" ] || begin_with_release
 create_cluster
 check_cluster
 first_container=$(container) || fail "the container has no process"
