@@ -263,7 +263,8 @@ part_machines() {
     step alone 30 "an NFS volume" tests/machines/nfs.sh
     step alone 30 "containers with cgroup v2, swap and AppArmor" tests/machines/node.sh
     step alone 30 "a host with systemd and cgroup v2 runs pods" tests/machines/boot.sh
-    step busy 45 "the tutorial with systemd and cgroup v2" env MACHINE=1 bash tests/e2e/operations/tutorial.sh
+    # Its timeout includes the time in which it yields to the other parts.
+    step busy 180 "the tutorial with systemd and cgroup v2" env MACHINE=1 bash tests/e2e/operations/tutorial.sh
     step alone 30 "OOM scores" env MEMORY=2G VIRTUAL_TIME=1 tests/machines/kernel.sh \
         env E2E_PATIENCE=20 bash tests/machines/oom_scores.sh
     step alone 30 "huge pages" tests/machines/huge_pages.sh
