@@ -66,9 +66,10 @@ const comparable = (key, value) =>
 function differences(side, row) {
   const real = result('kubelet', row).facts,
     ours = result(side, row).facts;
-  // If the pod ran on one side only, that says it all.
-  const keys = real['status.phase'] !== ours['status.phase'] ? ['status.phase'] : [...new Set([...Object.keys(real), ...Object.keys(ours)])];
-  return keys
+  // If the pod ran on one side only, only a timeout adds to that.
+  const matters = key => real['status.phase'] === ours['status.phase'] || key === 'status.phase' || key.startsWith('timeout ');
+  return [...new Set([...Object.keys(real), ...Object.keys(ours)])]
+    .filter(matters)
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
     .filter(([key, a, b]) => a !== b || key.startsWith('timeout '))
     .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));

@@ -631,10 +631,11 @@ each(
     long: 'out 40000*x;out %0aend%0a',
     'one-buffer': 'out 16384*x;out %0a',
     'one-buffer-cut': 'out 16384*x',
-    many: 'out 20000*line%0a;sleep 3000', // containerd 1.6 drops what it has not read when the container exits
   },
   steps => ({ probe: `quiet;${steps}`, then: queries }),
 );
+// It keeps running, because containerd 1.6 drops what it has not read when the container exits.
+pod('log-many', { probe: 'quiet;out 20000*line%0a;wait', until: 'waiting', then: queries });
 pod('log-tty', { main: { tty: true }, probe: 'quiet;out a%0ab' });
 each('exit', { one: 'exit 1', large: 'exit 255', 'like-killed': 'exit 137', crash: 'crash' }, steps => ({ probe: `quiet;${steps}` }));
 const message = '/dev/termination-log';
@@ -808,7 +809,8 @@ const programs = {
   'closes-output': `quiet;out now;close-output;sleep 1000;${finishes};exit 3`,
 };
 each('sequence-exec', programs, steps => ({ ...idle, then: [['exec', steps], hasFinished] }));
-each('sequence-abandoned', { silent: 'sleep 2000', writes: 'sleep 1000;out a;sleep 500;out b', floods: 'flood 4', reads: 'read-input' }, steps => ({
+// The flood exceeds the sockets' buffers, so it cannot finish before the client's end is noticed.
+each('sequence-abandoned', { silent: 'sleep 2000', writes: 'sleep 1000;out a;sleep 500;out b', floods: 'flood 64', reads: 'read-input' }, steps => ({
   ...idle,
   then: [['abandon', `quiet;out now;${steps};${finishes}`], hasFinished],
 }));
