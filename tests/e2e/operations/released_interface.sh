@@ -221,7 +221,7 @@ rs check perf --load s --duration 1s --prefix perf/ --auto-compact >"$work/said"
 expect "check perf" 'PASS|FAIL' "$(cat "$work/said")"
 echo 'put s 1' | rs shell | grep -q OK || fail "shell"
 says complete completion bash
-says '0\.' version
+says "^rsctl version: $(<VERSION)$" version
 says . snapshot save "$work/snapshot"
 says . snapshot status "$work/snapshot"
 says . snapshot verify "$work/snapshot"
