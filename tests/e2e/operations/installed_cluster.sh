@@ -142,6 +142,7 @@ create_cluster() {
 
     step "init and join"
     must keelson init --virtual-address "$virtual"
+    [ -z "${RELEASE:-}" ] || (until_output 30 "the earlier release takes the address" "^1$" holders) || exit
     join_others "$out"
     fetch_credentials
 
@@ -217,6 +218,7 @@ allow_ssh_from_host_1() {
 
 allow_ssh() {
     local host
+    [ ! -e "$root/root/.ssh/id_ed25519" ] || return 0
     must ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/id_ed25519
     for host in 2 3 4; do at "$host" allow_ssh_from_host_1; done
 }
@@ -256,7 +258,7 @@ begin_with_release() { # sets `current_package`
     package_of_release "$RELEASE" "$old" "$current_package" "$package"
 }
 
-checksums() { unit_programs | on xargs sha256sum | cut -c-64; }
+checksums() { unit_programs | grep . | on xargs sha256sum | cut -c-64; }
 
 all_hosts_run() { # package
     local host running
@@ -265,6 +267,11 @@ all_hosts_run() { # package
         running=$(at "$host" checksums) || fail "the programs of host-$host"
         refuse_output "other programs on host-$host" . comm -13 "$work/checksums" <(sort -u <<<"$running")
     done
+}
+
+run_new_pod() { # name
+    kubectl run "$1" --image keelson/demo:1 --restart Never --command -- curl -sSf -m 30 web >/dev/null || fail "run $1"
+    until_output 90 "a new pod reaches the Service" '^keelson demo 1' kubectl logs "$1"
 }
 
 stage_from_release() {
@@ -279,6 +286,7 @@ stage_from_release() {
     await_writes
     stop_writer
     all_hosts_run "$current_package"
+    run_new_pod upgraded
 }
 
 stage_to_release() {
@@ -288,6 +296,7 @@ stage_to_release() {
     await_writes
     stop_writer
     all_hosts_run "$package"
+    run_new_pod rolled-back
 }
 
 stage_restore() {
