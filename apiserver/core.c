@@ -404,6 +404,7 @@ static bool take_share(struct api_request *r, bool authenticated)
 
 static void refuse_credential(struct api_request *r)
 {
+    authn_log_rejection(r);
     audit_received(r);
     request_fail(r);
 }

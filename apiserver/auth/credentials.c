@@ -17,6 +17,10 @@
 
 #include <strings.h>
 
+/* Anyone can send invalid tokens, and must not fill the disk with them. */
+#define REJECTION_LINES_BURST 100
+#define REJECTION_LINE_EVERY_MS 1000
+
 struct token_question {
     struct api_request *r;
     const struct auth_settings *settings; /* NULL: the defaults */
@@ -141,9 +145,32 @@ int authn_request(struct api_request *r)
     r->user.basis = &r->basis;
     if (named)
         return 0;
-    if (token.size > 0 && !r->browser_token.bad && authn_token(r, token, NULL, &r->user, &why) == 0)
-        return 0;
+    if (token.size > 0 && !r->browser_token.bad) {
+        if (authn_token(r, token, NULL, &r->user, &why) == 0)
+            return 0;
+        r->token_rejection = json_string(json_new_str(r->doc, why.message));
+    }
     /* A proxy's certificate is not a credential by itself. */
     bool bad = token.size > 0 || r->browser_token.bad || (q->peer != NULL && q->peer->proxy != NULL);
     return !bad && may_be_anonymous(r->api, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");
+}
+
+void authn_log_rejection(struct api_request *r)
+{
+    struct apiserver *a = r->api;
+    if (r->token_rejection.size == 0)
+        return;
+    if (!rate_limit_take(&a->rejection_lines, clock_monotonic_ms(&a->env->clock), REJECTION_LINE_EVERY_MS,
+                         REJECTION_LINES_BURST)) {
+        a->unlogged_rejections++;
+        return;
+    }
+
+    const char *address = r->x == NULL ? NULL : r->x->request.remote_address;
+    struct buf why = {0};
+    json_print_string(r->token_rejection, &why); /* it can quote a claim */
+    log_warn(a->env->log, "rejected a bearer token", "client=%s why=%s unlogged=%zu", address == NULL ? "-" : address,
+             why.data, a->unlogged_rejections);
+    buf_release(&why);
+    a->unlogged_rejections = 0;
 }

@@ -67,6 +67,7 @@ struct api_request {
     const char *impersonation; /* the verb of the constrained mode that gave `user`; NULL: none */
     struct pending_webhooks asked;             /* what others were asked about it */
     struct browser_token browser_token;
+    struct slice token_rejection;   /* why its bearer token is invalid; only for the log */
     struct answer_wait answer_wait; /* for the one that a decision lacked */
     struct audit_event *audit;      /* what is logged of it; NULL: nothing */
     struct flow_ticket *flow;   /* its place among the others; NULL: it has not come to that, or has none */

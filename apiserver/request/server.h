@@ -8,6 +8,7 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/request/counts.h"
+#include "apiserver/request/rate_limit.h"
 #include "apiserver/verbs/admission/facts.h"
 #include "common/closing.h"
 #include "common/env/env.h"
@@ -68,7 +69,9 @@ struct apiserver {
     const struct default_tolerations *tolerations;
     const char *component_metrics;                    /* apiserver/proxy/component_metrics.h */
     const char *archive_directory, *archive_key_file; /* NULL: writes record no author */
-    uint64_t authors_until_ms;                        /* the rate limit of write/write_author.c */
+    struct rate_limit automatic_authors;              /* write/write_author.c */
+    struct rate_limit rejection_lines;                /* auth/credentials.c */
+    size_t unlogged_rejections;                       /* since the last such line */
     struct service_networks service_networks;
     uint64_t service_cidr_changes;      /* change count of the ServiceCIDR cache when its ranges were read */
     const struct jwt_key *token_key;    /* NULL: no tokens */

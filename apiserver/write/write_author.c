@@ -15,15 +15,6 @@ static bool is_component(struct slice user)
            slice_is(user, SELF_USER) || slice_has_prefix(user, SLICE("system:node:"));
 }
 
-static bool takes_turn(struct apiserver *a)
-{
-    const uint64_t now_ms = clock_monotonic_ms(&a->env->clock);
-    if (a->authors_until_ms >= now_ms + (uint64_t)AUTOMATIC_BURST * AUTOMATIC_EVERY_MS)
-        return false;
-    a->authors_until_ms = MAX(a->authors_until_ms, now_ms) + AUTOMATIC_EVERY_MS;
-    return true;
-}
-
 void author_join(struct api_request *r, struct write_txn *t)
 {
     const struct write *w = r->write;
@@ -37,7 +28,8 @@ void author_join(struct api_request *r, struct write_txn *t)
                                   .is_deliberate =
                                       !is_component(r->user.name) && !slice_is(r->route.subresource, "status"),
                                   .is_undo = slice_is(buf_slice(&w->manager), UNDO_MANAGER)};
-    if (!author.is_deliberate && !takes_turn(r->api))
+    if (!author.is_deliberate && !rate_limit_take(&r->api->automatic_authors, clock_monotonic_ms(&r->api->env->clock),
+                                                  AUTOMATIC_EVERY_MS, AUTOMATIC_BURST))
         return;
     struct buf text = {0};
     author_print(&author, &text);

@@ -72,6 +72,19 @@ iat: "1-2"|^401$
 iss: "https://other.example"|^401$
 ROWS
 
+step "the log has the reason for a rejection, and the response does not"
+for reason in 'oidc: .*audience' 'oidc: .*required claim hd not present' 'oidc: .*too long'; do
+    until_true 10 "$reason" grep -q "$reason" "$work"/*apiserver.log
+done
+expect "the response" '"message": ?"Unauthorized"' "$(as unknown-secret /version)"
+! grep -E 'unknown-secret|eyJ' "$work"/*apiserver.log || fail "a token is in the log"
+if ! is_real; then
+    reports_unlogged() { as wrong /version && grep -q 'rejected a bearer token.* unlogged=[1-9]' "$work/apiserver.log"; }
+    as wrong '/version?[1-1000]' >/dev/null
+    until_true 10 "a flood is counted" reports_unlogged
+    [ "$(grep -c 'rejected a bearer token' "$work/apiserver.log")" -lt 500 ] || fail "a flood fills the log"
+fi
+
 step "anonymous requests"
 expect "a listed path" '^ok$' "$(https "$api/livez")"
 expect "another path" 'Unauthorized' "$(https "$api/version")"
