@@ -49,7 +49,8 @@ const struct keelson_verb keelson_verbs[] = {
      "keelson pki rotate-ca"},
     {"snapshot", keelson_snapshot, KEELSON_SNAPSHOT_USAGE,
      "on a master: save a backup, or list those of all masters; on any host: check that a backup can be restored; on "
-     "an empty host: restore the cluster's first master from a backup",
+     "an empty host: restore the cluster's first master from a backup; verify and restore also take a directory, and "
+     "use its newest backup",
      "keelson snapshot save /mnt/cluster.backup"},
     {"migrate", keelson_migrate, KEELSON_MIGRATE_USAGE,
      "on a master of kubeadm: replace the control plane of all masters over ssh, while pods keep running; confirm "

@@ -145,6 +145,9 @@ having "$work/broken" "$now" | xargs rm
 expect "status" "^GAP from .*revisions" "$(archive "$work/broken" archive status)"
 is_refused "the archive has a gap: it lacks the revisions" 4 snapshot restore "$work/broken" --key "$work/key" --at "$now"
 [ ! -e "$work/4/cluster.json" ] || fail "a refused restore has left a cluster"
+is_refused "the archive has a gap" 4 snapshot verify "$work/broken" --key "$work/key" --at "$now"
+succeeds 4 snapshot verify "$COPIES" --key "$work/key" --at "$now"
+expect "the intact copy" "^the archive can restore revision $now\$" "$out"
 
 step "the cluster is restored to a time before the rotation"
 succeeds 4 snapshot restore "$COPIES" --key "$work/key" --at "$first" --host h4

@@ -219,6 +219,8 @@ static int run_verify(struct restoring *r, struct err *reterr)
     if (rv == 0)
         (void)printf("%s is intact: %lld keys at revision %lld\n", r->given.backup,
                      (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
+    if (rv == 0 && r->source.archive != NULL)
+        (void)printf("the archive can restore revision %lld\n", (long long)r->source.revision);
     if (rv == 0)
         rv = print_needed_files(r->source.handover, r->c, reterr);
     source_close(&r->source);
