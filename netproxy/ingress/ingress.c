@@ -378,6 +378,21 @@ static struct input choose_input(struct ingress *n, struct map *ret_excluded)
     return n->is_live ? live : quarantine_input(q, &live);
 }
 
+/* Masters before 1.0 forbid the record of claims. Only isolation needs it: without it, hosts would change owners. */
+static bool awaits_claims(const struct ingress *n)
+{
+    if (informer_synced(n->caches[WATCHED_CLAIMS]))
+        return false;
+
+    struct json_doc *d = json_doc_new();
+    struct map_entry *e;
+    bool isolates = false;
+    for (size_t at = 0; !isolates && (e = map_next(informer_objects(n->caches[WATCHED_CLASSES]), &at)) != NULL;)
+        isolates = model_class_enables(object_tree(e->value, d), INGRESS_ISOLATES_ANNOTATION);
+    json_doc_free(d);
+    return isolates;
+}
+
 static void settle(struct timer *t)
 {
     struct ingress *n = container_of(t, struct ingress, settle);
@@ -386,7 +401,7 @@ static void settle(struct timer *t)
         n->again = true;
         return;
     }
-    if (!gateway_caches_settled(n->gateway_caches))
+    if (!gateway_caches_settled(n->gateway_caches) || awaits_claims(n))
         return;
     struct map excluded = {0};
     const struct input in = choose_input(n, &excluded);
@@ -658,12 +673,15 @@ static void watch_api(struct ingress *n, const char *node_selector)
                            .changed = node_changed},
         [WATCHED_CLAIMS] = {.path = CLAIMS_COLLECTION,
                             .field_selector = "metadata.name=" INGRESS_CLAIMS_NAME,
-                            .changed = changed},
+                            .changed = changed,
+                            .synced = others_changed},
     };
-    n->unsynced = WATCHED_COUNT;
     for (size_t i = 0; i < WATCHED_COUNT; i++) {
         struct informer_options o = rows[i];
-        o.synced = synced;
+        if (o.synced == NULL) {
+            o.synced = synced;
+            n->unsynced++;
+        }
         o.arg = n;
         n->caches[i] = informer_new(n->client, &o);
     }
@@ -801,6 +819,8 @@ void ingress_waits(const struct ingress *n, struct buf *out)
 {
     if (n->unsynced > 0)
         buf_append_str(out, "Ingresses, Services and Secrets have not been listed yet");
+    else if (awaits_claims(n))
+        buf_append_str(out, "hosts are isolated, and the ConfigMap " INGRESS_CLAIMS_NAME " has not been listed yet");
     else
         buf_printf(out, "HAProxy is not running yet%s%s", n->last.code == 0 ? "" : ": ",
                    n->last.code == 0 ? "" : n->last.message);

@@ -451,13 +451,17 @@ static void begin(struct work *w)
         qsort(m->served, m->served_count, sizeof *m->served, model_by_age);
 }
 
+bool model_class_enables(const struct json *class, const char *annotation)
+{
+    const struct json *value = json_get(json_at(class, "metadata.annotations"), annotation);
+    return is_our_class(class) && slice_is(json_string(value), "true");
+}
+
 static bool any_class_enables(const struct model_input *in, const char *name)
 {
-    for (size_t i = 0; i < in->class_count; i++) {
-        const struct json *value = json_get(json_at(in->classes[i], "metadata.annotations"), name);
-        if (is_our_class(in->classes[i]) && slice_is(json_string(value), "true"))
+    for (size_t i = 0; i < in->class_count; i++)
+        if (model_class_enables(in->classes[i], name))
             return true;
-    }
     return false;
 }
 

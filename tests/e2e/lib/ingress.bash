@@ -14,9 +14,9 @@ stop_ingress() { # HAProxy outlives the controller
 }
 trap stop_ingress EXIT
 start_ingress() { # URL of the API, more arguments
-    local pki=$CLUSTER_DIR/pki
+    local pki=$CLUSTER_DIR/pki user=${INGRESS_USER:-admin}
     "$bin/ingress" --node-name test --state "$state" --haproxy-user "" --apiservers "$1" --haproxy "$haproxy" \
-        --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" "${@:2}" >"$work/ingress.log" 2>&1 &
+        --ca "$pki/ca.crt" --cert "$pki/$user.crt" --key "$pki/$user.key" "${@:2}" >"$work/ingress.log" 2>&1 &
     controller=$!
 }
 api_url() { grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1; }
