@@ -1383,9 +1383,24 @@ void consensus_set_timeout(struct consensus *c, unsigned election_ms, unsigned g
     c->grace_ms = grace_ms;
 }
 
+static bool hears_majority(const struct consensus *c)
+{
+    unsigned voters = 0, heard = 0;
+    for (unsigned i = 0; i < c->raft.configuration.n; i++) {
+        const struct raft_server *member = &c->raft.configuration.servers[i];
+        const raft_time last_ms = c->raft.leader_state.progress[i].last_recv;
+        if (member->role != RAFT_VOTER)
+            continue;
+        voters++;
+        heard += member->id == c->raft.id || (last_ms != PROGRESS_NEVER && c->now_ms - last_ms < c->election_ms);
+    }
+    return heard > voters / 2;
+}
+
+/* The timer alone does not tell: the core restarts it only at a timeout, and steady writes postpone those of heartbeats. */
 bool consensus_in_grace(const struct consensus *c)
 {
-    return c->role == ROLE_LEADER && c->now_ms - c->raft.election_timer_start >= c->election_ms && !alone(c);
+    return role_of(c) == ROLE_LEADER && c->now_ms - c->raft.election_timer_start >= c->election_ms && !hears_majority(c);
 }
 
 bool consensus_is_probing(struct consensus *c, uint64_t member)

@@ -80,11 +80,12 @@ void scenario_lease_handover(struct sim *s)
         sim_violation(s, "the scenario did not come about: leadership did not move");
 }
 
-/* Writes without a pause, each of which takes its time to commit, must not hold up the clock. */
+/* Writes without a pause, each of which takes its time to commit, must not hold up the clock. With many clients, the
+ * leader never needs a heartbeat. */
 void scenario_lease_under_writes(struct sim *s)
 {
     s->net.delay_min_us = s->net.delay_max_us = 20 * MS;
-    int64_t lease = lease_begin(s, 1);
+    int64_t lease = lease_begin(s, s->options.seed % 2 == 0 ? 8 : 1);
     if (lease == 0)
         return;
     store_load_loud(s);
