@@ -172,10 +172,19 @@ for mode in "$@"; do
         apiserver=$network.1
         expect "the masters' entries" "^$network.1$" "$(ask -n kube-system get configmap keelson-masters -o json | jq -r '.data | keys | join(" ")')"
         until_true 10 "one peer is left" peers 1
+
+        step "keelson down waits while the supervisor stops the removed master"
+        until_true 30 "the host is retired" test -e "$work/3/retired"
+        exec {lock}>"$work/3/.lock" && flock "$lock" # as for a stop that is slow
+        (exec {lock}>&- && host 3 down >"$work/down" 2>&1) &
+        down=$!
+        until_true 30 "it waits" grep "waiting for the supervisor" "$work/down"
+        exec {lock}>&-
+        wait "$down" || fail "down: $(cat "$work/down")"
     fi
     kill "$server"
     for i in 2 3 1; do
-        out=$(host "$i" down 2>&1) || fail "down: $out"
+        [ ! -e "$work/$i/cluster.json" ] || out=$(host "$i" down 2>&1) || fail "down: $out"
         refuse "what host $i keeps" "keelson|10\.244|252\." "$(on "$i" ip -o link && on "$i" ip route show table all && on "$i" ip rule)"
     done
 done

@@ -324,7 +324,7 @@ int keelson_down(struct keelson_args a)
                       c.directory);
         return 1;
     }
-    if (cluster_lock(c.directory, &err) < 0)
+    if (retirement_lock(c.directory, &err) < 0)
         return complain(&err);
     if (c.installed && leave_cluster(&c, break_quorum, delete_volumes ? "down --delete-volumes" : "down", &err) != 0)
         return complain(&err);

@@ -188,7 +188,7 @@ int keelson_recover(struct keelson_args a)
     struct recovering r = {.c = &c, .rsctl = mem_printf("%s/rsctl", c.programs), .store = own_store_path(&c)};
     r.kept = mem_printf("%s.before-recovery", r.store);
     install_clear_rsctl_env();
-    rv = cluster_lock(c.directory, &err);
+    rv = retirement_lock(c.directory, &err);
     if (rv == 0)
         rv = check(&c, &err);
     if (rv == 0)

@@ -294,7 +294,7 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
         return err_set(reterr, ERR_PERMISSION, "run this as root: it installs and starts this host's services");
     int rv = directory_prepare(o->directory, c, reterr);
     if (rv == 0)
-        rv = cluster_lock(c->directory, reterr);
+        rv = retirement_lock(c->directory, reterr);
     if (rv == 0)
         rv = cluster_load(c->directory, &old, reterr);
     if (rv == 0 && !old.installed)

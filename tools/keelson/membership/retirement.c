@@ -13,12 +13,14 @@
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/membership/obsolete_masters.h"
 #include "tools/keelson/membership/membership.h"
+#include "tools/keelson/process/clock.h"
 #include "tools/keelson/process/task.h"
 #include "tools/keelson/state/unfinished.h"
 
 #define RETIRED_FILE "%s/retired"
 #define ASK_MS 1000 /* delays every start of a store while another master is down */
 #define PATIENT_MS 3000
+#define STOPPING_MS 60000
 
 static bool has_store(const struct cluster *c) { return c->installed && (c->masters > 0 || c->witness); }
 
@@ -159,6 +161,26 @@ static int stop_retired(const struct cluster *c, struct err *reterr)
         rv = member_end(&now, &now.members[0], SIGTERM, false, reterr);
     }
     (void)close(lock);
+    return rv;
+}
+
+static bool is_retired(const char *directory)
+{
+    struct cluster c = {0};
+    return cluster_load(directory, &c, NULL) == 0 && retirement_known(&c) != RETIREMENT_NONE;
+}
+
+int retirement_lock(const char *directory, struct err *reterr)
+{
+    int rv = cluster_lock(directory, reterr);
+    if (rv != ERR_BUSY || !is_retired(directory))
+        return rv;
+
+    (void)fprintf(stderr, "keelson: waiting for the supervisor or another command to finish\n");
+    for (const uint64_t end_ms = monotonic_ms() + STOPPING_MS; rv == ERR_BUSY && monotonic_ms() < end_ms;)
+        rv = cluster_lock(directory, reterr);
+    if (rv == 0 && !is_retired(directory))
+        return err_set(reterr, ERR_CONFLICT, "another keelson command has changed this host: see keelson status");
     return rv;
 }
 

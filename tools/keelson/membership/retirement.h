@@ -24,6 +24,8 @@ void retirement_record(const struct cluster *c, enum retirement s);
 const char *retirement_text(enum retirement s);
 /* ERR_CONFLICT, with the reason and the remedy, if the member must stay stopped. `asks`: use retirement_check. */
 int retirement_allows_start(const struct cluster *c, const struct member *m, bool asks, struct err *reterr);
+/* Like cluster_lock, but waits up to a minute on a retired host, whose supervisor holds the lock while it stops it. */
+int retirement_lock(const char *directory, struct err *reterr);
 
 /* The supervisor's task. It stops a retired master, and removes what departed members have left in the API. */
 #define RETIREMENT_LOOK_S 10

@@ -133,6 +133,8 @@ int cluster_lock(const char *directory, struct err *reterr)
     else if (!lock_soon(fd))
         rv = err_set(reterr, ERR_BUSY, "another keelson command is changing the cluster in %s: wait for it to finish",
                      directory);
+    if (fd >= 0 && rv != 0)
+        (void)close(fd);
     mem_free(path);
     return rv; /* the descriptor stays open, so the lock is held until this process exits */
 }
