@@ -105,18 +105,20 @@ step "the node's master dies during an exec"
 node_master() { on 4 ss -Htn state established dst "$network.0/24" dport = :6443 | awk '{ print $4 }' | sort | uniq -c | sort -n | tail -n 1; }
 dead=$(node_master | sed -E 's/.*\.([0-9]):6443/\1/')
 other=$((dead % 3 + 1))
-background lost ask "$dead" exec delta -c web -- sh -c 'echo begun; exec sleep 987'
+mkfifo "$work/input"
+with_open_input() { "$@" <>"$work/input"; }
+background lost with_open_input ask "$dead" exec -i delta -c web -- sh -c 'echo begun; cat; echo late && touch /tmp/done'
 lost=$!
 background kept ask "$other" exec delta -c web -- sh -c 'echo begun; until [ -e /tmp/go ]; do sleep 0.2; done; echo finished'
 kept=$!
 for session in lost kept; do until_true 20 "the $session session has begun" grep begun "$work/$session.out"; done
+refuse "the command ends early" 'done' "$(ask "$other" exec delta -c web -- ls /tmp)"
 host "$dead" kill master >/dev/null || fail kill
 until_true 10 "its client ends" test ! -e "/proc/$lost"
 until_true 30 "another master runs commands" ask "$other" exec delta -c web -- touch /tmp/go
 wait "$kept" || fail "the session through another master has failed: $(cat "$work/kept.out")"
 expect "that session" finished "$(cat "$work/kept.out")"
-command_is_gone() { out=$(ask "$other" exec delta -c web -- ps) && ! grep 'sleep 987' <<<"$out"; }
-until_true 20 "the lost session's command is killed" command_is_gone
+until_true 20 "the lost session's input ends, and its command finishes" ask "$other" exec delta -c web -- ls /tmp/done
 
 step "the agent stops, and starts again"
 out=$(host 4 stop node 2>&1) || fail "stop: $out"
