@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A node may be upgraded before its masters, so the ingress must work with the role of release 0.3. With isolated hosts, it waits
-# for the record of their owners instead. Needs root.
+# A node may be upgraded before its masters, so the ingress must work with the role of release 0.3. With isolated
+# hosts, it waits for the record of their owners instead. Needs root.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
 
@@ -12,9 +12,9 @@ allow() { # name, resources
 
 ingress_cluster
 pki=$CLUSTER_DIR/pki
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=older -CA "$pki/ca.crt" -CAkey "$pki/ca.key" \
-    -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth -keyout "$pki/older.key" -out "$pki/older.crt" 2>/dev/null ||
-    fail "the certificate"
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=older \
+    -CA "$pki/ca.crt" -CAkey "$pki/ca.key" -addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth \
+    -keyout "$pki/older.key" -out "$pki/older.crt" 2>/dev/null || fail "the certificate"
 allow older ingresses,ingressclasses,endpointslices,services,secrets,nodes
 
 step "without isolation"

@@ -1,13 +1,18 @@
 #!/usr/bin/env bash
-# The ingress controller takes over the HAProxy and the state of 1.0.0, and gives them back. No request fails meanwhile, and a
-# guarded path stays closed. Each controller also starts HAProxy from the other's state, as after a reboot. Needs root.
+# The ingress controller takes over the HAProxy and the state of 1.0.0, and gives them back. No request fails
+# meanwhile, and a guarded path stays closed. Each controller also starts without HAProxy in the other's state
+# directory, as after a reboot. Needs root.
 # check-all: network
 old=$(tests/released/build.sh 7aa37fe2 ingress) || exit # before the home becomes another
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
 
-status_of() { curl -s -m 20 --noproxy '*' -o /dev/null -w '%{http_code}' -H "Host: $1" "${@:3}" "http://127.0.0.1$2"; } # host, path, options…
-statuses() { echo "$(status_of shop.test /) $(status_of shop.test /admin/) $(status_of shop.test /admin/ -u ann:secret)"; }
+status_of() { # host, path, options…
+    curl -s -m 20 --noproxy '*' -o /dev/null -w '%{http_code}' -H "Host: $1" "${@:3}" "http://127.0.0.1$2"
+}
+statuses() {
+    echo "$(status_of shop.test /) $(status_of shop.test /admin/) $(status_of shop.test /admin/ -u ann:secret)"
+}
 hosts=0
 take_over() { # directory of the program
     bin=$1 start_ingress "$(api_url)" --address 127.0.0.1

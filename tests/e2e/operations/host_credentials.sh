@@ -4,6 +4,7 @@
 # changes in every combination. After the upgrade the node's certificate reads only what a kubelet's can, netproxy's shows no pod's
 # variables, and the node gets no server certificate for another party. Needs root, and the history for tests/released/build.sh.
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
+old_ingress=$(tests/released/build.sh 15142c97 ingress) || exit
 . tests/e2e/lib/lib.sh
 hosts=2
 . tests/e2e/lib/hosts.bash
@@ -14,7 +15,7 @@ put_programs() { # host, directory
     mkdir -p "$work/$1.programs"
     for program in raftstore apiserver controllers scheduler nodeagent netproxy ingress rsctl keelson; do
         from=$2/$program
-        [ -e "$from" ] || from=$new/$program # tests/released/build.sh builds no ingress
+        [ -e "$from" ] || from=$old_ingress/$program
         cp "$from" "$work/$1.programs/next" && mv "$work/$1.programs/next" "$work/$1.programs/$program" || fail "install $program"
     done
 }
