@@ -7,18 +7,23 @@
  * could be ahead of theirs, and end early what they have renewed.
  *
  * Time in which no client could renew a lease is left out: while this member knew no leader, and while its process did not run.
+ * So is an entry's wait for its commit beyond a second, because renewals queue behind it. That wait earns no grace period: on
+ * disks that are always so slow, no lease would ever expire.
  * A member that was cut off alone is therefore behind until it applies the next entry, which can only lengthen a lease. */
 #include "common/base.h"
 
 #include "raftstore/server/server_internal.h"
 
 #define STALL_MS 1000 /* without a tick: the process was frozen, or has just started */
+#define COMMIT_COUNTED_MS 1000
 
 void server_clock_tick(struct server *s)
 {
     const uint64_t now = server_now_ms(s), elapsed = now - s->clock.own_ms;
     const bool stalled = elapsed >= STALL_MS;
-    const uint64_t counted = stalled || s->leaderless_ms != 0 ? 0 : elapsed;
+    s->clock.commit_wait_ms += s->proposals > 0 ? elapsed : 0;
+    const bool can_renew = s->leaderless_ms == 0 && s->clock.commit_wait_ms <= COMMIT_COUNTED_MS;
+    const uint64_t counted = stalled || !can_renew ? 0 : elapsed;
     s->clock.cluster_ms += counted;
     s->clock.serving_ms = stalled || server_leaderless(s) ? 0 : s->clock.serving_ms + counted;
     s->clock.own_ms = now;

@@ -124,6 +124,7 @@ struct server {
         uint64_t cluster_ms, own_ms; /* it was this cluster time, then by our own clock */
         uint64_t term, after;        /* in which we lead, and the last entry that others may have stamped; term 0: none */
         uint64_t serving_ms;         /* counted since we last started, were frozen, or had lacked a leader for LEADERLESS_MS */
+        uint64_t commit_wait_ms;     /* for how long our entries have been in flight without any of them finishing */
         bool stood;                  /* we have stamped while it stood */
     } clock;
     struct {

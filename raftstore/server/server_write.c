@@ -32,6 +32,7 @@ static void proposed(struct proposal *p, int status, uint64_t index)
     struct server *s = e->server;
     (void)index; /* results came through apply */
     s->proposals--;
+    s->clock.commit_wait_ms = 0;
     bytes_unref(p->data);
     mem_free(e);
     if (status != 0 && !s->close.begun)

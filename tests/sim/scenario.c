@@ -14,6 +14,7 @@
  * witness_wiped        the witness loses its folder over and over, and a member dies as soon as it is back
  * lease_handover       a lease while leadership moves on and on, over the whole store (scenario_store.c)
  * lease_outage         leases while the members are partitioned, frozen or killed for longer than their TTL
+ * lease_stalled_disks  a lease while a majority of the disks stall for longer than its TTL
  * lease_under_writes   a lease while others write without a pause
  * watch_leader         a watch that requires a leader, through an election, a partition and an outage (scenario_watch.c)
  * rights               what a user may is taken away and given back, while members die (users.c)
@@ -386,6 +387,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"witness_wiped", scenario_witness_wiped},
         {"lease_handover", scenario_lease_handover},
         {"lease_outage", scenario_lease_outage},
+        {"lease_stalled_disks", scenario_lease_stalled_disks},
         {"lease_under_writes", scenario_lease_under_writes},
         {"watch_leader", scenario_watch_leader},
         {"rights", scenario_rights},

@@ -145,3 +145,25 @@ void scenario_lease_outage(struct sim *s)
         expect_lease(s, fresh, kind, healed_us, 11000, true);
     }
 }
+
+/* Members with stalled disks still respond to the leader, but no renewal can commit. */
+void scenario_lease_stalled_disks(struct sim *s)
+{
+    if (lease_begin(s, 1) == 0)
+        return;
+    const int64_t lease = store_load_lease(s, 8);
+    const struct sim_node *spared = s->options.seed % 2 == 0 ? sim_leader(s) : NULL;
+    for (struct sim_node *n = s->nodes; n < s->nodes + s->members; n++)
+        if (n != spared)
+            n->disk.latency_min_us = n->disk.latency_max_us = OUTAGE_MS * MS;
+
+    const uint64_t healed_us = s->now_us + OUTAGE_MS * MS;
+    store_load_loud(s);
+    sim_run_until(s, s->now_us + 500 * MS);
+    store_load_quiet(s);
+    for (struct sim_node *n = s->nodes; n < s->nodes + s->members; n++)
+        n->disk.latency_min_us = n->disk.latency_max_us = MS; /* for the jobs after the stalled one */
+
+    expect_lease(s, lease, OUTAGES_END, healed_us, 6000, false);
+    expect_lease(s, lease, OUTAGES_END, healed_us, 9000, true);
+}

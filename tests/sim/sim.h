@@ -392,6 +392,7 @@ void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);
 void scenario_watch_leader(struct sim *s); /* scenario_watch.c */
 void scenario_mute_follower(struct sim *s);
+void scenario_lease_stalled_disks(struct sim *s);
 void scenario_lease_under_writes(struct sim *s);
 bool scenario_run(struct sim *s, const char *name); /* false: no such scenario */
 
