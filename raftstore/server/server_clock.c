@@ -16,6 +16,7 @@
 
 #define STALL_MS 1000 /* without a tick: the process was frozen, or has just started */
 #define COMMIT_COUNTED_MS 1000
+#define REPORT_RECENT_MS 1000
 
 void server_clock_tick(struct server *s)
 {
@@ -83,13 +84,15 @@ uint64_t server_cluster_time_ms(struct server *s)
     return clock_now(s);
 }
 
-/* A follower that has applied the last entry late, as after a restart, is behind until the next one. */
+/* A follower that has applied the last entry late, as after a restart, is behind until the next one. It is ahead
+ * while a commit stalls, so a recent report counts in both directions. */
 uint64_t server_leader_time_ms(struct server *s)
 {
     const uint64_t cluster_ms = server_cluster_time_ms(s);
     if (s->leaderless_ms != 0 || s->leader_clock.term == 0 || s->leader_clock.term != server_status(s).term)
         return cluster_ms;
-    return MAX(cluster_ms, s->leader_clock.cluster_ms + server_now_ms(s) - s->leader_clock.own_ms);
+    const uint64_t age_ms = server_now_ms(s) - s->leader_clock.own_ms, leader_ms = s->leader_clock.cluster_ms + age_ms;
+    return age_ms < REPORT_RECENT_MS ? leader_ms : MAX(cluster_ms, leader_ms);
 }
 
 uint64_t server_clock_stamp(struct server *s)
