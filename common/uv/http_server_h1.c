@@ -613,12 +613,13 @@ static void h1_look(struct connection *c, uint64_t now_ms)
     struct h1 *h = c->speaker;
     if (h->state == READS_BODY && h->body.pending && !http_body_charge(c, &h->body, &h->x.request))
         hand_over_head(h, true);
-    if (h->deadline_ms == 0 || h->deadline_ms > now_ms)
+    if (h->deadline_ms == 0)
         return;
-    if (h->why == HTTP_LIMIT_SLOW_READER && unsent(h) < h->unsent) {
+    if (h->why == HTTP_LIMIT_SLOW_READER && unsent(h) < h->unsent)
         expect_taken(h);
+    h->unsent = unsent(h);
+    if (h->deadline_ms > now_ms)
         return;
-    }
     if (h->state == LAST && h->draining &&
         !h->silent) { /* the loop may have been busy: input is read before the next check */
         h->silent = true;

@@ -60,6 +60,9 @@ static void on_request(void *core, struct http_exchange *x)
     struct fixture *f = core;
     if (slice_has_suffix(x->request.path, SLICE("/watch"))) {
         http_begin(x, 200, NULL, 0);
+    } else if (slice_has_suffix(x->request.path, SLICE("/large"))) {
+        static char large[16384 * KIB];
+        http_respond(x, 200, NULL, 0, slice_of(large, sizeof large), NULL);
     } else if (http_upgrade_wanted(&x->request).size == 0) {
         http_respond(x, 200, NULL, 0, SLICE(""), NULL);
     } else {
@@ -201,6 +204,27 @@ static void a_refused_callers_body_is_not_awaited(void **state)
         send_bytes(f, client_new(f), SLICE("POST /nobody HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n")),
         401);
     assert_int_equal(f->server.body_shares.used, 0);
+}
+
+static void a_reader_is_cut_a_minute_after_its_last_read(void **state)
+{
+    struct fixture *f = *state;
+    struct client *c = client_new(f);
+    net_read_pause(&f->host->env.net, &c->conn, true);
+    (void)send_bytes(f, c, SLICE("GET /a/large HTTP/1.1\r\nHost: a\r\n\r\n"));
+    run(f, 10000);
+
+    net_read_pause(&f->host->env.net, &c->conn, false);
+    for (int ms = 0; ms < 1000 && c->in.size < 1024 * KIB; ms++)
+        run(f, 1);
+    net_read_pause(&f->host->env.net, &c->conn, true);
+
+    unsigned seconds = 0;
+    for (; seconds < 3 * HTTP_SERVER_STALL_S && f->hits[HTTP_LIMIT_SLOW_READER] == 0; seconds++) {
+        run(f, 900);
+        look(f);
+    }
+    assert_in_range(seconds, HTTP_SERVER_STALL_S, HTTP_SERVER_STALL_S + 2);
 }
 
 static void a_pending_caller_is_asked_about_again(void **state)
@@ -363,7 +387,7 @@ int main(void)
         CASE(a_caller_gets_half_of_the_bodies),      CASE(a_connection_is_identified_once_for_each_credential),
         CASE(a_caller_gets_half_of_the_tunnels),     CASE(a_flood_of_watches_displaces_its_own_connections),
         CASE(so_does_a_flood_of_silent_connections), CASE(the_same_over_http2),
-        CASE(connections_of_other_processes_count),
+        CASE(connections_of_other_processes_count),  CASE(a_reader_is_cut_a_minute_after_its_last_read),
     };
     return RUN_TESTS(tests);
 }
