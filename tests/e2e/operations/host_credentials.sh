@@ -42,7 +42,9 @@ step "the older release"
 put_programs 1 "$old" && put_programs 2 "$old"
 out=$(on_host 1 init --host alpha --name api.example 2>&1) || fail "init: $out"
 take_lines "$out"
-export KUBECONFIG=$work/1/admin.kubeconfig
+# The older load balancer takes an API server for dead after one slow probe, as on a busy machine.
+export KUBECONFIG=$work/direct.kubeconfig
+sed "s|//127.0.0.1:|//$network.1:|" "$work/1/admin.kubeconfig" >"$KUBECONFIG"
 out=$(on_host 2 join "https://$network.1:6443" "${node[@]:2}" --host delta 2>&1) || fail "join: $out"
 kubectl create clusterrolebinding keelson:ingress:delta --clusterrole=keelson:ingress --user=system:node:delta >/dev/null || fail "the binding"
 out=$(on_host 2 ingress on 2>&1) || fail "ingress on: $out"
