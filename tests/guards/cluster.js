@@ -6,7 +6,15 @@ const fs = require('fs'),
 
 const { WORK: work, CLUSTER_DIR: directory } = process.env;
 const patience = Number(process.env.E2E_PATIENCE || 1);
-const read = file => (fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : '');
+// A file in /proc can also vanish while it is read.
+function read(file) {
+  try {
+    return fs.readFileSync(file, 'utf8');
+  } catch (error) {
+    if (error.code === 'ENOENT' || error.code === 'ESRCH') return '';
+    throw error;
+  }
+}
 const addressOf = name => JSON.parse(read(`${directory}/cluster.json`)).members.find(m => m.name === name).address;
 const pidOf = program => parseInt(read(`${directory}/pids/${program}`), 10); // such as master-1.apiserver
 const master = addressOf('master-1'),
