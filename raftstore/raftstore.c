@@ -402,7 +402,10 @@ static unsigned formats(void *impl, uint64_t member)
 }
 static unsigned formats_logged(void *impl) { return driver_formats_logged(((struct raftstore *)impl)->driver); }
 static void distrust(void *impl) { driver_distrust(((struct raftstore *)impl)->driver); }
-static void reclaim(void *impl, bool is_short) { driver_reclaim(((struct raftstore *)impl)->driver, is_short); }
+static void reclaim(void *impl, bool is_short, uint64_t spare_bytes)
+{
+    driver_reclaim(((struct raftstore *)impl)->driver, is_short, spare_bytes);
+}
 static void propose(void *impl, struct proposal *p) { driver_propose(((struct raftstore *)impl)->driver, p); }
 static void read_round(void *impl, struct read_index *r) { driver_read_index(((struct raftstore *)impl)->driver, r); }
 static void get_status(void *impl, struct driver_status *ret) { driver_status(((struct raftstore *)impl)->driver, ret); }

@@ -526,7 +526,7 @@ void driver_peer_started(struct driver *d, uint64_t member)
         return;
     struct contact *c = consensus_role(d->consensus) == ROLE_LEADER ? driver_contact(d, member) : NULL;
     if (c != NULL)
-        *c = (struct contact){.member = member, .heard_ms = c->heard_ms};
+        *c = (struct contact){.member = member, .heard_ms = c->heard_ms, .is_catching_up = c->is_catching_up};
     int rv = consensus_restarted(d->consensus, driver_now_ms(d), member, &u);
     carry_out_checked(d, rv, &u, "a member's restart");
 }
@@ -633,6 +633,7 @@ static struct driver *driver_make(struct env *env, const struct driver_options *
     struct driver *d = NEW(struct driver);
     d->env = env;
     d->options = *o;
+    d->spare_bytes = UINT64_MAX;
     d->machine = machine;
     d->transport = transport;
     if (o->heartbeat_ms == 0)

@@ -64,8 +64,8 @@ void driver_close(struct driver *d, void (*closed)(void *arg), void *arg);
 /* The state in memory is damaged. From now on no snapshot is taken or sent, so the files stay as a restart needs them. */
 void driver_distrust(struct driver *d);
 
-/* While the disk is short of space, a snapshot is taken whenever that frees some. */
-void driver_reclaim(struct driver *d, bool is_short);
+/* While the disk is short of space, a snapshot is taken whenever that frees some. `spare_bytes` can be used before it is short. */
+void driver_reclaim(struct driver *d, bool is_short, uint64_t spare_bytes);
 
 /* A part of a long message has arrived from `member`. Its heartbeats wait behind that message. */
 void driver_peer_sending(struct driver *d, uint64_t member);

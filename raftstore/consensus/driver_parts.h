@@ -83,6 +83,7 @@ struct contact {
     uint64_t rest_index, rest_last; /* driver_append.c: sent up to rest_index, to be sent up to rest_last; equal: nothing left */
     bool too_old;            /* it does not read what the log holds, and that was said */
     bool in_sync;            /* the last round took less than an election timeout */
+    bool is_catching_up;     /* since it was offered a snapshot: the log stays for it */
     bool lacks_dropped;      /* we are a witness, and it lacks what is not in our log any more */
     struct {
         uint64_t index, took_ms;             /* the last timed write that it acknowledged, and after how long */
@@ -184,6 +185,7 @@ struct driver {
     enum { SNAPSHOT_GOOD, SNAPSHOT_CHECKING, SNAPSHOT_DAMAGED } snapshot_file; /* a damaged one is written again */
     bool distrusted;               /* driver_distrust */
     bool short_of_space;           /* driver_reclaim */
+    uint64_t spare_bytes;          /* driver_reclaim */
     uint64_t writer_index, writer_began_ms;
     uint64_t pinned_bytes;         /* the machine's size when a snapshot was last begun or loaded */
     uint64_t snapshot_retry_bytes;
@@ -269,6 +271,9 @@ void driver_snapshot_pulse(struct driver *d, uint64_t now_ms);
 void driver_snapshot_follow(struct driver *d);                       /* leadership was lost: sends end */
 void driver_snapshot_close(struct driver *d);
 void driver_snapshot_release(struct driver *d);
+
+/* driver_trailing.c: returns the number of entries that stay, up to a new snapshot at `index`. */
+uint64_t driver_trailing_decide(struct driver *d, uint64_t index);
 
 /* read_index.c */
 void read_index_init(struct driver *d);

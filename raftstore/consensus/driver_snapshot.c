@@ -16,9 +16,6 @@
 #include <stdio.h>
 
 #define SNAPSHOT_LOG_BYTES (64ull * 1024 * 1024)
-#define TRAILING_BYTES (16ull * 1024 * 1024)
-#define PADDING_MAX 4          /* trailing entries may take so many times their limit on disk */
-#define WITNESS_PADDING_MAX 16 /* it has no snapshot to send in their place. This suffices for single writes of 512 bytes */
 #define RECLAIM_RETRY_MS 10000
 #define WORK_BYTES (4u * 1024 * 1024) /* read of an incoming snapshot per job */
 
@@ -181,17 +178,6 @@ static void not_taken(struct driver *d, int status, uint64_t index, const struct
         d->options.state_damaged(d->options.arg, why);
 }
 
-/* The number of entries up to a snapshot at `index` that stay for slow followers. */
-static uint64_t trailing_entries(const struct driver *d, uint64_t index)
-{
-    const struct driver_options *o = &d->options;
-    const uint64_t bytes = o->trailing_bytes == 0 ? TRAILING_BYTES : o->trailing_bytes;
-    const uint64_t padded_bytes = bytes * (o->witness ? WITNESS_PADDING_MAX : PADDING_MAX);
-
-    const uint64_t wanted = wal_trailing(d->wal, index, bytes, o->trailing_disk_bytes == 0 ? padded_bytes : o->trailing_disk_bytes);
-    return d->short_of_space ? MIN(wanted, index - wal_last_removable(d->wal, index)) : wanted;
-}
-
 static void taken(void *arg, int status, const struct snapfile_info *info, const struct err *why)
 {
     struct driver *d = arg;
@@ -217,7 +203,7 @@ static void taken(void *arg, int status, const struct snapfile_info *info, const
     log_info(d->env->log, "snapshot taken", "index=%llu state_bytes=%llu file_bytes=%llu took_ms=%llu", (unsigned long long)info->index,
              (unsigned long long)info->state_bytes, (unsigned long long)info->file_bytes,
              (unsigned long long)(driver_now_ms(d) - d->writer_began_ms));
-    const uint64_t trailing = trailing_entries(d, info->index);
+    const uint64_t trailing = driver_trailing_decide(d, info->index);
     struct consensus_update u;
     int rv = consensus_snapshot_taken(d->consensus, driver_now_ms(d), info->index, trailing, &info->configuration,
                                       info->configuration_index, &u);
@@ -319,17 +305,22 @@ static void consider(struct driver *d, uint64_t index, uint64_t term)
     start_writer(d);
 }
 
-void driver_reclaim(struct driver *d, bool is_short)
+void driver_reclaim(struct driver *d, bool is_short, uint64_t spare_bytes)
 {
+    d->spare_bytes = spare_bytes;
     d->short_of_space = is_short;
     if (is_short)
         driver_snapshot_consider(d);
 }
 
+static void drop_overtaken(struct driver *d);
+
 void driver_snapshot_consider(struct driver *d)
 {
-    if (!d->close.begun && !d->failed)
+    if (!d->close.begun && !d->failed) {
         free_replaced(d); /* what was still being read when it was replaced */
+        drop_overtaken(d);
+    }
     start_writer(d);
     if (d->applied < d->replay_last) /* clients wait for that, and the snapshot would be outdated at once */
         return;
@@ -527,6 +518,9 @@ void driver_snapshot_send(struct driver *d, const struct message *m)
         return;
     if (s != NULL)
         return; /* the core repeats itself; the transfer goes on */
+    struct contact *c = driver_contact(d, m->to);
+    if (c != NULL)
+        c->is_catching_up = true;
     s = NEW(struct snapshot_send);
     s->to = m->to;
     s->driver = d;
@@ -582,7 +576,9 @@ void driver_snapshot_pulse(struct driver *d, uint64_t now_ms)
     LIST_FOR_EACH(node, &d->sends) {
         struct snapshot_send *s = container_of(node, struct snapshot_send, link);
         uint64_t quiet_ms = now_ms - s->progress_ms;
-        if (quiet_ms >= DRIVER_SEND_GIVE_UP_MS) {
+        /* The core asks for a newer snapshot while the member installs one, after which the log may suffice. */
+        const bool is_needless = consensus_match(d->consensus, s->to) >= wal_first_index(d->wal);
+        if (is_needless || quiet_ms >= DRIVER_SEND_GIVE_UP_MS) {
             driver_snapshot_send_end(d, s);
         } else if (quiet_ms / DRIVER_SEND_REPEAT_MS != (quiet_ms - MIN(quiet_ms, (uint64_t)DRIVER_PULSE_MS)) / DRIVER_SEND_REPEAT_MS) {
             (void)send_piece(d, s, (struct slice){0});
@@ -626,6 +622,15 @@ static void incoming_drop(struct driver *d)
     in->state = INCOMING_IDLE;
     in->file_id = 0;
     in->epoch++;
+}
+
+/* The leader abandons a transfer without notice when its log suffices. */
+static void drop_overtaken(struct driver *d)
+{
+    if (d->incoming.state != INCOMING_STAGING || d->incoming.index > d->applied)
+        return;
+    incoming_drop(d);
+    remove_file(d, SNAPFILE_INCOMING); /* the bulk thread does so after its writes, and before the next transfer's */
 }
 
 static int verify_work(struct disk_job *job);

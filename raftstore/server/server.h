@@ -38,7 +38,7 @@ struct server_consensus {
     unsigned (*formats)(void *impl, uint64_t member);
     unsigned (*formats_logged)(void *impl); /* driver_formats_logged; NULL: the first ones */
     void (*distrust)(void *impl);           /* driver_distrust; may be NULL */
-    void (*reclaim)(void *impl, bool is_short); /* driver_reclaim; may be NULL */
+    void (*reclaim)(void *impl, bool is_short, uint64_t spare_bytes); /* driver_reclaim; may be NULL */
     void *impl;
 };
 

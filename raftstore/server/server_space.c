@@ -49,7 +49,8 @@ void space_tick(struct server *s)
     s->space.low = low;
     s->space.free_bytes = space.free_bytes;
     if (s->options.consensus.reclaim != NULL) /* a snapshot that does not fit would take the log's last space */
-        s->options.consensus.reclaim(s->options.consensus.impl, low && space.free_bytes > mvcc_bytes(server_store(s)));
+        s->options.consensus.reclaim(s->options.consensus.impl, low && space.free_bytes > mvcc_bytes(server_store(s)),
+                                     low ? 0 : space.free_bytes - bytes_needed(s));
 }
 
 static bool ops_grow(const struct kv_op *ops, size_t n)

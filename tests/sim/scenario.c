@@ -20,6 +20,8 @@
  * rights               what a user may is taken away and given back, while members die (users.c)
  * slow_disks           elections and steady writes on disks that stay slow, and a quick failover afterwards (slow_disks.c)
  * slow_voters          a candidate with a fast disk waits for the votes of members with slow ones
+ * slow_transfer        a follower catches up from the log after one slow transfer of a snapshot (slow_transfer.c)
+ * abandoned_transfer   the leader does not keep that log for a dead member, or on a disk that fills
  * deaf_leader          a leader that receives nothing is replaced as soon as it steps down (deaf.c)
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
@@ -374,6 +376,8 @@ bool scenario_run(struct sim *s, const char *name)
         {"unsettled_change", unsettled_change},
         {"slow_disks", scenario_slow_disks},
         {"slow_voters", scenario_slow_voters},
+        {"slow_transfer", scenario_slow_transfer},
+        {"abandoned_transfer", scenario_abandoned_transfer},
         {"deaf_leader", scenario_deaf_leader},
         {"deaf_candidate", scenario_deaf_candidate},
         {"mute_follower", scenario_mute_follower},

@@ -385,6 +385,8 @@ void scenario_write(struct sim *s, struct sim_node *n, size_t count);
 void scenario_converge(struct sim *s, uint64_t within_ms);
 void scenario_slow_disks(struct sim *s); /* slow_disks.c */
 void scenario_slow_voters(struct sim *s);
+void scenario_slow_transfer(struct sim *s); /* slow_transfer.c */
+void scenario_abandoned_transfer(struct sim *s);
 void scenario_deaf_leader(struct sim *s); /* deaf.c */
 void scenario_deaf_candidate(struct sim *s);
 void scenario_power_loss(struct sim *s);
