@@ -8,7 +8,6 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/request/counts.h"
-#include "apiserver/request/rate_limit.h"
 #include "apiserver/verbs/admission/facts.h"
 #include "common/closing.h"
 #include "common/env/env.h"
@@ -17,6 +16,7 @@
 #include "common/fair_share.h"
 #include "common/mem.h"
 #include "common/metrics.h"
+#include "common/rate_limit.h"
 #include "raftstore/api/client.h"
 
 #define SELF_USER "system:apiserver" /* sender of the API server's requests to itself */

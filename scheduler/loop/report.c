@@ -292,7 +292,8 @@ void report_waiting(struct reporter *r, const struct object *pod, const char *me
 bool report_may_be_old(const struct reporter *r, const struct told *told)
 {
     const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
-    return told->times > 0 && now_ms - told->looked_ms >= REPORT_AGAIN_MS && r->paid_ms <= now_ms;
+    return told->times > 0 && now_ms - told->looked_ms >= REPORT_AGAIN_MS &&
+           rate_limit_allows(&r->updates, now_ms, REPORT_SHARE_MS, REPORT_AGAIN_MS / REPORT_SHARE_MS);
 }
 
 /* Patches the existing event, or re-creates it if it has expired. */
@@ -306,7 +307,7 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
     told->looked_ms = now_ms;
     if (hash == told->hash && now_ms - told->written_ms < REPORT_KEEP_MS)
         return;
-    r->paid_ms = MAX(r->paid_ms, now_ms - MIN(now_ms, (uint64_t)REPORT_AGAIN_MS)) + REPORT_SHARE_MS;
+    rate_limit_count(&r->updates, now_ms, REPORT_SHARE_MS);
     told->written_ms = now_ms;
     told->hash = hash;
     told->times++;

@@ -8,6 +8,7 @@
 #include "common/kube/object.h"
 #include "common/list.h"
 #include "common/map.h"
+#include "common/rate_limit.h"
 #include "scheduler/loop/backlog.h"
 
 struct placed_pod;
@@ -36,8 +37,8 @@ struct reporter {
     struct map conditions;                /* UID → the number of open writes of PodScheduled */
     size_t patient_count, patient_active; /* queued; in flight */
     const struct workqueue_stats *pods;   /* the queue that has priority; set by the owner */
-    uint64_t paid_ms;                     /* the rate limit for updates is used up to this time */
-    void (*idle)(void *arg);              /* after the last response */
+    struct rate_limit updates;
+    void (*idle)(void *arg); /* after the last response */
     void *arg;
 };
 
