@@ -118,7 +118,8 @@ up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .clu
 	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
 down: ## delete that cluster
-	@build/bin/keelson down --dir $(or $(CLUSTER_DIR),.cluster)
+	@[ -x build/bin/keelson ] || [ ! -e $(or $(CLUSTER_DIR),.cluster) ] || $(MAKE) --no-print-directory all
+	@[ ! -x build/bin/keelson ] || build/bin/keelson down --dir $(or $(CLUSTER_DIR),.cluster)
 
 demo-images: all # of busybox: what a cluster needs without a registry
 	@tools/images.sh build/images
