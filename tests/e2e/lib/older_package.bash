@@ -1,7 +1,7 @@
 # The package with the programs, units and scripts of an older release. Other programs stay the current ones.
-package_of_release() { # commit, directory of its programs, the current package, the file to write, further programs…
+package_of_release() { # commit, directory of its programs, the current package, the file to write
     local tree=$work/release units=$work/release/usr/lib/systemd/system script
-    dpkg-deb -R "$3" "$tree" && cp "$2"/* "${@:5}" "$tree/usr/lib/keelson/" && rm -r "${units:?}"/* &&
+    dpkg-deb -R "$3" "$tree" && cp "$2"/* "$tree/usr/lib/keelson/" && rm -r "${units:?}"/* &&
         git archive "$1:tools/systemd" | tar -x -C "$units" --exclude '*.sysusers' &&
         sed -i 's|@BIN@|/usr/bin|' "$units"/*.service || fail "the files of $1"
     git cat-file -e "$1:tools/systemd/keelson.sysusers" 2>/dev/null || rm -r "$tree/usr/lib/sysusers.d"

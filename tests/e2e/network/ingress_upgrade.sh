@@ -3,7 +3,7 @@
 # meanwhile, and a guarded path stays closed. Each controller also starts without HAProxy in the other's state
 # directory, as after a reboot. Needs root.
 # check-all: network
-old=$(tests/released/build.sh 7aa37fe2 ingress) || exit # before the home becomes another
+old=$(tests/released/build.sh 7aa37fe2) || exit # before the home becomes another
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
 

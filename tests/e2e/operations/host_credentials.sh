@@ -4,19 +4,16 @@
 # changes in every combination. After the upgrade the node's certificate reads only what a kubelet's can, netproxy's shows no pod's
 # variables, and the node gets no server certificate for another party. Needs root, and the history for tests/released/build.sh.
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
-old_ingress=$(tests/released/build.sh 15142c97 ingress) || exit
 . tests/e2e/lib/lib.sh
 hosts=2
 . tests/e2e/lib/hosts.bash
 new=$bin bin=$work/1.programs
 on_host() { on "$1" "$work/$1.programs/keelson" "${@:2}" --dir "$work/$1"; }
 put_programs() { # host, directory
-    local program from
+    local program
     mkdir -p "$work/$1.programs"
     for program in raftstore apiserver controllers scheduler nodeagent netproxy ingress rsctl keelson; do
-        from=$2/$program
-        [ -e "$from" ] || from=$old_ingress/$program
-        cp "$from" "$work/$1.programs/next" && mv "$work/$1.programs/next" "$work/$1.programs/$program" || fail "install $program"
+        cp "$2/$program" "$work/$1.programs/next" && mv "$work/$1.programs/next" "$work/$1.programs/$program" || fail "install $program"
     done
 }
 upgrade() { out=$(on_host "$1" upgrade 2>&1) || fail "upgrade of host $1: $out"; }

@@ -5,7 +5,6 @@
 # check-all: package
 # release build: it installs the package
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
-old_ingress=$(tests/released/build.sh 15142c97 ingress) || exit
 online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
@@ -29,7 +28,7 @@ cluster() { # what a new host's owner does first; yes: pods can run
 
 make deb VERSION=0.0.1 >"$work/log" 2>&1 || fail "make deb: $(tail -n 5 "$work/log")"
 package=keelson_0.0.1_$(dpkg --print-architecture).deb
-package_of_release 15142c97 "$old" "build/$package" "$work/older.deb" "$old_ingress/ingress"
+package_of_release 15142c97 "$old" "build/$package" "$work/older.deb"
 [ $# -gt 0 ] || set -- bookworm trixie
 for suite in "$@"; do
     step "$suite: install the package"
