@@ -160,7 +160,7 @@ cut_power_of() { # hosts
 cut_power() { cut_power_of "$selected"; }
 
 remove_host() { # the test's exit code
-    [ "$1" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
+    [ "$1" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -t keelson -t systemd
 
     off
     ! mountpoint -q "$root" || umount --lazy "$root"

@@ -112,7 +112,8 @@ stop_writer() {
 # --- health ---
 
 container() { at 4 on pgrep -x demo; }
-journal() { on journalctl -q --no-pager -u 'keelson-*' "$@"; }
+# A pattern of units matches nothing if a power cut has damaged one of the journal's files.
+journal() { on journalctl -q --no-pager -t systemd | grep keelson-; }
 
 check_cluster() {
     local host stored
