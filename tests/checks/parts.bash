@@ -12,6 +12,9 @@
 # A release needs a pass of each of these on its version. All other parts belong to the search.
 release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
 
+# These parts ignore TEST_CONFIG.
+declare -A own_config=([test]=release [sanitizers]=cov)
+
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
     ACTIONS ACTIVITIES CUTS MINUTES ROUNDS)
@@ -206,7 +209,7 @@ part_conformance() {
 }
 
 part_ingress() {
-    repeats 'nginx|ingress_differential'
+    repeats nginx
     skips KEELSON_GATEWAY_SUITE "the suite is not in the repository"
     skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
     tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance

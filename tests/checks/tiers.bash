@@ -111,7 +111,10 @@ clean_commit() {
     [ -z "$(git status --porcelain -- . ':!tests/checks/results.txt')" ] && git rev-parse --short=12 HEAD
 }
 
-is_on_commit() { [ -n "$commit" ] && [ "$(clean_commit)" = "$commit" ]; }
+is_on_commit() { # the results may be committed meanwhile
+    [ -n "$commit" ] && clean_commit >/dev/null && git diff --quiet "$commit" HEAD -- ':!tests/checks/results.txt'
+}
+
 is_shortened() { [ -n "${STEP:-}$(printenv "${shorteners[@]}")" ]; }
 
 # A failure counts also in a shortened run.
@@ -125,8 +128,8 @@ record() { # part; prints the outcome
     else
         printf 'recorded as '
         # shellcheck disable=SC2086 # one word for each number and outcome
-        tests/checks/results.py record "$1" "$commit" "$config" ${counted[$1]} "${took[$1]}" $((${used[$1]} / 100)) \
-            ${outcomes[$1]}
+        tests/checks/results.py record "$1" "$commit" "${own_config[$1]:-$config}" ${counted[$1]} \
+            "${took[$1]}" $((${used[$1]} / 100)) ${outcomes[$1]}
     fi
 }
 

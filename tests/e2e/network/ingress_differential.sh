@@ -2,7 +2,7 @@
 # A pod and a client receive the same through keelson as through nginx with ingress-nginx's defaults;
 # tests/ingress/differential.py has the exchanges. Needs root, and tools/deps.sh long.
 #   SEED=n   repeats one exchange          SEEDS=n   runs that many          HAPROXY_PROGRAM=PATH   another HAProxy
-# check-all: ingress
+# check-all: network
 export NGINX_PROGRAM=${NGINX_PROGRAM:-$(tools/deps_ingress.sh folder)/nginx} # before lib.sh changes HOME
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: node
+# check-all: kubelet
 # The node agent of the release 15142c97 is replaced by ours while its containers run. They keep running, and exec, resize, refreshed
 # volumes and restarts work for them. That release gave users the group 0: files on existing volumes stay accessible without it as the
 # primary group. Then the agent is rolled back to that release and to b5602b47, which keep and delete the pods of ours.

@@ -34,7 +34,7 @@ SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
 shorteners=(SHORT)
 release_parts=(good listed)
-declare -A merged_into=([former]=good)
+declare -A merged_into=([former]=good) own_config=()
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
@@ -128,6 +128,13 @@ TEST_CONFIG=release recorded "another configuration" 'failed.* some_one .*=cov$'
 ONE='exit 77' recorded "a skip" failed 1
 expect "after these" '^steps$' "$(blocking)"
 recorded "a pass after the fix" fixed 0
+
+step "a part with a configuration of its own is fixed under any other"
+echo 'own_config[steps]=cov' >>tests/checks/parts.bash && commit
+ONE=false TEST_CONFIG=release recorded "its failure" 'failed.*=cov$' 1
+change code
+recorded "its pass" fixed 0
+ONE='git -c user.name=test -c user.email=test@example.com commit -qam results' recorded "a commit meanwhile" passed 0
 
 step "a fix of a page is a fix for a test of the docs, and the failure stays visible"
 MANUAL=false recorded "a wrong page" failed 1
