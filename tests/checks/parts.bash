@@ -161,7 +161,10 @@ part_kubelet() {
     for test in device_plugins dra_drivers huge_pages new_image simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
 }
 
-part_network() { single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns; }
+part_network() {
+    repeats ingress_differential
+    single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns
+}
 
 part_operations() {
     e2e 45 released_history RELEASE=15142c97
