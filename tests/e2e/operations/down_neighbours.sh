@@ -54,6 +54,7 @@ moved_behind_link() {
     init --config "$work/config" && down_keeps "$data/node/claims/pvc-1"
 }
 formerly_moved() { init && down_keeps "$data/node/claims/pvc-1"; }
+other_depths() { init && down_keeps "$data"/node/{pvc-1,a/b/c/pvc-2}; }
 similar_names() { init && down_keeps "$data"/{snapshot,nodes,node-1,node/volumes.old}; }
 other_roles() {
     ln -s "$disk" "$data"
@@ -67,7 +68,7 @@ mounted_master() {
 }
 
 all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
-all+=" similar_names other_roles mounted_master"
+all+=" other_depths similar_names other_roles mounted_master"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"

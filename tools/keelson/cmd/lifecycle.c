@@ -11,7 +11,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
-#include <glob.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -37,7 +36,7 @@
 #define DATA_FILES "@(audit-policy.json|registries.conf|nodes|snapshot|removed-early.*|..*.new)"
 #define NODE_STATE                                                                                                     \
     "@(run|runtime|cni|devices|ingress|kubelet|kubelet-self-bound|machine-kubelet|manifests|manifests-mount|sent|"     \
-    "mounts.pid|cgroup-slice|netproxy-down|removed-early.*|user-lookup-since|image-store.json)"
+    "mounts.pid|cgroup-slice|netproxy-down|removed-early.*|user-lookup-since|image-store.json|..*.new)"
 #define NODE_CACHES "@(images|image-access|imported|layers|pinned|sweep-images|logs)"
 
 struct kept_volumes {
@@ -173,25 +172,10 @@ static void parent_remove(const struct cluster *c, const char *path)
     (void)(moved_volumes(c).size > 0 ? rmdir(path) : remove(path));
 }
 
-/* Volumes keep their paths when --volumes-folder is withdrawn. */
-static bool has_other_volumes(const char *node)
+/* Only keelson's names go, because volumes keep their paths when --volumes-folder is withdrawn. */
+static void node_state_remove(const char *data, const char *node)
 {
-    char *pattern = mem_printf("%s/{*,*/*}/{pvc-*," DELETED_VOLUMES "}", node);
-    glob_t found = {0};
-    (void)glob(pattern, GLOB_BRACE | GLOB_NOSORT, NULL, &found); /* usually nothing matches */
-
-    bool has = false;
-    for (size_t i = 0; i < found.gl_pathc; i++)
-        has |= !slice_has_prefix(slice_from(slice_str(found.gl_pathv[i]), strlen(node)), SLICE("/volumes"));
-    globfree(&found);
-    mem_free(pattern);
-    return has;
-}
-
-static void node_state_remove(const struct cluster *c, const char *data, const char *node)
-{
-    const bool is_shared = !is_plain_directory(node, data) || moved_volumes(c).size > 0 || has_other_volumes(node);
-    entries_remove(node, is_shared ? NODE_STATE : "!(volumes*)");
+    entries_remove(node, NODE_STATE);
 
     char *real = realpath(node, NULL);
     if (is_plain_directory(node, data))
@@ -208,7 +192,7 @@ static void node_remove(const struct cluster *c, const char *data, bool keep_vol
     char *node = mem_printf("%s/node", data);
     const bool is_own = plan_find(c, "node") != NULL;
     if (is_own)
-        node_state_remove(c, data, node);
+        node_state_remove(data, node);
 
     if (!keep_volumes) {
         entries_remove(node, "volumes?(-made)");
