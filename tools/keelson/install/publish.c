@@ -46,10 +46,11 @@ static const struct permission {
      "\"User\",\"name\":\"keelson-balance\"}]}"},
 };
 
-/* A move from kubeadm omits these. That cluster has its own, unless its administrator has withdrawn them. */
-static const struct permission first_permissions[] = {
+/* An administrator may withdraw these two. A move from kubeadm omits them, because that cluster has its own. */
+static const struct permission renewal =
     BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
-            "system:nodes"),
+            "system:nodes");
+static const struct permission discovery[] = {
     {RBAC "namespaces/kube-public/roles",
      "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
      "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
@@ -160,15 +161,31 @@ static int await_virtual_address(const struct cluster *c, struct tls *tls, struc
     return 0;
 }
 
+/* A cluster that was set up before, as after a restore, gets only what the next joins need. A new one gets `renewal`
+ * before the binding that tells them apart, because its setup may be interrupted. */
+static int publish_all_permissions(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    const int status = api_text(a, RBAC "clusterrolebindings/keelson:nodes-ask-for-certificates", NULL, reterr);
+    int rv = status == 404 ? api_make(a, renewal.path, renewal.object, reterr) : api_result(status, reterr);
+
+    if (status == 200 &&
+        api_text(a, RBAC "namespaces/kube-public/rolebindings/keelson:cluster-info", NULL, reterr) == 404)
+        (void)fprintf(stderr, "keelson: warning: the new RoleBinding kube-public/keelson:cluster-info lets anonymous "
+                              "users read the CA certificate, which keelson join needs\n");
+    if (rv == 0)
+        rv = install_publish_permissions(a, c, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(discovery); i++)
+        rv = api_make(a, discovery[i].path, discovery[i].object, reterr);
+    return rv;
+}
+
 int install_finish(struct cluster *c, struct err *reterr)
 {
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
     struct tls *tls;
     struct api *a = cluster_admin(c, &tls, reterr);
-    int rv = a == NULL ? ERR_TLS : install_publish_permissions(a, c, reterr);
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(first_permissions); i++)
-        rv = api_make(a, first_permissions[i].path, first_permissions[i].object, reterr);
+    int rv = a == NULL ? ERR_TLS : publish_all_permissions(a, c, reterr);
     if (rv == 0)
         rv = install_publish_ca(a, c, reterr);
     if (rv == 0)
