@@ -78,6 +78,20 @@ until_true 20 "the last object of a file, and a removed subdirectory, are pruned
 until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
+step "a Namespace or CRD stays while objects that would go with it are declared"
+namespace used >"$files/parent-namespace.yaml"
+kubectl get crd widgets.example.com -o json >"$files/parent-crd.json"
+map "inside, namespace: used" >"$files/child-map.yaml"
+echo '{apiVersion: example.com/v2, kind: Widget, metadata: {name: new}}' >"$files/child-widget.yaml"
+until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v2/widgets/new
+rm "$files"/parent-*
+for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: it has left"; done
+outlasts_delay
+kubectl -n used get configmap/inside widgets.v2.example.com/new >/dev/null || fail "a declared object is deleted"
+rm "$files"/child-*
+until_true 40 "the unused Namespace is pruned" active_are 8
+until_true 20 "the unused CRD is pruned" is_gone crd widgets.example.com
+
 step "accidents prune nothing"
 echo '{' >"$files/invalid.yaml"
 map halved | head -n 4 >"$files/halved.yaml"

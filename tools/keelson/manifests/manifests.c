@@ -7,8 +7,8 @@
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
  *   report.started    for the ID of each object that runs once: the hash of its last run (hash_run)
  *   report.problems   texts for keelson status
- *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
- *                     current, "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
+ *   applied           for each ID: its reference (objects.h), "source", "values" and "provides" (accidents.h),
+ *                     "hash" if it is current, "missing": since when, and "confirmed" if the user wants it pruned
  *   placeholders      the files that were empty while no object was missing
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
@@ -126,6 +126,7 @@ static void declare(struct pass *p, const struct json *file, const struct json *
     const struct declared *first = map_get(&p->declared, slice_str(o->id));
     if (first == NULL && p->declared.size < OBJECTS_MAX) {
         map_put(&p->declared, slice_str(o->id), o);
+        reading_add_object(&p->reading, object);
         return;
     }
     char *text = first == NULL ? mem_printf("the manifests have more than %d objects", OBJECTS_MAX)
