@@ -32,6 +32,8 @@ static const struct row {
      INGRESS_ANNOTATION_GUARDS_PATHS, "false none"},
     {"pomerium bunkerweb.io appprotect", NULL, INGRESS_ANNOTATION_GUARDS_PATHS, NULL},
     {"alb.ingress", "scheme", INGRESS_ANNOTATION_GUARDS_PATHS, "internet-facing"},
+    /* Traefik's chart exposes only the first two. The others are their usual names in its version 1. */
+    {"traefik", "entrypoints entry-points", INGRESS_ANNOTATION_GUARDS_PATHS, "web websecure http https"},
     {CONTROLLERS, "inbound-cidrs", INGRESS_ANNOTATION_GUARDS_PATHS, "0.0.0.0/0 ::/0"},
     {CONTROLLERS, "ssl-policy lb-policy referrer-policy content-security-policy", INGRESS_ANNOTATION_IGNORED, NULL},
     /* Authentication, sources and firewalls. */
@@ -106,4 +108,12 @@ enum ingress_annotation ingress_annotations_strictest(const struct json *ingress
         strictest = MAX(strictest, class);
     }
     return strictest;
+}
+
+bool ingress_may_restrict(const struct json *ingress)
+{
+    for (struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations")); json_next(&i);)
+        if (classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS)
+            return true;
+    return false;
 }

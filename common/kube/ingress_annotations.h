@@ -1,5 +1,5 @@
 /* Judges the annotations that other controllers define for Ingresses. keelson implements those of ingress_nginx.h.
- * Pure. The ingress controller, the API server's warnings and `keelson ingress check` call this. */
+ * Pure. The ingress controller, the API server's warnings, `keelson ingress check` and the undo call this. */
 #ifndef COMMON_KUBE_INGRESS_ANNOTATIONS_H
 #define COMMON_KUBE_INGRESS_ANNOTATIONS_H
 
@@ -22,5 +22,7 @@ struct ingress_verdict {
 
 struct ingress_verdict ingress_annotation_judge(const struct json *ingress, struct slice key, struct slice value);
 enum ingress_annotation ingress_annotations_strictest(const struct json *ingress);
+/* Whether an annotation may restrict access, under keelson or under another controller. Accepts NULL. */
+bool ingress_may_restrict(const struct json *ingress);
 
 #endif

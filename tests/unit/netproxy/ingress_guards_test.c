@@ -48,6 +48,9 @@ static void annotations(void **state UNUSED)
         NGINX_PREFIX,
         "proxy-buffering=on proxy-buffer-size=64k client-body-buffer-size=1m proxy-read-timeout=60s proxy-buffers",
         INGRESS_ANNOTATION_NEEDLESS);
+    assert_class("traefik.ingress.kubernetes.io/", "router.entrypoints=internal frontend-entry-points=lan",
+                 INGRESS_ANNOTATION_GUARDS_PATHS);
+    assert_class("traefik.ingress.kubernetes.io/", "router.entrypoints=web,websecure", INGRESS_ANNOTATION_IGNORED);
     assert_class("ingress.kubernetes.io/", "ssl-redirect", INGRESS_ANNOTATION_NEEDLESS);
     assert_class("ingress.kubernetes.io/", "auth-type whitelist-source-range", INGRESS_ANNOTATION_GUARDS_PATHS);
     assert_class(NGINX_PREFIX,
