@@ -847,6 +847,33 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
     assert_false(undo_is_due(&plan, namespace));
 }
 
+static void no_path_is_served_without_its_guard(UNUSED void **state)
+{
+#define GUARDED(uid) "{'metadata':{'uid':'" uid "','annotations':{'nginx.ingress.kubernetes.io/auth-url':'http://a'}}}"
+#define ROUTE "httproutes.gateway.networking.k8s.io/n/r"
+    static const char *const order[] = {INGRESSES "/n/z", "services/n/s",   ROUTE,
+                                        INGRESSES "/m/a", INGRESSES "/n/a", INGRESSES "/n/renamed"};
+    happens("ann", "deleted", order[0], GUARDED("1"), NULL);
+    for (size_t i = 1; i <= 4; i++)
+        happens("ann", "deleted", order[i], "{}", NULL);
+    happens("ann", "created", order[5], NULL, GUARDED("2"));
+    is_now(order[5], GUARDED("2"));
+    choose_user("ann");
+    make_plan(NOON_MS);
+    for (size_t i = 0; i < ARRAY_LEN(order); i++) {
+        assert_ptr_equal(plan.steps.items[i], at(order[i]));
+        assert_true(undo_is_due(&plan, at(order[i])));
+    }
+
+    at(order[0])->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
+    plan.overwrites = true;
+    make_plan(NOON_MS);
+    assert_false(undo_is_due(&plan, at(ROUTE)));
+    assert_false(undo_is_due(&plan, at(INGRESSES "/n/a")));
+    assert_false(undo_is_due(&plan, at(INGRESSES "/n/renamed")));
+    assert_true(undo_is_due(&plan, at(INGRESSES "/m/a")));
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -898,6 +925,7 @@ int main(void)
         CASE(a_volume_stays_retained_if_its_claim_is_taken_along),
         CASE(a_volume_is_not_freed_for_a_claim_that_goes),
         CASE(no_claim_is_taken_along_before_its_volume_is_retained),
+        CASE(no_path_is_served_without_its_guard),
     };
     return RUN_TESTS(tests);
 }

@@ -11,6 +11,7 @@
 #define CRDS "customresourcedefinitions.apiextensions.k8s.io"
 #define CLAIMS "persistentvolumeclaims"
 #define VOLUMES "persistentvolumes"
+#define INGRESSES "ingresses.networking.k8s.io"
 #define STATEFULSETS "statefulsets.apps"
 
 /* An object has this label between the first and the last write of an undo that needs several. */
@@ -25,6 +26,7 @@ enum object_role {
 
 enum object_role object_role(const char *resource, const struct json *object);
 
+#define RANK_GUARDS 4 /* for Ingresses that restrict access: before Services, routes and other Ingresses */
 #define RANK_LAST 9
 int resource_rank(const char *resource);    /* lower ones are created first */
 bool resource_admits(const char *resource); /* its objects can decide whether another write is accepted */

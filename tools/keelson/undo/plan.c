@@ -7,6 +7,7 @@
 
 #include "common/env/clock.h"
 #include "common/kube/fields.h"
+#include "common/kube/ingress_annotations.h"
 
 bool undo_is_held(const struct undo_plan *p, const struct undo_object *o)
 {
@@ -342,8 +343,16 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
 
 /* --- the order --- */
 
+static void compare_guards(struct undo_object *o)
+{
+    const bool is_written = undo_is(o, INGRESSES) && o->step.action > UNDO_REPAIR;
+    o->step.had_guard = is_written && ingress_may_restrict(o->live);
+    o->step.gets_guard = is_written && o->step.action != UNDO_DELETE && ingress_may_restrict(o->step.target);
+}
+
 /* First come the updates that lift a restriction or save an object from another's deletion. Deletions follow, in
- * the opposite order of creations, because they may free an address or a port. */
+ * the opposite order of creations, because they may free an address or a port. A guard goes last, when its successor
+ * exists. */
 static int step_rank(const struct undo_object *o)
 {
     const int rank = resource_rank(o->resource);
@@ -351,6 +360,10 @@ static int step_rank(const struct undo_object *o)
     const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
     if (o->step.action == UNDO_UPDATE && (is_urgent || undo_saves_volume(o)))
         return -2 - RANK_LAST;
+    if (o->step.gets_guard)
+        return RANK_GUARDS;
+    if (o->step.had_guard)
+        return RANK_LAST;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }
 
@@ -392,6 +405,7 @@ void undo_plan_make(struct undo_plan *p)
 
     UNDO_EACH (o, p->graph) {
         compare_managers(o);
+        compare_guards(o);
         find_conflict(p, o);
         hold_doomed(p, o);
         if (o->attempt.result >= ATTEMPT_OVERTAKEN && o->step.action != UNDO_NOTHING)
