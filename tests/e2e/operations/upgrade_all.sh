@@ -126,6 +126,17 @@ expect "the result" "^5 hosts run keelson $version$" "$out"
 expect "the releases" "^new new new new new$" "$(all_releases)"
 [ "$(compgen -G "$work/1/backups/before-upgrade-*" | wc -l)" = 1 ] || fail "a resumed upgrade has taken another backup"
 
+step "a rollback is refused while a host has an argument that the older release lacks"
+set_arguments() { # of delta's node agent
+    echo "arguments: {nodeagent: [$1]}" >"$work/arguments.yaml"
+    out=$(installed 4 config apply "$work/arguments.yaml" 2>&1) || fail "config apply: $out"
+}
+set_arguments --seccomp-default
+upgrade_all 2 older --roll-back
+expect "the refusal" "would not start on delta .*arguments.nodeagent: .*--seccomp-default" "$out"
+expect "the releases" "^new new new new new$" "$(all_releases)"
+set_arguments --log-level=info
+
 step "a rollback"
 upgrade_all 0 older --roll-back
 expect "the nodes come first" '^\[1/4\] delta .*, echo ' "$out"

@@ -220,12 +220,20 @@ static void warn_of_node_ports(const struct config *g)
                       "give Services only ports that are free on the nodes\n");
 }
 
-int configure_check(const struct config *g, const struct cluster *c, struct err *reterr)
+int configure_check_arguments(const struct config *g, const struct cluster *c, struct err *reterr)
 {
-    int rv = config_check_together(g, c, reterr);
+    int rv = 0;
     for (const struct setting *s = settings; rv == 0 && s->key != NULL; s++)
         if (s->is_arguments && (s->roles & host_roles(c)) != 0)
             rv = check_arguments(g, s, c, reterr);
+    return rv;
+}
+
+int configure_check(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    int rv = config_check_together(g, c, reterr);
+    if (rv == 0)
+        rv = configure_check_arguments(g, c, reterr);
     if (rv == 0 && strcmp(c->pod_network, "wireguard") == 0 && !c->witness &&
         host_run(NULL, "wg", "--version", NULL) != 0) {
         (void)err_set(reterr, ERR_NOT_FOUND, "wireguard needs the program wg: %s",

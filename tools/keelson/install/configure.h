@@ -16,6 +16,7 @@ int configure_read(const char *file, struct config *g, struct err *reterr);
 
 /* Checks the overlaid settings, also by asking each program about its arguments. Warns of those without effect. */
 int configure_check(const struct config *g, const struct cluster *c, struct err *reterr);
+int configure_check_arguments(const struct config *g, const struct cluster *c, struct err *reterr); /* only those */
 
 /* In these three, `g` may be NULL. */
 

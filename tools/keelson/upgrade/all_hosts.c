@@ -18,6 +18,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/health/host_health.h"
+#include "tools/keelson/install/configure.h"
 #include "tools/keelson/upgrade/package.h"
 
 #define PROGRESS "pids/upgrade"
@@ -195,6 +196,53 @@ static int check_health(const struct upgrade *u, const struct target *t, struct 
     return err_set(reterr, ERR_UNAVAILABLE, "stopped at %s: %s. See keelson doctor there", t->host->name, why.message);
 }
 
+/* --- a rollback --- */
+
+static int check_arguments(struct upgrade *u, const struct target *t, const char *tree, struct err *reterr)
+{
+    struct buf text = {0};
+    struct cluster host;
+    const struct remote_call call = {&u->o->access,
+                                     t->host,
+                                     {"sh", "-c", "echo; tr -d '\\r\\n' <\"$1/cluster.json\"", "sh", t->directory},
+                                     .output = &text};
+
+    int rv = remote_run(call, reterr);
+    if (rv == 0)
+        rv = plan_parse(remote_last_line(&text), &host, reterr);
+    buf_release(&text);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "read the settings of %s", t->host->name);
+
+    (void)snprintf(host.programs, sizeof host.programs, "%s/" PACKAGE_PROGRAMS, tree);
+    if (configure_check_arguments(&(struct config){0}, &host, reterr) == 0)
+        return 0;
+    return err_wrap(reterr, ERR_BAD_REQUEST, "nothing was changed, because %s would not start on %s with this setting",
+                    u->packages[0].version, t->host->name);
+}
+
+/* An older release stops its processes before it finds that they refuse an argument. */
+static int check_rollback(struct upgrade *u, struct err *reterr)
+{
+    const char *tree = arena_printf(&u->memory, "%s/" PROGRESS "/older", u->c->directory);
+    const struct package *own = &u->packages[0];
+    for (size_t i = 0; i < u->count; i++)
+        if (u->targets[i].host->is_self)
+            own = u->targets[i].package;
+
+    struct err why;
+    directory_remove(tree);
+    const bool runs = directory_make(tree, 0700, &why) == 0 && package_unpack(own, tree, &why) == 0;
+    if (!runs)
+        (void)fprintf(stderr, "keelson: warning: the hosts' arguments are not checked: %s\n", why.message);
+
+    int rv = 0;
+    for (size_t i = 0; runs && rv == 0 && i < u->count; i++)
+        rv = check_arguments(u, &u->targets[i], tree, reterr);
+    directory_remove(tree);
+    return rv;
+}
+
 /* --- the plan --- */
 
 static void forget_progress(struct upgrade *u)
@@ -239,6 +287,8 @@ static int make_plan(struct upgrade *u, struct err *reterr)
         rv = inspect(u, &u->targets[i], MIN(u->count - i, (size_t)QUESTIONS_MAX), reterr);
     for (size_t i = 0; rv == 0 && i < u->count; i++)
         rv = check_health(u, &u->targets[i], reterr);
+    if (rv == 0 && u->o->rolls_back && u->package_count > 0)
+        rv = check_rollback(u, reterr);
     if (rv != 0)
         return rv;
 

@@ -59,6 +59,22 @@ int package_read(const char *file, struct package *ret, struct err *reterr)
     return rv;
 }
 
+int package_unpack(const struct package *p, const char *directory, struct err *reterr)
+{
+    char *prefix = mem_printf("%s/usr", directory), *probe = mem_printf("%s/" PACKAGE_PROGRAMS "/apiserver", directory);
+    int rv = directory_make(prefix, 0700, reterr);
+    if (rv == 0 && strcmp(p->format, "deb") == 0)
+        rv = host_run(reterr, "dpkg-deb", "--extract", "--", p->file, directory, NULL);
+    else if (rv == 0)
+        rv = host_run(reterr, "tar", "-C", prefix, "--strip-components=1", "-xzf", p->file, NULL);
+    if (rv == 0)
+        rv = host_run(reterr, probe, "--help", NULL);
+
+    mem_free(probe);
+    mem_free(prefix);
+    return rv;
+}
+
 /* A pre-release, such as 1.1.0-rc1, comes before its release. */
 bool version_is_older(const char *version, const char *other)
 {

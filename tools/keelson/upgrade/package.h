@@ -12,6 +12,9 @@ struct package {
 };
 
 int package_read(const char *file, struct package *ret, struct err *reterr); /* keeps `file`; ERR_BAD_REQUEST */
+/* Into an empty directory, where PACKAGE_PROGRAMS then has the programs. An error also if they do not run there. */
+#define PACKAGE_PROGRAMS "usr/lib/keelson"
+int package_unpack(const struct package *p, const char *directory, struct err *reterr);
 bool version_is_older(const char *version, const char *other);
 
 /* In these, `on` has only the host and the access to it, and `directory` is keelson's there. */
