@@ -326,7 +326,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     buf_release(&idle);
     if (died)
         (void)printf("a process has died: %s has its last log lines; %skeelson start MEMBER restarts it\n",
-                     log_location(c, place, sizeof place),
+                     c->units ? "keelson logs PROCESS" : log_location(c, place, sizeof place),
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
                          ? "it restarts automatically after a delay, or "
                          : "");
