@@ -62,12 +62,17 @@ static int check_and_print(const struct cluster *c, const char *user, char *list
 
     static const char *const administrators[] = {"system:masters", NULL};
     struct err err;
-    const int rv =
-        c->masters == 0     ? err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master")
-        : list != NULL      ? err_set(&err, ERR_BAD_REQUEST, "--group: give at most %d groups", NET_PEER_GROUPS_MAX)
-        : user != NULL      ? print(c, user, groups, valid_s, &err)
-        : groups[0] != NULL ? err_set(&err, ERR_BAD_REQUEST, "--group requires --user")
-                            : print(c, "kubernetes-admin", administrators, valid_s, &err);
+    int rv;
+    if (c->masters == 0)
+        rv = err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master");
+    else if (list != NULL)
+        rv = err_set(&err, ERR_BAD_REQUEST, "--group: give at most %d groups", NET_PEER_GROUPS_MAX);
+    else if (user != NULL)
+        rv = print(c, user, groups, valid_s, &err);
+    else if (groups[0] != NULL)
+        rv = err_set(&err, ERR_BAD_REQUEST, "--group requires --user");
+    else
+        rv = print(c, "kubernetes-admin", administrators, valid_s, &err);
     return rv == 0 ? 0 : complain(&err);
 }
 
