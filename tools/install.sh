@@ -43,6 +43,7 @@ install -m 644 "$bin"/../man/man8/* "$man/man8/"
 doc=$root/share/doc/keelson
 install -d "$doc"
 cp -R "$here"/../{README.md,SECURITY.md,CONTRIBUTING.md,LICENSE,docs,examples} "$doc/"
+(cd "$here/.." && cp --parents jepsen/*.md tests/{*,sim/*}/README.md "$doc/")
 chmod -R a+rX,go-w "$doc"
 
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"

@@ -39,7 +39,7 @@ const struct keelson_verb keelson_verbs[] = {
      "restart this host's processes with the installed release, one master at a time; --all takes a backup, and "
      "installs and restarts all hosts over ssh; a cluster of keelson up switches "
      "to this release, or to the one in --to",
-     "apt install ./keelson_*.deb && keelson upgrade --all --package keelson_*.deb"},
+     "apt install ./newer.deb && keelson upgrade --all --package newer.deb"},
     {"kubeconfig", keelson_kubeconfig, KEELSON_KUBECONFIG_USAGE,
      "on a master: print a new kubeconfig for an administrator or a user",
      "keelson kubeconfig --user ann --group dev --valid 8h"},

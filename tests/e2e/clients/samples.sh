@@ -62,6 +62,6 @@ start_api "${rbac[@]}" --disable-admission-plugins ServiceAccount # no controlle
 admin create -f examples/gateway-definitions.yaml >/dev/null || fail "create the Gateway API's CRDs"
 until_true 30 "the Gateway API is served" admin get gateways,httproutes
 
-for sample in "$work"/samples/*; do
+for sample in "$work"/samples/* examples/web.yaml; do
     load "$sample" || fail "the sample at ${sample##*/}"
 done
