@@ -85,8 +85,7 @@ map "inside, namespace: used" >"$files/child-map.yaml"
 echo '{apiVersion: example.com/v2, kind: Widget, metadata: {name: new}}' >"$files/child-widget.yaml"
 until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v2/widgets/new
 rm "$files"/parent-*
-for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: it has left"; done
-outlasts_delay
+for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: .* go with it"; done
 kubectl -n used get configmap/inside widgets.v2.example.com/new >/dev/null || fail "a declared object is deleted"
 rm "$files"/child-*
 until_true 40 "the unused Namespace is pruned" active_are 8

@@ -2,22 +2,14 @@
 #include "common/base.h"
 #include "tools/keelson/manifests/accidents.h"
 
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/manifests/directory.h"
-#include "tools/keelson/manifests/documents.h"
 #include "tools/keelson/settings/settings.h"
 
 struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied)
 {
-    return (struct reading){.d = d,
-                            .directory = directory,
-                            .applied = applied,
-                            .mounts = directory_mounts(d),
-                            .files = json_new_object(d),
-                            .empty = json_new_object(d),
-                            .needed = json_new_object(d),
-                            .accidents = json_new_object(d)};
+    return (struct reading){
+        d, directory, applied, directory_mounts(d), json_new_object(d), json_new_object(d), json_new_object(d)};
 }
 
 /* Each line of a text counts, because a cut may fall into a block scalar. The parser limits the depth. */
@@ -71,38 +63,12 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
     json_set(r->d, r->files, path, file);
 }
 
-static struct slice kind_key(struct json_doc *d, struct slice group, struct slice kind)
-{
-    char *text = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(kind));
-    const struct slice key = json_string(json_new_str(d, text));
-    mem_free(text);
-    return key;
-}
-
-void reading_add_object(struct reading *r, const struct json *object)
-{
-    struct slice version = json_string_at(object, "apiVersion");
-    const struct slice kind = kind_key(r->d, slice_cut(&version, '/'), json_string_at(object, "kind"));
-    const struct slice namespace = json_string_at(object, "metadata.namespace");
-
-    json_set_bool(r->d, r->needed, kind.data, true);
-    if (namespace.size > 0)
-        json_set_bool(r->d, r->needed, namespace.data, true);
-}
-
 void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry)
 {
     const struct json *source = json_get(json_get(r->files, path), "source");
     ASSERT(source != NULL);
     json_set(r->d, entry, "source", json_copy(r->d, source));
     json_set_int(r->d, entry, "values", count_values(object));
-
-    if (documents_is_kind(object, "", "Namespace"))
-        json_set_string(r->d, entry, "provides", json_string_at(object, "metadata.name"));
-    if (documents_is_crd(object))
-        json_set_string(
-            r->d, entry, "provides",
-            kind_key(r->d, json_string_at(object, "spec.group"), json_string_at(object, "spec.names.kind")));
 }
 
 /* Applying the complete file again would not bring back what these held. A custom resource may be a database. */
@@ -195,17 +161,6 @@ static void check_entry(struct reading *r, const struct json *entry, const struc
         check_removed_file(r, entry, missing);
 }
 
-static void check_unused(struct reading *r, const struct json *entry)
-{
-    const struct slice provided = json_string_at(entry, "provides");
-    if (provided.size == 0 || json_get_slice(r->needed, provided) == NULL)
-        return;
-
-    char *name = mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
-    json_set_str(r->d, r->accidents, name, "it has left the files, but objects that would go with it have not");
-    mem_free(name);
-}
-
 void reading_find_cuts(struct reading *r, const struct json *missing)
 {
     for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
@@ -218,10 +173,8 @@ void reading_find_cuts(struct reading *r, const struct json *missing)
 
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders)
 {
-    for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
+    for (struct json_iterator i = json_iterate(missing); json_next(&i);)
         check_entry(r, i.value, missing);
-        check_unused(r, i.value);
-    }
 
     /* A new file may have been meant to take over the missing objects. */
     for (struct json_iterator i = json_iterate(r->empty); json_size(missing) > 0 && json_next(&i);)

@@ -1,5 +1,5 @@
-/* Tells an accident from the deliberate removal of an object from the manifests: an empty or truncated file, an empty
- * or unmounted directory, and a Namespace or CRD that is still in use. manifests.c asks before it prunes. */
+/* Tells an accident from the deliberate removal of an object from the manifests: an empty or truncated file, and an
+ * empty or unmounted directory. manifests.c asks before it prunes. */
 #ifndef TOOLS_KEELSON_MANIFESTS_ACCIDENTS_H
 #define TOOLS_KEELSON_MANIFESTS_ACCIDENTS_H
 
@@ -14,16 +14,13 @@ struct reading {
     const struct json *mounts;  /* from directory_mounts */
     struct json *files;         /* for the path of each file that has objects: what reading_add has seen */
     struct json *empty;         /* the keys are the paths of the files without objects */
-    struct json *needed;        /* the keys are the objects' namespaces, and their kinds as "GROUP/KIND" */
-    struct json *accidents;     /* for each suspect file, directory or object: the cause */
+    struct json *accidents;     /* for the path of each suspect file or directory: the cause */
 };
 
 struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied);
 /* `listed` is from directory_list. `last` is the file's last object, with that ID; NULL: it has none. */
 void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
                  const char *last_id);
-/* Notes the Namespace and the CRD whose deletion would take this declared object along. */
-void reading_add_object(struct reading *r, const struct json *object);
 /* Records in an applied object's entry where it comes from, for the time when it is missing. */
 void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry);
 /* Adds the truncated files to `accidents`. `missing` has the entries of the objects that would be pruned, by ID. */

@@ -5,10 +5,12 @@
  * permission to write a ConfigMap must not be enough to have an object deleted.
  *
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
+ *   report.needed     the hashes of their namespaces, and of their kinds (hash_kind)
  *   report.started    for the ID of each object that runs once: the hash of its last run (hash_run)
  *   report.problems   texts for keelson status
- *   applied           for each ID: its reference (objects.h), "source", "values" and "provides" (accidents.h),
- *                     "hash" if it is current, "missing": since when, and "confirmed" if the user wants it pruned
+ *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
+ *                     current, "missing": since when, "confirmed" if the user wants it pruned, and for a CRD
+ *                     "defines": the hash of its kind
  *   placeholders      the files that were empty while no object was missing
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
@@ -104,6 +106,13 @@ static void hash_json(const struct pass *p, const struct json *value, char ret[I
     buf_release(&text);
 }
 
+static void hash_kind(const struct pass *p, struct slice group, struct slice kind, char ret[ID_SIZE])
+{
+    char *text = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(kind));
+    hash_text(p, slice_str(text), ret);
+    mem_free(text);
+}
+
 /* --- reading --- */
 
 static void declared_free(struct declared *o)
@@ -126,7 +135,6 @@ static void declare(struct pass *p, const struct json *file, const struct json *
     const struct declared *first = map_get(&p->declared, slice_str(o->id));
     if (first == NULL && p->declared.size < OBJECTS_MAX) {
         map_put(&p->declared, slice_str(o->id), o);
-        reading_add_object(&p->reading, object);
         return;
     }
     char *text = first == NULL ? mem_printf("the manifests have more than %d objects", OBJECTS_MAX)
@@ -226,24 +234,41 @@ static int save(struct pass *p, struct err *reterr)
     return rv == 0 ? report_run(p->c, reterr) : rv;
 }
 
+static void add_needs(const struct pass *p, const struct json *object, struct json *needed)
+{
+    char id[ID_SIZE];
+    struct slice version = json_string_at(object, "apiVersion");
+    hash_kind(p, slice_cut(&version, '/'), json_string_at(object, "kind"), id);
+    json_set_int(p->d, needed, id, 1);
+
+    hash_text(p, json_string_at(object, "metadata.namespace"), id);
+    json_set_int(p->d, needed, id, 1);
+}
+
 /* A file that cannot be read may still have its earlier objects, so they stay declared. */
 static int publish_declared(struct pass *p, struct err *reterr)
 {
     struct json *report = json_ensure_object(p->d, p->state, "report"), *before = json_get(report, "objects");
-    struct json *objects = json_new_object(p->d);
+    struct json *objects = json_new_object(p->d), *needed = json_new_object(p->d);
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&p->declared, &i)) != NULL;) {
         const struct declared *o = e->value;
         char text[ID_SIZE + DECIMAL_TEXT_SIZE];
         (void)snprintf(text, sizeof text, "%s %" PRId64, o->hash, o->modified_s); /* fits */
         json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
+        add_needs(p, o->object, needed);
     }
     for (struct json_iterator i = json_iterate(before); p->problem_count > 0 && json_next(&i);)
         if (map_get(&p->declared, i.key) == NULL && json_size(objects) < OBJECTS_MAX)
             json_add_slice(p->d, objects, i.key, json_share(p->d, i.value));
-    if (json_same(before, objects))
+    for (struct json_iterator i = json_iterate(json_get(report, "needed")); p->problem_count > 0 && json_next(&i);)
+        if (json_size(needed) < OBJECTS_MAX)
+            json_set_int(p->d, needed, i.key.data, 1);
+
+    if (json_same(before, objects) && json_same(json_get(report, "needed"), needed))
         return report_run(p->c, reterr); /* an earlier attempt may have failed */
     json_set(p->d, report, "objects", objects);
+    json_set(p->d, report, "needed", needed);
     return save(p, reterr);
 }
 
@@ -308,10 +333,10 @@ static const char *newer_master(const struct pass *p, const struct declared *o)
     return NULL;
 }
 
-static bool is_declared_elsewhere(const struct pass *p, struct slice id)
+static bool is_listed_elsewhere(const struct pass *p, const char *list, struct slice id)
 {
     for (struct json_iterator i = json_iterate(p->others); json_next(&i);)
-        if (json_get_slice(json_get(i.value, "objects"), id) != NULL)
+        if (json_get_slice(json_get(i.value, list), id) != NULL)
             return true;
     return false;
 }
@@ -396,6 +421,12 @@ static void apply(struct pass *p, const struct declared *o)
         return;
 
     reading_record(&p->reading, o->path, o->object, entry);
+    if (documents_is_crd(o->object)) {
+        char kind[ID_SIZE];
+        hash_kind(p, json_string_at(o->object, "spec.group"), json_string_at(o->object, "spec.names.kind"), kind);
+        json_set_str(p->d, entry, "defines", kind);
+    }
+
     if (winner == NULL && !p->is_full && slice_is(json_string_at(entry, "hash"), o->hash))
         return;
     (void)json_remove(entry, "hash");
@@ -424,12 +455,37 @@ static bool is_declared_by_uid(const struct pass *p, struct slice uid)
     return false;
 }
 
+static bool is_needed(const struct pass *p, const struct json *entry)
+{
+    char name[ID_SIZE];
+    hash_text(p, json_string_at(entry, "name"), name);
+    const struct slice key =
+        documents_is_kind(entry, "", "Namespace") ? slice_str(name) : json_string_at(entry, "defines");
+
+    return key.size > 0 &&
+           (json_get_slice(json_at(p->state, "report.needed"), key) != NULL || is_listed_elsewhere(p, "needed", key));
+}
+
+/* Returns as objects_delete does. */
+static int delete_unused(struct pass *p, const struct json *entry, struct err *reterr)
+{
+    if (p->unreported != NULL)
+        return err_set(reterr, ERR_UNAVAILABLE, "the master %s has not reported its manifests: start or remove it",
+                       p->unreported);
+    if (is_needed(p, entry) && !json_bool_at(entry, "confirmed", false))
+        return err_set(reterr, ERR_CONFLICT,
+                       "a master's files still have objects that would go with it. To delete them too, run: touch "
+                       "%s/" CONFIRMATION,
+                       p->c->directory);
+    return objects_delete(&p->objects, entry, reterr);
+}
+
 /* Returns true if the entry of an object that has left the files is no longer needed. */
 static bool prune(struct pass *p, struct slice id, struct json *entry)
 {
     const struct slice uid = json_string_at(entry, "uid");
     struct err why;
-    if (!p->c->prune_manifests || uid.size == 0 || is_declared_elsewhere(p, id) || is_declared_by_uid(p, uid))
+    if (!p->c->prune_manifests || uid.size == 0 || is_listed_elsewhere(p, "objects", id) || is_declared_by_uid(p, uid))
         return true;
     if (json_get(entry, "missing") == NULL)
         json_set_int(p->d, entry, "missing", p->now_s);
@@ -438,10 +494,7 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
         return false;
     }
     char *name = mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
-    const int rv = p->unreported == NULL
-                       ? objects_delete(&p->objects, entry, &why)
-                       : err_set(&why, ERR_UNAVAILABLE,
-                                 "the master %s has not reported its manifests: start or remove it", p->unreported);
+    const int rv = delete_unused(p, entry, &why);
     if (rv == 1)
         (void)fprintf(stderr, "pruned %s, which has left the manifests\n", name);
     else if (rv < 0)
