@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# In a cluster of keelson up, the undo of a claim needs no pod, on a real node and on a simulated one. Needs root.
+# In a cluster of keelson up, the undo of a claim needs no pod, on a real node and on a simulated one.
+# An open Ingress does not return without the guard of its host. Needs root.
 # check-all: operations
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/undo.bash
@@ -29,3 +30,25 @@ END
     undoes "pvc/$node"
     has "$volume" .spec.volumeName pvc "$node"
 done
+
+step "the write of a guard fails, which no dry run can show in a deleted namespace"
+must create namespace shop
+must -n shop create ingress open --rule 'shop.test/*=web:80'
+must -n shop create ingress private --rule 'shop.test/admin*=web:80' \
+    --annotation nginx.ingress.kubernetes.io/allowlist-source-range=10.0.0.0/8
+must delete namespace shop
+must create -f - <<'END'
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: refuse}, spec: {
+  matchConstraints: {resourceRules: [{apiGroups: ['*'], apiVersions: [v1], operations: [CREATE], resources: ['*']}]},
+  validations: [{expression: "object.kind != 'Ingress' || object.metadata.name != 'private'"}]}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: refuse},
+ spec: {policyName: refuse, validationActions: [Deny]}}
+END
+fails_with 1 "open .*may open the paths of .*private" namespace/shop --yes
+is_gone -n shop ingress open || fail "the open Ingress has returned: $out"
+
+must delete validatingadmissionpolicybinding refuse
+undoes namespace/shop
+must -n shop get ingress open private

@@ -7,6 +7,7 @@
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/graph.c"
+#include "tools/keelson/undo/guards.c"
 #include "tools/keelson/undo/mistake.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
@@ -849,29 +850,40 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
 
 static void no_path_is_served_without_its_guard(UNUSED void **state)
 {
-#define GUARDED(uid) "{'metadata':{'uid':'" uid "','annotations':{'nginx.ingress.kubernetes.io/auth-url':'http://a'}}}"
-#define ROUTE "httproutes.gateway.networking.k8s.io/n/r"
-    static const char *const order[] = {INGRESSES "/n/z", "services/n/s",   ROUTE,
-                                        INGRESSES "/m/a", INGRESSES "/n/a", INGRESSES "/n/renamed"};
-    happens("ann", "deleted", order[0], GUARDED("1"), NULL);
-    for (size_t i = 1; i <= 4; i++)
-        happens("ann", "deleted", order[i], "{}", NULL);
-    happens("ann", "created", order[5], NULL, GUARDED("2"));
-    is_now(order[5], GUARDED("2"));
+#define LOGIN "'nginx.ingress.kubernetes.io/auth-url':'http://a'"
+#define RULE(annotation, host, path)                                                                                   \
+    "{'metadata':{'annotations':{" annotation "}},'spec':{'rules':[{'host':'" host "','http':{'paths':[{'path':'" path \
+    "'}]}}]}}"
+    static const struct {
+        const char *key, *event, *before, *now;
+        bool needs_first;
+    } order[] = {
+        {INGRESSES "/n/moved", "changed", RULE(LOGIN, "a", "/admin"), RULE(LOGIN, "a", "/other"), true},
+        {INGRESSES "/n/opened", "changed", RULE(LOGIN, "a", "/api"), RULE("", "a", "/api"), false},
+        {INGRESSES "/n/all", "deleted", RULE(LOGIN, "a", "/"), NULL, true},
+        {"services/n/s", "deleted", "{}", NULL, false},
+        {"httproutes.gateway.networking.k8s.io/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, true},
+        {"httproutes.gateway.networking.k8s.io/n/b", "deleted", "{'spec':{'hostnames':['b']}}", NULL, false},
+        {INGRESSES "/m/a", "deleted", RULE("", "a", "/"), NULL, true},
+        {INGRESSES "/n/b", "deleted", RULE("", "b", "/"), NULL, false},
+        {INGRESSES "/n/successor", "created", NULL, RULE(LOGIN, "a", "/admin"), true},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(order); i++) {
+        happens("ann", order[i].event, order[i].key, order[i].before, order[i].now);
+        is_now(order[i].key, order[i].now);
+    }
     choose_user("ann");
     make_plan(NOON_MS);
     for (size_t i = 0; i < ARRAY_LEN(order); i++) {
-        assert_ptr_equal(plan.steps.items[i], at(order[i]));
-        assert_true(undo_is_due(&plan, at(order[i])));
+        assert_ptr_equal(plan.steps.items[i], at(order[i].key));
+        assert_true(undo_is_due(&plan, at(order[i].key)));
     }
 
-    at(order[0])->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
+    at(order[0].key)->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
     plan.overwrites = true;
     make_plan(NOON_MS);
-    assert_false(undo_is_due(&plan, at(ROUTE)));
-    assert_false(undo_is_due(&plan, at(INGRESSES "/n/a")));
-    assert_false(undo_is_due(&plan, at(INGRESSES "/n/renamed")));
-    assert_true(undo_is_due(&plan, at(INGRESSES "/m/a")));
+    for (size_t i = 0; i < ARRAY_LEN(order); i++)
+        assert_int_equal(undo_is_held(&plan, at(order[i].key)), order[i].needs_first);
 }
 
 int main(void)

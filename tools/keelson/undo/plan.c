@@ -7,7 +7,6 @@
 
 #include "common/env/clock.h"
 #include "common/kube/fields.h"
-#include "common/kube/ingress_annotations.h"
 
 bool undo_is_held(const struct undo_plan *p, const struct undo_object *o)
 {
@@ -343,13 +342,6 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
 
 /* --- the order --- */
 
-static void compare_guards(struct undo_object *o)
-{
-    const bool is_written = undo_is(o, INGRESSES) && o->step.action > UNDO_REPAIR;
-    o->step.had_guard = is_written && ingress_may_restrict(o->live);
-    o->step.gets_guard = is_written && o->step.action != UNDO_DELETE && ingress_may_restrict(o->step.target);
-}
-
 /* First come the updates that lift a restriction or save an object from another's deletion. Deletions follow, in
  * the opposite order of creations, because they may free an address or a port. A guard goes last, when its successor
  * exists. */
@@ -371,7 +363,7 @@ static int by_rank(const void *left, const void *right)
 {
     const struct undo_object *a = *(struct undo_object *const *)left, *b = *(struct undo_object *const *)right;
     const int orders[] = {step_rank(a) - step_rank(b), strcmp(a->resource, b->resource),
-                          strcmp(a->namespace, b->namespace)};
+                          b->step.shortest_path - a->step.shortest_path, strcmp(a->namespace, b->namespace)};
     for (size_t i = 0; i < ARRAY_LEN(orders); i++)
         if (orders[i] != 0)
             return orders[i];
@@ -405,7 +397,7 @@ void undo_plan_make(struct undo_plan *p)
 
     UNDO_EACH (o, p->graph) {
         compare_managers(o);
-        compare_guards(o);
+        undo_compare_guards(o);
         find_conflict(p, o);
         hold_doomed(p, o);
         if (o->attempt.result >= ATTEMPT_OVERTAKEN && o->step.action != UNDO_NOTHING)

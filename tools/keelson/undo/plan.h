@@ -47,6 +47,12 @@ bool undo_saves_volume(const struct undo_object *o);
 bool undo_exposes_volume(const struct undo_object *o);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
 
+/* --- guards.c --- */
+
+void undo_compare_guards(struct undo_object *o); /* sets the step's fields for guards, once its action is known */
+/* Holds the steps that may open the paths of a held guard. Returns whether it has held one. */
+bool undo_require_guards(struct undo_plan *p);
+
 /* --- relations.c --- */
 
 /* Finds what each deletion takes along, and holds the steps that would harm another object or that need a held one.

@@ -349,37 +349,6 @@ static void check_step(struct checking *k, struct undo_object *o)
         check_volume_deletion(k, o);
 }
 
-static bool may_open_paths(const struct undo_object *o)
-{
-    const struct undo_step *s = &o->step;
-    if (s->action <= UNDO_REPAIR || s->gets_guard || o->attempt.result != ATTEMPT_NONE)
-        return false;
-    if (s->action == UNDO_DELETE)
-        return s->had_guard;
-    return undo_is(o, INGRESSES) || slice_has_suffix(slice_str(o->resource), SLICE("routes.gateway.networking.k8s.io"));
-}
-
-/* Without its guard, a path goes to a wider rule. Aliases and listeners hide which one, so the namespace counts. */
-static void require_guards(struct checking *k)
-{
-    struct map missing = {0}; /* namespace → its guard with the strongest hold */
-    UNDO_EACH (o, k->graph) {
-        if (!o->step.gets_guard || o->step.had_guard || o->step.hold == HOLD_NONE)
-            continue;
-        const struct undo_object *other = map_get(&missing, slice_str(o->namespace));
-        if (other == NULL || other->step.hold < o->step.hold)
-            (void)map_put(&missing, slice_str(o->namespace), o);
-    }
-
-    UNDO_EACH (o, k->graph) {
-        const struct undo_object *guard = may_open_paths(o) ? map_get(&missing, slice_str(o->namespace)) : NULL;
-        if (guard != NULL)
-            hold_for(k, o, MIN(guard->step.hold, (enum undo_hold)HOLD_DEPENDENT),
-                     "this may open the paths of a guard that is not restored:", guard);
-    }
-    map_release(&missing);
-}
-
 /* A held step may hold others, so each round reaches one more level. */
 void undo_check_relations(struct undo_plan *p)
 {
@@ -392,6 +361,6 @@ void undo_check_relations(struct undo_plan *p)
             if (o->step.action > UNDO_REPAIR && o->attempt.result == ATTEMPT_NONE)
                 check_step(&k, o);
         }
-        require_guards(&k);
+        k.has_held |= undo_require_guards(p);
     }
 }

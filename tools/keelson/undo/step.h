@@ -51,6 +51,7 @@ struct undo_step {
     bool is_stranded;     /* see undo_is_stranded */
     bool restores_managers;
     bool had_guard, gets_guard;  /* the live Ingress and its target may restrict access */
+    int shortest_path;           /* its length in a guarded target: a wider rule may have a weaker guard */
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
 
