@@ -9,8 +9,8 @@
  *   report.started    for the ID of each object that runs once: the hash of its last run (hash_run)
  *   report.problems   texts for keelson status
  *   applied           for each ID: its reference (objects.h), "source" and "values" (accidents.h), "hash" if it is
- *                     current, "missing": since when, "confirmed" if the user wants it pruned, and for a CRD
- *                     "defines": the hash of its kind
+ *                     current, "missing": since when, "confirmed" if the user wants it pruned, "goesInUse": false
+ *                     when its use is reported and true once that is confirmed, and for a CRD "defines": hash_kind
  *   placeholders      the files that were empty while no object was missing
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
@@ -195,6 +195,8 @@ static struct json *unconfirmed_missing(struct pass *p, bool confirms)
     for (struct json_iterator i = json_iterate(p->applied); json_next(&i);) {
         if (map_get(&p->declared, i.key) != NULL || json_string_at(i.value, "uid").size == 0)
             continue;
+        if (confirms && json_get(i.value, "goesInUse") != NULL)
+            json_set_bool(p->d, i.value, "goesInUse", true);
         if (confirms)
             json_set_bool(p->d, i.value, "confirmed", true);
         if (!json_bool_at(i.value, "confirmed", false))
@@ -333,10 +335,10 @@ static const char *newer_master(const struct pass *p, const struct declared *o)
     return NULL;
 }
 
-static bool is_listed_elsewhere(const struct pass *p, const char *list, struct slice id)
+static bool is_declared_elsewhere(const struct pass *p, struct slice id)
 {
     for (struct json_iterator i = json_iterate(p->others); json_next(&i);)
-        if (json_get_slice(json_get(i.value, list), id) != NULL)
+        if (json_get_slice(json_get(i.value, "objects"), id) != NULL)
             return true;
     return false;
 }
@@ -417,6 +419,7 @@ static void apply(struct pass *p, const struct declared *o)
     struct err why;
     (void)json_remove(entry, "missing");
     (void)json_remove(entry, "confirmed");
+    (void)json_remove(entry, "goesInUse");
     if (json_get(p->reading.accidents, o->path) != NULL) /* its last object may have lost fields */
         return;
 
@@ -455,29 +458,50 @@ static bool is_declared_by_uid(const struct pass *p, struct slice uid)
     return false;
 }
 
-static bool is_needed(const struct pass *p, const struct json *entry)
+/* A master of 1.0 does not report its needs, so each object that only it declares may have any. */
+static bool may_need(const struct pass *p, const struct json *report, struct slice key)
+{
+    if (json_get(report, "needed") != NULL)
+        return json_get_slice(json_get(report, "needed"), key) != NULL;
+
+    for (struct json_iterator i = json_iterate(json_get(report, "objects")); json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL)
+            return true;
+    return false;
+}
+
+/* Returns a master that needs this Namespace or CRD, or NULL. */
+static const char *find_user(const struct pass *p, const struct json *entry)
 {
     char name[ID_SIZE];
     hash_text(p, json_string_at(entry, "name"), name);
     const struct slice key =
         documents_is_kind(entry, "", "Namespace") ? slice_str(name) : json_string_at(entry, "defines");
+    if (key.size == 0)
+        return NULL;
 
-    return key.size > 0 &&
-           (json_get_slice(json_at(p->state, "report.needed"), key) != NULL || is_listed_elsewhere(p, "needed", key));
+    for (struct json_iterator i = json_iterate(p->others); json_next(&i);)
+        if (may_need(p, i.value, key))
+            return i.key.data;
+    return may_need(p, json_get(p->state, "report"), key) ? p->c->host : NULL;
 }
 
 /* Returns as objects_delete does. */
-static int delete_unused(struct pass *p, const struct json *entry, struct err *reterr)
+static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
 {
     if (p->unreported != NULL)
         return err_set(reterr, ERR_UNAVAILABLE, "the master %s has not reported its manifests: start or remove it",
                        p->unreported);
-    if (is_needed(p, entry) && !json_bool_at(entry, "confirmed", false))
-        return err_set(reterr, ERR_CONFLICT,
-                       "a master's files still have objects that would go with it. To delete them too, run: touch "
-                       "%s/" CONFIRMATION,
-                       p->c->directory);
-    return objects_delete(&p->objects, entry, reterr);
+
+    const char *user = find_user(p, entry);
+    if (user == NULL || json_bool_at(entry, "goesInUse", false))
+        return objects_delete(&p->objects, entry, reterr);
+
+    json_set_bool(p->d, entry, "goesInUse", false);
+    return err_set(
+        reterr, ERR_CONFLICT,
+        "the files of %s still have objects that may go with it. To delete them too, run: touch %s/" CONFIRMATION, user,
+        p->c->directory);
 }
 
 /* Returns true if the entry of an object that has left the files is no longer needed. */
@@ -485,7 +509,7 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
 {
     const struct slice uid = json_string_at(entry, "uid");
     struct err why;
-    if (!p->c->prune_manifests || uid.size == 0 || is_listed_elsewhere(p, "objects", id) || is_declared_by_uid(p, uid))
+    if (!p->c->prune_manifests || uid.size == 0 || is_declared_elsewhere(p, id) || is_declared_by_uid(p, uid))
         return true;
     if (json_get(entry, "missing") == NULL)
         json_set_int(p->d, entry, "missing", p->now_s);
