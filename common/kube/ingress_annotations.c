@@ -110,10 +110,11 @@ enum ingress_annotation ingress_annotations_strictest(const struct json *ingress
     return strictest;
 }
 
-bool ingress_may_restrict(const struct json *ingress)
+bool ingress_restricts_beyond(const struct json *ingress, const struct json *other)
 {
     for (struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations")); json_next(&i);)
-        if (classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS)
+        if (classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS &&
+            !json_same(i.value, json_get_slice(json_at(other, "metadata.annotations"), i.key)))
             return true;
     return false;
 }

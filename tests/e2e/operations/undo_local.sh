@@ -46,7 +46,7 @@ must create -f - <<'END'
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: refuse},
  spec: {policyName: refuse, validationActions: [Deny]}}
 END
-fails_with 1 "open .*may open the paths of .*private" namespace/shop --yes
+fails_with 1 "open .*may open a guarded path unless .*private" namespace/shop --yes
 is_gone -n shop ingress open || fail "the open Ingress has returned: $out"
 
 must delete validatingadmissionpolicybinding refuse

@@ -848,42 +848,79 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
     assert_false(undo_is_due(&plan, namespace));
 }
 
-static void no_path_is_served_without_its_guard(UNUSED void **state)
-{
-#define LOGIN "'nginx.ingress.kubernetes.io/auth-url':'http://a'"
+#define SOURCES(range) "'nginx.ingress.kubernetes.io/allowlist-source-range':'" range "'"
+#define GUARD SOURCES("10.0.0.0/8")
 #define RULE(annotation, host, path)                                                                                   \
     "{'metadata':{'annotations':{" annotation "}},'spec':{'rules':[{'host':'" host "','http':{'paths':[{'path':'" path \
     "'}]}}]}}"
-    static const struct {
-        const char *key, *event, *before, *now;
-        bool needs_first;
-    } order[] = {
-        {INGRESSES "/n/moved", "changed", RULE(LOGIN, "a", "/admin"), RULE(LOGIN, "a", "/other"), true},
-        {INGRESSES "/n/opened", "changed", RULE(LOGIN, "a", "/api"), RULE("", "a", "/api"), false},
-        {INGRESSES "/n/all", "deleted", RULE(LOGIN, "a", "/"), NULL, true},
-        {"services/n/s", "deleted", "{}", NULL, false},
-        {"httproutes.gateway.networking.k8s.io/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, true},
-        {"httproutes.gateway.networking.k8s.io/n/b", "deleted", "{'spec':{'hostnames':['b']}}", NULL, false},
-        {INGRESSES "/m/a", "deleted", RULE("", "a", "/"), NULL, true},
-        {INGRESSES "/n/b", "deleted", RULE("", "b", "/"), NULL, false},
-        {INGRESSES "/n/successor", "created", NULL, RULE(LOGIN, "a", "/admin"), true},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(order); i++) {
-        happens("ann", order[i].event, order[i].key, order[i].before, order[i].now);
-        is_now(order[i].key, order[i].now);
+#define ROUTES "httproutes.gateway.networking.k8s.io"
+
+struct rule_change {
+    const char *key, *event, *before, *now;
+    enum { IS_WRITTEN, IS_REFUSED, IS_HELD } fate;
+};
+
+/* The changes are in the order of their steps. */
+static void assert_fates(const struct rule_change *changes, size_t count)
+{
+    for (const struct rule_change *c = changes; c < changes + count; c++) {
+        happens("ann", c->event, c->key, c->before, c->now);
+        is_now(c->key, c->now);
     }
     choose_user("ann");
     make_plan(NOON_MS);
-    for (size_t i = 0; i < ARRAY_LEN(order); i++) {
-        assert_ptr_equal(plan.steps.items[i], at(order[i].key));
-        assert_true(undo_is_due(&plan, at(order[i].key)));
+
+    for (size_t i = 0; i < count; i++) {
+        struct undo_object *o = plan.steps.items[i];
+        assert_string_equal(o->name, at(changes[i].key)->name);
+        assert_true(undo_is_due(&plan, o));
+        if (changes[i].fate == IS_REFUSED)
+            o->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
     }
 
-    at(order[0].key)->attempt = (struct undo_attempt){ATTEMPT_FAILED, "refused"};
     plan.overwrites = true;
     make_plan(NOON_MS);
-    for (size_t i = 0; i < ARRAY_LEN(order); i++)
-        assert_int_equal(undo_is_held(&plan, at(order[i].key)), order[i].needs_first);
+    for (const struct rule_change *c = changes; c < changes + count; c++)
+        if (undo_is_due(&plan, at(c->key)) != (c->fate == IS_WRITTEN))
+            fail_msg("%s has another fate", c->key);
+}
+
+static void no_path_is_served_without_its_guard(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/beside", "deleted", RULE(GUARD, "a", "/api"), NULL, IS_WRITTEN},
+        {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(SOURCES("0.0.0.0/1"), "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
+        {INGRESSES "/n/moved", "changed", RULE(GUARD, "a", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
+        {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
+        {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
+        {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
+        {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
+        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
+        {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {INGRESSES "/n/web", "created", NULL, RULE("", "a", "/"), IS_REFUSED},
+        {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
+        {INGRESSES "/n/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void an_intact_guard_holds_nothing(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {INGRESSES "/n/admin", "changed", RULE(GUARD, "a", "/x"), RULE(GUARD ",'a':'b'", "a", "/x"), IS_REFUSED},
+        {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_WRITTEN},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
 }
 
 int main(void)
@@ -938,6 +975,8 @@ int main(void)
         CASE(a_volume_is_not_freed_for_a_claim_that_goes),
         CASE(no_claim_is_taken_along_before_its_volume_is_retained),
         CASE(no_path_is_served_without_its_guard),
+        CASE(a_guard_stays_with_the_rule_that_came_with_it),
+        CASE(an_intact_guard_holds_nothing),
     };
     return RUN_TESTS(tests);
 }

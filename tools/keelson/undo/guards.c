@@ -1,126 +1,229 @@
-/* Keeps an undo from serving a path without its guard: a wider rule gets the paths of an Ingress that is missing. */
+/* Keeps an undo from serving a path without its guard, which happens when a wider rule gets the path. So no such rule
+ * returns while a guard is missing, and no guard goes while its successor is missing or an unwanted rule stays. */
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
+#include <stdio.h>
+
 #include "common/kube/ingress_nginx.h"
 
-#define PATH_BYTES_MAX 4096 /* longer paths count as equal */
+#define ALIAS NGINX_PREFIX "server-alias"
+#define ANY_HOST "*"
+#define SOME_HOST "?"
+#define PREFIX_BYTES_MAX ((size_t)64) /* the rest of a path is not compared */
+#define KEY_SIZE 384
 
-/* The held guards. Where several compete for a place, it has the one with the strongest hold. */
-struct missing {
-    struct map by_host;       /* exact name → struct undo_object */
-    struct undo_object *wide; /* it may cover any host */
-    struct undo_object *any;
+/* --- the rules of an Ingress or a route --- */
+
+struct path_rule {
+    struct slice host, path; /* each is empty if it matches all */
+    struct slice type;
 };
 
-static int shortest_path(const struct json *ingress)
+struct path_rules {
+    struct path_rule *items;
+    size_t count, capacity;
+    bool has_alias;
+};
+
+static const struct json *annotation_at(const struct json *object, const char *key)
 {
-    size_t size = json_at(ingress, "spec.defaultBackend") == NULL ? PATH_BYTES_MAX : 0;
-    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
+    return json_get(json_at(object, "metadata.annotations"), key);
+}
+
+static void add_rule(struct arena *memory, struct path_rules *all, struct slice host, const struct json *path)
+{
+    ARENA_GROW(memory, all->items, all->count, all->capacity, 4);
+    all->items[all->count++] = (struct path_rule){host, json_string_at(path, "path"), json_string_at(path, "pathType")};
+}
+
+/* A route counts as matching all paths. NULL counts as matching everything. */
+static struct path_rules path_rules_of(struct arena *memory, const struct json *object)
+{
+    struct path_rules all = {.has_alias = annotation_at(object, ALIAS) != NULL};
+    for (struct json_iterator i = json_iterate(json_at(object, "spec.hostnames")); json_next(&i);)
+        add_rule(memory, &all, json_string(i.value), NULL);
+
+    for (struct json_iterator rule = json_iterate(json_at(object, "spec.rules")); json_next(&rule);) {
+        const struct slice host = json_string_at(rule.value, "host");
+        if (json_at(object, "spec.defaultBackend") != NULL)
+            add_rule(memory, &all, host, NULL);
         for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
-            size = MIN(size, json_string_at(i.value, "path").size);
-    return (int)size;
+            add_rule(memory, &all, host, i.value);
+    }
+
+    if (all.count == 0)
+        add_rule(memory, &all, SLICE(""), NULL);
+    return all;
+}
+
+/* The length of the text with which all matches begin, also if the path is a regular expression. */
+static size_t prefix_size(struct slice path)
+{
+    const size_t size = path.size == 0 ? 0 : MIN(strcspn(path.data, "\\^$.|?*+()[{"), PREFIX_BYTES_MAX);
+    return size - (size > 0 && path.data[size - 1] == '/');
+}
+
+static struct slice rule_text(struct arena *memory, struct path_rule r)
+{
+    return slice_str(
+        arena_printf(memory, "%.*s %.*s %.*s", SLICE_ARGS(r.host), SLICE_ARGS(r.type), SLICE_ARGS(r.path)));
+}
+
+/* --- the effects of a step --- */
+
+static bool is_matched_alike(const struct json *a, const struct json *b)
+{
+    static const char *const keys[] = {ALIAS, NGINX_PREFIX "use-regex", "kubernetes.io/ingress.class"};
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        if (!json_same(annotation_at(a, keys[i]), annotation_at(b, keys[i])))
+            return false;
+    return json_same(json_at(a, "spec.ingressClassName"), json_at(b, "spec.ingressClassName"));
+}
+
+/* Whether `a` guards a path that `b` does not. */
+static bool guards_more(struct arena *memory, const struct json *a, const struct json *b)
+{
+    if (!ingress_restricts_beyond(a, NULL))
+        return false;
+    if (!ingress_restricts_beyond(b, NULL) || !is_matched_alike(a, b))
+        return true;
+
+    const struct path_rules own = path_rules_of(memory, a), other = path_rules_of(memory, b);
+    struct map known = {0};
+    for (size_t i = 0; i < other.count; i++)
+        (void)map_put(&known, rule_text(memory, other.items[i]), &other.items[i]);
+
+    bool has_more = false;
+    for (size_t i = 0; i < own.count; i++)
+        has_more |= map_get(&known, rule_text(memory, own.items[i])) == NULL;
+    map_release(&known);
+    return has_more;
+}
+
+/* A wider rule may have a weaker guard, so it comes later. */
+static int precedence_of(struct path_rules all)
+{
+    size_t shortest = PREFIX_BYTES_MAX;
+    for (size_t i = 0; i < all.count; i++)
+        shortest = MIN(shortest, prefix_size(all.items[i].path));
+    return 1 + (int)shortest;
 }
 
 void undo_compare_guards(struct undo_object *o)
 {
     struct undo_step *s = &o->step;
-    const bool is_unknown = s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED;
-    if (!undo_is(o, INGRESSES) || (s->action <= UNDO_REPAIR && !is_unknown))
+    const bool is_ingress = undo_is(o, INGRESSES);
+    const bool is_route = slice_has_suffix(slice_str(o->resource), SLICE("routes.gateway.networking.k8s.io"));
+    s->adds_guard = is_ingress && s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED; /* it cannot be read */
+    if (s->action <= UNDO_REPAIR || !(is_ingress || is_route))
         return;
 
-    s->had_guard = ingress_may_restrict(o->live);
-    s->gets_guard = is_unknown || (s->action != UNDO_DELETE && ingress_may_restrict(s->target));
-    s->shortest_path = s->gets_guard ? shortest_path(s->target) : 0;
+    const struct json *from = undo_is_present(o) ? o->live : NULL, *to = s->action == UNDO_DELETE ? NULL : s->target;
+    s->changes_rules = !json_same(json_get(from, "spec"), json_get(to, "spec")) || !is_matched_alike(from, to);
+    if (is_route)
+        return;
+
+    struct arena memory = {0};
+    s->adds_guard = ingress_restricts_beyond(to, from) || guards_more(&memory, to, from);
+    s->drops_guard = guards_more(&memory, from, to);
+    s->precedence = s->adds_guard && !s->drops_guard ? precedence_of(path_rules_of(&memory, to)) : 0;
+    arena_clear(&memory);
 }
 
-/* --- hosts of an Ingress or a route --- */
-
-static const struct json *hosts_of(const struct json *object)
-{
-    const struct json *names = json_at(object, "spec.hostnames");
-    return names != NULL ? names : json_at(object, "spec.rules");
-}
-
-static struct slice host_name(const struct json *item)
-{
-    return json_type(item) == JSON_STRING ? json_string(item) : json_string_at(item, "host");
-}
-
-static bool has_only_exact_hosts(const struct json *object)
-{
-    for (struct json_iterator i = json_iterate(hosts_of(object)); json_next(&i);)
-        if (host_name(i.value).size == 0 || slice_has_prefix(host_name(i.value), SLICE("*")))
-            return false;
-    return json_size(hosts_of(object)) > 0 &&
-           json_get(json_at(object, "metadata.annotations"), NGINX_PREFIX "server-alias") == NULL;
-}
-
-/* --- holds --- */
+/* --- an index of held steps: "HOST PREFIX" → the struct undo_object with the strongest hold --- */
 
 static struct undo_object *stronger(struct undo_object *a, struct undo_object *b)
 {
     return a == NULL || (b != NULL && b->step.hold > a->step.hold) ? b : a;
 }
 
-static void add_missing(struct missing *m, struct undo_object *guard)
+static const char *exact_host(struct path_rules all, size_t i, const char *otherwise)
 {
-    m->any = stronger(m->any, guard);
-    if (!has_only_exact_hosts(guard->step.target)) {
-        m->wide = stronger(m->wide, guard);
-        return;
+    const struct slice host = all.items[i].host;
+    return all.has_alias || host.size == 0 || host.data[0] == '*' ? otherwise : host.data;
+}
+
+static struct slice index_key(const char *host, struct slice path, size_t size, char room[KEY_SIZE])
+{
+    (void)snprintf(room, KEY_SIZE, "%s %.*s", host, (int)size, size == 0 ? "" : path.data); /* a valid host fits */
+    return slice_str(room);
+}
+
+static void index_put(struct map *index, const char *host, struct slice path, struct undo_object *o)
+{
+    char room[KEY_SIZE];
+    for (size_t size = 0; size <= prefix_size(path); size++) {
+        const struct slice key = index_key(host, path, size, room);
+        (void)map_put(index, key, stronger(map_get(index, key), o));
     }
-
-    for (struct json_iterator i = json_iterate(hosts_of(guard->step.target)); json_next(&i);)
-        (void)map_put(&m->by_host, host_name(i.value), stronger(map_get(&m->by_host, host_name(i.value)), guard));
 }
 
-static struct undo_object *find_missing(const struct missing *m, const struct json *object)
+static void index_add(struct map *index, struct path_rules all, struct undo_object *o)
 {
-    if (object == NULL)
-        return NULL;
-    if (!has_only_exact_hosts(object))
-        return m->any;
-
-    struct undo_object *guard = m->wide;
-    for (struct json_iterator i = json_iterate(hosts_of(object)); json_next(&i);)
-        guard = stronger(guard, map_get(&m->by_host, host_name(i.value)));
-    return guard;
+    for (size_t i = 0; i < all.count; i++) {
+        index_put(index, exact_host(all, i, ANY_HOST), all.items[i].path, o);
+        index_put(index, SOME_HOST, all.items[i].path, o);
+    }
 }
 
-static bool may_open_paths(const struct undo_object *o)
+/* Returns a step that may share a host with these rules. With `by_path`, they must also cover one of its paths. */
+static struct undo_object *index_find(const struct map *index, struct path_rules all, bool by_path)
+{
+    char room[KEY_SIZE];
+    struct undo_object *found = NULL;
+    for (size_t i = 0; i < all.count; i++) {
+        const struct slice path = all.items[i].path;
+        const size_t size = by_path ? prefix_size(path) : 0;
+        found = stronger(found, map_get(index, index_key(exact_host(all, i, SOME_HOST), path, size, room)));
+        found = stronger(found, map_get(index, index_key(ANY_HOST, path, size, room)));
+    }
+    return found;
+}
+
+/* --- holds --- */
+
+struct held_steps {
+    struct arena memory;
+    struct map missing_guards, unwanted_rules;
+};
+
+static struct undo_object *find_needed(struct held_steps *h, const struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
-    if (s->action <= UNDO_REPAIR || o->attempt.result != ATTEMPT_NONE)
-        return false;
-    if (s->action == UNDO_DELETE)
-        return s->had_guard;
-    if (s->gets_guard && !s->had_guard && s->action == UNDO_UPDATE)
-        return !json_same(json_get(o->live, "spec"), json_get(s->target, "spec"));
-    return undo_is(o, INGRESSES) || slice_has_suffix(slice_str(o->resource), SLICE("routes.gateway.networking.k8s.io"));
+    struct undo_object *needed = NULL;
+    if (s->changes_rules && s->action != UNDO_DELETE)
+        needed = index_find(&h->missing_guards, path_rules_of(&h->memory, s->target), s->adds_guard);
+    if (!s->drops_guard)
+        return needed;
+
+    const struct path_rules live = path_rules_of(&h->memory, o->live);
+    needed = stronger(needed, index_find(&h->missing_guards, live, false));
+    return stronger(needed, index_find(&h->unwanted_rules, live, false));
 }
 
 bool undo_require_guards(struct undo_plan *p)
 {
-    struct missing m = {0};
-    UNDO_EACH (o, p->graph)
-        if (o->step.gets_guard && o->step.hold != HOLD_NONE)
-            add_missing(&m, o);
+    struct held_steps h = {0};
+    UNDO_EACH (o, p->graph) {
+        if (o->step.hold != HOLD_NONE && o->step.adds_guard)
+            index_add(&h.missing_guards, path_rules_of(&h.memory, o->step.target), o);
+        if (o->step.hold != HOLD_NONE && o->step.changes_rules && undo_is_present(o))
+            index_add(&h.unwanted_rules, path_rules_of(&h.memory, o->live), o);
+    }
 
     bool has_held = false;
     UNDO_EACH (o, p->graph) {
-        if (!may_open_paths(o))
-            continue;
-
-        const struct undo_object *guard = stronger(find_missing(&m, o->live), find_missing(&m, o->step.target));
-        const enum undo_hold hold = guard == NULL ? HOLD_NONE : MIN(guard->step.hold, (enum undo_hold)HOLD_DEPENDENT);
+        const struct undo_object *needed = o->attempt.result == ATTEMPT_NONE ? find_needed(&h, o) : NULL;
+        const enum undo_hold hold = needed == NULL ? HOLD_NONE : MIN(needed->step.hold, (enum undo_hold)HOLD_DEPENDENT);
         if (o->step.hold < hold)
             has_held |= undo_hold(
                 o, hold,
-                UNDO_TEXT(
-                    p, "this may open the paths of %s, which is not restored. To accept that, undo this object by name",
-                    undo_title(p->graph, guard)));
+                UNDO_TEXT(p, "this may open a guarded path unless %s is undone too", undo_title(p->graph, needed)));
     }
-    map_release(&m.by_host);
+
+    map_release(&h.missing_guards);
+    map_release(&h.unwanted_rules);
+    arena_clear(&h.memory);
     return has_held;
 }

@@ -352,9 +352,9 @@ static int step_rank(const struct undo_object *o)
     const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
     if (o->step.action == UNDO_UPDATE && (is_urgent || undo_saves_volume(o)))
         return -2 - RANK_LAST;
-    if (o->step.gets_guard)
+    if (o->step.adds_guard)
         return RANK_GUARDS;
-    if (o->step.had_guard)
+    if (o->step.drops_guard)
         return RANK_LAST;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }
@@ -363,7 +363,7 @@ static int by_rank(const void *left, const void *right)
 {
     const struct undo_object *a = *(struct undo_object *const *)left, *b = *(struct undo_object *const *)right;
     const int orders[] = {step_rank(a) - step_rank(b), strcmp(a->resource, b->resource),
-                          b->step.shortest_path - a->step.shortest_path, strcmp(a->namespace, b->namespace)};
+                          b->step.precedence - a->step.precedence, strcmp(a->namespace, b->namespace)};
     for (size_t i = 0; i < ARRAY_LEN(orders); i++)
         if (orders[i] != 0)
             return orders[i];

@@ -50,7 +50,7 @@ bool undo_has_original_status(const struct undo_object *o); /* as far as a step'
 /* --- guards.c --- */
 
 void undo_compare_guards(struct undo_object *o); /* sets the step's fields for guards, once its action is known */
-/* Holds the steps that may open the paths of a held guard. Returns whether it has held one. */
+/* Holds the steps that may open a guarded path while another step is held. Returns whether it has held one. */
 bool undo_require_guards(struct undo_plan *p);
 
 /* --- relations.c --- */

@@ -50,10 +50,12 @@ struct undo_step {
     bool orphans;         /* its replacement keeps the dependents */
     bool is_stranded;     /* see undo_is_stranded */
     bool restores_managers;
-    bool had_guard, gets_guard;  /* the live Ingress and its target may restrict access */
-    int shortest_path;           /* its length in a guarded target: a wider rule may have a weaker guard */
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
+
+    bool changes_rules;           /* an Ingress or a route will match or serve other requests */
+    bool adds_guard, drops_guard; /* for some of its paths */
+    int precedence;               /* among the steps that add guards; a higher one comes first */
 
     enum undo_hold hold;
     const char *reason;                    /* why it is held */
