@@ -197,6 +197,8 @@ static struct json *unconfirmed_missing(struct pass *p, bool confirms)
             continue;
         if (confirms && json_get(i.value, "goesInUse") != NULL)
             json_set_bool(p->d, i.value, "goesInUse", true);
+        if (!json_bool_at(i.value, "goesInUse", false)) /* it counts only while each pass reports it */
+            (void)json_remove(i.value, "goesInUse");
         if (confirms)
             json_set_bool(p->d, i.value, "confirmed", true);
         if (!json_bool_at(i.value, "confirmed", false))
