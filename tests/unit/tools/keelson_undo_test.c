@@ -853,6 +853,7 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
 #define RULE(annotation, host, path)                                                                                   \
     "{'metadata':{'annotations':{" annotation "}},'spec':{'rules':[{'host':'" host "','http':{'paths':[{'path':'" path \
     "'}]}}]}}"
+#define OTHER_BACKEND "','backend':'other"
 #define ROUTES "httproutes.gateway.networking.k8s.io"
 
 struct rule_change {
@@ -892,12 +893,15 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
         {INGRESSES "/n/beside", "deleted", RULE(GUARD, "a", "/api"), NULL, IS_WRITTEN},
         {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
         {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(SOURCES("0.0.0.0/1"), "a", "/a"), IS_WRITTEN},
-        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
         {INGRESSES "/n/moved", "changed", RULE(GUARD, "a", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
+        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_WRITTEN},
+        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
+        {INGRESSES "/n/site", "changed", RULE(GUARD, "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_WRITTEN},
         {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
         {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
+        {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_WRITTEN},
         {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
@@ -908,6 +912,8 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {INGRESSES "/n/web", "created", NULL, RULE("", "a", "/"), IS_REFUSED},
+        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_WRITTEN},
+        {INGRESSES "/n/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
     };
@@ -917,6 +923,7 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 static void an_intact_guard_holds_nothing(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
+        {INGRESSES "/n/new", "changed", RULE(GUARD, "a", "/y"), RULE(SOURCES("::1"), "a", "/y"), IS_REFUSED},
         {INGRESSES "/n/admin", "changed", RULE(GUARD, "a", "/x"), RULE(GUARD ",'a':'b'", "a", "/x"), IS_REFUSED},
         {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_WRITTEN},
     };

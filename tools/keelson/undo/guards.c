@@ -8,6 +8,7 @@
 #include "common/kube/ingress_nginx.h"
 
 #define ALIAS NGINX_PREFIX "server-alias"
+#define GATEWAY_API ".gateway.networking.k8s.io"
 #define ANY_HOST "*"
 #define SOME_HOST "?"
 #define PREFIX_BYTES_MAX ((size_t)64) /* the rest of a path is not compared */
@@ -31,10 +32,13 @@ static const struct json *annotation_at(const struct json *object, const char *k
     return json_get(json_at(object, "metadata.annotations"), key);
 }
 
+static struct slice or_empty(struct slice text) { return text.size == 0 ? SLICE("") : text; }
+
 static void add_rule(struct arena *memory, struct path_rules *all, struct slice host, const struct json *path)
 {
     ARENA_GROW(memory, all->items, all->count, all->capacity, 4);
-    all->items[all->count++] = (struct path_rule){host, json_string_at(path, "path"), json_string_at(path, "pathType")};
+    all->items[all->count++] = (struct path_rule){or_empty(host), or_empty(json_string_at(path, "path")),
+                                                  or_empty(json_string_at(path, "pathType"))};
 }
 
 /* A route counts as matching all paths. NULL counts as matching everything. */
@@ -60,14 +64,13 @@ static struct path_rules path_rules_of(struct arena *memory, const struct json *
 /* The length of the text with which all matches begin, also if the path is a regular expression. */
 static size_t prefix_size(struct slice path)
 {
-    const size_t size = path.size == 0 ? 0 : MIN(strcspn(path.data, "\\^$.|?*+()[{"), PREFIX_BYTES_MAX);
+    const size_t size = MIN(strcspn(path.data, "\\^$.|?*+()[{"), PREFIX_BYTES_MAX);
     return size - (size > 0 && path.data[size - 1] == '/');
 }
 
 static struct slice rule_text(struct arena *memory, struct path_rule r)
 {
-    return slice_str(
-        arena_printf(memory, "%.*s %.*s %.*s", SLICE_ARGS(r.host), SLICE_ARGS(r.type), SLICE_ARGS(r.path)));
+    return slice_str(arena_printf(memory, "%s %s %s", r.host.data, r.type.data, r.path.data));
 }
 
 /* --- the effects of a step --- */
@@ -78,56 +81,80 @@ static bool is_matched_alike(const struct json *a, const struct json *b)
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         if (!json_same(annotation_at(a, keys[i]), annotation_at(b, keys[i])))
             return false;
+
+    const bool is_route = json_at(a, "spec.parentRefs") != NULL;
+    if (is_route)
+        return json_same(json_get(a, "spec"), json_get(b, "spec"));
     return json_same(json_at(a, "spec.ingressClassName"), json_at(b, "spec.ingressClassName"));
 }
 
-/* Whether `a` guards a path that `b` does not. */
-static bool guards_more(struct arena *memory, const struct json *a, const struct json *b)
-{
-    if (!ingress_restricts_beyond(a, NULL))
-        return false;
-    if (!ingress_restricts_beyond(b, NULL) || !is_matched_alike(a, b))
-        return true;
+static const struct json *state_before(const struct undo_object *o) { return undo_is_present(o) ? o->live : NULL; }
 
-    const struct path_rules own = path_rules_of(memory, a), other = path_rules_of(memory, b);
+static const struct json *state_after(const struct undo_object *o)
+{
+    return o->step.action == UNDO_DELETE ? NULL : o->step.target;
+}
+
+/* The rules of `a` that `b` lacks. Each is NULL if the object does not exist. */
+static struct path_rules rules_beyond(struct arena *memory, const struct json *a, const struct json *b)
+{
+    if (a == NULL)
+        return (struct path_rules){0};
+    struct path_rules own = path_rules_of(memory, a);
+    if (b == NULL || !is_matched_alike(a, b))
+        return own;
+
+    const struct path_rules other = path_rules_of(memory, b);
     struct map known = {0};
     for (size_t i = 0; i < other.count; i++)
         (void)map_put(&known, rule_text(memory, other.items[i]), &other.items[i]);
 
-    bool has_more = false;
+    size_t count = 0;
     for (size_t i = 0; i < own.count; i++)
-        has_more |= map_get(&known, rule_text(memory, own.items[i])) == NULL;
+        if (map_get(&known, rule_text(memory, own.items[i])) == NULL)
+            own.items[count++] = own.items[i];
+    own.count = count;
     map_release(&known);
-    return has_more;
+    return own;
 }
 
-/* A wider rule may have a weaker guard, so it comes later. */
-static int precedence_of(struct path_rules all)
+static struct path_rules guards_beyond(struct arena *memory, const struct json *a, const struct json *b)
+{
+    return rules_beyond(memory, ingress_restricts_beyond(a, NULL) ? a : NULL,
+                        ingress_restricts_beyond(b, NULL) ? b : NULL);
+}
+
+static int shortest_prefix(struct path_rules all)
 {
     size_t shortest = PREFIX_BYTES_MAX;
     for (size_t i = 0; i < all.count; i++)
         shortest = MIN(shortest, prefix_size(all.items[i].path));
-    return 1 + (int)shortest;
+    return (int)shortest;
+}
+
+/* A wider rule may have a weaker guard, so it comes later and goes earlier. A guard that moves waits for those that may
+ * take its paths, but precedes those of `/`. */
+static int precedence_of(struct arena *memory, const struct undo_object *o)
+{
+    const struct undo_step *s = &o->step;
+    if (s->adds_guard && s->drops_guard)
+        return 1;
+    if (s->adds_guard)
+        return 2 * shortest_prefix(path_rules_of(memory, s->target));
+    return s->drops_guard ? -shortest_prefix(path_rules_of(memory, o->live)) : 0;
 }
 
 void undo_compare_guards(struct undo_object *o)
 {
     struct undo_step *s = &o->step;
-    const bool is_ingress = undo_is(o, INGRESSES);
-    const bool is_route = slice_has_suffix(slice_str(o->resource), SLICE("routes.gateway.networking.k8s.io"));
-    s->adds_guard = is_ingress && s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED; /* it cannot be read */
-    if (s->action <= UNDO_REPAIR || !(is_ingress || is_route))
+    if (!undo_is(o, INGRESSES) || s->action <= UNDO_REPAIR)
         return;
 
-    const struct json *from = undo_is_present(o) ? o->live : NULL, *to = s->action == UNDO_DELETE ? NULL : s->target;
-    s->changes_rules = !json_same(json_get(from, "spec"), json_get(to, "spec")) || !is_matched_alike(from, to);
-    if (is_route)
-        return;
-
+    const struct json *from = state_before(o), *to = state_after(o);
     struct arena memory = {0};
-    s->adds_guard = ingress_restricts_beyond(to, from) || guards_more(&memory, to, from);
-    s->drops_guard = guards_more(&memory, from, to);
-    s->precedence = s->adds_guard && !s->drops_guard ? precedence_of(path_rules_of(&memory, to)) : 0;
+    s->adds_guard = ingress_restricts_beyond(to, from) || guards_beyond(&memory, to, from).count > 0;
+    s->drops_guard = guards_beyond(&memory, from, to).count > 0;
+    s->precedence = precedence_of(&memory, o);
     arena_clear(&memory);
 }
 
@@ -146,7 +173,7 @@ static const char *exact_host(struct path_rules all, size_t i, const char *other
 
 static struct slice index_key(const char *host, struct slice path, size_t size, char room[KEY_SIZE])
 {
-    (void)snprintf(room, KEY_SIZE, "%s %.*s", host, (int)size, size == 0 ? "" : path.data); /* a valid host fits */
+    (void)snprintf(room, KEY_SIZE, "%s %.*s", host, (int)size, path.data); /* a valid host fits */
     return slice_str(room);
 }
 
@@ -188,33 +215,52 @@ struct held_steps {
     struct map missing_guards, unwanted_rules;
 };
 
+static bool writes_rules(const struct undo_object *o)
+{
+    return o->step.action > UNDO_REPAIR &&
+           (undo_is(o, INGRESSES) || undo_is(o, "httproutes" GATEWAY_API) || undo_is(o, "grpcroutes" GATEWAY_API) ||
+            undo_is(o, "tlsroutes" GATEWAY_API));
+}
+
+static void add_held(struct held_steps *h, struct undo_object *o)
+{
+    const struct undo_step *s = &o->step;
+    const bool is_unreadable = s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED;
+    if (undo_is(o, INGRESSES) && is_unreadable)
+        index_add(&h->missing_guards, path_rules_of(&h->memory, NULL), o);
+    if (s->adds_guard)
+        index_add(&h->missing_guards, guards_beyond(&h->memory, state_after(o), state_before(o)), o);
+    if (writes_rules(o))
+        index_add(&h->unwanted_rules, rules_beyond(&h->memory, state_before(o), state_after(o)), o);
+}
+
+/* Holding a step that adds a guard leaves paths open too. So it waits only for a guard whose path it covers. */
 static struct undo_object *find_needed(struct held_steps *h, const struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
-    struct undo_object *needed = NULL;
-    if (s->changes_rules && s->action != UNDO_DELETE)
-        needed = index_find(&h->missing_guards, path_rules_of(&h->memory, s->target), s->adds_guard);
+    if (!writes_rules(o) || o->attempt.result != ATTEMPT_NONE)
+        return NULL;
+
+    const struct path_rules added = rules_beyond(&h->memory, state_after(o), state_before(o));
+    struct undo_object *needed = index_find(&h->missing_guards, added, s->adds_guard);
     if (!s->drops_guard)
         return needed;
 
-    const struct path_rules live = path_rules_of(&h->memory, o->live);
-    needed = stronger(needed, index_find(&h->missing_guards, live, false));
-    return stronger(needed, index_find(&h->unwanted_rules, live, false));
+    const struct path_rules dropped = guards_beyond(&h->memory, state_before(o), state_after(o));
+    needed = stronger(needed, index_find(&h->missing_guards, dropped, s->adds_guard));
+    return s->adds_guard ? needed : stronger(needed, index_find(&h->unwanted_rules, dropped, false));
 }
 
 bool undo_require_guards(struct undo_plan *p)
 {
     struct held_steps h = {0};
-    UNDO_EACH (o, p->graph) {
-        if (o->step.hold != HOLD_NONE && o->step.adds_guard)
-            index_add(&h.missing_guards, path_rules_of(&h.memory, o->step.target), o);
-        if (o->step.hold != HOLD_NONE && o->step.changes_rules && undo_is_present(o))
-            index_add(&h.unwanted_rules, path_rules_of(&h.memory, o->live), o);
-    }
+    UNDO_EACH (o, p->graph)
+        if (o->step.hold != HOLD_NONE)
+            add_held(&h, o);
 
     bool has_held = false;
     UNDO_EACH (o, p->graph) {
-        const struct undo_object *needed = o->attempt.result == ATTEMPT_NONE ? find_needed(&h, o) : NULL;
+        const struct undo_object *needed = find_needed(&h, o);
         const enum undo_hold hold = needed == NULL ? HOLD_NONE : MIN(needed->step.hold, (enum undo_hold)HOLD_DEPENDENT);
         if (o->step.hold < hold)
             has_held |= undo_hold(

@@ -53,9 +53,8 @@ struct undo_step {
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
 
-    bool changes_rules;           /* an Ingress or a route will match or serve other requests */
-    bool adds_guard, drops_guard; /* for some of its paths */
-    int precedence;               /* among the steps that add guards; a higher one comes first */
+    bool adds_guard, drops_guard; /* for some paths of an Ingress */
+    int precedence;               /* among such steps; a higher one comes first */
 
     enum undo_hold hold;
     const char *reason;                    /* why it is held */
