@@ -105,12 +105,13 @@ sed -i '$d' "$files/named.yaml"
 rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
 rm "$files"/{vanished,tree/a,tree/b}/c.yaml
 umount "$files/mounted"
+reports "mounted: it is no longer mounted"
+outlasts_delay
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
     {cut,halved,named}".yaml: the file has lost its end" \
     {emptied,vanished,tree/a}": the directory has no manifests"; do
     reports "$text"
 done
-outlasts_delay
 active_are 8 || fail "a namespace is pruned"
 expect "the fields of a truncated object" '^b$' "$(kubectl get configmap halved -o 'jsonpath={.data.a}')"
 

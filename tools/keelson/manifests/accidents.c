@@ -24,12 +24,13 @@ static int64_t count_values(const struct json *v)
     return count;
 }
 
-/* A cut between an object's name and its namespace gives it another ID. NULL: the object is new. */
+/* A cut between an object's name and its namespace gives it another ID, whose entry stays empty while the cut is
+ * reported. NULL: the object is new. */
 static const struct json *earlier_entry(const struct reading *r, const char *path, const struct json *object,
                                         const char *id)
 {
     const struct json *entry = json_get(r->applied, id);
-    if (entry != NULL || json_string_at(object, "metadata.namespace").size > 0)
+    if (json_get(entry, "values") != NULL || json_string_at(object, "metadata.namespace").size > 0)
         return entry;
 
     for (struct json_iterator i = json_iterate(r->applied); json_next(&i);)
