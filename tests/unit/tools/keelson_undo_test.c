@@ -894,14 +894,15 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
         {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
         {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(SOURCES("0.0.0.0/1"), "a", "/a"), IS_WRITTEN},
         {INGRESSES "/n/moved", "changed", RULE(GUARD, "a", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_WRITTEN},
+        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_HELD},
         {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
         {INGRESSES "/n/site", "changed", RULE(GUARD, "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_WRITTEN},
+        {INGRESSES "/n/typed", "changed", RULE(GUARD, "a", "/"), RULE("", "a", "/','pathType':'Prefix"), IS_WRITTEN},
         {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
         {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
-        {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_WRITTEN},
+        {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
         {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
@@ -912,7 +913,7 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {INGRESSES "/n/web", "created", NULL, RULE("", "a", "/"), IS_REFUSED},
-        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_WRITTEN},
+        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_HELD},
         {INGRESSES "/n/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
@@ -926,6 +927,16 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
         {INGRESSES "/n/new", "changed", RULE(GUARD, "a", "/y"), RULE(SOURCES("::1"), "a", "/y"), IS_REFUSED},
         {INGRESSES "/n/admin", "changed", RULE(GUARD, "a", "/x"), RULE(GUARD ",'a':'b'", "a", "/x"), IS_REFUSED},
         {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_WRITTEN},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_client_certificate_guards_its_whole_host(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {INGRESSES "/n/admin", "changed", RULE(GUARD ",'" CLIENT_CA "':'ca'", "a", "/x"), RULE(GUARD, "a", "/x"),
+         IS_REFUSED},
+        {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -984,6 +995,7 @@ int main(void)
         CASE(no_path_is_served_without_its_guard),
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
         CASE(an_intact_guard_holds_nothing),
+        CASE(a_client_certificate_guards_its_whole_host),
     };
     return RUN_TESTS(tests);
 }

@@ -1,5 +1,6 @@
 /* Keeps an undo from serving a path without its guard, which happens when a wider rule gets the path. So no such rule
- * returns while a guard is missing, and no guard goes while its successor is missing or an unwanted rule stays. */
+ * returns while a guard is missing, and no guard goes while its successor is missing or an unwanted rule stays.
+ * A step that may both close a path and open one is held: the user knows the present state, and not a mixed one. */
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
@@ -8,6 +9,7 @@
 #include "common/kube/ingress_nginx.h"
 
 #define ALIAS NGINX_PREFIX "server-alias"
+#define CLIENT_CA NGINX_PREFIX "auth-tls-secret"
 #define GATEWAY_API ".gateway.networking.k8s.io"
 #define ANY_HOST "*"
 #define SOME_HOST "?"
@@ -120,6 +122,8 @@ static struct path_rules rules_beyond(struct arena *memory, const struct json *a
 
 static struct path_rules guards_beyond(struct arena *memory, const struct json *a, const struct json *b)
 {
+    if (annotation_at(a, CLIENT_CA) != NULL && annotation_at(b, CLIENT_CA) == NULL) /* it covers the whole host */
+        return path_rules_of(memory, a);
     return rules_beyond(memory, ingress_restricts_beyond(a, NULL) ? a : NULL,
                         ingress_restricts_beyond(b, NULL) ? b : NULL);
 }
@@ -225,7 +229,7 @@ static bool writes_rules(const struct undo_object *o)
 static void add_held(struct held_steps *h, struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
-    const bool is_unreadable = s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED;
+    const bool is_unreadable = s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED && !undo_is_present(o);
     if (undo_is(o, INGRESSES) && is_unreadable)
         index_add(&h->missing_guards, path_rules_of(&h->memory, NULL), o);
     if (s->adds_guard)
@@ -234,21 +238,37 @@ static void add_held(struct held_steps *h, struct undo_object *o)
         index_add(&h->unwanted_rules, rules_beyond(&h->memory, state_before(o), state_after(o)), o);
 }
 
-/* Holding a step that adds a guard leaves paths open too. So it waits only for a guard whose path it covers. */
+static bool has_same_paths(struct path_rules a, struct path_rules b)
+{
+    bool is_same = a.count == b.count && a.has_alias == b.has_alias;
+    for (size_t i = 0; is_same && i < a.count; i++)
+        is_same = slice_equal(a.items[i].host, b.items[i].host) && slice_equal(a.items[i].path, b.items[i].path);
+    return is_same;
+}
+
+/* Holding a step that adds a guard leaves paths open too. So it waits only for a guard whose path it newly covers. */
+static struct undo_object *find_covered(struct held_steps *h, const struct undo_object *o)
+{
+    const struct json *from = state_before(o), *to = state_after(o);
+    if (to == NULL || (json_same(json_get(from, "spec"), json_get(to, "spec")) && is_matched_alike(from, to)))
+        return NULL;
+
+    const struct path_rules rules = path_rules_of(&h->memory, to);
+    if (!o->step.adds_guard)
+        return index_find(&h->missing_guards, rules, false);
+    if (from != NULL && has_same_paths(rules, path_rules_of(&h->memory, from)))
+        return NULL;
+    return index_find(&h->missing_guards, rules_beyond(&h->memory, to, from), true);
+}
+
 static struct undo_object *find_needed(struct held_steps *h, const struct undo_object *o)
 {
-    const struct undo_step *s = &o->step;
     if (!writes_rules(o) || o->attempt.result != ATTEMPT_NONE)
         return NULL;
 
-    const struct path_rules added = rules_beyond(&h->memory, state_after(o), state_before(o));
-    struct undo_object *needed = index_find(&h->missing_guards, added, s->adds_guard);
-    if (!s->drops_guard)
-        return needed;
-
     const struct path_rules dropped = guards_beyond(&h->memory, state_before(o), state_after(o));
-    needed = stronger(needed, index_find(&h->missing_guards, dropped, s->adds_guard));
-    return s->adds_guard ? needed : stronger(needed, index_find(&h->unwanted_rules, dropped, false));
+    struct undo_object *needed = stronger(find_covered(h, o), index_find(&h->missing_guards, dropped, false));
+    return stronger(needed, index_find(&h->unwanted_rules, dropped, false));
 }
 
 bool undo_require_guards(struct undo_plan *p)
@@ -265,7 +285,9 @@ bool undo_require_guards(struct undo_plan *p)
         if (o->step.hold < hold)
             has_held |= undo_hold(
                 o, hold,
-                UNDO_TEXT(p, "this may open a guarded path unless %s is undone too", undo_title(p->graph, needed)));
+                UNDO_TEXT(p,
+                          "it stays as the mistake left it, because it may open a guarded path unless %s is undone too",
+                          undo_title(p->graph, needed)));
     }
 
     map_release(&h.missing_guards);
