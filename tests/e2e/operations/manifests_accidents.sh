@@ -40,6 +40,7 @@ for file in empty comment list renamed mounted/a emptied/b; do namespace "${file
 { map first && namespace cut; } >"$files/cut.yaml"
 map halved lost >"$files/halved.yaml"
 printf 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: named\n  namespace: kube-public\n' >"$files/named.yaml"
+map short middle kept >"$files/repeated.yaml"
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
@@ -92,6 +93,9 @@ until_true 40 "the unused Namespace is pruned" active_are 8
 until_true 20 "the unused CRD is pruned" is_gone crd widgets.example.com
 
 step "accidents prune nothing"
+declared() { jq .report.objects "$work/1/data/master/manifests.json"; }
+until_true 40 "the earlier objects are pruned" is_clean
+before=$(declared)
 echo '{' >"$files/invalid.yaml"
 map halved | head -n 4 >"$files/halved.yaml"
 reports invalid.yaml
@@ -101,6 +105,7 @@ printf ' \n# Error\n---\n' >"$files/comment.yaml"
 echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
 : >"$files/successor.yaml"
 map first | head -c -1 >"$files/cut.yaml"
+map short | head -n 4 >"$files/repeated.yaml"
 sed -i '$d' "$files/named.yaml"
 rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
 rm "$files"/{vanished,tree/a,tree/b}/c.yaml
@@ -108,11 +113,13 @@ umount "$files/mounted"
 reports "mounted: it is no longer mounted"
 outlasts_delay
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
-    {cut,halved,named}".yaml: the file has lost its end" \
+    {cut,halved,named,repeated}".yaml: the file has lost its end" \
     {emptied,vanished,tree/a}": the directory has no manifests"; do
     reports "$text"
 done
 active_are 8 || fail "a namespace is pruned"
+declared | jq -e --argjson before "$before" 'contains($before)' >/dev/null ||
+    fail "a cut file counts as a newer version for the other masters"
 expect "the fields of a truncated object" '^b$' "$(kubectl get configmap halved -o 'jsonpath={.data.a}')"
 
 step "a confirmation prunes what is missing then, and nothing later"

@@ -36,9 +36,10 @@ static const struct json *earlier_entry(const struct reading *r, const char *pat
     for (struct json_iterator i = json_iterate(r->applied); json_next(&i);)
         if (slice_is(json_string_at(i.value, "source.path"), path) &&
             json_same(json_get(i.value, "kind"), json_get(object, "kind")) &&
-            json_same(json_get(i.value, "name"), json_at(object, "metadata.name")))
-            return i.value;
-    return NULL;
+            json_same(json_get(i.value, "name"), json_at(object, "metadata.name")) &&
+            json_int_at(i.value, "values", 0) > json_int_at(entry, "values", 0))
+            entry = i.value;
+    return entry;
 }
 
 void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
@@ -85,9 +86,9 @@ static bool may_hold_data(const struct json *entry)
 }
 
 /* YAML that is cut between two documents is the same text as an edit that removes the later ones. */
-static bool is_truncated(const struct json *file, const struct json *entry, const struct json *missing)
+static bool is_truncated(const struct json *file, const struct json *entry)
 {
-    const bool lost_its_end = json_get_slice(missing, json_string_at(entry, "source.last")) != NULL &&
+    const bool lost_its_end = !json_same(json_at(file, "source.last"), json_at(entry, "source.last")) &&
                               json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
     const bool lost_newline =
         json_bool_at(entry, "source.newline", false) && !json_bool_at(file, "source.newline", false);
@@ -167,7 +168,7 @@ void reading_find_cuts(struct reading *r, const struct json *missing)
     for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
         const struct slice path = json_string_at(i.value, "source.path");
         const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
-        if (file != NULL && is_truncated(file, i.value, missing))
+        if (file != NULL && is_truncated(file, i.value))
             json_set_str(r->d, r->accidents, path.data, "the file has lost its end");
     }
 }

@@ -259,7 +259,10 @@ static int publish_declared(struct pass *p, struct err *reterr)
         const struct declared *o = e->value;
         char text[ID_SIZE + DECIMAL_TEXT_SIZE];
         (void)snprintf(text, sizeof text, "%s %" PRId64, o->hash, o->modified_s); /* fits */
-        json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
+        if (json_get(p->reading.accidents, o->path) == NULL)
+            json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
+        else if (json_get(before, o->id) != NULL) /* a cut file must not count as the newer version */
+            json_add_slice(p->d, objects, map_key(e), json_share(p->d, json_get(before, o->id)));
         add_needs(p, o->object, needed);
     }
     for (struct json_iterator i = json_iterate(before); p->problem_count > 0 && json_next(&i);)
