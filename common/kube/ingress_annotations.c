@@ -71,7 +71,7 @@ static bool is_open(const struct row *r, struct slice value)
     return open;
 }
 
-static enum ingress_annotation classify(struct slice key, struct slice value)
+enum ingress_annotation ingress_annotation_guess(struct slice key, struct slice value)
 {
     char lower[KEY_BYTES_MAX];
     struct slice name = {lower, MIN(key.size, sizeof lower)};
@@ -93,7 +93,7 @@ struct ingress_verdict ingress_annotation_judge(const struct json *ingress, stru
     if (slice_has_prefix(key, SLICE(NGINX_PREFIX)) &&
         nginx_judge(ingress, slice_from(key, strlen(NGINX_PREFIX)), value, &verdict))
         return verdict;
-    const enum ingress_annotation class = classify(key, value);
+    const enum ingress_annotation class = ingress_annotation_guess(key, value);
     if (class == INGRESS_ANNOTATION_IGNORED && nginx_ignores(key))
         return (struct ingress_verdict){INGRESS_ANNOTATION_NEEDLESS, "ingress-nginx ignores it too"};
     const bool is_snippet = slice_has_suffix(key, SLICE("snippet"));
@@ -108,13 +108,4 @@ enum ingress_annotation ingress_annotations_strictest(const struct json *ingress
         strictest = MAX(strictest, class);
     }
     return strictest;
-}
-
-bool ingress_restricts_beyond(const struct json *ingress, const struct json *other)
-{
-    for (struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations")); json_next(&i);)
-        if (classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS &&
-            !json_same(i.value, json_get_slice(json_at(other, "metadata.annotations"), i.key)))
-            return true;
-    return false;
 }

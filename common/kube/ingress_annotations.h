@@ -22,7 +22,7 @@ struct ingress_verdict {
 
 struct ingress_verdict ingress_annotation_judge(const struct json *ingress, struct slice key, struct slice value);
 enum ingress_annotation ingress_annotations_strictest(const struct json *ingress);
-/* Whether it has an annotation that may restrict access under any controller, and that `other` lacks. Accepts NULL. */
-bool ingress_restricts_beyond(const struct json *ingress, const struct json *other);
+/* The class that it would have if keelson honored no annotation. */
+enum ingress_annotation ingress_annotation_guess(struct slice key, struct slice value);
 
 #endif

@@ -848,8 +848,8 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
     assert_false(undo_is_due(&plan, namespace));
 }
 
-#define SOURCES(range) "'nginx.ingress.kubernetes.io/allowlist-source-range':'" range "'"
-#define GUARD SOURCES("10.0.0.0/8")
+#define NGINX(name) "'" NGINX_PREFIX name "':'x'"
+#define GUARD NGINX("allowlist-source-range")
 #define RULE(annotation, host, path)                                                                                   \
     "{'metadata':{'annotations':{" annotation "}},'spec':{'rules':[{'host':'" host "','http':{'paths':[{'path':'" path \
     "'}]}}]}}"
@@ -889,21 +889,20 @@ static void assert_fates(const struct rule_change *changes, size_t count)
 static void no_path_is_served_without_its_guard(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
+        {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
         {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
-        {INGRESSES "/n/beside", "deleted", RULE(GUARD, "a", "/api"), NULL, IS_WRITTEN},
         {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
-        {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(SOURCES("0.0.0.0/1"), "a", "/a"), IS_WRITTEN},
-        {INGRESSES "/n/moved", "changed", RULE(GUARD, "a", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_HELD},
+        {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
+        {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
+        {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
-        {INGRESSES "/n/site", "changed", RULE(GUARD, "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_WRITTEN},
-        {INGRESSES "/n/typed", "changed", RULE(GUARD, "a", "/"), RULE("", "a", "/','pathType':'Prefix"), IS_WRITTEN},
         {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
         {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
         {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
         {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
+        {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));
@@ -912,8 +911,7 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
 static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {INGRESSES "/n/web", "created", NULL, RULE("", "a", "/"), IS_REFUSED},
-        {INGRESSES "/n/typo", "changed", RULE(GUARD, "a", "/login"), RULE(GUARD, "a", "/logn"), IS_HELD},
+        {INGRESSES "/n/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_REFUSED},
         {INGRESSES "/n/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
@@ -924,8 +922,8 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 static void an_intact_guard_holds_nothing(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {INGRESSES "/n/new", "changed", RULE(GUARD, "a", "/y"), RULE(SOURCES("::1"), "a", "/y"), IS_REFUSED},
         {INGRESSES "/n/admin", "changed", RULE(GUARD, "a", "/x"), RULE(GUARD ",'a':'b'", "a", "/x"), IS_REFUSED},
+        {INGRESSES "/n/api", "deleted", RULE("", "a", "/api"), NULL, IS_REFUSED},
         {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
@@ -934,9 +932,9 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
 static void a_client_certificate_guards_its_whole_host(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {INGRESSES "/n/admin", "changed", RULE(GUARD ",'" CLIENT_CA "':'ca'", "a", "/x"), RULE(GUARD, "a", "/x"),
+        {INGRESSES "/n/admin", "changed", RULE(GUARD "," NGINX("auth-tls-secret"), "a", "/x"), RULE(GUARD, "a", "/x"),
          IS_REFUSED},
-        {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
+        {INGRESSES "/n/api", "deleted", RULE(GUARD, "a", "/y"), NULL, IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }

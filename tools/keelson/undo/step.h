@@ -53,7 +53,8 @@ struct undo_step {
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
 
-    bool adds_guard, drops_guard; /* for some paths of an Ingress */
+    bool may_open;                /* it changes how an Ingress or a route is served, other than by a further guard */
+    bool adds_guard, drops_guard; /* possibly, and for some paths */
     int precedence;               /* among such steps; a higher one comes first */
 
     enum undo_hold hold;

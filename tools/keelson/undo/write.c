@@ -427,8 +427,7 @@ static int finish_step(struct writing *w, struct undo_object *o, uint64_t deadli
 /* A step that has failed may hold those of other resources, and an Ingress others. `previous` may be NULL. */
 static bool is_still_due(struct writing *w, const struct undo_object *o, const struct undo_object *previous)
 {
-    const bool is_independent =
-        previous != NULL && undo_is(o, previous->resource) && !previous->step.adds_guard && !o->step.drops_guard;
+    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && !o->step.may_open;
     if (w->has_failed && !is_independent) {
         w->has_failed = false;
         undo_check_relations(&w->s->plan);
