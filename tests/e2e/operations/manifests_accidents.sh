@@ -41,6 +41,8 @@ for file in empty comment list renamed mounted/a emptied/b; do namespace "${file
 map halved lost >"$files/halved.yaml"
 printf 'apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: named\n  namespace: kube-public\n' >"$files/named.yaml"
 map short middle kept >"$files/repeated.yaml"
+{ sed s/named/twin/ "$files/named.yaml" && map twin; } >"$files/twin.yaml"
+map front between back >"$files/reordered.yaml"
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
@@ -70,10 +72,12 @@ until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v1/widge
 widgets_in v2
 rm "$files/widget.yaml"
 map kept >"$files/edited.yaml"
+printf %s "$(map back front)" >"$files/reordered.yaml"
 map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
 printf %s "$(map unended)" >"$files/unended.yaml"
 rm -r "$files/cleared/c.yaml" "$files/retired"
 until_true 40 "the object is pruned" is_gone configmap removed
+until_true 20 "an object of a reordered file is pruned" is_gone configmap between
 until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
 until_true 20 "the last object of a file, and a removed subdirectory, are pruned" active_are 8
 until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
@@ -105,6 +109,7 @@ printf ' \n# Error\n---\n' >"$files/comment.yaml"
 echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
 : >"$files/successor.yaml"
 map first | head -c -1 >"$files/cut.yaml"
+sed -i 4q "$files/twin.yaml"
 map short | head -n 4 >"$files/repeated.yaml"
 sed -i '$d' "$files/named.yaml"
 rm -r "$files/renamed.yaml" "$files/emptied" && mkdir "$files/emptied"
@@ -113,7 +118,7 @@ umount "$files/mounted"
 reports "mounted: it is no longer mounted"
 outlasts_delay
 for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
-    {cut,halved,named,repeated}".yaml: the file has lost its end" \
+    {cut,halved,named,repeated,twin}".yaml: the file has lost its end" \
     {emptied,vanished,tree/a}": the directory has no manifests"; do
     reports "$text"
 done

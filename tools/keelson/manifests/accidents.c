@@ -42,15 +42,17 @@ static const struct json *earlier_entry(const struct reading *r, const char *pat
     return entry;
 }
 
-void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
-                 const char *last_id)
+void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *objects,
+                 struct json *ids)
 {
     const char *path = json_string_at(listed, "path").data;
-    if (last == NULL) {
+    if (json_size(objects) == 0) {
         json_set_bool(r->d, r->empty, path, true);
         return;
     }
 
+    const struct json *last = json_element(objects, json_size(objects) - 1);
+    const char *last_id = json_string(json_element(ids, json_size(ids) - 1)).data;
     struct json *file = json_new_object(r->d), *source = json_ensure_object(r->d, file, "source");
     json_set_str(r->d, source, "path", path);
     json_set_string(r->d, source, "mount", directory_mount_of(r->mounts, path));
@@ -59,6 +61,8 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
     json_set_str(r->d, source, "last", last_id);
     json_set_bool(r->d, source, "newline", slice_has_suffix(text, SLICE("\n")));
 
+    json_set(r->d, file, "ids", ids);
+    json_set_bool(r->d, file, "lastIsBare", json_size(last) == 3); /* apiVersion, kind and metadata */
     json_set_bool(r->d, file, "isJSON", json_check(text, NULL) == 0);
     json_set_bool(r->d, file, "lastHasShrunk",
                   count_values(last) < json_int_at(earlier_entry(r, path, last, last_id), "values", 0));
@@ -85,10 +89,22 @@ static bool may_hold_data(const struct json *entry)
                     json_string_at(entry, "kind"));
 }
 
+/* An object that is cut inside its metadata may have the ID of a later one. */
+static bool still_has(const struct json *file, const struct json *id)
+{
+    if (json_same(json_at(file, "source.last"), id))
+        return !json_bool_at(file, "lastIsBare", false) || !json_bool_at(file, "lastHasShrunk", false);
+
+    for (struct json_iterator i = json_iterate(json_get(file, "ids")); json_next(&i);)
+        if (json_same(i.value, id))
+            return true;
+    return false;
+}
+
 /* YAML that is cut between two documents is the same text as an edit that removes the later ones. */
 static bool is_truncated(const struct json *file, const struct json *entry)
 {
-    const bool lost_its_end = !json_same(json_at(file, "source.last"), json_at(entry, "source.last")) &&
+    const bool lost_its_end = !still_has(file, json_at(entry, "source.last")) &&
                               json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
     const bool lost_newline =
         json_bool_at(entry, "source.newline", false) && !json_bool_at(file, "source.newline", false);

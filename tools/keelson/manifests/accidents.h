@@ -18,9 +18,9 @@ struct reading {
 };
 
 struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied);
-/* `listed` is from directory_list. `last` is the file's last object, with that ID; NULL: it has none. */
-void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *last,
-                 const char *last_id);
+/* `listed` is from directory_list. `ids` is an array with the ID of each of the file's objects. */
+void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *objects,
+                 struct json *ids);
 /* Records in an applied object's entry where it comes from, for the time when it is missing. */
 void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry);
 /* Adds the truncated files to `accidents`. `missing` has the entries of the objects that would be pruned, by ID. */

@@ -147,18 +147,16 @@ static void declare(struct pass *p, const struct json *file, const struct json *
 
 static void note_file(struct pass *p, const struct json *file, struct slice text, const struct json *objects)
 {
-    if (json_size(objects) == 0) {
-        reading_add(&p->reading, file, text, NULL, NULL);
-        return;
+    struct json *ids = json_new_array(p->d);
+    for (struct json_iterator i = json_iterate(objects); json_next(&i);) {
+        struct buf name = {0};
+        char id[ID_SIZE];
+        documents_name(i.value, &name);
+        hash_text(p, buf_slice(&name), id);
+        buf_release(&name);
+        json_append(ids, json_new_str(p->d, id));
     }
-
-    const struct json *last = json_element(objects, json_size(objects) - 1);
-    struct buf name = {0};
-    char id[ID_SIZE];
-    documents_name(last, &name);
-    hash_text(p, buf_slice(&name), id);
-    buf_release(&name);
-    reading_add(&p->reading, file, text, last, id);
+    reading_add(&p->reading, file, text, objects, ids);
 }
 
 static void read_file(struct pass *p, const struct json *file)
