@@ -850,6 +850,7 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
 
 #define NGINX(name) "'" NGINX_PREFIX name "':'x'"
 #define GUARD NGINX("allowlist-source-range")
+#define ALL_SOURCES "'" NGINX_PREFIX "allowlist-source-range':'0.0.0.0/0'"
 #define RULE(annotation, host, path)                                                                                   \
     "{'metadata':{'annotations':{" annotation "}},'spec':{'rules':[{'host':'" host "','http':{'paths':[{'path':'" path \
     "'}]}}]}}"
@@ -889,20 +890,21 @@ static void assert_fates(const struct rule_change *changes, size_t count)
 static void no_path_is_served_without_its_guard(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
         {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(ALL_SOURCES, "a", "/a"), IS_WRITTEN},
         {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
-        {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
         {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
         {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
         {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
         {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
         {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
         {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
+        {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));

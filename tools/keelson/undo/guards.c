@@ -28,13 +28,16 @@ static struct extra_annotations extra_annotations(const struct json *a, const st
 {
     struct extra_annotations extra = {0};
     for (struct json_iterator i = json_iterate(all_annotations(a)); json_next(&i);) {
-        if (json_same(i.value, json_get_slice(all_annotations(b), i.key)))
+        const struct json *other = json_get_slice(all_annotations(b), i.key);
+        if (json_same(i.value, other))
             continue;
 
         const enum ingress_annotation class = ingress_annotation_guess(i.key, json_string(i.value));
+        const bool is_switched_off =
+            ingress_annotation_guess(i.key, json_string(other)) >= INGRESS_ANNOTATION_GUARDS_PATHS;
         if (class >= INGRESS_ANNOTATION_GUARDS_PATHS)
             extra.restrict_access = true;
-        else if (!slice_has_suffix(i.key, SLICE("/auth-realm")))
+        else if (!is_switched_off && !slice_has_suffix(i.key, SLICE("/auth-realm")))
             extra.configure |= class != INGRESS_ANNOTATION_UNRELATED || slice_has_prefix(i.key, SLICE("keelson.io/")) ||
                                slice_is(i.key, "kubernetes.io/ingress.class");
     }
@@ -73,16 +76,16 @@ static bool has_rules(const struct undo_object *o)
 void undo_compare_guards(struct undo_object *o)
 {
     struct undo_step *s = &o->step;
-    const bool is_unreadable = s->is_lost && !s->is_planned && s->hold == HOLD_BLOCKED;
-    s->adds_guard = is_unreadable && undo_is(o, INGRESSES);
+    s->adds_guard = has_rules(o) && !s->is_planned && s->hold == HOLD_BLOCKED; /* it cannot be read */
     if (s->action <= UNDO_REPAIR || !has_rules(o))
         return;
 
     const struct json *from = state_before(o), *to = state_after(o);
     const struct extra_annotations added = extra_annotations(to, from), removed = extra_annotations(from, to);
-    s->may_open = added.configure || removed.configure || removed.restrict_access ||
-                  !json_same(json_get(from, "spec"), json_get(to, "spec"));
-    s->adds_guard = added.restrict_access || (s->may_open && extra_annotations(to, NULL).restrict_access);
+    const bool reroutes =
+        added.configure || removed.configure || !json_same(json_get(from, "spec"), json_get(to, "spec"));
+    s->may_open = reroutes || removed.restrict_access;
+    s->adds_guard = added.restrict_access || (reroutes && extra_annotations(to, NULL).restrict_access);
     s->drops_guard = s->may_open && extra_annotations(from, NULL).restrict_access;
     s->precedence = precedence_of(o);
 }

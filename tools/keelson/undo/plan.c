@@ -356,6 +356,8 @@ static int step_rank(const struct undo_object *o)
         return RANK_GUARDS;
     if (o->step.drops_guard)
         return RANK_LAST;
+    if (o->step.may_open && o->step.action == UNDO_DELETE) /* a wider rule gets its paths */
+        return RANK_GUARDS + 1;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }
 
