@@ -921,6 +921,16 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
+static void a_held_guard_does_not_go_with_its_namespace(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {NAMESPACES "//n", "created", NULL, "{'metadata':{'uid':'1'}}", IS_HELD},
+        {INGRESSES "/m/former", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
 static void an_intact_guard_holds_nothing(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
@@ -994,6 +1004,7 @@ int main(void)
         CASE(no_claim_is_taken_along_before_its_volume_is_retained),
         CASE(no_path_is_served_without_its_guard),
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
+        CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
         CASE(a_client_certificate_guards_its_whole_host),
     };
