@@ -657,8 +657,8 @@ static void without_a_leader_callers_are_sent_elsewhere(void **state)
     ask(&a, &m, "root");
     open_session(&m, &a);
     m.leaderless = true;
-    server_changed(m.server);
     uint64_t began = clock_monotonic_ms(&m.env->clock);
+    server_changed(m.server);
     put(&a, 2, 1, "a", "1", 0);
     serve_range(&a.caller, 3, &(struct kv_range){.span = {SLICE("a"), SLICE("")}});
     await(&m, &a.answers, 3);
