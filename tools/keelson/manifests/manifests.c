@@ -121,7 +121,8 @@ static void declared_free(struct declared *o)
     mem_free(o);
 }
 
-static void declare(struct pass *p, const struct json *file, const struct json *object)
+/* Appends its ID to `ids`, also if it is a duplicate. */
+static void declare(struct pass *p, const struct json *file, const struct json *object, struct json *ids)
 {
     struct declared *o = NEW(struct declared);
     struct buf name = {0};
@@ -131,6 +132,7 @@ static void declare(struct pass *p, const struct json *file, const struct json *
                            .name = name.data,
                            .modified_s = json_int_at(file, "modified", 0)};
     hash_text(p, buf_slice(&name), o->id);
+    json_append(ids, json_new_str(p->d, o->id));
     hash_json(p, object, o->hash);
     const struct declared *first = map_get(&p->declared, slice_str(o->id));
     if (first == NULL && p->declared.size < OBJECTS_MAX) {
@@ -145,17 +147,11 @@ static void declare(struct pass *p, const struct json *file, const struct json *
     declared_free(o);
 }
 
-static void note_file(struct pass *p, const struct json *file, struct slice text, const struct json *objects)
+static void declare_file(struct pass *p, const struct json *file, struct slice text, const struct json *objects)
 {
     struct json *ids = json_new_array(p->d);
-    for (struct json_iterator i = json_iterate(objects); json_next(&i);) {
-        struct buf name = {0};
-        char id[ID_SIZE];
-        documents_name(i.value, &name);
-        hash_text(p, buf_slice(&name), id);
-        buf_release(&name);
-        json_append(ids, json_new_str(p->d, id));
-    }
+    for (struct json_iterator i = json_iterate(objects); json_next(&i);)
+        declare(p, file, i.value, ids);
     reading_add(&p->reading, file, text, objects, ids);
 }
 
@@ -170,9 +166,7 @@ static void read_file(struct pass *p, const struct json *file)
     else if (directory_read(path, &text, &why) != 0 || documents_parse(p->d, buf_slice(&text), &objects, &why) != 0)
         problem(p, path, "", why.message);
     else
-        note_file(p, file, buf_slice(&text), objects);
-    for (struct json_iterator i = json_iterate(objects); json_next(&i);)
-        declare(p, file, i.value);
+        declare_file(p, file, buf_slice(&text), objects);
     buf_release(&text);
 }
 
