@@ -6,6 +6,7 @@
 #include "tools/keelson/settings/config.c"
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
+#include "tools/keelson/undo/backends.c"
 #include "tools/keelson/undo/graph.c"
 #include "tools/keelson/undo/guards.c"
 #include "tools/keelson/undo/mistake.c"
@@ -859,7 +860,7 @@ static void no_claim_is_taken_along_before_its_volume_is_retained(UNUSED void **
 
 struct rule_change {
     const char *key, *event, *before, *now;
-    enum { IS_WRITTEN, IS_REFUSED, IS_HELD } fate;
+    enum { IS_WRITTEN, IS_REFUSED, IS_HELD, NEEDS_FORCE } fate;
 };
 
 /* The changes are in the order of their steps. */
@@ -883,7 +884,8 @@ static void assert_fates(const struct rule_change *changes, size_t count)
     plan.overwrites = true;
     make_plan(NOON_MS);
     for (const struct rule_change *c = changes; c < changes + count; c++)
-        if (undo_is_due(&plan, at(c->key)) != (c->fate == IS_WRITTEN))
+        if (undo_is_due(&plan, at(c->key)) != (c->fate == IS_WRITTEN || c->fate == NEEDS_FORCE) ||
+            (at(c->key)->step.hold == HOLD_CONFLICT) != (c->fate == NEEDS_FORCE))
             fail_msg("%s has another fate", c->key);
 }
 
@@ -907,6 +909,7 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
         {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
+    plan.overwrites = true; /* two guards move */
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
@@ -928,6 +931,7 @@ static void a_held_guard_does_not_go_with_its_namespace(UNUSED void **state)
         {INGRESSES "/m/former", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
     };
+    plan.overwrites = true; /* the namespace goes before the former guard returns */
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
@@ -939,6 +943,155 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
         {INGRESSES "/n/web", "deleted", RULE("", "a", "/"), NULL, IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
+}
+
+#define BACKEND(service) "','backend':{'service':{'name':'" service "'}},'pathType':'Prefix"
+#define WORKLOAD(app) "{'spec':{'template':{'metadata':{'labels':{'app':'" app "'}}}}}"
+
+static void a_held_ingress_holds_its_backends(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {"deployments.apps/n/new", "created", NULL, WORKLOAD("new"), NEEDS_FORCE},
+        {"deployments.apps/n/other", "created", NULL, WORKLOAD("other"), IS_WRITTEN},
+        {"services/n/new", "created", NULL, "{'spec':{'selector':{'app':'new'}}}", NEEDS_FORCE},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/x" BACKEND("admin")), NULL, IS_REFUSED},
+        {"services/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
+        {"services/n/old", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/web", "changed", RULE("", "a", "/" BACKEND("old")), RULE("", "a", "/" BACKEND("new")), IS_HELD},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+/* --- random Ingresses of one host --- */
+
+#define HOST_INGRESSES 3
+static const char *const host_paths[] = {"/a/b", "/a", "/c", "/"}; /* the first match wins */
+
+struct host_state {
+    struct {
+        unsigned paths; /* a bit for each; 0: it does not exist */
+        bool has_guard, has_owner;
+    } ingresses[HOST_INGRESSES];
+};
+
+static struct host_state draw_host(struct random *random, bool has_owners)
+{
+    struct host_state s = {0};
+    for (size_t path = 0; path < ARRAY_LEN(host_paths); path++)
+        if (random_below(random, 3) != 0)
+            s.ingresses[random_below(random, HOST_INGRESSES)].paths |= 1U << path;
+    for (size_t i = 0; i < HOST_INGRESSES; i++) {
+        s.ingresses[i].has_guard = random_below(random, 2) == 0;
+        s.ingresses[i].has_owner = has_owners && random_below(random, 6) == 0;
+    }
+    return s;
+}
+
+static const char *ingress_text(const struct host_state *s, int i)
+{
+    const char *paths = "";
+    for (size_t path = 0; path < ARRAY_LEN(host_paths); path++)
+        if (s->ingresses[i].paths & (1U << path))
+            paths = UNDO_TEXT(&plan, "%s,{'path':'%s'}", paths, host_paths[path]);
+    if (paths[0] == '\0')
+        return NULL;
+
+    return UNDO_TEXT(&plan,
+                     "{'metadata':{'uid':'%d',%s'annotations':{%s}},"
+                     "'spec':{'rules':[{'host':'a','http':{'paths':[%s]}}]}}",
+                     i, s->ingresses[i].has_owner ? "'ownerReferences':[{'uid':'owner'}]," : "",
+                     s->ingresses[i].has_guard ? GUARD : "", paths + 1);
+}
+
+enum access { IS_UNSERVED, IS_GUARDED, IS_OPEN };
+
+/* If two Ingresses have the path, the open one may win. */
+static enum access access_to(const struct host_state *s, const char *request)
+{
+    enum access found = IS_UNSERVED;
+    for (size_t path = 0; found == IS_UNSERVED && path < ARRAY_LEN(host_paths); path++) {
+        const bool matches = slice_has_prefix(slice_str(request), slice_str(host_paths[path]));
+        for (int i = 0; matches && found != IS_OPEN && i < HOST_INGRESSES; i++)
+            if (s->ingresses[i].paths & (1U << path))
+                found = s->ingresses[i].has_guard ? IS_GUARDED : IS_OPEN;
+    }
+    return found;
+}
+
+static bool opens_a_path(const struct host_state *former, const struct host_state *present,
+                         const struct host_state *mix)
+{
+    for (size_t i = 0; i < ARRAY_LEN(host_paths); i++)
+        if (access_to(mix, host_paths[i]) == IS_OPEN && access_to(former, host_paths[i]) != IS_OPEN &&
+            access_to(present, host_paths[i]) != IS_OPEN)
+            return true;
+    return false;
+}
+
+static void plan_ingresses(const struct host_state *former, const struct host_state *present)
+{
+    happens("ann", "created", "configmaps/n/owner", NULL, "{'metadata':{'uid':'owner'}}");
+    is_now("configmaps/n/owner", "{'metadata':{'uid':'owner'}}");
+    for (int i = 0; i < HOST_INGRESSES; i++) {
+        const char *key = UNDO_TEXT(&plan, INGRESSES "/n/%d", i);
+        const char *before = ingress_text(former, i), *now = ingress_text(present, i);
+        if (before != NULL || now != NULL)
+            happens("ann", before == NULL ? "created" : now == NULL ? "deleted" : "changed", key, before, now);
+        is_now(key, now);
+    }
+    choose_user("ann");
+    make_plan(NOON_MS);
+}
+
+/* Writes the plan of one seed, with a failure in some. Returns whether a state on the way has opened a path. */
+static bool random_undo_opens(uint64_t seed, bool is_forced, size_t *written)
+{
+    struct prng prng;
+    prng_seed(&prng, seed);
+    struct random random = prng_random(&prng);
+    const struct host_state former = draw_host(&random, false), present = draw_host(&random, true);
+    const size_t failing = random_below(&random, 8);
+    tear_down(NULL);
+    set_up(NULL);
+    plan.overwrites = is_forced;
+    plan_ingresses(&former, &present);
+
+    struct host_state mix = present;
+    for (size_t i = 0; i < plan.steps.count; i++) {
+        struct undo_object *o = plan.steps.items[i];
+        if (!undo_is_due(&plan, o))
+            continue;
+
+        o->attempt.result = i == failing ? ATTEMPT_FAILED : ATTEMPT_WRITTEN;
+        if (i == failing) {
+            undo_hold(o, HOLD_BLOCKED, "refused");
+            undo_check_relations(&plan);
+        } else if (undo_is(o, INGRESSES)) {
+            mix.ingresses[o->name[0] - '0'] = former.ingresses[o->name[0] - '0'];
+            undo_graph_set_live(&graph, o, state_after(o));
+            ++*written;
+        } else {
+            for (size_t n = 0; n < HOST_INGRESSES; n++)
+                if (mix.ingresses[n].has_owner)
+                    mix.ingresses[n].paths = 0;
+        }
+        if (opens_a_path(&former, &present, &mix))
+            return true;
+    }
+    return false;
+}
+
+static void only_force_opens_a_path_between_two_writes(UNUSED void **state)
+{
+    size_t written = 0, forced = 0, opened = 0;
+    for (unsigned seed = 1; seed <= 20000; seed++) {
+        if (random_undo_opens(seed, false, &written))
+            fail_msg("seed %u opens a path", seed);
+        opened += random_undo_opens(seed, true, &forced);
+    }
+    print_message("%zu writes; with --force %zu, and %zu seeds open a path\n", written, forced, opened);
+    assert_true(opened > 0);
+    assert_true(written > forced / 3); /* holding everything would be safe too */
 }
 
 static void a_client_certificate_guards_its_whole_host(UNUSED void **state)
@@ -1006,6 +1159,8 @@ int main(void)
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
+        CASE(a_held_ingress_holds_its_backends),
+        CASE(only_force_opens_a_path_between_two_writes),
         CASE(a_client_certificate_guards_its_whole_host),
     };
     return RUN_TESTS(tests);

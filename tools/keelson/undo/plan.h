@@ -52,6 +52,12 @@ bool undo_has_original_status(const struct undo_object *o); /* as far as a step'
 void undo_compare_guards(struct undo_object *o); /* sets the step's fields for guards, once its action is known */
 /* Holds the steps that may open a guarded path while another step is held. Returns whether it has held one. */
 bool undo_require_guards(struct undo_plan *p);
+/* The same for the steps that may open one until a later step is written. */
+bool undo_check_guard_order(struct undo_plan *p);
+
+/* --- backends.c --- */
+
+bool undo_hold_backends(struct undo_plan *p); /* returns whether it has held a step */
 
 /* --- relations.c --- */
 

@@ -363,6 +363,8 @@ void undo_check_relations(struct undo_plan *p)
             if (o->step.action > UNDO_REPAIR && o->attempt.result == ATTEMPT_NONE)
                 check_step(&k, o);
         }
+        k.has_held |= undo_check_guard_order(p);
         k.has_held |= undo_require_guards(p);
+        k.has_held |= undo_hold_backends(p);
     }
 }

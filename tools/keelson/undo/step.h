@@ -53,9 +53,11 @@ struct undo_step {
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
 
-    bool may_open;                /* it changes how an Ingress or a route is served, other than by a further guard */
-    bool adds_guard, drops_guard; /* possibly, and for some paths */
-    int precedence;               /* among such steps; a higher one comes first */
+    bool may_open;                 /* it changes how an Ingress or a route is served, other than by a further guard */
+    bool adds_guard, drops_guard;  /* possibly, and for some paths */
+    bool gains_paths, loses_paths; /* possibly */
+    int precedence;                /* among such steps; a higher one comes first */
+    bool is_backend;               /* for a Service that would be deleted: a held Ingress or route leads to it */
 
     enum undo_hold hold;
     const char *reason;                    /* why it is held */

@@ -17,7 +17,8 @@ struct writing {
     struct undo_graph *g;
     struct json_doc *d;
     bool is_dry_run;
-    bool has_failed; /* a step, since the relations were checked */
+    bool has_failed;      /* a step, since the relations were checked */
+    bool has_failed_rule; /* an Ingress or a route, since the guards were checked */
     struct undo_request last;
     const struct undo_object *missing_owner; /* the last body lacks it; NULL: that has all */
 };
@@ -427,11 +428,13 @@ static int finish_step(struct writing *w, struct undo_object *o, uint64_t deadli
 /* A step that has failed may hold those of other resources, and an Ingress others. `previous` may be NULL. */
 static bool is_still_due(struct writing *w, const struct undo_object *o, const struct undo_object *previous)
 {
-    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && !o->step.may_open;
+    const bool is_independent = previous != NULL && undo_is(o, previous->resource);
     if (w->has_failed && !is_independent) {
         w->has_failed = false;
         undo_check_relations(&w->s->plan);
     }
+    while (w->has_failed_rule && o->step.may_open)
+        w->has_failed_rule = undo_require_guards(&w->s->plan);
     return undo_is_due(&w->s->plan, o);
 }
 
@@ -445,6 +448,7 @@ static bool succeeds(struct writing *w, struct undo_object *o, int status)
         o->attempt = (struct undo_attempt){ATTEMPT_FAILED, arena_strdup(&w->g->memory, slice_str(w->last.why.message))};
     undo_hold(o, HOLD_BLOCKED, o->attempt.reason);
     w->has_failed = true;
+    w->has_failed_rule |= o->step.may_open || o->step.adds_guard;
     return false;
 }
 
