@@ -79,9 +79,16 @@ rm -r "$files/cleared/c.yaml" "$files/retired"
 until_true 40 "the object is pruned" is_gone configmap removed
 until_true 20 "an object of a reordered file is pruned" is_gone configmap between
 until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
-until_true 20 "the last object of a file, and a removed subdirectory, are pruned" active_are 8
+until_true 20 "a removed subdirectory is pruned" active_are 9
 until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
+
+step "a file that ends between two objects is applied, but prunes data only with a confirmation"
+reports "Namespace dropped: it may hold data"
+expect "the edited object" '^c$' "$(kubectl get configmap bumped -o 'jsonpath={.data.a}')"
+active_are 9 || fail "the namespace is pruned"
+touch "$work/1/manifests.confirm"
+until_true 20 "the confirmed namespace is pruned" active_are 8
 
 step "a Namespace or CRD stays while objects that would go with it are declared"
 namespace used >"$files/parent-namespace.yaml"

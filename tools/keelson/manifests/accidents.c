@@ -4,6 +4,7 @@
 
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/manifests/directory.h"
+#include "tools/keelson/manifests/documents.h"
 #include "tools/keelson/settings/settings.h"
 
 struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied)
@@ -80,8 +81,7 @@ void reading_record(const struct reading *r, const char *path, const struct json
 /* Applying the complete file again would not bring back what these held. A custom resource may be a database. */
 static bool may_hold_data(const struct json *entry)
 {
-    struct slice version = json_string_at(entry, "apiVersion");
-    const struct slice group = slice_cut(&version, '/');
+    const struct slice group = documents_group(entry);
     if (slice_find(group, '.') < group.size && !slice_has_suffix(group, SLICE(".k8s.io")))
         return true;
     return list_has("Namespace CustomResourceDefinition PersistentVolumeClaim PersistentVolume StatefulSet Secret "
@@ -101,15 +101,24 @@ static bool still_has(const struct json *file, const struct json *id)
     return false;
 }
 
-/* YAML that is cut between two documents is the same text as an edit that removes the later ones. */
+static bool has_lost_its_end(const struct json *file, const struct json *entry)
+{
+    return !json_bool_at(file, "isJSON", false) && !still_has(file, json_at(entry, "source.last")) &&
+           json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
+}
+
+bool reading_may_lose_data(const struct reading *r, const struct json *entry)
+{
+    const struct slice path = json_string_at(entry, "source.path");
+    const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
+    return file != NULL && may_hold_data(entry) && has_lost_its_end(file, entry);
+}
+
 static bool is_truncated(const struct json *file, const struct json *entry)
 {
-    const bool lost_its_end = !still_has(file, json_at(entry, "source.last")) &&
-                              json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
     const bool lost_newline =
         json_bool_at(entry, "source.newline", false) && !json_bool_at(file, "source.newline", false);
-    return lost_its_end && !json_bool_at(file, "isJSON", false) &&
-           (lost_newline || json_bool_at(file, "lastHasShrunk", false));
+    return has_lost_its_end(file, entry) && (lost_newline || json_bool_at(file, "lastHasShrunk", false));
 }
 
 static bool has_files_in(const struct reading *r, struct slice directory)

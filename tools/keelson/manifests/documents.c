@@ -117,7 +117,7 @@ int documents_parse(struct json_doc *d, struct slice text, struct json **ret_obj
     return rv;
 }
 
-static struct slice group_of(const struct json *object)
+struct slice documents_group(const struct json *object)
 {
     const struct slice version = json_string_at(object, "apiVersion");
     const size_t slash = slice_find(version, '/');
@@ -126,7 +126,7 @@ static struct slice group_of(const struct json *object)
 
 void documents_name(const struct json *object, struct buf *out)
 {
-    const struct slice group = group_of(object), namespace = json_string_at(object, "metadata.namespace");
+    const struct slice group = documents_group(object), namespace = json_string_at(object, "metadata.namespace");
     buf_printf(out, "%.*s%s%.*s ", SLICE_ARGS(json_string_at(object, "kind")), group.size > 0 ? "." : "",
                SLICE_ARGS(group));
     if (namespace.size > 0 && !slice_is(namespace, "default"))
@@ -136,7 +136,7 @@ void documents_name(const struct json *object, struct buf *out)
 
 bool documents_is_kind(const struct json *object, const char *group, const char *kind)
 {
-    return slice_is(group_of(object), group) && slice_is(json_string_at(object, "kind"), kind);
+    return slice_is(documents_group(object), group) && slice_is(json_string_at(object, "kind"), kind);
 }
 
 bool documents_is_crd(const struct json *object)

@@ -16,6 +16,7 @@ int documents_parse(struct json_doc *d, struct slice text, struct json **ret_obj
 void documents_name(const struct json *object, struct buf *out);
 /* True for kinds that other objects need to exist first. */
 bool documents_comes_first(const struct json *object);
+struct slice documents_group(const struct json *object); /* empty for the core group */
 bool documents_is_kind(const struct json *object, const char *group, const char *kind);
 bool documents_is_crd(const struct json *object);
 

@@ -233,8 +233,7 @@ static int save(struct pass *p, struct err *reterr)
 static void add_needs(const struct pass *p, const struct json *object, struct json *needed)
 {
     char id[ID_SIZE];
-    struct slice version = json_string_at(object, "apiVersion");
-    hash_kind(p, slice_cut(&version, '/'), json_string_at(object, "kind"), id);
+    hash_kind(p, documents_group(object), json_string_at(object, "kind"), id);
     json_set_int(p->d, needed, id, 1);
 
     hash_text(p, json_string_at(object, "metadata.namespace"), id);
@@ -491,6 +490,10 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
                        p->unreported);
 
     const char *user = find_user(p, entry);
+    if (user == NULL && !json_bool_at(entry, "confirmed", false) && reading_may_lose_data(&p->reading, entry))
+        return err_set(reterr, ERR_CONFLICT,
+                       "it may hold data, and its file may be cut off. To delete it, run: touch %s/" CONFIRMATION,
+                       p->c->directory);
     if (user == NULL || json_bool_at(entry, "goesInUse", false))
         return objects_delete(&p->objects, entry, reterr);
 
