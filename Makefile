@@ -79,7 +79,7 @@ JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 UNIT_SOURCES := $(call find,tests/unit,*_test.c)
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: help deps deps-run deps-arm64 all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
+.PHONY: help deps deps-run deps-arm64 deps-arm64-machine all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -93,8 +93,8 @@ deps: ## install what build, product and tests need (Debian 12 or 13)
 deps-run: # what `make up` needs: no tests, nothing from npm
 	@tools/deps.sh run
 
-deps-arm64: # what `make ARCH=arm64` needs
-	@tools/deps.sh arm64
+deps-arm64 deps-arm64-machine: # what `make ARCH=arm64` needs, and its tests
+	@tools/deps.sh $(@:deps-%=%)
 
 all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build

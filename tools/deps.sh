@@ -7,6 +7,7 @@
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
 #   deps.sh long     all, and what only `make check-all` uses
 #   deps.sh arm64    as run, with a cross compiler, qemu-user and a sysroot (deps_sysroot.sh): `make ARCH=arm64`
+#   deps.sh arm64-machine    as arm64, with the emulator and the root directory of a virtual machine for the tests
 set -euo pipefail
 
 die() { echo "deps: $*" >&2; exit 1; }
@@ -16,8 +17,9 @@ here=$(cd "$(dirname "$0")" && pwd)
 [ "${ID:-}" = debian ] || die "this script supports Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
 
 what=${1:-tests}
-case "$what" in run | packages | tests | bench | long | arm64) ;; *) die "deps.sh $what: the argument must be run, packages, tests, bench, long or arm64" ;; esac
-cross=""
+case "$what" in run | packages | tests | bench | long | arm64 | arm64-machine) ;; *) die "deps.sh $what: the argument must be run, packages, tests, bench, long, arm64 or arm64-machine" ;; esac
+cross="" machine=""
+[ "$what" != arm64-machine ] || machine=$what what=arm64
 [ "$what" != arm64 ] || cross=$what what=run
 
 build="gcc g++ make pkg-config dpkg-dev patchelf"
@@ -39,6 +41,7 @@ esac
 peer="iperf3 wrk"
 want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
+[ -z "$machine" ] || want="$want qemu-system-arm cpio e2fsprogs"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
@@ -67,6 +70,9 @@ report() {
 clients() {
     # shellcheck disable=SC2086 # one word for each package
     [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
+    # shellcheck disable=SC2086 # one word for each package
+    [ -z "$machine" ] || "$here/deps_sysroot.sh" "$machine" '?essential' "linux-image-$cross" $libraries $run \
+        libcmocka-dev gcc mount python3 xz-utils || return
     [ "$what" != run ] && [ "$what" != packages ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&

@@ -4,12 +4,13 @@
 # runs. Prints nothing when the sysroot is current. tools/deps.sh calls it.
 #   deps_sysroot.sh ARCHITECTURE PACKAGE...     unpacks them if they are missing
 #   deps_sysroot.sh ARCHITECTURE                prints the directory
+# A suffix, as in arm64-machine, names another sysroot of the architecture.
 set -euo pipefail
 die() { echo "deps: $*" >&2 && exit 1; }
 [ $# -ge 1 ] || die "usage: tools/deps_sysroot.sh ARCHITECTURE [PACKAGE...]"
-architecture=$1
+name=$1 architecture=${1%%-*}
 shift
-sysroot=$("$(dirname "$0")/deps_clients.sh" folder)/sysroot-$architecture
+sysroot=$("$(dirname "$0")/deps_clients.sh" folder)/sysroot-$name
 [ $# -gt 0 ] || { echo "$sysroot" && exit; }
 stamp=$({ echo "$*" && cat /etc/debian_version "$0"; } | sha256sum | cut -d' ' -f1)
 [ "$(cat "$sysroot/stamp" 2>/dev/null)" != "$stamp" ] || exit 0

@@ -256,9 +256,10 @@ part_debian() {
 }
 
 part_arm64() {
-    builds deps-arm64 build/release/sim
+    builds deps-arm64-machine build/release/sim
     builds ARCH=arm64 build unit build/arm64/sim
     step waits 90 "unit tests" tests/machines/arm64.sh units
+    step waits 60 "unit tests that need a kernel" tests/machines/arm64.sh machine
     step busy 60 "the same simulated histories" tests/machines/arm64.sh sim
     step alone 30 "the package and the archive" tests/machines/arm64.sh packages
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Checks the build for arm64 under qemu-user. tests/check-all runs it, after `tools/deps.sh arm64` and `make ARCH=arm64`.
-#   tests/machines/arm64.sh units [NAME...]    the unit tests, except those of arm64_skipped.txt
+# Checks the build for arm64 under QEMU. tests/check-all runs it, after `tools/deps.sh arm64-machine` and `make ARCH=arm64`.
+#   tests/machines/arm64.sh units [NAME...]    the unit tests, except those of arm64_needs_kernel.txt
+#   tests/machines/arm64.sh machine [NAME...]  those, on a virtual machine
 #   tests/machines/arm64.sh sim                a seed gives the same history as on this machine
 #   tests/machines/arm64.sh packages           the package and the archive hold only arm64's code, and their programs start
 set -euo pipefail
@@ -9,7 +10,7 @@ cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 fail() { echo "FAILED: $*" && exit 1; }
-skipped=tests/machines/arm64_skipped.txt
+skipped=tests/machines/arm64_needs_kernel.txt
 
 # A test with a skipped case runs its other cases one by one.
 unit() { # name
@@ -34,6 +35,16 @@ units() {
     export work skipped emulator
     # shellcheck disable=SC2016 # the inner shell expands it
     xargs -P "$(nproc)" -n 1 bash -c 'unit "$0"' <<<"${*:-$all}"
+}
+
+machine() {
+    local names="$*" rows
+    mapfile -t rows < <(grep -E "^(${names// /|})\\b" "$skipped")
+    [ "${#rows[@]}" -gt 0 ] || fail "$skipped has no row for $names"
+    KEELSON_CROSS=arm64 tools/images.sh build/arm64/test-images
+    mkfs.ext4 -q -O ^has_journal "$work/disk" 4G # tmpfs lacks users' extended attributes
+    ARM64=1 MEMORY=2G TMP_DISK=/dev/vda QEMU_ARGUMENTS="-drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
+        tests/machines/kernel.sh bash tests/machines/arm64_guest.sh "${rows[@]}"
 }
 
 sim() {
@@ -83,6 +94,6 @@ packages() {
 }
 
 case "${1:-}" in
-units | sim | packages) "$@" ;;
-*) echo "usage: tests/machines/arm64.sh units [NAME...] | sim | packages" >&2 && exit 2 ;;
+units | machine | sim | packages) "$@" ;;
+*) echo "usage: tests/machines/arm64.sh units [NAME...] | machine [NAME...] | sim | packages" >&2 && exit 2 ;;
 esac

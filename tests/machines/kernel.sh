@@ -8,15 +8,22 @@
 # QEMU uses KVM if the kernel boots with it. Otherwise it emulates the machine, slowly.
 # With VIRTUAL_TIME=1 an emulated one has one processor instead of two, and a clock that counts instructions, so that no timeout
 # depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
+# With ARM64=1 it emulates that architecture. Its files are then the repository and those of `tools/deps.sh arm64-machine`.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
 [ $# -gt 0 ] || {
     sed -n '2,4s/^# //p' "$0" >&2
     exit 2
 }
-for program in qemu-system-x86_64 cpio depmod busybox; do
+root="" qemu=(qemu-system-x86_64 -machine q35) console=ttyS0 busybox=busybox deps=long
+if [ -n "${ARM64:-}" ]; then
+    deps=arm64-machine
+    root=$(realpath -m "$(tools/deps_sysroot.sh "$deps")")
+    qemu=(qemu-system-aarch64 -machine virt) console=ttyAMA0 busybox=$root/bin/busybox
+fi
+for program in "${qemu[0]}" cpio depmod "$busybox"; do
     command -v "$program" >/dev/null || {
-        echo "$program is missing: tools/deps.sh long installs it"
+        echo "$program is missing: tools/deps.sh $deps installs it"
         exit 1
     }
 done
@@ -32,9 +39,9 @@ work=$(mktemp -d /var/tmp/keelson-kernel-XXXXXX)
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 
-kernel=$PWD/build/kernel
+kernel=${root:-$PWD/build/kernel}
 package=$(apt-cache depends linux-image-amd64 | awk '/Depends: linux-image/ {print $2; exit}')
-if [ ! -e "$kernel/$package" ]; then
+if [ -z "$root" ] && [ ! -e "$kernel/$package" ]; then
     (cd "$work" && apt-get download -o APT::Sandbox::User=root "$package" >"$work/log" 2>&1) || {
         tail -n 3 "$work/log"
         exit 1
@@ -45,37 +52,46 @@ release=$(basename "$kernel"/lib/modules/*)
 [ -e "$kernel/lib/modules/$release/modules.dep.bin" ] || depmod -b "$kernel" "$release"
 
 # The first program finds the files of this machine, over which others can be written.
-mkdir -p "$work"/{bin,disk,modules,proc,dev,lower,upper,new} && cp "$(command -v busybox)" "$work/bin/busybox"
+mkdir -p "$work"/{bin,disk,modules,proc,dev,lower,upper,new} && cp "$(command -v "$busybox")" "$work/bin/busybox"
 for module in virtio_pci 9p 9pnet_virtio overlay ${ROOT_DISK:+virtio_blk crc32c_generic ext4}; do
     modprobe -d "$kernel" -S "$release" --show-depends "$module"
 done | awk '$1 == "insmod" && !seen[$2]++ {print $2}' | while read -r file; do
     cp "$file" "$work/modules/" && basename "$file" >>"$work/order"
 done
+printf '%s\n' "$root" "$PWD" >"$work/disk/paths"
 cat >"$work/init" <<'INIT'
 #!/bin/busybox sh
 b=/bin/busybox
+{ read -r root && read -r repository; } </disk/paths
+overlay() { # a directory of the host, where it appears, a name
+    $b mkdir -p "$2" "/upper/$3/files" "/upper/$3/work"
+    $b mount -t overlay -o "lowerdir=/lower$1,upperdir=/upper/$3/files,workdir=/upper/$3/work" over "$2"
+}
 $b mount -t proc proc /proc
 $b mount -t devtmpfs dev /dev
 while read -r module; do $b insmod "/modules/$module"; done </order
 $b mount -t 9p -o trans=virtio,version=9p2000.L,msize=262144,cache=loose,ro root /lower
 [ ! -e /disk/boot ] || . /disk/boot
-$b mount -t tmpfs -o size=90% files /upper && $b mkdir /upper/files /upper/work
-$b mount -t overlay -o lowerdir=/lower,upperdir=/upper/files,workdir=/upper/work over /new
+$b mount -t tmpfs -o size=90% files /upper
+overlay "$root" /new root
+[ -z "$root" ] || overlay "$repository" "/new$repository" repository
 $b cp /begin /new/.begin
 $b mount --move /dev /new/dev
 $b umount /proc
 exec $b switch_root /new /bin/bash /.begin
 INIT
+modules=/.repository/build/kernel
+[ -z "$root" ] || modules=/
 printf -v command '%q ' "$@"
 cat >"$work/begin" <<BEGIN
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb
 mount -t proc proc /proc && mount -t sysfs sys /sys && mount -t securityfs security /sys/kernel/security && mount -t cgroup2 groups /sys/fs/cgroup
 mkdir /.repository && mount --bind "$PWD" /.repository || exit # the next mounts may hide it
 for folder in /run /tmp /var/tmp /root; do mount -t tmpfs files "\$folder"; done
-[ -z "${TMP_DISK:-}" ] || { modprobe -d /.repository/build/kernel -a virtio_blk crc32c_generic ext4 && mount -o nobarrier "${TMP_DISK:-}" /tmp; } || exit
+[ -z "${TMP_DISK:-}" ] || { modprobe -d $modules -a virtio_blk crc32c_generic ext4 && mount -o nobarrier "${TMP_DISK:-}" /tmp; } || exit
 chmod 1777 /tmp && mkdir -p "$PWD" && mount --move /.repository "$PWD" || exit
 mkdir -p /dev/pts /dev/shm /lib/modules && mount -t devpts pts /dev/pts && mount -t tmpfs shm /dev/shm
-ln -s "$kernel/lib/modules/$release" /lib/modules/
+[ -n "$root" ] || ln -s "$kernel/lib/modules/$release" /lib/modules/
 ln -s /proc/self/fd /dev/fd # for <(…)
 [ -z "${SHARE:-}" ] || { mkdir -p "${SHARE:-}" && mount -t 9p -o trans=virtio,version=9p2000.L,msize=262144 share "${SHARE:-}"; } || exit
 ip link set lo up
@@ -125,12 +141,14 @@ chmod +x "$work/init"
 # /dev/kvm may exist and not work, as in some virtual machines. Without a root, a kernel that has booted panics.
 kvm=(-accel kvm -cpu host -smp 2)
 kvm_works() {
-    timeout --foreground 20 qemu-system-x86_64 -machine q35 "${kvm[@]}" -m 512M -nodefaults -display none \
+    timeout --foreground 20 "${qemu[@]}" "${kvm[@]}" -m 512M -nodefaults -display none \
         -serial stdio -no-reboot -kernel "$kernel"/boot/vmlinuz-* -append "console=ttyS0 quiet panic=-1" \
         </dev/null >"$work/log" 2>&1 && grep -q 'Unable to mount root' "$work/log"
 }
 
-if grep -qwE 'vmx|svm' /proc/cpuinfo && kvm_works; then
+if [ -n "${ARM64:-}" ]; then
+    processor=(-accel tcg -cpu cortex-a72 -smp 1 -icount shift=0)
+elif grep -qwE 'vmx|svm' /proc/cpuinfo && kvm_works; then
     processor=("${kvm[@]}")
 elif [ -n "${VIRTUAL_TIME:-}" ]; then
     processor=(-accel tcg -cpu Westmere -smp 1 -icount shift=0)
@@ -143,8 +161,8 @@ echo "Linux $release in QEMU with ${processor[*]}"
 fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
 fast+=" tsc=reliable nowatchdog cryptomgr.notests"
 # In a process group of its own, the machine would miss the signal that interrupts this script.
-timeout --foreground "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 "${processor[@]}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
-    -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
+timeout --foreground "${AT_MOST:-3000}" "${qemu[@]}" "${processor[@]}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
+    -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=$console quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
     stdbuf -oL tr -d '\r' | tee "$work/said" | grep -av --line-buffered '^ended: '
 status=$(sed -n 's/^ended: //p' "$work/said")
