@@ -37,7 +37,8 @@ must -n shop create ingress open --rule 'shop.test/*=web:80'
 must -n shop create ingress private --rule 'shop.test/admin*=web:80' \
     --annotation nginx.ingress.kubernetes.io/allowlist-source-range=10.0.0.0/8
 must delete namespace shop
-must create -f - <<'END'
+refuse_guard() { must apply -f "$work/policy.yaml"; }
+cat >"$work/policy.yaml" <<'END'
 ---
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: refuse}, spec: {
   matchConstraints: {resourceRules: [{apiGroups: ['*'], apiVersions: [v1], operations: [CREATE], resources: ['*']}]},
@@ -46,9 +47,21 @@ must create -f - <<'END'
 {apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: refuse},
  spec: {policyName: refuse, validationActions: [Deny]}}
 END
+refuse_guard
 fails_with 1 "open .*may open a guarded path unless .*private" namespace/shop --yes
 is_gone -n shop ingress open || fail "the open Ingress has returned: $out"
 
 must delete validatingadmissionpolicybinding refuse
 undoes namespace/shop
 must -n shop get ingress open private
+
+step "a guard that a dry run refuses holds its namespace, before any deletion"
+since=$(kubectl -n shop create configmap new -o 'jsonpath={.metadata.resourceVersion}')
+must -n shop delete ingress private
+refuse_guard
+fails_with 3 "configmaps/new .*may change a backend of .*private" -n shop --since "$((since - 1))" --yes
+must -n shop get configmap new
+
+must delete validatingadmissionpolicybinding refuse
+undoes -n shop --since "$((since - 1))"
+is_gone -n shop configmap new || fail "the mistake's object is left: $out"

@@ -6,7 +6,6 @@
 #include "tools/keelson/settings/config.c"
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
-#include "tools/keelson/undo/backends.c"
 #include "tools/keelson/undo/graph.c"
 #include "tools/keelson/undo/guards.c"
 #include "tools/keelson/undo/mistake.c"
@@ -898,13 +897,13 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
         {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
         {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
         {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
-        {"services/n/service", "deleted", "{}", NULL, IS_WRITTEN},
+        {"services/n/service", "deleted", "{}", NULL, NEEDS_FORCE},
         {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
-        {ROUTES "/n/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
+        {ROUTES "/o/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
         {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
-        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_WRITTEN},
+        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, NEEDS_FORCE},
         {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
         {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
@@ -917,9 +916,9 @@ static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {INGRESSES "/n/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_REFUSED},
-        {INGRESSES "/n/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
+        {INGRESSES "/o/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/n/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
+        {INGRESSES "/o/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -945,19 +944,14 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
-#define BACKEND(service) "','backend':{'service':{'name':'" service "'}},'pathType':'Prefix"
-#define WORKLOAD(app) "{'spec':{'template':{'metadata':{'labels':{'app':'" app "'}}}}}"
-
-static void a_held_ingress_holds_its_backends(UNUSED void **state)
+static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {"deployments.apps/n/new", "created", NULL, WORKLOAD("new"), NEEDS_FORCE},
-        {"deployments.apps/n/other", "created", NULL, WORKLOAD("other"), IS_WRITTEN},
-        {"services/n/new", "created", NULL, "{'spec':{'selector':{'app':'new'}}}", NEEDS_FORCE},
-        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/x" BACKEND("admin")), NULL, IS_REFUSED},
-        {"services/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
-        {"services/n/old", "deleted", "{}", NULL, IS_WRITTEN},
-        {INGRESSES "/n/web", "changed", RULE("", "a", "/" BACKEND("old")), RULE("", "a", "/" BACKEND("new")), IS_HELD},
+        {"secrets/m/new", "created", NULL, "{}", NEEDS_FORCE},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {"deployments.apps/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
+        {"deployments.apps/o/other", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/m/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -966,11 +960,13 @@ static void a_held_ingress_holds_its_backends(UNUSED void **state)
 
 #define HOST_INGRESSES 3
 static const char *const host_paths[] = {"/a/b", "/a", "/c", "/"}; /* the first match wins */
+static const char *const host_guards[] = {"", GUARD, NGINX("auth-url")};
 
 struct host_state {
     struct {
         unsigned paths; /* a bit for each; 0: it does not exist */
-        bool has_guard, has_owner;
+        size_t guard;
+        bool has_owner;
     } ingresses[HOST_INGRESSES];
 };
 
@@ -981,7 +977,7 @@ static struct host_state draw_host(struct random *random, bool has_owners)
         if (random_below(random, 3) != 0)
             s.ingresses[random_below(random, HOST_INGRESSES)].paths |= 1U << path;
     for (size_t i = 0; i < HOST_INGRESSES; i++) {
-        s.ingresses[i].has_guard = random_below(random, 2) == 0;
+        s.ingresses[i].guard = random_below(random, ARRAY_LEN(host_guards));
         s.ingresses[i].has_owner = has_owners && random_below(random, 6) == 0;
     }
     return s;
@@ -1000,20 +996,18 @@ static const char *ingress_text(const struct host_state *s, int i)
                      "{'metadata':{'uid':'%d',%s'annotations':{%s}},"
                      "'spec':{'rules':[{'host':'a','http':{'paths':[%s]}}]}}",
                      i, s->ingresses[i].has_owner ? "'ownerReferences':[{'uid':'owner'}]," : "",
-                     s->ingresses[i].has_guard ? GUARD : "", paths + 1);
+                     host_guards[s->ingresses[i].guard], paths + 1);
 }
 
-enum access { IS_UNSERVED, IS_GUARDED, IS_OPEN };
-
-/* If two Ingresses have the path, the open one may win. */
-static enum access access_to(const struct host_state *s, const char *request)
+/* A bit for each of host_guards that may admit the request. If two Ingresses have the path, either may win. */
+static unsigned access_to(const struct host_state *s, const char *request)
 {
-    enum access found = IS_UNSERVED;
-    for (size_t path = 0; found == IS_UNSERVED && path < ARRAY_LEN(host_paths); path++) {
+    unsigned found = 0;
+    for (size_t path = 0; found == 0 && path < ARRAY_LEN(host_paths); path++) {
         const bool matches = slice_has_prefix(slice_str(request), slice_str(host_paths[path]));
-        for (int i = 0; matches && found != IS_OPEN && i < HOST_INGRESSES; i++)
+        for (int i = 0; matches && i < HOST_INGRESSES; i++)
             if (s->ingresses[i].paths & (1U << path))
-                found = s->ingresses[i].has_guard ? IS_GUARDED : IS_OPEN;
+                found |= 1U << s->ingresses[i].guard;
     }
     return found;
 }
@@ -1021,10 +1015,12 @@ static enum access access_to(const struct host_state *s, const char *request)
 static bool opens_a_path(const struct host_state *former, const struct host_state *present,
                          const struct host_state *mix)
 {
-    for (size_t i = 0; i < ARRAY_LEN(host_paths); i++)
-        if (access_to(mix, host_paths[i]) == IS_OPEN && access_to(former, host_paths[i]) != IS_OPEN &&
-            access_to(present, host_paths[i]) != IS_OPEN)
+    for (size_t i = 0; i < ARRAY_LEN(host_paths); i++) {
+        const unsigned allowed = access_to(former, host_paths[i]) | access_to(present, host_paths[i]);
+        const bool is_public = allowed & 1U;
+        if (!is_public && (access_to(mix, host_paths[i]) & ~allowed) != 0)
             return true;
+    }
     return false;
 }
 
@@ -1159,7 +1155,7 @@ int main(void)
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
-        CASE(a_held_ingress_holds_its_backends),
+        CASE(a_held_guard_holds_the_backends_of_its_host),
         CASE(only_force_opens_a_path_between_two_writes),
         CASE(a_client_certificate_guards_its_whole_host),
     };

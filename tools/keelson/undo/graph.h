@@ -35,6 +35,7 @@ struct undo_object {
     const char *version;         /* the apiVersion of its requests */
     const char *unavailable;     /* why `live` is unknown; NULL: it is known */
     const char *forbidden;       /* a resource that the caller may not list, of objects that went with it; or NULL */
+    const char *doubt;           /* why the write of this guard may fail, as a dry run has shown; or NULL */
     bool is_immutable;           /* a dry run has shown that no update can restore it */
     bool is_mounted;             /* for a volume: a pod has started with it */
 

@@ -4,6 +4,7 @@
 #include "tools/keelson/undo/plan.h"
 
 #include "common/kube/ingress_nginx.h"
+#include "common/mem.h"
 
 #define GATEWAY_API ".gateway.networking.k8s.io"
 #define PATH_BYTES_MAX 4096 /* longer paths count as equal */
@@ -44,16 +45,23 @@ static struct extra_annotations extra_annotations(const struct json *a, const st
     return extra;
 }
 
-/* A regular expression counts up to its first special character. */
+/* A regular expression counts up to its first special character. The result has no outer slashes. */
+static struct slice literal_path(const struct json *item)
+{
+    const struct slice path = json_string_at(item, "path");
+    if (path.size == 0)
+        return SLICE("");
+
+    const size_t size = strcspn(path.data + 1, "\\^$.|?*+()[{");
+    return slice_of(path.data + 1, size - (size > 0 && path.data[size] == '/'));
+}
+
 static int shortest_path(const struct json *ingress)
 {
     size_t size = json_at(ingress, "spec.defaultBackend") == NULL ? PATH_BYTES_MAX : 0;
-    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);) {
-        for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);) {
-            const struct slice path = json_string_at(i.value, "path");
-            size = MIN(size, path.size == 0 ? 0 : strcspn(path.data + 1, "\\^$.|?*+()[{"));
-        }
-    }
+    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
+        for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
+            size = MIN(size, literal_path(i.value).size);
     return (int)size;
 }
 
@@ -61,11 +69,11 @@ static int shortest_path(const struct json *ingress)
 static bool add_paths(struct map *keys, const struct json *ingress)
 {
     static const char *const annotations[] = {"kubernetes.io/ingress.class", NGINX_PREFIX "server-alias",
-                                              NGINX_PREFIX "use-regex", NGINX_PREFIX "rewrite-target",
-                                              NGINX_PREFIX "canary"};
+                                              NGINX_PREFIX "use-regex", NGINX_PREFIX "canary"};
     const size_t known = keys->size;
     struct buf key = {0};
-    buf_printf(&key, "%.*s", SLICE_ARGS(json_string_at(ingress, "spec.ingressClassName")));
+    const bool rewrites = json_get(all_annotations(ingress), NGINX_PREFIX "rewrite-target") != NULL;
+    buf_printf(&key, "%d %.*s", rewrites, SLICE_ARGS(json_string_at(ingress, "spec.ingressClassName")));
     for (size_t i = 0; i < ARRAY_LEN(annotations); i++)
         buf_printf(&key, "\n%.*s", SLICE_ARGS(json_string(json_get(all_annotations(ingress), annotations[i]))));
 
@@ -133,6 +141,8 @@ void undo_compare_guards(struct undo_object *o)
     s->adds_guard = added.restrict_access || (reroutes && !only_shrinks && extra_annotations(to, NULL).restrict_access);
     s->drops_guard = s->may_open && extra_annotations(from, NULL).restrict_access;
     s->precedence = precedence_of(o);
+    if (o->doubt != NULL)
+        undo_hold(o, HOLD_CONFLICT, o->doubt);
 }
 
 /* --- the hosts of an Ingress or a route --- */
@@ -162,10 +172,10 @@ static bool is_wide(const struct undo_object *o)
     return !o->step.is_planned || may_match_any_host(state_before(o)) || may_match_any_host(state_after(o));
 }
 
-/* --- steps by host --- */
+/* --- holds --- */
 
 /* Where several steps compete for a place, it has the one with the strongest hold. */
-struct host_index {
+struct held_steps {
     struct map by_host; /* exact name → struct undo_object */
     struct undo_object *wide, *any;
 };
@@ -175,7 +185,7 @@ static struct undo_object *stronger(struct undo_object *a, struct undo_object *b
     return a == NULL || (b != NULL && b->step.hold > a->step.hold) ? b : a;
 }
 
-static void index_add(struct host_index *h, struct undo_object *o)
+static void add_held(struct held_steps *h, struct undo_object *o)
 {
     h->any = stronger(h->any, o);
     if (is_wide(o)) {
@@ -189,7 +199,7 @@ static void index_add(struct host_index *h, struct undo_object *o)
             (void)map_put(&h->by_host, host_name(i.value), stronger(map_get(&h->by_host, host_name(i.value)), o));
 }
 
-static struct undo_object *index_find(const struct host_index *h, const struct undo_object *o)
+static struct undo_object *find_held(const struct held_steps *h, const struct undo_object *o)
 {
     if (is_wide(o))
         return h->any;
@@ -202,16 +212,14 @@ static struct undo_object *index_find(const struct host_index *h, const struct u
     return found;
 }
 
-/* --- holds --- */
-
 static bool changes_guard(const struct undo_object *o) { return o->step.adds_guard || o->step.drops_guard; }
 
 bool undo_require_guards(struct undo_plan *p)
 {
-    struct host_index guards = {0}, open = {0};
+    struct held_steps guards = {0}, open = {0};
     UNDO_EACH (o, p->graph)
         if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.may_open))
-            index_add(changes_guard(o) ? &guards : &open, o);
+            add_held(changes_guard(o) ? &guards : &open, o);
 
     bool has_held = false;
     UNDO_EACH (o, p->graph) {
@@ -219,8 +227,9 @@ bool undo_require_guards(struct undo_plan *p)
             continue;
 
         const struct undo_object *needed =
-            stronger(index_find(&guards, o), changes_guard(o) ? index_find(&open, o) : NULL);
+            stronger(find_held(&guards, o), changes_guard(o) ? find_held(&open, o) : NULL);
         const enum undo_hold hold = needed == NULL ? HOLD_NONE : MIN(needed->step.hold, (enum undo_hold)HOLD_DEPENDENT);
+        o->step.awaits_guard |= needed != NULL;
         if (o->step.hold < hold)
             has_held |= undo_hold(
                 o, hold,
@@ -234,56 +243,155 @@ bool undo_require_guards(struct undo_plan *p)
     return has_held;
 }
 
-/* --- the states between two writes --- */
-
-struct later_steps {
-    struct host_index guards; /* they bring a guard */
-    struct host_index others; /* they change what serves a path that loses its guard */
-};
-
-static void add_later(struct later_steps *l, const struct undo_plan *p, struct undo_object *o)
+/* A namespace that returns has no rule that could serve its Services meanwhile. */
+static bool returns_with_namespace(const struct undo_plan *p, const struct undo_object *o)
 {
-    const struct undo_step *s = &o->step;
     const struct undo_object *namespace = undo_graph_namespace(p->graph, o);
-    if (namespace != NULL && namespace->step.action == UNDO_DELETE) /* its Services have gone first */
-        return;
-
-    if (s->adds_guard && (s->gains_paths || !extra_annotations(state_before(o), NULL).restrict_access))
-        index_add(&l->guards, o);
-    else if (s->may_open && (s->gains_paths || !s->drops_guard))
-        index_add(&l->others, o);
+    return namespace != NULL && namespace->step.is_lost;
 }
 
-static bool hold_if_early(struct undo_plan *p, const struct later_steps *l, struct undo_object *o)
+static bool can_wait(const struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
-    if (!s->may_open || (s->adds_guard && !s->loses_paths) || s->hold != HOLD_NONE)
+    const bool has_begun = o->attempt.result != ATTEMPT_NONE || (s->action == UNDO_REPLACE && !undo_is_present(o));
+    return s->action > UNDO_REPAIR && !has_begun && (s->may_open || !s->adds_guard);
+}
+
+/* Any object may be a part of a backend, which must neither return without its guard nor go before its rule. */
+bool undo_hold_backends(struct undo_plan *p)
+{
+    struct map held = {0}; /* namespace → struct undo_object */
+    UNDO_EACH (o, p->graph)
+        if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.awaits_guard) && !returns_with_namespace(p, o))
+            (void)map_put(&held, slice_str(o->namespace), o);
+
+    bool has_held = false;
+    UNDO_EACH (o, p->graph) {
+        const struct undo_object *rule = map_get(&held, slice_str(o->namespace));
+        if (rule != NULL && o->step.hold == HOLD_NONE && can_wait(o))
+            has_held |=
+                undo_hold(o, HOLD_CONFLICT, UNDO_TEXT(p, "it may change a backend of %s", undo_title(p->graph, rule)));
+    }
+
+    map_release(&held);
+    return has_held;
+}
+
+/* --- the states between two writes --- */
+
+static bool has_path_below(const struct json *ingress, struct slice prefix)
+{
+    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
+        for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
+            if (slice_has_prefix(literal_path(i.value), prefix))
+                return true;
+    return false;
+}
+
+/* Whether `wide` would serve a path of `narrow` in its absence, and without one of its guards. */
+static bool undercuts(const struct json *wide, const struct json *narrow)
+{
+    if (!extra_annotations(narrow, wide).restrict_access)
         return false;
 
-    const struct undo_object *needed =
-        stronger(index_find(&l->guards, o), s->drops_guard ? index_find(&l->others, o) : NULL);
-    return needed != NULL && undo_hold(o, HOLD_CONFLICT,
-                                       UNDO_TEXT(p, "it may open a guarded path until the later write of %s",
-                                                 undo_title(p->graph, needed)));
+    for (struct json_iterator rule = json_iterate(json_at(wide, "spec.rules")); json_next(&rule);)
+        for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
+            if (has_path_below(narrow, literal_path(i.value)))
+                return true;
+    return json_at(wide, "spec.defaultBackend") != NULL;
+}
+
+/* Both share a host. A path that a step gives up may also go to an Ingress that the plan does not know. */
+static bool is_too_early(const struct undo_object *o, const struct undo_object *later)
+{
+    const struct undo_step *s = &o->step, *l = &later->step;
+    if (l->gains_paths && undercuts(state_after(o), state_after(later)))
+        return true;
+    if (s->loses_paths && undercuts(state_before(later), state_before(o)))
+        return true;
+    if (s->adds_guard && !s->loses_paths)
+        return false;
+
+    const bool was_open = !extra_annotations(state_before(later), NULL).restrict_access;
+    return (l->adds_guard || s->drops_guard) && (l->gains_paths || was_open);
+}
+
+struct later_steps {
+    struct undo_plan *plan;
+    struct map by_host; /* exact name → struct undo_list */
+    struct undo_list wide, all;
+    bool has_held;
+};
+
+static void add_to_host(struct later_steps *l, struct slice host, struct undo_object *o)
+{
+    struct undo_list *list = map_get(&l->by_host, host);
+    if (list == NULL) {
+        list = NEW(struct undo_list);
+        (void)map_put(&l->by_host, host, list);
+    }
+    if (list->count == 0 || list->items[list->count - 1] != o)
+        undo_list_add(l->plan->graph, list, o);
+}
+
+static void add_later(struct later_steps *l, struct undo_object *o)
+{
+    undo_list_add(l->plan->graph, &l->all, o);
+    if (is_wide(o)) {
+        undo_list_add(l->plan->graph, &l->wide, o);
+        return;
+    }
+
+    const struct json *states[] = {state_before(o), state_after(o)};
+    for (size_t n = 0; n < ARRAY_LEN(states); n++)
+        for (struct json_iterator i = json_iterate(hosts_of(states[n])); json_next(&i);)
+            add_to_host(l, host_name(i.value), o);
+}
+
+/* `list` may be NULL. */
+static void check_against(struct later_steps *l, struct undo_object *o, const struct undo_list *list)
+{
+    for (size_t i = 0; list != NULL && i < list->count && o->step.hold == HOLD_NONE; i++) {
+        const struct undo_object *later = list->items[i];
+        if (later != o && (changes_guard(o) || changes_guard(later)) && is_too_early(o, later))
+            l->has_held |= undo_hold(o, HOLD_CONFLICT,
+                                     UNDO_TEXT(l->plan, "it may open a guarded path until the later write of %s",
+                                               undo_title(l->plan->graph, later)));
+    }
+}
+
+static void check_order(struct later_steps *l, struct undo_object *o)
+{
+    const bool has_no_services = o->step.action == UNDO_CREATE && returns_with_namespace(l->plan, o);
+    if (!o->step.may_open || has_no_services)
+        return;
+
+    const struct json *states[] = {state_before(o), state_after(o)};
+    check_against(l, o, is_wide(o) ? &l->all : &l->wide);
+    for (size_t n = 0; n < ARRAY_LEN(states); n++)
+        for (struct json_iterator i = json_iterate(hosts_of(states[n])); json_next(&i);)
+            check_against(l, o, map_get(&l->by_host, host_name(i.value)));
 }
 
 /* The API has no transaction, and no order is safe for two guards that have swapped their paths. */
 bool undo_check_guard_order(struct undo_plan *p)
 {
-    struct later_steps later = {0};
-    bool has_held = false;
+    struct later_steps later = {.plan = p};
     for (size_t i = p->steps.count; i-- > 0;) {
         struct undo_object *o = p->steps.items[i];
         if (o->step.action <= UNDO_REPAIR || o->attempt.result != ATTEMPT_NONE)
             continue;
 
-        has_held |= hold_if_early(p, &later, o);
+        check_order(&later, o);
         for (size_t n = 0; n < o->step.takes.count; n++)
-            has_held |= hold_if_early(p, &later, o->step.takes.items[n]);
-        add_later(&later, p, o);
+            check_order(&later, o->step.takes.items[n]);
+
+        const struct undo_object *namespace = undo_graph_namespace(p->graph, o);
+        const bool has_no_services = namespace != NULL && namespace->step.action == UNDO_DELETE;
+        if ((o->step.may_open || o->step.adds_guard) && !has_no_services)
+            add_later(&later, o);
     }
 
-    map_release(&later.guards.by_host);
-    map_release(&later.others.by_host);
-    return has_held;
+    MAP_RELEASE_WITH(&later.by_host, mem_free);
+    return later.has_held;
 }

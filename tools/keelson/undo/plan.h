@@ -54,10 +54,8 @@ void undo_compare_guards(struct undo_object *o); /* sets the step's fields for g
 bool undo_require_guards(struct undo_plan *p);
 /* The same for the steps that may open one until a later step is written. */
 bool undo_check_guard_order(struct undo_plan *p);
-
-/* --- backends.c --- */
-
-bool undo_hold_backends(struct undo_plan *p); /* returns whether it has held a step */
+/* The same for the other steps in the namespaces of those Ingresses and routes. */
+bool undo_hold_backends(struct undo_plan *p);
 
 /* --- relations.c --- */
 

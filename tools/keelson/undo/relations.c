@@ -206,7 +206,7 @@ static void check_taken(struct checking *k, struct undo_object *o, const struct 
     check_consent(k, o, taken);
     if (undo_is(taken, CLAIMS))
         check_policy(k, o, taken);
-    if (taken->step.drops_guard && taken->step.hold == HOLD_DEPENDENT)
+    if (taken->step.drops_guard && taken->step.hold >= HOLD_DEPENDENT)
         hold_for(k, o, HOLD_DEPENDENT, "this would also delete", taken);
 
     if (o->step.action == UNDO_DELETE && !may_go(k->graph, taken))

@@ -57,7 +57,7 @@ struct undo_step {
     bool adds_guard, drops_guard;  /* possibly, and for some paths */
     bool gains_paths, loses_paths; /* possibly */
     int precedence;                /* among such steps; a higher one comes first */
-    bool is_backend;               /* for a Service that would be deleted: a held Ingress or route leads to it */
+    bool awaits_guard;             /* it is held together with a guard of its host */
 
     enum undo_hold hold;
     const char *reason;                    /* why it is held */

@@ -520,10 +520,18 @@ static void try_step(struct writing *w, struct undo_object *o, bool is_certain)
     }
 
     const int status = o->step.action == UNDO_CREATE ? create(w, o) : take_step(w, o);
-    if (is_refusal(status) && is_certain)
+    if (!is_refusal(status))
+        return;
+
+    const char *doubt = UNDO_TEXT(&w->s->plan, "it is refused unless an earlier step helps: %s", w->last.why.message);
+    if (is_certain) {
         (void)succeeds(w, o, status);
-    else if (is_refusal(status) && o->step.note == NULL)
-        o->step.note = UNDO_TEXT(&w->s->plan, "it is refused unless an earlier step helps: %s", w->last.why.message);
+    } else if (o->step.adds_guard) { /* its failure would hold the namespace after the deletions */
+        o->doubt = doubt;
+        undo_hold(o, HOLD_CONFLICT, doubt);
+    } else if (o->step.note == NULL) {
+        o->step.note = doubt;
+    }
 }
 
 void undo_rehearse(struct undo_session *s)
