@@ -16,6 +16,7 @@ unmount() {
 trap 'unmount; leave; cleanup' EXIT
 namespace() { printf -- '---\napiVersion: v1\nkind: Namespace\nmetadata: {name: %s, labels: {test: a}}\n' "$@"; }
 map() { printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\ndata:\n  a: b\n' "$@"; }
+data() { printf -- '---\n{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "%s"}}\n' "$@"; }
 secret() { printf -- 'apiVersion: v1\nkind: Secret\nmetadata: {name: %s}\n%s\n' "$1" "$2" >"$files/secret-$1.yaml"; }
 widgets_in() { # the served version
     jq -n --arg served "$1" '{apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition",
@@ -45,6 +46,10 @@ map short middle kept >"$files/repeated.yaml"
 map front between back >"$files/reordered.yaml"
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
+{ map start && data longer; } >"$files/longer.yaml"
+{ map again && data repeating && map again; } >"$files/repeating.yaml"
+data one streamed >"$files/streamed.yaml"
+data top centre bottom >"$files/centre.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
 for directory in vanished retired; do namespace "$directory" >"$files/$directory/c.yaml"; done
 for directory in cleared tree/a tree/b; do map "${directory#*/}" >"$files/$directory/c.yaml"; done
@@ -74,6 +79,10 @@ rm "$files/widget.yaml"
 map kept >"$files/edited.yaml"
 printf %s "$(map back front)" >"$files/reordered.yaml"
 map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
+map start inserted further >"$files/longer.yaml"
+map again >"$files/repeating.yaml"
+data one | sed 1d >"$files/streamed.yaml"
+data top bottom >"$files/centre.yaml"
 printf %s "$(map unended)" >"$files/unended.yaml"
 rm -r "$files/cleared/c.yaml" "$files/retired"
 until_true 40 "the object is pruned" is_gone configmap removed
@@ -81,10 +90,11 @@ until_true 20 "an object of a reordered file is pruned" is_gone configmap betwee
 until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
 until_true 20 "a removed subdirectory is pruned" active_are 9
 until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
+until_true 20 "data from the middle of a file is pruned" is_gone secret centre
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "a file that ends between two objects is applied, but prunes data only with a confirmation"
-reports "Namespace dropped: it may hold data"
+for object in "Namespace dropped" "Secret "{longer,repeating,streamed}; do reports "$object: it may hold data"; done
 expect "the edited object" '^c$' "$(kubectl get configmap bumped -o 'jsonpath={.data.a}')"
 active_are 9 || fail "the namespace is pruned"
 touch "$work/1/manifests.confirm"
@@ -99,6 +109,9 @@ until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v2/widge
 rm "$files"/parent-*
 for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: .* go with it"; done
 kubectl -n used get configmap/inside widgets.v2.example.com/new >/dev/null || fail "a declared object is deleted"
+map unrelated >"$files/child-widget.yaml"
+reports "Widget new: it may hold data"
+kubectl get widgets.v2.example.com/new >/dev/null || fail "an object that awaits a confirmation has gone with its CRD"
 rm "$files"/child-*
 until_true 40 "the unused Namespace is pruned" active_are 8
 until_true 20 "the unused CRD is pruned" is_gone crd widgets.example.com

@@ -43,6 +43,14 @@ static const struct json *earlier_entry(const struct reading *r, const char *pat
     return entry;
 }
 
+static int64_t count_of(const struct json *ids, const char *id)
+{
+    int64_t count = 0;
+    for (struct json_iterator i = json_iterate(ids); json_next(&i);)
+        count += slice_is(json_string(i.value), id);
+    return count;
+}
+
 void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *objects,
                  struct json *ids)
 {
@@ -60,11 +68,12 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
     json_set(r->d, source, "parents", json_copy(r->d, json_get(listed, "parents")));
     json_set_int(r->d, source, "size", (int64_t)text.size);
     json_set_str(r->d, source, "last", last_id);
+    json_set_int(r->d, source, "lastCount", count_of(ids, last_id));
+    json_set_bool(r->d, source, "isJSON", json_check(text, NULL) == 0);
     json_set_bool(r->d, source, "newline", slice_has_suffix(text, SLICE("\n")));
 
     json_set(r->d, file, "ids", ids);
     json_set_bool(r->d, file, "lastIsBare", json_size(last) == 3); /* apiVersion, kind and metadata */
-    json_set_bool(r->d, file, "isJSON", json_check(text, NULL) == 0);
     json_set_bool(r->d, file, "lastHasShrunk",
                   count_values(last) < json_int_at(earlier_entry(r, path, last, last_id), "values", 0));
     json_set(r->d, r->files, path, file);
@@ -94,31 +103,33 @@ static bool still_has(const struct json *file, const struct json *id)
 {
     if (json_same(json_at(file, "source.last"), id))
         return !json_bool_at(file, "lastIsBare", false) || !json_bool_at(file, "lastHasShrunk", false);
-
-    for (struct json_iterator i = json_iterate(json_get(file, "ids")); json_next(&i);)
-        if (json_same(i.value, id))
-            return true;
-    return false;
+    return json_string(id).size > 0 && count_of(json_get(file, "ids"), json_string(id).data) > 0;
 }
 
-static bool has_lost_its_end(const struct json *file, const struct json *entry)
+/* The size shows nothing, because a cut file may be a longer version. A stream of JSON may be cut to a single value. */
+static bool shows_its_end(const struct json *file, const struct json *entry)
 {
-    return !json_bool_at(file, "isJSON", false) && !still_has(file, json_at(entry, "source.last")) &&
-           json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
+    if (json_bool_at(file, "source.isJSON", false) && json_bool_at(entry, "source.isJSON", false))
+        return true;
+    return json_same(json_at(file, "source.last"), json_at(entry, "source.last")) &&
+           json_same(json_at(file, "source.lastCount"), json_at(entry, "source.lastCount"));
 }
 
 bool reading_may_lose_data(const struct reading *r, const struct json *entry)
 {
     const struct slice path = json_string_at(entry, "source.path");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
-    return file != NULL && may_hold_data(entry) && has_lost_its_end(file, entry);
+    return file != NULL && may_hold_data(entry) && !shows_its_end(file, entry);
 }
 
 static bool is_truncated(const struct json *file, const struct json *entry)
 {
+    const bool lost_its_end = !still_has(file, json_at(entry, "source.last")) &&
+                              json_int_at(file, "source.size", 0) < json_int_at(entry, "source.size", 0);
     const bool lost_newline =
         json_bool_at(entry, "source.newline", false) && !json_bool_at(file, "source.newline", false);
-    return has_lost_its_end(file, entry) && (lost_newline || json_bool_at(file, "lastHasShrunk", false));
+    return lost_its_end && !json_bool_at(file, "source.isJSON", false) &&
+           (lost_newline || json_bool_at(file, "lastHasShrunk", false));
 }
 
 static bool has_files_in(const struct reading *r, struct slice directory)

@@ -181,6 +181,11 @@ static bool take_confirmation(const struct pass *p)
     return is_taken;
 }
 
+static bool awaits_confirmation(const struct pass *p, const struct json *missing)
+{
+    return !json_bool_at(missing, "confirmed", false) && reading_may_lose_data(&p->reading, missing);
+}
+
 static struct json *unconfirmed_missing(struct pass *p, bool confirms)
 {
     struct json *missing = json_new_object(p->d);
@@ -230,13 +235,13 @@ static int save(struct pass *p, struct err *reterr)
     return rv == 0 ? report_run(p->c, reterr) : rv;
 }
 
-static void add_needs(const struct pass *p, const struct json *object, struct json *needed)
+static void add_needs(const struct pass *p, const struct json *object, struct slice namespace, struct json *needed)
 {
     char id[ID_SIZE];
     hash_kind(p, documents_group(object), json_string_at(object, "kind"), id);
     json_set_int(p->d, needed, id, 1);
 
-    hash_text(p, json_string_at(object, "metadata.namespace"), id);
+    hash_text(p, namespace, id);
     json_set_int(p->d, needed, id, 1);
 }
 
@@ -254,8 +259,12 @@ static int publish_declared(struct pass *p, struct err *reterr)
             json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
         else if (json_get(before, o->id) != NULL) /* a cut file must not count as the newer version */
             json_add_slice(p->d, objects, map_key(e), json_share(p->d, json_get(before, o->id)));
-        add_needs(p, o->object, needed);
+        add_needs(p, o->object, json_string_at(o->object, "metadata.namespace"), needed);
     }
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL && awaits_confirmation(p, i.value))
+            add_needs(p, i.value, json_string_at(i.value, "namespace"), needed);
+
     for (struct json_iterator i = json_iterate(before); p->problem_count > 0 && json_next(&i);)
         if (map_get(&p->declared, i.key) == NULL && json_size(objects) < OBJECTS_MAX)
             json_add_slice(p->d, objects, i.key, json_share(p->d, i.value));
@@ -490,9 +499,10 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
                        p->unreported);
 
     const char *user = find_user(p, entry);
-    if (user == NULL && !json_bool_at(entry, "confirmed", false) && reading_may_lose_data(&p->reading, entry))
+    if (user == NULL && awaits_confirmation(p, entry))
         return err_set(reterr, ERR_CONFLICT,
-                       "it may hold data, and its file may be cut off. To delete it, run: touch %s/" CONFIRMATION,
+                       "it may hold data, and its file may be cut off. "
+                       "To delete the missing objects, run: touch %s/" CONFIRMATION,
                        p->c->directory);
     if (user == NULL || json_bool_at(entry, "goesInUse", false))
         return objects_delete(&p->objects, entry, reterr);
