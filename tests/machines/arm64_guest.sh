@@ -9,7 +9,7 @@ for program in ip{,6}tables{,-save,-restore}; do ln -s xtables-nft-multi "/usr/s
 for file in passwd group; do cp "/usr/share/base-passwd/$file.master" "/etc/$file"; done
 echo '127.0.0.1 localhost' >/etc/hosts
 touch /etc/resolv.conf
-modprobe -a fuse ip_vs
+modprobe -a fuse loop
 
 mkdir -p build/test-images
 mount --bind build/arm64/test-images build/test-images
@@ -17,8 +17,8 @@ mount --bind build/arm64/test-images build/test-images
 status=0
 for row in "$@"; do
     if TEST_FILTER=${row#* } timeout -k 5 900 tests/isolated "build/arm64/unit/${row% *}" >/run/log 2>&1 </dev/null &&
-        grep -q '^\[ *OK \]' /run/log; then
-        echo "ok     $row: $(grep -c '^\[ *OK \]' /run/log) of $(grep -c '^\[ RUN ' /run/log) cases ran"
+        grep -q '^\[ *OK \]' /run/log && ! grep -q SKIPPED /run/log; then
+        echo "ok     $row: $(grep -c '^\[ *OK \]' /run/log) cases"
     else
         tail -n 30 /run/log
         echo "FAILED $row"
