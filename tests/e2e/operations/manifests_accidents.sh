@@ -46,7 +46,8 @@ map short middle kept >"$files/repeated.yaml"
 map front between back >"$files/reordered.yaml"
 map kept removed >"$files/edited.yaml"
 { map bumped && namespace dropped; } >"$files/release.yaml"
-{ map start && data longer; } >"$files/longer.yaml"
+policy='{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {podSelector: {}}}'
+{ map start && data longer && printf -- '---\n%s\n' "$policy"; } >"$files/longer.yaml"
 { map again && data repeating && map again; } >"$files/repeating.yaml"
 data one streamed >"$files/streamed.yaml"
 data top centre bottom >"$files/centre.yaml"
@@ -79,7 +80,7 @@ rm "$files/widget.yaml"
 map kept >"$files/edited.yaml"
 printf %s "$(map back front)" >"$files/reordered.yaml"
 map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
-map start inserted further >"$files/longer.yaml"
+map start inserted further longer than before >"$files/longer.yaml"
 map again >"$files/repeating.yaml"
 data one | sed 1d >"$files/streamed.yaml"
 data top bottom >"$files/centre.yaml"
@@ -94,7 +95,9 @@ until_true 20 "data from the middle of a file is pruned" is_gone secret centre
 until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "a file that ends between two objects is applied, but prunes data only with a confirmation"
-for object in "Namespace dropped" "Secret "{longer,repeating,streamed}; do reports "$object: it may hold data"; done
+for object in "Namespace dropped" "NetworkPolicy deny" "Secret "{longer,repeating,streamed}; do
+    reports "$object: it may hold"
+done
 expect "the edited object" '^c$' "$(kubectl get configmap bumped -o 'jsonpath={.data.a}')"
 active_are 9 || fail "the namespace is pruned"
 touch "$work/1/manifests.confirm"
@@ -110,7 +113,7 @@ rm "$files"/parent-*
 for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: .* go with it"; done
 kubectl -n used get configmap/inside widgets.v2.example.com/new >/dev/null || fail "a declared object is deleted"
 map unrelated >"$files/child-widget.yaml"
-reports "Widget new: it may hold data"
+reports "Widget new: it may hold"
 kubectl get widgets.v2.example.com/new >/dev/null || fail "an object that awaits a confirmation has gone with its CRD"
 rm "$files"/child-*
 until_true 40 "the unused Namespace is pruned" active_are 8

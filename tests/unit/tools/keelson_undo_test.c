@@ -944,6 +944,9 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
+#define WEBHOOKS "validatingwebhookconfigurations.admissionregistration.k8s.io"
+#define SERVER(namespace) "{'service':{'namespace':'" namespace "'}}"
+
 static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
@@ -952,8 +955,46 @@ static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
         {"deployments.apps/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
         {"deployments.apps/o/other", "deleted", "{}", NULL, IS_WRITTEN},
         {INGRESSES "/m/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
+        {"apiservices.apiregistration.k8s.io//api", "deleted", "{'spec':" SERVER("n") "}", NULL, NEEDS_FORCE},
+        {WEBHOOKS "//held", "deleted", "{'webhooks':[{'clientConfig':" SERVER("n") "}]}", NULL, NEEDS_FORCE},
+        {WEBHOOKS "//other", "deleted", "{'webhooks':[{'clientConfig':" SERVER("o") "}]}", NULL, IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_deleted_namespace_returns_without_its_guard_unless_it_is_served(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {NAMESPACES "//m", "deleted", "{}", NULL, IS_WRITTEN},
+        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/m/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "b", "/admin"), NULL, IS_REFUSED},
+        {"services/m/web", "deleted", "{}", NULL, IS_WRITTEN},
+        {"services/n/web", "deleted", "{}", NULL, NEEDS_FORCE},
+        {INGRESSES "/n/web", "deleted", RULE("", "c", "/"), NULL, NEEDS_FORCE},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_pattern_or_a_client_certificate_may_guard_a_longer_path(UNUSED void **state)
+{
+    static const struct {
+        const char *later;
+        bool is_due;
+    } rows[] = {
+        {RULE(NGINX("auth-url"), "a", "/"), true},
+        {RULE(NGINX("auth-url"), "a", "/(api|ui)/admin"), false},
+        {RULE(NGINX("auth-tls-secret"), "a", "/"), false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        happens("ann", "deleted", INGRESSES "/n/api", RULE(GUARD, "a", "/api"), NULL);
+        happens("ann", "deleted", INGRESSES "/n/later", rows[i].later, NULL);
+        choose_user("ann");
+        make_plan(NOON_MS);
+        assert_int_equal(undo_is_due(&plan, at(INGRESSES "/n/api")), rows[i].is_due);
+        tear_down(NULL);
+        set_up(NULL);
+    }
 }
 
 /* --- random Ingresses of one host --- */
@@ -1156,6 +1197,8 @@ int main(void)
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
         CASE(a_held_guard_holds_the_backends_of_its_host),
+        CASE(a_deleted_namespace_returns_without_its_guard_unless_it_is_served),
+        CASE(a_pattern_or_a_client_certificate_may_guard_a_longer_path),
         CASE(only_force_opens_a_path_between_two_writes),
         CASE(a_client_certificate_guards_its_whole_host),
     };

@@ -87,14 +87,16 @@ void reading_record(const struct reading *r, const char *path, const struct json
     json_set_int(r->d, entry, "values", count_values(object));
 }
 
-/* Applying the complete file again would not bring back what these held. A custom resource may be a database. */
-static bool may_hold_data(const struct json *entry)
+/* Applying the complete file again would not bring back what these held. A custom resource may be a database.
+ * An Ingress or a NetworkPolicy may guard the pods that stay. */
+static bool may_hold_or_guard_data(const struct json *entry)
 {
     const struct slice group = documents_group(entry);
     if (slice_find(group, '.') < group.size && !slice_has_suffix(group, SLICE(".k8s.io")))
         return true;
     return list_has("Namespace CustomResourceDefinition PersistentVolumeClaim PersistentVolume StatefulSet Secret "
-                    "VolumeSnapshot VolumeSnapshotContent",
+                    "Ingress NetworkPolicy "
+                    "VolumeSnapshot VolumeSnapshotContent VolumeGroupSnapshot VolumeGroupSnapshotContent",
                     json_string_at(entry, "kind"));
 }
 
@@ -119,7 +121,7 @@ bool reading_may_lose_data(const struct reading *r, const struct json *entry)
 {
     const struct slice path = json_string_at(entry, "source.path");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
-    return file != NULL && may_hold_data(entry) && !shows_its_end(file, entry);
+    return file != NULL && may_hold_or_guard_data(entry) && !shows_its_end(file, entry);
 }
 
 static bool is_truncated(const struct json *file, const struct json *entry)
@@ -168,7 +170,7 @@ static bool is_too_much_for_no_input(const struct reading *r, const struct json 
         if (directory_contains(tree, other) && !slice_equal(other, path))
             return true;
     }
-    return may_hold_data(entry);
+    return may_hold_or_guard_data(entry);
 }
 
 static void check_removed_file(struct reading *r, const struct json *entry, const struct json *missing)

@@ -28,8 +28,8 @@ void reading_find_cuts(struct reading *r, const struct json *missing);
 /* Adds the other accidents, and requires that all files were read. The files in `placeholders`
  * were already empty while no object was missing. */
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders);
-/* True if the missing object may hold data, and its file may be cut between two documents. That is the same text as an
- * edit that removes the later ones, so it is no accident that stops other work. */
+/* True if the missing object may hold or guard data, and its file may be cut between two documents. That is the same
+ * text as an edit that removes the later ones, so it is no accident that stops other work. */
 bool reading_may_lose_data(const struct reading *r, const struct json *entry);
 
 #endif

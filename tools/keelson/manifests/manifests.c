@@ -501,17 +501,16 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
     const char *user = find_user(p, entry);
     if (user == NULL && awaits_confirmation(p, entry))
         return err_set(reterr, ERR_CONFLICT,
-                       "it may hold data, and its file may be cut off. "
+                       "it may hold or guard data, and its file may be cut off. "
                        "To delete the missing objects, run: touch %s/" CONFIRMATION,
                        p->c->directory);
     if (user == NULL || json_bool_at(entry, "goesInUse", false))
         return objects_delete(&p->objects, entry, reterr);
 
     json_set_bool(p->d, entry, "goesInUse", false);
-    return err_set(
-        reterr, ERR_CONFLICT,
-        "the files of %s still have objects that may go with it. To delete them too, run: touch %s/" CONFIRMATION, user,
-        p->c->directory);
+    return err_set(reterr, ERR_CONFLICT,
+                   "%s has applied other objects that may go with it. To delete them too, run: touch %s/" CONFIRMATION,
+                   user, p->c->directory);
 }
 
 /* Returns true if the entry of an object that has left the files is no longer needed. */

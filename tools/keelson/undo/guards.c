@@ -7,6 +7,7 @@
 #include "common/mem.h"
 
 #define GATEWAY_API ".gateway.networking.k8s.io"
+#define PATTERN_BYTES "\\^$.|?*+()[{"
 #define PATH_BYTES_MAX 4096 /* longer paths count as equal */
 
 /* --- the effects of a step --- */
@@ -21,7 +22,7 @@ static const struct json *state_after(const struct undo_object *o)
 static const struct json *all_annotations(const struct json *object) { return json_at(object, "metadata.annotations"); }
 
 struct extra_annotations {
-    bool restrict_access, configure;
+    bool restrict_access, restrict_host, configure;
 };
 
 /* The annotations of `a` that an ingress controller reads, and that `b` lacks or has with another value. */
@@ -36,6 +37,7 @@ static struct extra_annotations extra_annotations(const struct json *a, const st
         const enum ingress_annotation class = ingress_annotation_guess(i.key, json_string(i.value));
         const bool is_switched_off =
             ingress_annotation_guess(i.key, json_string(other)) >= INGRESS_ANNOTATION_GUARDS_PATHS;
+        extra.restrict_host |= class == INGRESS_ANNOTATION_GUARDS_HOSTS;
         if (class >= INGRESS_ANNOTATION_GUARDS_PATHS)
             extra.restrict_access = true;
         else if (!is_switched_off && !slice_has_suffix(i.key, SLICE("/auth-realm")))
@@ -52,7 +54,7 @@ static struct slice literal_path(const struct json *item)
     if (path.size == 0)
         return SLICE("");
 
-    const size_t size = strcspn(path.data + 1, "\\^$.|?*+()[{");
+    const size_t size = strcspn(path.data + 1, PATTERN_BYTES);
     return slice_of(path.data + 1, size - (size > 0 && path.data[size] == '/'));
 }
 
@@ -243,31 +245,57 @@ bool undo_require_guards(struct undo_plan *p)
     return has_held;
 }
 
-/* A namespace that returns has no rule that could serve its Services meanwhile. */
-static bool returns_with_namespace(const struct undo_plan *p, const struct undo_object *o)
+/* The plan knows all Ingresses and routes only for a namespace that was deleted. */
+static bool may_be_served(const struct undo_plan *p, const struct undo_object *o, const struct map *with_rules)
 {
     const struct undo_object *namespace = undo_graph_namespace(p->graph, o);
-    return namespace != NULL && namespace->step.is_lost;
+    return namespace == NULL || namespace->step.action != UNDO_CREATE ||
+           map_get(with_rules, slice_str(o->namespace)) != NULL;
+}
+
+/* Adds namespace → struct undo_object. */
+static void find_held_namespaces(struct undo_plan *p, struct map *held)
+{
+    struct map with_rules = {0};
+    UNDO_EACH (o, p->graph)
+        if (has_rules(o) && (undo_is_present(o) || undo_is_due(p, o)))
+            (void)map_put(&with_rules, slice_str(o->namespace), o);
+
+    UNDO_EACH (o, p->graph)
+        if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.awaits_guard) && may_be_served(p, o, &with_rules))
+            (void)map_put(held, slice_str(o->namespace), o);
+    map_release(&with_rules);
+}
+
+/* A webhook or an APIService waits with its server, because it would fail requests without it. */
+static const struct undo_object *find_held_rule(const struct map *held, const struct undo_object *o)
+{
+    const struct json *target = state_after(o);
+    struct undo_object *rule = map_get(held, slice_str(o->namespace));
+    if (!resource_admits(o->resource))
+        return rule;
+
+    for (struct json_iterator i = json_iterate(json_get(target, "webhooks")); json_next(&i);)
+        rule = stronger(rule, map_get(held, json_string_at(i.value, "clientConfig.service.namespace")));
+    return stronger(rule, map_get(held, json_string_at(target, "spec.service.namespace")));
 }
 
 static bool can_wait(const struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
     const bool has_begun = o->attempt.result != ATTEMPT_NONE || (s->action == UNDO_REPLACE && !undo_is_present(o));
-    return s->action > UNDO_REPAIR && !has_begun && (s->may_open || !s->adds_guard);
+    return s->action > UNDO_REPAIR && !has_begun && !s->is_stranded && (s->may_open || !s->adds_guard);
 }
 
 /* Any object may be a part of a backend, which must neither return without its guard nor go before its rule. */
 bool undo_hold_backends(struct undo_plan *p)
 {
-    struct map held = {0}; /* namespace → struct undo_object */
-    UNDO_EACH (o, p->graph)
-        if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.awaits_guard) && !returns_with_namespace(p, o))
-            (void)map_put(&held, slice_str(o->namespace), o);
+    struct map held = {0};
+    find_held_namespaces(p, &held);
 
     bool has_held = false;
     UNDO_EACH (o, p->graph) {
-        const struct undo_object *rule = map_get(&held, slice_str(o->namespace));
+        const struct undo_object *rule = find_held_rule(&held, o);
         if (rule != NULL && o->step.hold == HOLD_NONE && can_wait(o))
             has_held |=
                 undo_hold(o, HOLD_CONFLICT, UNDO_TEXT(p, "it may change a backend of %s", undo_title(p->graph, rule)));
@@ -279,11 +307,18 @@ bool undo_hold_backends(struct undo_plan *p)
 
 /* --- the states between two writes --- */
 
+static bool may_be_below(const struct json *item, struct slice prefix)
+{
+    const struct slice path = json_string_at(item, "path"), literal = literal_path(item);
+    const bool is_pattern = path.size > 0 && strpbrk(path.data, PATTERN_BYTES) != NULL;
+    return slice_has_prefix(literal, prefix) || (is_pattern && slice_has_prefix(prefix, literal));
+}
+
 static bool has_path_below(const struct json *ingress, struct slice prefix)
 {
     for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
         for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
-            if (slice_has_prefix(literal_path(i.value), prefix))
+            if (may_be_below(i.value, prefix))
                 return true;
     return false;
 }
@@ -291,23 +326,26 @@ static bool has_path_below(const struct json *ingress, struct slice prefix)
 /* Whether `wide` would serve a path of `narrow` in its absence, and without one of its guards. */
 static bool undercuts(const struct json *wide, const struct json *narrow)
 {
-    if (!extra_annotations(narrow, wide).restrict_access)
+    const struct extra_annotations lacking = extra_annotations(narrow, wide);
+    if (wide == NULL || !lacking.restrict_access)
         return false;
 
     for (struct json_iterator rule = json_iterate(json_at(wide, "spec.rules")); json_next(&rule);)
         for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);)
             if (has_path_below(narrow, literal_path(i.value)))
                 return true;
-    return json_at(wide, "spec.defaultBackend") != NULL;
+    return lacking.restrict_host || json_at(wide, "spec.defaultBackend") != NULL;
 }
 
 /* Both share a host. A path that a step gives up may also go to an Ingress that the plan does not know. */
 static bool is_too_early(const struct undo_object *o, const struct undo_object *later)
 {
     const struct undo_step *s = &o->step, *l = &later->step;
-    if (l->gains_paths && undercuts(state_after(o), state_after(later)))
+    const bool adds_host_guard = extra_annotations(state_after(later), state_before(later)).restrict_host;
+    const bool drops_host_guard = extra_annotations(state_before(o), state_after(o)).restrict_host;
+    if ((l->gains_paths || adds_host_guard) && undercuts(state_after(o), state_after(later)))
         return true;
-    if (s->loses_paths && undercuts(state_before(later), state_before(o)))
+    if ((s->loses_paths || drops_host_guard) && undercuts(state_before(later), state_before(o)))
         return true;
     if (s->adds_guard && !s->loses_paths)
         return false;
@@ -362,7 +400,8 @@ static void check_against(struct later_steps *l, struct undo_object *o, const st
 
 static void check_order(struct later_steps *l, struct undo_object *o)
 {
-    const bool has_no_services = o->step.action == UNDO_CREATE && returns_with_namespace(l->plan, o);
+    const struct undo_object *namespace = undo_graph_namespace(l->plan->graph, o);
+    const bool has_no_services = namespace != NULL && namespace->step.action == UNDO_CREATE;
     if (!o->step.may_open || has_no_services)
         return;
 
