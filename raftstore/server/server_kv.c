@@ -312,14 +312,15 @@ void read_start(struct read *r)
     r->server->options.consensus.read_index(r->server->options.consensus.impl, &r->round);
 }
 
-static void members_answer(struct caller *c, uint64_t id)
+static void members_answer(struct caller *c, uint64_t id, bool is_proved)
 {
     struct kv_header h = server_header(c->server);
-    /* A member that has seen no leader since its start does not know yet which changes are committed. */
-    c->front->members(c, id, &h, server_configuration(c->server, server_status(c->server).leader == 0));
+    const struct driver_status status = server_status(c->server);
+    /* A member that has not caught up since its start does not know yet which changes are committed. */
+    c->front->members(c, id, &h, server_configuration(c->server, !is_proved && (status.leader == 0 || status.catching_up)));
 }
 
-static void members_proved(struct read *r) { members_answer(r->caller, r->id); }
+static void members_proved(struct read *r) { members_answer(r->caller, r->id, true); }
 
 static void read_proved(struct read *r)
 {
@@ -461,7 +462,7 @@ void serve_members(struct caller *c, uint64_t id, bool serializable)
     if (!caller_admits(c, id, ROLES_ANY))
         return;
     if (serializable) {
-        members_answer(c, id);
+        members_answer(c, id, false);
         return;
     }
     read_start(read_new(c, id, members_proved));
