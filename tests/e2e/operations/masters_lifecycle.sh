@@ -65,6 +65,19 @@ power_on 3 && power_on 4
 until_true 30 "four masters again" masters_are "h1 11 h2 12 h3 3 h4 14"
 succeeds 4 down
 
+step "down does not believe a master that has not heard of this one"
+cut_peers() { on 1 iptables -w "$1" INPUT -p tcp -m multiport --ports 2380 -j DROP || fail "iptables"; } # -A or -D
+new_lines 2
+cut_peers -A
+use 2 && has_data
+succeeds 4 "${master[@]}" --host h4
+power_off 4
+is_refused "no quorum.*Nothing was deleted" 4 down
+cut_peers -D
+use 1 && has_data
+succeeds 4 down
+expect "down" "h4 has left the cluster's masters" "$out"
+
 step "a removed master stays stopped, and joins anew"
 until_true 30 "three masters" masters_are "h1 11 h2 12 h3 3"
 succeeds 1 master remove "$network.3"

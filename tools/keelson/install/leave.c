@@ -56,13 +56,28 @@ static bool is_elsewhere(const struct leaving *l)
            slice_is(membership_host(slice_str(l->self->address)), l->c->members[0].address);
 }
 
-static int leave(struct leaving *l, struct err *reterr)
+/* A store that lags lists too few members, and this one would then keep its vote without its data. */
+static int find_self(struct leaving *l, struct err *reterr)
 {
-    own_store_read(l->c, &l->own);
     int rv = membership_fetch(l->c, &l->members, reterr);
     if (rv != 0)
         return rv;
+
     l->self = membership_own(&l->members, &l->own);
+    if (l->self != NULL && !membership_is_last(&l->members, l->self))
+        return 0;
+
+    rv = membership_confirm(l->c, &l->members, reterr);
+    l->self = membership_own(&l->members, &l->own);
+    return l->self == NULL ? rv : 0; /* the last master may have lost its witness */
+}
+
+static int leave(struct leaving *l, struct err *reterr)
+{
+    own_store_read(l->c, &l->own);
+    int rv = find_self(l, reterr);
+    if (rv != 0)
+        return rv;
     if (l->self != NULL && l->resumes)
         return 0;
     if (l->self != NULL && is_elsewhere(l)) {

@@ -15,6 +15,7 @@
 #include "tools/keelson/membership/reserved.h"
 
 #define ASK_MS 2000
+#define CONFIRM_MS 5000
 #define MOVE_MS 30000
 #define AGAIN_MS 250
 #define TUNNELS_PATH "/api/v1/namespaces/kube-system/configmaps/keelson-masters" /* netproxy/routes/routes.c */
@@ -87,6 +88,24 @@ int membership_fetch(const struct cluster *c, struct members_state *ret, struct 
 {
     const bool runs = process_state(c, &c->members[0], "raftstore", NULL) == PROCESS_RUNNING;
     return runs && members_fetch(c, ret, NULL) == 0 ? 0 : membership_fetch_others(c, ret, reterr);
+}
+
+int membership_confirm(const struct cluster *c, struct members_state *s, struct err *reterr)
+{
+    struct store_addresses stores = {0};
+    struct members_state lists[STORE_ADDRESSES_MAX];
+    for (size_t i = 0; i < s->count; i++)
+        if (s->list[i].responds)
+            store_addresses_add(&stores, slice_str(s->list[i].address));
+
+    members_ask(c, &stores, false, CONFIRM_MS, lists);
+    for (size_t i = 0; i < stores.count; i++) {
+        if (strcmp(lists[i].cluster, s->cluster) == 0 && members_fetch_at(c, stores.list[i], &lists[i], NULL) == 0) {
+            *s = lists[i];
+            return 0;
+        }
+    }
+    return err_set(reterr, ERR_UNAVAILABLE, "no quorum of the store confirms its members: keelson doctor shows why");
 }
 
 /* A responding master other than the member `id`, preferably the leader. NULL: there is none. */

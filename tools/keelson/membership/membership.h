@@ -41,6 +41,8 @@ void membership_addresses(const struct cluster *c, const struct own_store *own, 
 /* members_fetch through another store of this cluster. membership_fetch tries the host's own first. */
 int membership_fetch_others(const struct cluster *c, struct members_state *ret, struct err *reterr);
 int membership_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr);
+/* Those lists may be stale. This replaces `s` with one that a quorum has confirmed. ERR_UNAVAILABLE: `s` is unchanged. */
+int membership_confirm(const struct cluster *c, struct members_state *s, struct err *reterr);
 /* Checks the quorum, and removes the member through another one. */
 int membership_remove(const struct cluster *c, const struct members_state *s, const struct member_state *m,
                       struct err *reterr);
