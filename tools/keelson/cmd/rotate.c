@@ -441,8 +441,10 @@ static int find_masters(struct rotation *e, struct err *reterr)
         for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
             if (!e->masters.list[i].responds)
                 silent = e->masters.list[i].name;
-        if (rv != 0 || silent == NULL)
+        if (rv != 0)
             return rv;
+        if (silent == NULL)
+            return members_fetch_confirmed(e->c, &e->masters, reterr);
         if (left == 0)
             return err_set(
                 reterr, ERR_UNAVAILABLE,

@@ -69,7 +69,7 @@ static int find_self(struct leaving *l, struct err *reterr)
 
     rv = membership_confirm(l->c, &l->members, reterr);
     l->self = membership_own(&l->members, &l->own);
-    return l->self == NULL ? rv : 0; /* the last master may have lost its witness */
+    return l->self == NULL || l->members.count == 1 ? rv : 0; /* the last master may have lost its witness */
 }
 
 static int leave(struct leaving *l, struct err *reterr)

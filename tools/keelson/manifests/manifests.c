@@ -308,7 +308,7 @@ static int fetch_others(struct pass *p, struct err *reterr)
 {
     struct members_state masters;
     struct json *map;
-    int rv = members_fetch(p->c, &masters, reterr);
+    int rv = members_fetch_confirmed(p->c, &masters, reterr);
     if (rv != 0)
         return rv;
     const int status = api_request(p->objects.api, "GET", REPORTS_PATH, NULL, p->d, &map, reterr);

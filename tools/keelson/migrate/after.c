@@ -73,7 +73,7 @@ int migrate_confirm(struct migration *m, struct err *reterr)
 static int check_members(const struct move_host *h, struct err *reterr)
 {
     struct members_state all;
-    const int rv = members_fetch(&h->cluster, &all, reterr);
+    const int rv = members_fetch_confirmed(&h->cluster, &all, reterr);
 
     for (size_t i = 0; rv == 0 && i < all.count; i++)
         if (json_find(json_get(h->plan, "masters"), "name", slice_str(all.list[i].name)) == NULL)

@@ -186,7 +186,8 @@ static void batch_close(struct batch *a)
     tls_unref(a->tls);
 }
 
-int members_fetch_at(const struct cluster *c, const char *address, struct members_state *ret, struct err *reterr)
+static int fetch_through(const struct cluster *c, const char *address, bool serializable, struct members_state *ret,
+                         struct err *reterr)
 {
     struct batch a;
     struct list_request q = {.found = ret};
@@ -195,7 +196,7 @@ int members_fetch_at(const struct cluster *c, const char *address, struct member
     if (rv != 0)
         return rv;
     begin(&a, &q.request, address, listed);
-    store_member_list(q.request.client, &q.request.call, true, REQUEST_MS);
+    store_member_list(q.request.client, &q.request.call, serializable, serializable ? REQUEST_MS : CHANGE_MS);
     run(&a);
     end(&a, &q.request, 1);
     rv = q.request.status;
@@ -207,12 +208,27 @@ int members_fetch_at(const struct cluster *c, const char *address, struct member
     return rv;
 }
 
-int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)
+int members_fetch_at(const struct cluster *c, const char *address, struct members_state *ret, struct err *reterr)
+{
+    return fetch_through(c, address, true, ret, reterr);
+}
+
+static int fetch_through_own(const struct cluster *c, bool serializable, struct members_state *ret, struct err *reterr)
 {
     char own[80];
     plan_store_address(&c->members[0], own, sizeof own);
-    const int rv = members_fetch_at(c, own, ret, reterr);
+    const int rv = fetch_through(c, own, serializable, ret, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "the store on this host");
+}
+
+int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    return fetch_through_own(c, true, ret, reterr);
+}
+
+int members_fetch_confirmed(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    return fetch_through_own(c, false, ret, reterr);
 }
 
 /* --- several stores at once --- */

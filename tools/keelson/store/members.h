@@ -46,6 +46,8 @@ void members_ask(const struct cluster *c, const struct store_addresses *all, boo
 int members_fetch_at(const struct cluster *c, const char *address, struct members_state *ret, struct err *reterr);
 /* ERR_UNAVAILABLE: the store on this host does not respond. */
 int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr);
+/* The same with a list that a quorum confirms. The others may lack a new member. */
+int members_fetch_confirmed(const struct cluster *c, struct members_state *ret, struct err *reterr);
 const char *member_role(const struct member_state *m);    /* "leader", … */
 const char *member_needed(const struct members_state *s); /* the name of `needed`, or NULL */
 /* Both send the change to the store at `through`. members_move gives the member this host's addresses. */
