@@ -272,6 +272,13 @@ def refusal(history):
     history.set("users", "good")
 
 
+def wildcard_of_another_class(history):
+    history.world.classes[HOSTS[2]] = "nginx"
+    history.add(Rule("ingress", HOSTS[2], "/", "password"), Rule("ingress", HOST, "/admin"))
+    history.check()
+    assert plain(HOST, "/admin/../x") == (403, set())
+
+
 def outside_login(history):
     guard_admin(history, "outside")
 
@@ -546,6 +553,7 @@ def modified_headers(history):
 
 CASES = [
     refusal,
+    wildcard_of_another_class,
     outside_login,
     missing_resolver,
     deleted_login,

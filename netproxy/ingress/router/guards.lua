@@ -140,11 +140,20 @@ local function is_strict(r, level, is_closed)
     return is_closed or level ~= r.chain.nginx_level
 end
 
+--- A closer host of another class matches the path as it was sent, so its rule is no exception to a guard of nginx.
 local function refuse_ambiguous(r)
     local widest = matching.catch_all_level(r) or sites.ANY
+    local match
     local function refuses(entry)
         local is_closed = entry.rule.guard.status and not entry.rule.is_taken
-        return entry.level <= widest and is_strict(r, entry.level, is_closed) and sites.admits(r.chain, entry.rule)
+        if entry.level > widest or not sites.admits(r.chain, entry.rule) then
+            return false
+        elseif is_strict(r, entry.level, is_closed) then
+            return true
+        end
+
+        match = match or matching.ingress(r) or NONE
+        return match ~= NONE and match.level < entry.level
     end
 
     if has_entry(r.guard_chain, refuses) then
