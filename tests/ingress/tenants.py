@@ -11,7 +11,7 @@ import random
 import ssl
 import time
 
-from fixture import certificate, get, ingress, read, run, secret, serve, service, thing, until
+from fixture import certificate, client_context, get, ingress, read, run, secret, serve, service, thing, until
 from guards_cluster import GATEWAY_API, call, delete, put, route
 
 PATHS = ["/", "/a", "/a/b", "/.*", "/a(/|$)(.*)", "/static/**"]
@@ -82,6 +82,25 @@ def shared_hosts() -> None:
     assert shows("blog.ex.test", "stranger") and not shows("plain.ex.test", "stranger")
     assert get("blog.ex.test/").status == 308
     assert [get(f"plain.ex.test/{path}").seen.get("pod") for path in ["", "api"]] == ["owner", "stranger"]
+
+
+def client_authorities() -> None:
+    """A host and an older wildcard each accept only the clients of their own CA, with or without certificates."""
+    for name in ["owner", "stranger"]:
+        certificate(f"{name}-ca", is_ca=True)
+        certificate(f"{name}-client", f"{name}-ca")
+        put(secret("clients", {"ca.crt": read(f"{name}-ca.crt")}, name))
+
+    for wide_has_tls, host_has_tls in itertools.product([True, False], repeat=2):
+        domain = f"ca{next(numbers)}.test"
+        publish(named("stranger", f"*.{domain}", tls=f"*.{domain}" * wide_has_tls, auth_tls_secret="clients"))
+        await_next_second()
+        publish(named("owner", f"owner.{domain}", tls=f"owner.{domain}" * host_has_tls, auth_tls_secret="clients"))
+
+        for host, client in itertools.product(["owner", "stranger"], repeat=2):
+            got = get(f"https://{host}.{domain}/", context=client_context(f"{client}-client"))
+            wanted = (200, host) if host == client else (400, None)
+            assert (got.status, got.seen.get("pod")) == wanted, (wide_has_tls, host_has_tls, host, client, got.status)
 
 
 def consent() -> None:
@@ -217,6 +236,7 @@ def seeded(seed: int) -> None:
 
 prepare()
 shared_hosts()
+client_authorities()
 consent()
 early_wildcard()
 detached_route()

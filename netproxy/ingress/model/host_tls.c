@@ -127,15 +127,18 @@ static void lend_wildcards(struct settling *s)
 
 /* --- hosts that a wildcard's certificate leaves out --- */
 
-static void add_exception(struct model *m, const struct json *of, struct slice host)
+bool model_except_host(struct model *m, const struct json *of, struct slice host)
 {
+    if (map_get(&m->excepted, host) != NULL)
+        return true;
+
     struct wildcard_exceptions *list = map_get(&m->exceptions, domain_of(host));
     if (list == NULL) {
         list = arena_alloc(&m->arena, sizeof *list);
         map_put(&m->exceptions, domain_of(host), list);
     }
     if (list->is_full)
-        return;
+        return false;
 
     list->bytes += host.size + strlen(" !");
     list->is_full = list->count == EXCEPTIONS_MAX || list->bytes > EXCEPTION_BYTES_MAX;
@@ -144,11 +147,13 @@ static void add_exception(struct model *m, const struct json *of, struct slice h
                       arena_printf(&m->arena,
                                    "too many hosts are exceptions from *%.*s, so %.*s may get its certificate",
                                    SLICE_ARGS(domain_of(host)), SLICE_ARGS(host)));
-        return;
+        return false;
     }
 
     ARENA_GROW(&m->arena, list->hosts, list->count, list->capacity, 4);
     list->hosts[list->count++] = arena_strdup(&m->arena, host);
+    map_put(&m->excepted, host, m);
+    return true;
 }
 
 /* A wildcard without a certificate has a line too, if it asks for those of clients. */
@@ -164,7 +169,7 @@ static void except_from_wildcard(struct settling *s, struct slice host)
     const struct json *of = wide != NULL ? wide->object : host_owners_find(&m->owners, domain)->object;
     const bool is_other = own != NULL && (wide == NULL || strcmp(own->secret, wide->secret) != 0);
     if (is_other || !may_secure(s, of, host, domain))
-        add_exception(m, of, host);
+        (void)model_except_host(m, of, host); /* it reports a failure */
 }
 
 /* --- redirects to HTTPS --- */

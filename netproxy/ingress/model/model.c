@@ -566,6 +566,7 @@ void model_release(struct model *m)
     map_release(&m->secure);
     map_release(&m->plain);
     map_release(&m->exceptions);
+    map_release(&m->excepted);
     map_release(&m->clients);
     map_release(&m->files);
     map_release(&m->passwords);

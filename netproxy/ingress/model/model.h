@@ -110,6 +110,7 @@ struct model {
     struct map tls_hosts;     /* "host namespace" → the oldest Ingress that asks for a redirect to HTTPS */
     struct map secure, plain; /* hosts, as in routes, that have that redirect; those that lack their wildcard's */
     struct map exceptions;    /* ".example.com" → struct wildcard_exceptions * */
+    struct map excepted;      /* the hosts in those */
     struct map clients;       /* host, as in routes → const struct client_check * */
     struct map files;         /* name → const char *: CAs, and certificates for backends */
     struct map passwords;     /* user name in HAProxy's list → const char *, a hash of crypt(3) */

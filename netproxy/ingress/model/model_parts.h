@@ -78,6 +78,8 @@ void model_add_certificates(struct work *w, const struct json *ingress);
 void model_add_implied_certificates(struct work *w, const struct annotated *a); /* after those of all Ingresses */
 struct certificate_use model_use_for(struct model *m, const struct json *object, const char *secret, struct slice host);
 void model_add_alias_certificate(struct work *w, const struct json *ingress, struct slice host, struct slice alias);
+/* Leaves a host out of its wildcard's certificate and CA. False: the wildcard has too many exceptions. */
+bool model_except_host(struct model *m, const struct json *of, struct slice host);
 void model_settle_clients(struct work *w);
 
 /* nginx_policy.c: sets the members of `a` that follow `is_canary`. */

@@ -178,34 +178,38 @@ static bool differs(const struct client_check *a, const struct client_check *b)
     return a != NULL && strcmp(a->ca, b->ca) != 0;
 }
 
-/* HAProxy may prefer a wildcard's certificate to a host's own, and would then verify the client with the wildcard's CA.
- * `below` has a CA of the hosts in each domain, or `mixed` if they have several. */
-static const char *claim_client(struct work *w, const struct route *r, struct map *below)
+static const char *claim_client(struct work *w, const struct route *r)
 {
-    static const struct client_check mixed = {.ca = ""};
     struct model *m = w->out;
-    const struct slice host = slice_str(r->host), domain = slice_from(host, slice_find(host, '.'));
+    const struct slice host = slice_str(r->host);
     const struct annotated *first = model_noted(w, NOTE_USED, r->host, NULL);
     const bool is_new = map_get(&m->clients, host) == NULL;
     if (host.size == 0)
         return "they need a host name";
     if (is_new && first != NULL && !model_same_namespace(first->ingress, r->ingress))
         return "an older Ingress of another namespace has the host";
-    if (differs(map_get(&m->clients, host), r->client) || differs(map_get(&m->clients, domain), r->client) ||
-        differs(map_get(below, host), r->client))
-        return "an older Ingress has another CA for the host or its domain";
+    if (differs(map_get(&m->clients, host), r->client))
+        return "an older Ingress has another CA for the host";
     map_put(&m->clients, host, (void *)(uintptr_t)r->client);
-    map_put(below, domain, (void *)(uintptr_t)(differs(map_get(below, domain), r->client) ? &mixed : r->client));
     return NULL;
 }
 
-void model_settle_clients(struct work *w)
+/* HAProxy may prefer a wildcard's certificate to a host's own, and would then verify the client with the wildcard's CA. */
+static const char *leave_wildcard(struct work *w, const struct route *r)
 {
     struct model *m = w->out;
-    struct map below = {0};
+    const struct slice host = slice_str(r->host), domain = slice_from(host, slice_find(host, '.'));
+    if (!differs(map_get(&m->clients, domain), r->client))
+        return NULL;
+    return model_except_host(m, r->ingress, host) ? NULL : "too many hosts have another CA than their wildcard";
+}
+
+static void check_clients(struct work *w, const char *(*find_obstacle)(struct work *w, const struct route *r))
+{
+    struct model *m = w->out;
     for (size_t i = 0; i < m->route_count; i++) {
         struct route *r = &m->routes[i];
-        const char *why = r->client == NULL ? NULL : claim_client(w, r, &below);
+        const char *why = r->client == NULL ? NULL : find_obstacle(w, r);
         if (why == NULL)
             continue;
         model_problem(m, r->ingress, "Refused",
@@ -213,5 +217,10 @@ void model_settle_clients(struct work *w)
                                    r->host[0] == '\0' ? "a rule" : r->host, why));
         model_close_route(w, r, 403);
     }
-    map_release(&below);
+}
+
+void model_settle_clients(struct work *w)
+{
+    check_clients(w, claim_client);
+    check_clients(w, leave_wildcard);
 }
