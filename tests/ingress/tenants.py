@@ -84,6 +84,14 @@ def shared_hosts() -> None:
     assert [get(f"plain.ex.test/{path}").seen.get("pod") for path in ["", "api"]] == ["owner", "stranger"]
 
 
+def mixed_classes() -> None:
+    """A guard keeps the strictness of its own class."""
+    publish(named("owner", "mixed.test", kind="nginx"))
+    await_next_second()
+    publish(named("owner", "mixed.test", "/admin", kind="keelson", whitelist_source_range="192.0.2.1"))
+    assert [get(f"mixed.test/{path}").status for path in ["x", "admin", "ADMIN", "admin/../x"]] == [200, 403, 403, 403]
+
+
 def client_authorities() -> None:
     """A host and an older wildcard each accept only the clients of their own CA, with or without certificates."""
     for name in ["owner", "stranger"]:
@@ -236,6 +244,7 @@ def seeded(seed: int) -> None:
 
 prepare()
 shared_hosts()
+mixed_classes()
 client_authorities()
 consent()
 early_wildcard()

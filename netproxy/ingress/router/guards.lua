@@ -136,8 +136,8 @@ local function is_reached(r, level)
 end
 
 --- The class nginx reads a path exactly as nginx does. Other guards, and closed paths, also allow for other readings.
-local function is_strict(r, level, is_closed)
-    return is_closed or level ~= r.chain.nginx_level
+local function is_strict(r, entry, is_closed)
+    return is_closed or entry.rule.is_strict or entry.level ~= r.chain.nginx_level
 end
 
 --- A closer host of another class matches the path as it was sent, so its rule is no exception to a guard of nginx.
@@ -148,7 +148,7 @@ local function refuse_ambiguous(r)
         local is_closed = entry.rule.guard.status and not entry.rule.is_taken
         if entry.level > widest or not sites.admits(r.chain, entry.rule) then
             return false
-        elseif is_strict(r, entry.level, is_closed) then
+        elseif is_strict(r, entry, is_closed) then
             return true
         end
 
@@ -192,7 +192,7 @@ local function look_up(r, list)
         local function covers(entry)
             return is_reached(r, entry.level)
                 and sites.admits(r.chain, entry.rule)
-                and (path == r.normal_path or is_strict(r, entry.level, entry.rule.guard.status))
+                and (path == r.normal_path or is_strict(r, entry, entry.rule.guard.status))
                 and (#found == 0 or matching.precedes(r, entry, found[1]))
                 and not is_exception(r, match, entry)
         end
