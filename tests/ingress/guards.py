@@ -608,6 +608,7 @@ def plan():
 
 
 def main():
+    until("the first load", lambda: plain("open.mark")[0] == 200, PATIENCE_S)  # a history may freeze the loads at once
     cases, seeds = plan()
     for case in cases:
         began = time.monotonic()
