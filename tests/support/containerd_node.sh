@@ -3,13 +3,19 @@
 # where none runs, among mounts that only this node has, and becomes the agent, which is told of it.
 set -euo pipefail
 real=@REAL@ images=@IMAGES@
+alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a process that was killed has none
+# containerd outlives `keelson down`, and its mounts stand for those of the host.
+if [ "$1" = leave ] && alive "$2/containerd/mounts.pid"; then
+    inside=(nsenter -t "$(cat "$2/containerd/mounts.pid")" -m)
+    "${inside[@]}" test ! /var/log -ef "$2/logs" || "${inside[@]}" umount -l /var/log # only covered on a shared host
+    exec "${inside[@]}" "$real" "$@"
+fi
 [[ $1 == --* ]] || exec "$real" "$@" # one of its commands, such as `image`
 arguments=("$@")
 for ((i = 0; i < $#; i++)); do [ "${arguments[i]}" != --root ] || root=${arguments[i + 1]}; done
 [ -n "${root:-}" ] || exec "$real" "$@" # keelson checks arguments
 folder=$root/containerd
-networks=${0%/*}.cni/${root//\//_}                                         # the node's /etc/cni/net.d, which outlives its data directory
-alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a process that was killed has none
+networks=${0%/*}.cni/${root//\//_} # the node's /etc/cni/net.d, which outlives its data directory
 
 if ! alive "$folder/mounts.pid"; then
     rm -f "$folder/mounts.pid" "$folder/pid"
