@@ -217,7 +217,11 @@ part_ingress() {
     skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
     tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance
     tested waits 15 "public Ingresses" tests/checks/commands given KEELSON_INGRESSES tests/ingress/public
-    tested waits 60 "guards with new seeds" env SEEDS=30 bash tests/e2e/network/ingress_guards.sh
+
+    local share
+    for share in 1 2 3; do
+        tested waits 30 "guards with new seeds, $share of 3" env SEEDS=10 bash tests/e2e/network/ingress_guards.sh
+    done
 
     local newer
     newer=HAPROXY_PROGRAM=$(tools/deps_ingress.sh folder)/haproxy
