@@ -1,6 +1,7 @@
 /* Bisects the objects that HAProxy rejects; see quarantine.h. */
 #include "common/base.h"
 
+#include "common/kube/ingress_nginx.h"
 #include "common/kube/object.h"
 #include "common/mem.h"
 #include "netproxy/ingress/quarantine.h"
@@ -10,6 +11,7 @@
 struct suspect {
     enum input_kind kind;
     const struct object *object; /* borrowed from the snapshot */
+    bool is_canary;
 };
 
 struct refusal {
@@ -107,13 +109,24 @@ void quarantine_exclude(struct quarantine *q, const struct input *in, struct map
         map_put(ret, slice_str(q->suspects[i].object->uid), unchecked);
 }
 
-/* The last object of a refused prefix is blamed. A route adds nothing without its Gateway, so Gateways come first. */
+static bool is_canary(const struct object *ingress)
+{
+    struct json_doc *d = json_doc_new();
+    const bool is = nginx_is_true(json_string(json_get(nginx_values(d, object_tree(ingress, d)), "canary")));
+    json_doc_free(d);
+    return is;
+}
+
+/* The last object of a refused prefix is blamed. A route adds nothing without its Gateway, so Gateways come first.
+ * Likewise, a canary follows its main Ingress. */
 static int by_kind_and_age(const void *x, const void *y)
 {
     const struct suspect *one = x, *other = y;
     const struct object *a = one->object, *b = other->object;
     if (one->kind != other->kind)
         return one->kind > other->kind ? 1 : -1;
+    if (one->is_canary != other->is_canary)
+        return one->is_canary ? 1 : -1;
     return a->created_us != b->created_us ? (a->created_us > b->created_us ? 1 : -1) : strcmp(a->uid, b->uid);
 }
 
@@ -141,7 +154,7 @@ void quarantine_begin(struct quarantine *q, const struct input *live)
         for (size_t at = 0; (e = map_next(live->objects[k], &at)) != NULL;) {
             const struct object *o = e->value;
             if (is_suspect(q, slice_str(o->uid)))
-                q->suspects[q->count++] = (struct suspect){(enum input_kind)k, o};
+                q->suspects[q->count++] = (struct suspect){(enum input_kind)k, o, k == INPUT_INGRESSES && is_canary(o)};
         }
     qsort(q->suspects, q->count, sizeof *q->suspects, by_kind_and_age);
     q->state = QUARANTINE_CHECKING;

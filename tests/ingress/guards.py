@@ -279,6 +279,16 @@ def wildcard_of_another_class(history):
     assert plain(HOST, "/admin/../x") == (403, set())
 
 
+def older_canary(history):
+    """Its refusal leaves the main Ingress served."""
+    canary = Rule("canary", HOST, "/")
+    history.add(canary)
+    history.set(canary.name, "bad")
+    second = int(time.time())
+    until("the next creationTimestamp", lambda: int(time.time()) > second)
+    history.add(Rule("ingress", HOST, "/"))
+
+
 def outside_login(history):
     guard_admin(history, "outside")
 
@@ -554,6 +564,7 @@ def modified_headers(history):
 CASES = [
     refusal,
     wildcard_of_another_class,
+    older_canary,
     outside_login,
     missing_resolver,
     deleted_login,
