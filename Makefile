@@ -93,8 +93,11 @@ deps: ## install what build, product and tests need (Debian 12 or 13)
 deps-run: # what `make up` needs: no tests, nothing from npm
 	@tools/deps.sh run
 
-deps-arm64 deps-arm64-machine: # what `make ARCH=arm64` needs, and its tests
-	@tools/deps.sh $(@:deps-%=%)
+deps-arm64: # what `make ARCH=arm64` needs
+	@tools/deps.sh arm64
+
+deps-arm64-machine: deps-arm64 # what its tests need
+	@tools/deps.sh arm64-machine
 
 all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
