@@ -141,7 +141,8 @@ static void write_once(struct fixture *f, const char *address)
     f->client = etcd_client_new(f->env, &(struct store_client_options){.endpoints = &address, .endpoint_count = 1});
     f->client_closed = false;
     f->call = (struct store_call){.done = written};
-    etcd_txn(f->client, &f->call, &(struct kv_txn){.success = &put, .success_count = 1}, 300);
+    const unsigned timeout_ms = f->end == ANSWERS && address == f->address ? 30000 : 300;
+    etcd_txn(f->client, &f->call, &(struct kv_txn){.success = &put, .success_count = 1}, timeout_ms);
     uv_env_run(f->uv, NULL, NULL);
     assert_int_not_equal(f->status, 0);
 }
