@@ -116,7 +116,7 @@ until_true 40 "the problem" status_says 1 "Namespace shared: .* go with it"
 : >"$first/shared.yaml"
 until_true 40 "the accident" status_says 1 "shared.yaml: the file has no objects"
 touch "$work/1/manifests.confirm"
-until_true 40 "the problem returns" status_says 1 "Namespace shared: the files of bravo .* go with it"
+until_true 40 "the problem returns" status_says 1 "Namespace shared: bravo has applied .* go with it"
 expect "the Namespace" Active "$(kubectl get namespace shared)"
 touch "$work/1/manifests.confirm"
 until_true 40 "the Namespace is pruned" is_gone namespace shared
