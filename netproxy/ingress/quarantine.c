@@ -109,8 +109,13 @@ void quarantine_exclude(struct quarantine *q, const struct input *in, struct map
         map_put(ret, slice_str(q->suspects[i].object->uid), unchecked);
 }
 
+/* The search of the text spares one iteration of the event loop from parsing all Ingresses. */
 static bool is_canary(const struct object *ingress)
 {
+    static const char key_end[] = "/canary\"";
+    if (memmem(ingress->json->data, ingress->json->size, key_end, sizeof key_end - 1) == NULL)
+        return false;
+
     struct json_doc *d = json_doc_new();
     const bool is = nginx_is_true(json_string(json_get(nginx_values(d, object_tree(ingress, d)), "canary")));
     json_doc_free(d);
