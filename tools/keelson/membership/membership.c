@@ -70,17 +70,29 @@ void membership_addresses(const struct cluster *c, const struct own_store *own, 
     mem_free(path);
 }
 
+/* Asks all stores at once, so that silent ones cost one timeout together. */
+static bool fetch_from_any(const struct cluster *c, const struct store_addresses *stores, const char *cluster_id,
+                           bool needs_quorum, struct members_state *ret)
+{
+    struct members_state lists[STORE_ADDRESSES_MAX];
+    members_ask(c, stores, !needs_quorum, needs_quorum ? CONFIRM_MS : ASK_MS, lists);
+    for (size_t i = 0; i < stores->count; i++) {
+        if (strcmp(lists[i].cluster, cluster_id) == 0 && members_fetch_at(c, stores->list[i], &lists[i], NULL) == 0) {
+            *ret = lists[i];
+            return true;
+        }
+    }
+    return false;
+}
+
 int membership_fetch_others(const struct cluster *c, struct members_state *ret, struct err *reterr)
 {
     struct own_store own;
     struct store_addresses others;
-    struct members_state lists[STORE_ADDRESSES_MAX];
     own_store_read(c, &own);
     membership_addresses(c, &own, &others);
-    members_ask(c, &others, true, ASK_MS, lists);
-    for (size_t i = 0; i < others.count; i++)
-        if (strcmp(lists[i].cluster, c->id) == 0 && members_fetch_at(c, others.list[i], ret, NULL) == 0)
-            return 0;
+    if (fetch_from_any(c, &others, c->id, false, ret))
+        return 0;
     return err_set(reterr, ERR_UNAVAILABLE, "no store of this cluster responds: keelson doctor shows why");
 }
 
@@ -93,18 +105,12 @@ int membership_fetch(const struct cluster *c, struct members_state *ret, struct 
 int membership_confirm(const struct cluster *c, struct members_state *s, struct err *reterr)
 {
     struct store_addresses stores = {0};
-    struct members_state lists[STORE_ADDRESSES_MAX];
     for (size_t i = 0; i < s->count; i++)
         if (s->list[i].responds)
             store_addresses_add(&stores, slice_str(s->list[i].address));
 
-    members_ask(c, &stores, false, CONFIRM_MS, lists);
-    for (size_t i = 0; i < stores.count; i++) {
-        if (strcmp(lists[i].cluster, s->cluster) == 0 && members_fetch_at(c, stores.list[i], &lists[i], NULL) == 0) {
-            *s = lists[i];
-            return 0;
-        }
-    }
+    if (fetch_from_any(c, &stores, s->cluster, true, s))
+        return 0;
     return err_set(reterr, ERR_UNAVAILABLE, "no quorum of the store confirms its members: keelson doctor shows why");
 }
 
