@@ -8,12 +8,14 @@
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/graph.c"
 #include "tools/keelson/undo/guards.c"
+#include "tools/keelson/undo/hosts.c"
 #include "tools/keelson/undo/mistake.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
 #include "tools/keelson/undo/plan_kinds.c"
 #include "tools/keelson/undo/relations.c"
 #include "tools/keelson/undo/report.c"
+#include "tools/keelson/undo/rules.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NOON_MS 1772366400000
@@ -962,6 +964,21 @@ static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
+static void a_failed_guard_holds_the_next_ingress_with_its_backend(UNUSED void **state)
+{
+    happens("ann", "deleted", INGRESSES "/n/admin", RULE(GUARD, "a", "/admin"), NULL);
+    happens("ann", "deleted", INGRESSES "/n/web", RULE("", "b", "/"), NULL);
+    choose_user("ann");
+    make_plan(NOON_MS);
+    struct undo_object *admin = at(INGRESSES "/n/admin"), *web = at(INGRESSES "/n/web");
+    assert_true(undo_is_still_due(&plan, web, admin));
+
+    admin->attempt.result = ATTEMPT_FAILED;
+    undo_hold(admin, HOLD_BLOCKED, "refused");
+    plan.has_failed = true;
+    assert_false(undo_is_still_due(&plan, web, admin));
+}
+
 static void a_deleted_namespace_returns_without_its_guard_unless_it_is_served(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
@@ -1096,16 +1113,16 @@ static bool random_undo_opens(uint64_t seed, bool is_forced, size_t *written)
     struct host_state mix = present;
     for (size_t i = 0; i < plan.steps.count; i++) {
         struct undo_object *o = plan.steps.items[i];
-        if (!undo_is_due(&plan, o))
+        if (!undo_is_still_due(&plan, o, i > 0 ? plan.steps.items[i - 1] : NULL))
             continue;
 
         o->attempt.result = i == failing ? ATTEMPT_FAILED : ATTEMPT_WRITTEN;
         if (i == failing) {
             undo_hold(o, HOLD_BLOCKED, "refused");
-            undo_check_relations(&plan);
+            plan.has_failed = true;
         } else if (undo_is(o, INGRESSES)) {
             mix.ingresses[o->name[0] - '0'] = former.ingresses[o->name[0] - '0'];
-            undo_graph_set_live(&graph, o, state_after(o));
+            undo_graph_set_live(&graph, o, undo_state_after(o));
             ++*written;
         } else {
             for (size_t n = 0; n < HOST_INGRESSES; n++)
@@ -1197,6 +1214,7 @@ int main(void)
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
         CASE(a_held_guard_holds_the_backends_of_its_host),
+        CASE(a_failed_guard_holds_the_next_ingress_with_its_backend),
         CASE(a_deleted_namespace_returns_without_its_guard_unless_it_is_served),
         CASE(a_pattern_or_a_client_certificate_may_guard_a_longer_path),
         CASE(only_force_opens_a_path_between_two_writes),

@@ -20,6 +20,7 @@ struct undo_plan {
     bool names_all;    /* --dry-run: the printed plan shortens no list */
 
     struct undo_list steps; /* the result, in the order of writing */
+    bool has_failed;        /* a step, since the relations were checked */
 };
 
 void undo_plan_make(struct undo_plan *p);
@@ -47,7 +48,7 @@ bool undo_saves_volume(const struct undo_object *o);
 bool undo_exposes_volume(const struct undo_object *o);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
 
-/* --- guards.c --- */
+/* --- rules.c and guards.c --- */
 
 void undo_compare_guards(struct undo_object *o); /* sets the step's fields for guards, once its action is known */
 /* Holds the steps that may open a guarded path while another step is held. Returns whether it has held one. */
@@ -62,6 +63,8 @@ bool undo_hold_backends(struct undo_plan *p);
 /* Finds what each deletion takes along, and holds the steps that would harm another object or that need a held one.
  * It lifts no hold, and may be repeated after a step has failed or more live objects are known. */
 void undo_check_relations(struct undo_plan *p);
+/* Repeats that check if a failure may affect `o`. `previous` is the step before it, or NULL. */
+bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const struct undo_object *previous);
 
 /* --- report.c --- */
 

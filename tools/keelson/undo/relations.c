@@ -354,6 +354,7 @@ static void check_step(struct checking *k, struct undo_object *o)
 /* A held step may hold others, so each round reaches one more level. */
 void undo_check_relations(struct undo_plan *p)
 {
+    p->has_failed = false;
     for (struct checking k = {p, p->graph, true}; k.has_held;) {
         k.has_held = false;
         link_dependents(&k);
@@ -367,4 +368,13 @@ void undo_check_relations(struct undo_plan *p)
         k.has_held |= undo_require_guards(p);
         k.has_held |= undo_hold_backends(p);
     }
+}
+
+/* A step that has failed may hold those of other resources, and an Ingress may hold other Ingresses. */
+bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const struct undo_object *previous)
+{
+    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && !o->step.may_open;
+    if (p->has_failed && !is_independent)
+        undo_check_relations(p);
+    return undo_is_due(p, o);
 }

@@ -17,8 +17,6 @@ struct writing {
     struct undo_graph *g;
     struct json_doc *d;
     bool is_dry_run;
-    bool has_failed;      /* a step, since the relations were checked */
-    bool has_failed_rule; /* an Ingress or a route, since the guards were checked */
     struct undo_request last;
     const struct undo_object *missing_owner; /* the last body lacks it; NULL: that has all */
 };
@@ -425,19 +423,6 @@ static int finish_step(struct writing *w, struct undo_object *o, uint64_t deadli
 
 /* --- all steps --- */
 
-/* A step that has failed may hold those of other resources, and an Ingress others. `previous` may be NULL. */
-static bool is_still_due(struct writing *w, const struct undo_object *o, const struct undo_object *previous)
-{
-    const bool is_independent = previous != NULL && undo_is(o, previous->resource);
-    if (w->has_failed && !is_independent) {
-        w->has_failed = false;
-        undo_check_relations(&w->s->plan);
-    }
-    while (w->has_failed_rule && o->step.may_open)
-        w->has_failed_rule = undo_require_guards(&w->s->plan);
-    return undo_is_due(&w->s->plan, o);
-}
-
 static bool succeeds(struct writing *w, struct undo_object *o, int status)
 {
     if (is_success(status))
@@ -447,17 +432,16 @@ static bool succeeds(struct writing *w, struct undo_object *o, int status)
     if (status != OVERTAKEN)
         o->attempt = (struct undo_attempt){ATTEMPT_FAILED, arena_strdup(&w->g->memory, slice_str(w->last.why.message))};
     undo_hold(o, HOLD_BLOCKED, o->attempt.reason);
-    w->has_failed = true;
-    w->has_failed_rule |= o->step.may_open || o->step.adds_guard;
+    w->s->plan.has_failed = true;
     return false;
 }
 
 /* Controllers go before their pods, and all Services before any returns, because they may have swapped addresses. */
-static void vacate_all(struct writing *w, const struct undo_plan *p)
+static void vacate_all(struct writing *w, struct undo_plan *p)
 {
     for (size_t i = p->steps.count; i-- > 0;) {
         struct undo_object *o = p->steps.items[i];
-        if (o->step.action == UNDO_REPLACE && !undo_is(o, CLAIMS) && is_still_due(w, o, NULL))
+        if (o->step.action == UNDO_REPLACE && !undo_is(o, CLAIMS) && undo_is_still_due(p, o, NULL))
             (void)succeeds(w, o, vacate(w, o)); /* otherwise it is held */
     }
 }
@@ -465,13 +449,13 @@ static void vacate_all(struct writing *w, const struct undo_plan *p)
 size_t undo_write(struct undo_session *s)
 {
     struct writing w = {.s = s, .g = &s->graph, .d = s->graph.doc};
-    const struct undo_plan *p = &s->plan;
+    struct undo_plan *p = &s->plan;
     size_t written = 0;
     vacate_all(&w, p);
 
     for (size_t i = 0; i < p->steps.count; i++) {
         struct undo_object *o = p->steps.items[i];
-        if (is_still_due(&w, o, i > 0 ? p->steps.items[i - 1] : NULL) && succeeds(&w, o, take_step(&w, o))) {
+        if (undo_is_still_due(p, o, i > 0 ? p->steps.items[i - 1] : NULL) && succeeds(&w, o, take_step(&w, o))) {
             o->attempt.result = ATTEMPT_WRITTEN;
             written++;
         }
