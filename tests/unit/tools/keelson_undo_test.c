@@ -993,6 +993,18 @@ static void a_deleted_namespace_returns_without_its_guard_unless_it_is_served(UN
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
+static void a_chain_of_held_rules_lets_a_deleted_namespace_return(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/wide", "deleted", RULE(GUARD, "*.c", "/x"), NULL, IS_HELD},
+        {"services/n/web", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/web", "deleted", RULE("", "b", "/"), NULL, IS_HELD},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
 static void a_pattern_or_a_client_certificate_may_guard_a_longer_path(UNUSED void **state)
 {
     static const struct {
@@ -1214,6 +1226,7 @@ int main(void)
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
         CASE(a_held_guard_holds_the_backends_of_its_host),
+        CASE(a_chain_of_held_rules_lets_a_deleted_namespace_return),
         CASE(a_failed_guard_holds_the_next_ingress_with_its_backend),
         CASE(a_deleted_namespace_returns_without_its_guard_unless_it_is_served),
         CASE(a_pattern_or_a_client_certificate_may_guard_a_longer_path),

@@ -21,6 +21,7 @@ struct undo_plan {
 
     struct undo_list steps; /* the result, in the order of writing */
     bool has_failed;        /* a step, since the relations were checked */
+    bool changes_guards;    /* some step does */
 };
 
 void undo_plan_make(struct undo_plan *p);

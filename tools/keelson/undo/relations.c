@@ -361,11 +361,13 @@ void undo_check_relations(struct undo_plan *p)
 
         for (size_t i = 0; i < p->steps.count; i++) {
             struct undo_object *o = p->steps.items[i];
+            p->changes_guards |= o->step.adds_guard || o->step.drops_guard;
             if (o->step.action > UNDO_REPAIR && o->attempt.result == ATTEMPT_NONE)
                 check_step(&k, o);
         }
         k.has_held |= undo_check_guard_order(p);
-        k.has_held |= undo_require_guards(p);
+        while (undo_require_guards(p)) /* the backends depend on which rules are left */
+            k.has_held = true;
         k.has_held |= undo_hold_backends(p);
     }
 }
@@ -373,7 +375,8 @@ void undo_check_relations(struct undo_plan *p)
 /* A step that has failed may hold those of other resources, and an Ingress may hold other Ingresses. */
 bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const struct undo_object *previous)
 {
-    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && !o->step.may_open;
+    const bool is_independent =
+        previous != NULL && undo_is(o, previous->resource) && !(o->step.may_open && p->changes_guards);
     if (p->has_failed && !is_independent)
         undo_check_relations(p);
     return undo_is_due(p, o);
