@@ -49,6 +49,7 @@ map kept removed >"$files/edited.yaml"
 policy='{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: deny}, spec: {podSelector: {}}}'
 { map start && data longer && printf -- '---\n%s\n' "$policy"; } >"$files/longer.yaml"
 { map again && data repeating && map again; } >"$files/repeating.yaml"
+{ map versioned && data moved; } >"$files/version-1.yaml"
 data one streamed >"$files/streamed.yaml"
 data top centre bottom >"$files/centre.yaml"
 printf %s "$(map unended tail)" >"$files/unended.yaml"
@@ -76,26 +77,28 @@ widgets_in v1
 echo '{apiVersion: example.com/v1, kind: Widget, metadata: {name: old}}' >"$files/widget.yaml"
 until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v1/widgets/old
 widgets_in v2
-rm "$files/widget.yaml"
+rm -r "$files/widget.yaml" "$files/retired"
+data top bottom >"$files/centre.yaml"
+until_true 40 "a removed subdirectory is pruned" active_are 9
+until_true 20 "data from the middle of a file is pruned" is_gone secret centre
+until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
+
+rm "$files/version-1.yaml" && map versioned >"$files/version-2.yaml"
 map kept >"$files/edited.yaml"
 printf %s "$(map back front)" >"$files/reordered.yaml"
 map bumped | sed 's/a: b/a: c/' >"$files/release.yaml"
 map start inserted further longer than before >"$files/longer.yaml"
 map again >"$files/repeating.yaml"
 data one | sed 1d >"$files/streamed.yaml"
-data top bottom >"$files/centre.yaml"
 printf %s "$(map unended)" >"$files/unended.yaml"
-rm -r "$files/cleared/c.yaml" "$files/retired"
+rm "$files/cleared/c.yaml"
 until_true 40 "the object is pruned" is_gone configmap removed
 until_true 20 "an object of a reordered file is pruned" is_gone configmap between
 until_true 20 "the end of a file without a final newline is pruned" is_gone configmap tail
-until_true 20 "a removed subdirectory is pruned" active_are 9
 until_true 20 "the last file of a subdirectory is pruned" is_gone configmap cleared
-until_true 20 "data from the middle of a file is pruned" is_gone secret centre
-until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
 
 step "a file that ends between two objects is applied, but prunes data only with a confirmation"
-for object in "Namespace dropped" "NetworkPolicy deny" "Secret "{longer,repeating,streamed}; do
+for object in "Namespace dropped" "NetworkPolicy deny" "Secret "{longer,repeating,streamed,moved}; do
     reports "$object: it may hold"
 done
 expect "the edited object" '^c$' "$(kubectl get configmap bumped -o 'jsonpath={.data.a}')"
@@ -116,6 +119,8 @@ map unrelated >"$files/child-widget.yaml"
 reports "Widget new: it may hold"
 kubectl get widgets.v2.example.com/new >/dev/null || fail "an object that awaits a confirmation has gone with its CRD"
 rm "$files"/child-*
+reports "Namespace used: it may hold"
+touch "$work/1/manifests.confirm"
 until_true 40 "the unused Namespace is pruned" active_are 8
 until_true 20 "the unused CRD is pruned" is_gone crd widgets.example.com
 

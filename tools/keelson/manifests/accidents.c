@@ -85,6 +85,7 @@ void reading_record(const struct reading *r, const char *path, const struct json
     ASSERT(source != NULL);
     json_set(r->d, entry, "source", json_copy(r->d, source));
     json_set_int(r->d, entry, "values", count_values(object));
+    (void)json_remove(entry, "mayHaveMoved");
 }
 
 /* Applying the complete file again would not bring back what these held. A custom resource may be a database.
@@ -117,11 +118,35 @@ static bool shows_its_end(const struct json *file, const struct json *entry)
            json_same(json_at(file, "source.lastCount"), json_at(entry, "source.lastCount"));
 }
 
+struct json *reading_new_ends(const struct reading *r)
+{
+    struct json *known = json_new_object(r->d), *paths = json_new_object(r->d);
+    for (struct json_iterator i = json_iterate(r->applied); json_next(&i);) {
+        const struct slice path = json_string_at(i.value, "source.path");
+        if (path.size > 0 && shows_its_end(json_get_slice(r->files, path), i.value))
+            json_set_bool(r->d, known, path.data, true);
+    }
+
+    for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
+        if (json_get_slice(known, i.key) == NULL)
+            json_set_bool(r->d, paths, i.key.data, true);
+    return paths;
+}
+
+void reading_note_move(const struct reading *r, const struct json *new_ends, struct json *entry)
+{
+    const struct slice path = json_string_at(entry, "source.path");
+    const size_t own = path.size > 0 && json_get_slice(new_ends, path) != NULL;
+    if (json_size(new_ends) > own)
+        json_set_bool(r->d, entry, "mayHaveMoved", true);
+}
+
 bool reading_may_lose_data(const struct reading *r, const struct json *entry)
 {
     const struct slice path = json_string_at(entry, "source.path");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
-    return file != NULL && may_hold_or_guard_data(entry) && !shows_its_end(file, entry);
+    return may_hold_or_guard_data(entry) &&
+           (json_bool_at(entry, "mayHaveMoved", false) || (file != NULL && !shows_its_end(file, entry)));
 }
 
 static bool is_truncated(const struct json *file, const struct json *entry)

@@ -204,11 +204,22 @@ static struct json *unconfirmed_missing(struct pass *p, bool confirms)
     return missing;
 }
 
+/* An edit of several files may span the passes until the object is pruned. */
+static void note_moves(struct pass *p)
+{
+    const struct json *new_ends = reading_new_ends(&p->reading);
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL)
+            reading_note_move(&p->reading, new_ends, i.value);
+}
+
 /* A cut is reported even beside an invalid file, because applying the rest would erase its sign. */
 static void report_accidents(struct pass *p, bool confirms)
 {
     const bool has_read_all = p->problem_count == 0;
     const struct json *missing = unconfirmed_missing(p, confirms && has_read_all);
+    if (json_size(missing) > 0)
+        note_moves(p);
     reading_find_cuts(&p->reading, missing);
     if (has_read_all)
         reading_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
@@ -501,7 +512,7 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
     const char *user = find_user(p, entry);
     if (user == NULL && awaits_confirmation(p, entry))
         return err_set(reterr, ERR_CONFLICT,
-                       "it may hold or guard data, and its file may be cut off. "
+                       "it may hold or guard data, and a file may be cut off. "
                        "To delete the missing objects, run: touch %s/" CONFIRMATION,
                        p->c->directory);
     if (user == NULL || json_bool_at(entry, "goesInUse", false))
