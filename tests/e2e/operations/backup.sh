@@ -56,7 +56,7 @@ kubectl create configmap kept --from-literal=a=b >/dev/null && kubectl create se
 kubectl create serviceaccount robot >/dev/null || fail "an account"
 token=$(kubectl create token robot --duration 1h) || fail "its token"
 old=$(cat "$KUBECONFIG")
-kubectl delete clusterrolebinding keelson:nodes-renew-certificates >/dev/null &&
+kubectl delete clusterrolebinding keelson:nodes-{renew,ask-for}-certificates >/dev/null &&
     kubectl -n kube-public delete rolebinding keelson:cluster-info >/dev/null || fail "withdraw permissions"
 host "$at" snapshot save "$work/saved" >/dev/null || fail "save"
 [ "$(stat -c %a "$work/saved")" = 600 ] || fail "others may read it"
@@ -82,7 +82,8 @@ expect "cut short" "is corrupt or truncated" "$said"
 out=$(host 4 snapshot restore "$work/saved" --key "$key" --host delta 2>&1) || fail "restore: $out"
 take_lines "$out"
 at=4 KUBECONFIG=$work/4/admin.kubeconfig
-expect "a permission that joins need" "warning: the new RoleBinding" "$out"
+expect "a permission that joins need" "warning: the new RoleBinding keelson:cluster-info" "$out"
+expect "another one" "warning: the new ClusterRoleBinding keelson:nodes-ask-for-certificates" "$out"
 expect "a withdrawn permission" NotFound "$(kubectl get clusterrolebinding keelson:nodes-renew-certificates 2>&1)"
 expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"
 sed "s/127.0.0.1:6443/$network.4:6443/" <<<"$old" >"$work/old"

@@ -95,12 +95,36 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     return rv;
 }
 
-int install_publish_permissions(struct api *a, const struct cluster *c, struct err *reterr)
+/* `warns`: an administrator may have withdrawn the permission. */
+static int grant(struct api *a, const struct permission *p, bool warns, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object, *created = NULL;
+    int status = json_parse(d, slice_str(p->object), &object, reterr);
+    if (status == 0)
+        status = api_request(a, "POST", p->path, object, d, &created, reterr);
+
+    if (status == 201 && warns)
+        (void)fprintf(stderr,
+                      "keelson: warning: the new %.*s %.*s grants what joining hosts need: if you had deleted it, "
+                      "delete it again after they have joined\n",
+                      SLICE_ARGS(json_string_at(created, "kind")),
+                      SLICE_ARGS(json_string_at(created, "metadata.name")));
+    json_doc_free(d);
+    return status == 409 ? 0 : api_result(status, reterr);
+}
+
+static int grant_to_nodes(struct api *a, const struct cluster *c, bool warns, struct err *reterr)
 {
     int rv = permissions_publish(a, c, reterr); /* before nodes may ask for server certificates */
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
-        rv = api_make(a, permissions[i].path, permissions[i].object, reterr);
+        rv = grant(a, &permissions[i], warns, reterr);
     return rv;
+}
+
+int install_publish_permissions(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    return grant_to_nodes(a, c, false, reterr);
 }
 
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
@@ -161,21 +185,18 @@ static int await_virtual_address(const struct cluster *c, struct tls *tls, struc
     return 0;
 }
 
-/* A cluster that was set up before, as after a restore, gets only what the next joins need. A new one gets `renewal`
- * before the binding that tells them apart, because its setup may be interrupted. */
+/* A cluster that was set up before, as after a restore, gets only what the next joins need. The role that tells it from
+ * a new one is one that no cluster can do without. `renewal` precedes it, because the setup may be interrupted. */
 static int publish_all_permissions(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    const int status = api_text(a, RBAC "clusterrolebindings/keelson:nodes-ask-for-certificates", NULL, reterr);
-    int rv = status == 404 ? api_make(a, renewal.path, renewal.object, reterr) : api_result(status, reterr);
+    const int status = api_text(a, RBAC "namespaces/default/roles/keelson:masters", NULL, reterr);
+    const bool is_new = status == 404;
+    int rv = is_new ? grant(a, &renewal, false, reterr) : api_result(status, reterr);
 
-    if (status == 200 &&
-        api_text(a, RBAC "namespaces/kube-public/rolebindings/keelson:cluster-info", NULL, reterr) == 404)
-        (void)fprintf(stderr, "keelson: warning: the new RoleBinding kube-public/keelson:cluster-info lets anonymous "
-                              "users read the CA certificate, which keelson join needs\n");
     if (rv == 0)
-        rv = install_publish_permissions(a, c, reterr);
+        rv = grant_to_nodes(a, c, !is_new, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(discovery); i++)
-        rv = api_make(a, discovery[i].path, discovery[i].object, reterr);
+        rv = grant(a, &discovery[i], !is_new, reterr);
     return rv;
 }
 
