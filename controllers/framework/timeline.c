@@ -32,6 +32,34 @@ int64_t view_seen_us(const struct view *v, const struct object *o) { return view
 
 bool view_is_future(const struct view *v, int64_t time_us) { return time_us > v->wall_us + STEADY_STEP_MS * 1000; }
 
+static bool find_sighting(const struct timeline *t, struct slice key, int64_t *ret_us)
+{
+    const void *known = map_get(&t->sightings, key);
+    known = known != NULL ? known : map_get(&t->older_sightings, key);
+    if (known != NULL)
+        *ret_us = (intptr_t)known - 1;
+    return known != NULL;
+}
+
+static void keep_sighting(struct timeline *t, struct slice key, int64_t seen_us)
+{
+    (void)map_put(&t->sightings, key, (void *)(intptr_t)(seen_us + 1)); /* a number, and never NULL */
+}
+
+int64_t view_absent_since_us(const struct view *v, struct slice node)
+{
+    int64_t seen_us = v->wall_us - v->timeline->clock.offset_ms * 1000;
+    (void)find_sighting(v->timeline, node, &seen_us); /* otherwise this is the first */
+    keep_sighting(v->timeline, node, seen_us);
+    return view_sighting_us(v, seen_us);
+}
+
+void view_end_absence(const struct view *v, struct slice node)
+{
+    (void)map_remove(&v->timeline->sightings, node);
+    (void)map_remove(&v->timeline->older_sightings, node);
+}
+
 /* A sighting stays valid when the time is no longer in the future, so that an age never decreases. */
 int64_t view_since_us(const struct view *v, const struct object *o, int64_t time_us)
 {
@@ -42,13 +70,11 @@ int64_t view_since_us(const struct view *v, const struct object *o, int64_t time
         return since_us;
     const uint64_t id[] = {table_hash(slice_str(o->uid)), (uint64_t)time_us};
     const struct slice key = slice_of(id, sizeof id);
-    const void *known = map_get(&t->sightings, key);
-    known = known != NULL ? known : map_get(&t->older_sightings, key);
-    if (known == NULL && !future)
+    int64_t seen_us = o->seen_us;
+    if (!find_sighting(t, key, &seen_us) && !future)
         return since_us;
-    const int64_t seen_us = known != NULL ? (intptr_t)known - 1 : o->seen_us;
     if (t->sightings.size < SIGHTINGS_MAX)
-        (void)map_put(&t->sightings, key, (void *)(intptr_t)(seen_us + 1)); /* a number, and never NULL */
+        keep_sighting(t, key, seen_us);
     return MIN(since_us, seen_us + t->clock.offset_ms * 1000);
 }
 

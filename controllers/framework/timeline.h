@@ -14,7 +14,7 @@ struct view;
 struct timeline {
     struct steady_clock clock;
     int64_t term_us; /* when this process began to lead, by the monotonic clock */
-    /* An object's uid and a future time in it → when that was first seen, by the monotonic clock. */
+    /* An object's uid and a future time in it, or a missing Node's name → its first sighting, by the monotonic clock. */
     struct map sightings, older_sightings;
 };
 
@@ -30,5 +30,8 @@ bool view_is_future(const struct view *v, int64_t time_us);           /* by more
 int64_t view_since_us(const struct view *v, const struct object *o, int64_t time_us);
 /* When something expires that was created with `o`, to last until `until_us`. */
 int64_t view_until_us(const struct view *v, const struct object *o, int64_t until_us);
+/* When this was first called for the missing Node in this term, and since view_end_absence. */
+int64_t view_absent_since_us(const struct view *v, struct slice node);
+void view_end_absence(const struct view *v, struct slice node);
 
 #endif

@@ -3,14 +3,13 @@
  * holds for a pod that is deleted before it has a node. Each is set to Failed first, for its Job may wait for that. */
 #include "common/base.h"
 
-#include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/condition.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
-#define NODE_COMES_MS 40000 /* so long a new pod waits for a node that is not there yet, as in Kubernetes */
+#define NODE_COMES_MS 40000 /* the time for a missing node to register: Kubernetes' quarantineTime */
 
 static bool is_out_of_service(const struct object *node)
 {
@@ -22,6 +21,7 @@ static bool is_out_of_service(const struct object *node)
 
 static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
+    view_end_absence(v, node->name);
     if (view_get(v, "nodes", node->name) == NULL || is_out_of_service(node))
         view_pods_on(v, node->name, controller_add_key, &(struct controller_adder){add, arg});
 }
@@ -58,14 +58,9 @@ static const struct controller_watch pod_gc_watches[] = {
 /* What is left of the time in which its node may still come. */
 static uint64_t waits_ms(const struct view *v, const struct object *pod)
 {
-    static const char *const paths[] = {"metadata.creationTimestamp"};
-    struct slice made = {NULL, 0};
-    int64_t us = 0;
-    if (json_pick(bytes_slice(pod->json), paths, 1, &made, NULL) != 0 || made.size < 2 ||
-        time_parse(slice_of(made.data + 1, made.size - 2), &us) != 0)
-        return 0;
-    int64_t age_ms = (v->wall_us - view_since_us(v, pod, us)) / 1000;
-    return age_ms >= 0 && age_ms < NODE_COMES_MS ? (uint64_t)(NODE_COMES_MS - age_ms) : 0;
+    const int64_t absent_us = view_absent_since_us(v, pod->node), created_us = view_since_us(v, pod, pod->created_us);
+    const int64_t age_ms = (v->wall_us - MAX(absent_us, created_us)) / 1000;
+    return age_ms < NODE_COMES_MS ? (uint64_t)(NODE_COMES_MS - age_ms) : 0;
 }
 
 /* Only finalizers keep it. */

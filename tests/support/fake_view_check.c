@@ -42,6 +42,9 @@ static struct plan *after_jump(struct view v, const struct controller *c, const 
     struct timeline t = {.clock = {.offset_ms = v.timeline->clock.offset_ms + jump_ms,
                                    .gaps = {{INT64_MIN, v.wall_us / 1000, jump_ms}},
                                    .gap_count = jump_ms > 0}};
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&v.timeline->sightings, &at)) != NULL;)
+        (void)map_put(&t.sightings, map_key(e), e->value);
     v.timeline = &t;
     v.wall_us += jump_ms * 1000;
     struct plan *p = reconcile(&v, c, key);

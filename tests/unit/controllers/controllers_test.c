@@ -864,10 +864,30 @@ static void a_taint_without_a_time_counts_from_when_it_was_seen(void **state)
     plan_free(p);
 }
 
+static void assert_collection_waits(struct fake_view *v, const char *key, uint64_t ms)
+{
+    struct plan *p = fake_view_reconcile(v, &controller_pod_gc, key);
+    assert_int_equal(p->count, 0);
+    assert_int_equal(p->again_ms, ms);
+    plan_free(p);
+}
+
+static void ignore_key(UNUSED void *arg, UNUSED struct slice key) {}
+
+/* 40 seconds is the quarantineTime of Kubernetes' pkg/controller/podgc. */
 static void pods_of_a_node_that_is_gone_are_removed(void **state)
 {
     struct fake_view *v = *state;
     add_tolerating(v, "left", "");
+    assert_collection_waits(v, "ns/left", 40000);
+    v->view.wall_us += 30 * INT64_C(1000000);
+    timeline_sweep(&v->timeline);
+    assert_collection_waits(v, "ns/left", 10000);
+
+    /* The node has returned, and is deleted again. */
+    controller_pod_gc.watches[0].keys(&v->view, &(struct object){.name = SLICE("n1")}, ignore_key, NULL);
+    assert_collection_waits(v, "ns/left", 40000);
+    v->view.wall_us += 40 * INT64_C(1000000);
     struct plan *p = fake_view_reconcile(v, &controller_pod_gc, "ns/left");
     const struct plan_action *a = fake_plan_find(p, PLAN_DELETE, 0);
     assert_string_equal(a->owners[0].path, "/api/v1/nodes/n1");
@@ -879,6 +899,8 @@ static void new_pods_wait_for_their_node(void **state)
 {
     struct fake_view *v = *state;
     char made[TIME_TEXT_MAX];
+    (void)view_absent_since_us(&v->view, SLICE("n1"));
+    v->view.wall_us += 60 * INT64_C(1000000);
     time_format(v->view.wall_us - 10 * INT64_C(1000000), 0, made);
     fake_view_add(v, "pods", "{\"metadata\":{\"name\":\"early\",\"namespace\":\"ns\",\"uid\":\"u\",\"creationTimestamp\":\"%s\"},"
                              "\"spec\":{\"nodeName\":\"n1\"}}", made);

@@ -285,7 +285,8 @@ static const struct row rows[] = {
     {"the collector has seen the generation of a pod that it fails", &controller_pod_gc,
      .objects = {POD("a", GOING TRACKED ",'generation':3", "", "'phase':'Pending'")},
      .has = {"'phase':'Failed','observedGeneration':3"}},
-    {"a lost node is a disruption", &controller_pod_gc, .objects = {POD("a", "", "'nodeName':'n'", READY)},
+    {"a lost node is a disruption", &controller_pod_gc, .later_s = 40,
+     .objects = {POD("a", "", "'nodeName':'n'", READY)},
      .has = {"if-gone status ns/a", "'phase':'Failed'", "DeletionByPodGC", "if-gone delete ns/a"}},
     {"a taint is a disruption", &controller_taint_eviction,
      .objects = {POD("a", "", "'nodeName':'n'", READY), NODE("n", "'taints':[{'key':'k','effect':'NoExecute'}]")},
@@ -538,6 +539,8 @@ static void play(const struct row *row, struct buf *out)
             &v, "nodes",
             "{\"metadata\":{\"name\":\"more-%zu\",\"annotations\":{\"node.alpha.kubernetes.io/ttl\":\"15\"}}}", i);
     v.view.version = row->mixed ? version_among_older_masters : NULL;
+    if (first->node.size > 0)
+        (void)view_absent_since_us(&v.view, first->node);
     v.view.wall_us += row->later_s * 1000000;
     if (row->removed)
         fake_view_remove(&v, resource, first->key);
