@@ -4,47 +4,46 @@
 
 #include "netproxy/ingress/gateway/gateway_parts.h"
 
-#define SCOPES 3
-
-/* From the narrowest: one listener, all of a Gateway, and all of a namespace. */
-static void scopes_of(struct gateway_work *w, struct slice namespace, struct slice gateway, struct slice listener,
-                      struct slice ret[SCOPES])
+/* An empty `listener` stands for all of the Gateway's. */
+static struct slice scope_of(struct gateway_work *w, struct slice namespace, struct slice gateway,
+                             struct slice listener)
 {
-    const char *text = arena_printf(&w->model->arena, "%.*s/%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(gateway),
-                                    SLICE_ARGS(listener));
-
-    ret[0] = slice_str(text);
-    ret[1] = slice_of(text, MIN(ret[0].size, namespace.size + 1 + gateway.size));
-    ret[2] = slice_of(text, MIN(ret[0].size, namespace.size));
+    return slice_str(arena_printf(&w->model->arena, "%.*s/%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(gateway),
+                                  SLICE_ARGS(listener)));
 }
 
 void detached_add_gateway(struct gateway_work *w, const struct json *gateway)
 {
     for (struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners")); json_next(&i);) {
         const struct slice host = json_string_at(i.value, "hostname");
-        struct slice scopes[SCOPES];
+        const struct slice listeners[] = {json_string_at(i.value, "name"), SLICE("")};
 
-        scopes_of(w, json_string_at(gateway, "metadata.namespace"), json_string_at(gateway, "metadata.name"),
-                  json_string_at(i.value, "name"), scopes);
-        for (size_t k = 0; k < SCOPES; k++) {
-            if (map_get(&w->listener_hosts, scopes[k]) == NULL)
-                map_put(&w->listener_hosts, scopes[k], json_new_array(w->d));
+        for (size_t k = 0; k < ARRAY_LEN(listeners); k++) {
+            const struct slice scope = scope_of(w, json_string_at(gateway, "metadata.namespace"),
+                                                json_string_at(gateway, "metadata.name"), listeners[k]);
+            if (map_get(&w->listener_hosts, scope) == NULL)
+                map_put(&w->listener_hosts, scope, json_new_array(w->d));
             if (host.size > 0)
-                json_append(map_get(&w->listener_hosts, scopes[k]), json_new_string(w->d, host));
+                json_append(map_get(&w->listener_hosts, scope), json_new_string(w->d, host));
         }
     }
 }
 
-/* A name that matches nothing may be a mistake for any other name in its scope. */
+/* NULL: there is no such Gateway or listener. */
 static const struct json *hosts_of_parent(struct gateway_work *w, const struct json *parent, struct slice namespace)
 {
-    const struct json *hosts = NULL;
-    struct slice scopes[SCOPES];
+    return map_get(&w->listener_hosts,
+                   scope_of(w, namespace, json_string_at(parent, "name"), json_string_at(parent, "sectionName")));
+}
 
-    scopes_of(w, namespace, json_string_at(parent, "name"), json_string_at(parent, "sectionName"), scopes);
-    for (size_t k = 0; k < SCOPES && hosts == NULL; k++)
-        hosts = map_get(&w->listener_hosts, scopes[k]);
-    return hosts;
+static bool may_inherit(const struct json *route)
+{
+    const struct json *own = json_at(route, "spec.hostnames");
+
+    for (struct json_iterator i = json_iterate(own); i.position < GATEWAY_HOSTNAMES_MAX && json_next(&i);)
+        if (slice_has_prefix(json_string(i.value), SLICE("*")))
+            return true;
+    return json_size(own) == 0;
 }
 
 static bool inherits(const struct json *route, struct slice listener_host)
@@ -71,7 +70,10 @@ static void hold_inherited_hosts(struct gateway_work *w, const struct json *rout
     for (struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs")); json_next(&parent);) {
         const struct json *hosts = hosts_of_parent(w, parent.value, gateway_namespace_of(parent.value, route));
         const struct host_owner claimant = claimant_of(w, route, parent.value);
+        const bool is_for_mesh = slice_is(json_string_at(parent.value, "kind"), "Service");
 
+        if (hosts == NULL && !is_for_mesh && may_inherit(route))
+            host_owners_note_orphan(&w->model->owners, claimant);
         for (struct json_iterator i = json_iterate(hosts); count < GATEWAY_HELD_MAX && json_next(&i); count++)
             if (inherits(route, json_string(i.value)))
                 host_owners_note(&w->model->owners, json_string(i.value), claimant);

@@ -24,23 +24,29 @@ static struct slice line_of(struct arena *arena, const struct json *object, enum
 }
 
 /* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
-static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
+static void note_line(struct host_owners *o, struct json_doc *d, struct slice line, bool lags)
 {
     const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
-    if (!model_is_host(line) || slice_is(use, "secures"))
+    const struct host_owner *orphan = map_get(&o->orphans, namespace);
+    if ((!lags && orphan == NULL) || !model_is_host(line) || slice_is(use, "secures"))
+        return;
+
+    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
+    if (orphan != NULL && kind == OWNER_ROUTE && !is_one_label)
+        host_owners_note(o, line, *orphan);
+    if (!lags)
         return;
 
     const struct json *object = host_owner_stand_in(d, namespace);
-    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
-    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
     host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
                      (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
 }
 
-void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
+void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record, bool lags)
 {
     while (record.size > 0)
-        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
+        note_line(o, d, slice_trim(slice_cut(&record, '\n')), lags);
 }
 
 /* --- settling --- */

@@ -572,6 +572,7 @@ void model_release(struct model *m)
     map_release(&m->passwords);
     map_release(&m->owners.by_pattern);
     map_release(&m->owners.by_line);
+    map_release(&m->owners.orphans);
     arena_clear(&m->arena);
     *m = (struct model){.arena = {.blocks = NULL}};
 }

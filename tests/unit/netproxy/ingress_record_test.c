@@ -192,6 +192,7 @@ static void a_detached_route_keeps_its_listeners_host(void **state)
         "parentRefs: [{namespace: infra, name: x}]", /* which does not allow it */
         "parentRefs: [{namespace: infra, name: x, sectionName: typo}]",
         "parentRefs: [{namespace: infra, name: x, port: 81}]",
+        "parentRefs: [{namespace: typo, name: x}]",
         "parentRefs: [{name: first}, {namespace: infra, name: typo}]",
         "parentRefs: [{namespace: infra, name: typo}], hostnames: ['*.test']",
     };
@@ -205,12 +206,23 @@ static void a_detached_route_keeps_its_listeners_host(void **state)
     }
 }
 
+static void a_route_keeps_the_host_of_a_deleted_listener(UNUSED void **state)
+{
+    add_inheriting_route("parentRefs: [{namespace: infra, name: x, sectionName: deleted}]");
+    ADD(INPUT_GATEWAYS, "infra", PLAIN);
+    pass_run(&p);
+    assert_slice_equal(json_string_at(p.claims_record, "data.claims"),
+                       "owner serves a.b.test\nstranger serves a.b.test\n");
+    expect_owner("owner");
+}
+
 static void a_route_that_moves_releases_its_listeners_host(void **state)
 {
     static const char *const specs[] = {
         "parentRefs: [{namespace: infra, name: x, sectionName: other}]",
         "parentRefs: [{namespace: infra, name: x}], hostnames: [c.test]",
-        "parentRefs: [{namespace: elsewhere, name: x}]",
+        "parentRefs: [{namespace: typo, name: x}], hostnames: [c.test]",
+        "parentRefs: [{group: '', kind: Service, name: x}]",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
@@ -284,6 +296,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_unlisted_wildcard_keeps_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
         cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
+        cmocka_unit_test_setup_teardown(a_route_keeps_the_host_of_a_deleted_listener, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
