@@ -19,11 +19,6 @@ declare -A own_config=([test]=release [sanitizers]=cov)
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
     ACTIONS ACTIVITIES CUTS MINUTES ROUNDS)
 
-declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
-    [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
-    [stack]=clients [upgrade]=operations [versions]=api)
-for part in cgroup2-{1..4} operators-{1..3} debian-{12,13}-{1..3}; do merged_into[$part]=${part%%-*}; done
-
 several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
 
 skips_of_make_test() {

@@ -238,7 +238,7 @@ use_quick_programs() {
 
 run_parts() { # names…
     local part
-    for part in $(for name; do echo "${merged_into[$name]:-$name}"; done | awk '!seen[$0]++'); do
+    for part in $(printf '%s\n' "$@" | awk '!seen[$0]++'); do
         [[ " ${parts[*]} " == *" $part "* ]] || die "there is no part $part; the parts are: ${parts[*]}"
         declare_part
     done

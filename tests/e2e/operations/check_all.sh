@@ -34,7 +34,7 @@ SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
 shorteners=(SHORT)
 release_parts=(good listed)
-declare -A merged_into=([former]=good) own_config=()
+declare -A own_config=()
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
@@ -82,7 +82,7 @@ expect "after these" '^bad$' "$(blocking)"
 tests/check-all bad >/dev/null && tests/check-all status >/dev/null || fail "after a pass: $(blocking)"
 
 step "a second run does not hide a failure"
-BREAK=1 tests/check-all former >/dev/null && fail "a broken test passes"
+BREAK=1 tests/check-all good >/dev/null && fail "a broken test passes"
 commit
 for _ in 1 2; do
     out=$(tests/check-all good) && fail "the second run passes"
