@@ -45,7 +45,7 @@ load() { # file
     AdmissionConfiguration) starts_with "${rbac[@]}" --admission-control-config-file "$1" ;;
     EncryptionConfiguration) starts_with "${rbac[@]}" --encryption-provider-config "$1" ;;
     Policy) starts_with "${rbac[@]}" --audit-policy-file "$1" --audit-log-path "$work/audit" ;;
-    ClusterConfiguration) echo "  not loaded: only kubeadm reads it" ;;
+    ClusterConfiguration) echo "  the end-to-end test kubeadm loads it" ;;
     *) admin create --dry-run=server --validate=strict -f "$1" ;;
     esac
 }

@@ -21,6 +21,11 @@ node_is_off() { # ends the processes of the node's PID namespace, and removes it
 }
 trap 'status=$?; (until_true 30 "the node is off" node_is_off); (exit "$status"); leave; cleanup' EXIT
 
+step "kubeadm accepts the manual's sample"
+sed -n '/^apiVersion: kubeadm/,/^networking/p' docs/add-ons.md >"$work/sample.yaml"
+expect "the sample" ClusterConfiguration "$(cat "$work/sample.yaml")"
+"$work/path/kubeadm" config validate --config "$work/sample.yaml" || fail "the sample"
+
 step "a master, and a token"
 out=$(host 1 init --host alpha 2>&1) || fail "init: $out"
 export KUBECONFIG=$work/1/admin.kubeconfig
