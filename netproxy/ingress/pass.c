@@ -175,7 +175,9 @@ static const struct host_owners *settle_claims(struct pass *p, const struct mode
 
     const struct slice record = json_string_at(stored, "data." CLAIMS_KEY);
     p->lags = lags_behind(p, stored);
-    claim_order_note_lines(&p->claims.owners, p->doc, record, p->lags);
+    claim_order_note_orphans(&p->claims.owners, p->doc, record);
+    if (p->lags)
+        claim_order_note_lines(&p->claims.owners, p->doc, record);
     claim_order_settle(&p->claims.owners, record);
     return &p->claims.owners;
 }

@@ -24,29 +24,53 @@ static struct slice line_of(struct arena *arena, const struct json *object, enum
 }
 
 /* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
-static void note_line(struct host_owners *o, struct json_doc *d, struct slice line, bool lags)
+static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
 {
     const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
-    const struct host_owner *orphan = map_get(&o->orphans, namespace);
-    if ((!lags && orphan == NULL) || !model_is_host(line) || slice_is(use, "secures"))
-        return;
-
-    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
-    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
-    if (orphan != NULL && kind == OWNER_ROUTE && !is_one_label)
-        host_owners_note(o, line, *orphan);
-    if (!lags)
+    if (!model_is_host(line) || slice_is(use, "secures"))
         return;
 
     const struct json *object = host_owner_stand_in(d, namespace);
+    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
     host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
                      (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
 }
 
-void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record, bool lags)
+void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
 {
     while (record.size > 0)
-        note_line(o, d, slice_trim(slice_cut(&record, '\n')), lags);
+        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
+}
+
+/* Adds host → a stand-in for the first Gateway that listens for it. */
+static void find_listeners(struct json_doc *d, struct slice record, struct map *gateways)
+{
+    while (record.size > 0) {
+        struct slice host = slice_trim(slice_cut(&record, '\n'));
+        const struct slice namespace = slice_cut(&host, ' '), use = slice_cut(&host, ' ');
+        if (slice_is(use, "listens") && model_is_host(host) && map_get(gateways, host) == NULL)
+            map_put(gateways, host, (void *)(uintptr_t)host_owner_stand_in(d, namespace));
+    }
+}
+
+void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record)
+{
+    struct map gateways = {0};
+    if (o->orphans.size > 0)
+        find_listeners(d, record, &gateways);
+
+    while (gateways.size > 0 && record.size > 0) {
+        struct slice host = slice_trim(slice_cut(&record, '\n'));
+        const struct slice namespace = slice_cut(&host, ' '), use = slice_cut(&host, ' ');
+        const struct json *route = map_get(&o->orphans, namespace), *gateway = map_get(&gateways, host);
+        if (route == NULL || gateway == NULL || !slice_is(use, host.data[0] == '*' ? "routes" : "serves"))
+            continue;
+
+        host_owners_note(o, host, (struct host_owner){OWNER_ROUTE, route, gateway, .state = CLAIM_DETACHED});
+        host_owners_note(o, host, (struct host_owner){OWNER_LISTENER, gateway, gateway, .state = CLAIM_FORMER});
+    }
+    map_release(&gateways);
 }
 
 /* --- settling --- */
@@ -98,7 +122,8 @@ static void find_in_record(struct host_owners *o, struct slice record)
 static void settle_claim(struct host_owners *o, struct host_claim *c)
 {
     const enum owner_kind kind = c->claimant.kind;
-    const struct host_owner *winner = kind == OWNER_CERTIFICATE ? NULL : host_owners_claim(o, c->pattern, c->claimant);
+    const bool owns_nothing = kind == OWNER_CERTIFICATE || c->claimant.state == CLAIM_FORMER;
+    const struct host_owner *winner = owns_nothing ? NULL : host_owners_claim(o, c->pattern, c->claimant);
 
     if (kind == OWNER_ROUTE && winner != NULL && winner->kind == OWNER_LISTENER)
         return;

@@ -13,8 +13,11 @@
 #define CLAIMS_KEY "claims"
 #define CLAIMS_BYTES_MAX ((size_t)900 * 1024) /* a ConfigMap holds 1 MiB */
 
-/* Notes a claim for each line that may be an orphaned route's. While a cache `lags`, it does so for all lines. */
-void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record, bool lags);
+/* Notes a claim for each line, so that it owns its host even if the caches lack its object. */
+void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record);
+
+/* Notes claims of `o->orphans` to the recorded hosts of their namespaces that a listener has recorded too. */
+void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record);
 
 /* Decides again between all claims that `o` has noted, in the order of `record`. */
 void claim_order_settle(struct host_owners *o, struct slice record);

@@ -117,12 +117,6 @@ void host_owners_note(struct host_owners *o, struct slice pattern, struct host_o
     o->claims[o->claim_count++] = (struct host_claim){.pattern = pattern, .claimant = claimant};
 }
 
-void host_owners_note_orphan(struct host_owners *o, struct host_owner route)
-{
-    if (map_get(&o->orphans, namespace_of(route.object)) == NULL)
-        map_put(&o->orphans, namespace_of(route.object), arena_dup(o->arena, &route, sizeof route));
-}
-
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)
 {
     host_owners_note(o, pattern, claimant);

@@ -28,6 +28,7 @@ enum claim_state {
     CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
     CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
     CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
+    CLAIM_FORMER,   /* a listener's line, which owns nothing: it shows where an orphan's host came from */
 };
 
 struct host_owner {
@@ -55,15 +56,13 @@ struct host_owners {
     struct host_claim *claims;
     size_t claim_count, claim_capacity;
     struct map by_line; /* → the first struct host_claim * */
-    struct map orphans; /* namespace → its first struct host_owner * from host_owners_note_orphan */
+    struct map orphans; /* namespace → one of its routes that may have had hosts from a missing parent */
 };
 
 /* Stands for an object of which only the namespace is known. */
 const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
 /* Only adds to `claims`. The pattern must live as long as `o`. */
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
-/* Notes a route whose parent is missing. Any recorded host of its namespace may have come from that parent. */
-void host_owners_note_orphan(struct host_owners *o, struct host_owner route);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* The same result, but the claimant does not become an owner. */

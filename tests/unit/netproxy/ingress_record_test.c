@@ -210,10 +210,26 @@ static void a_route_keeps_the_host_of_a_deleted_listener(UNUSED void **state)
 {
     add_inheriting_route("parentRefs: [{namespace: infra, name: x, sectionName: deleted}]");
     ADD(INPUT_GATEWAYS, "infra", PLAIN);
-    pass_run(&p);
-    assert_slice_equal(json_string_at(p.claims_record, "data.claims"),
-                       "owner serves a.b.test\nstranger serves a.b.test\n");
+    expect_same_record();
     expect_owner("owner");
+}
+
+static void an_orphan_still_shares_its_listeners_host(UNUSED void **state)
+{
+    add_inheriting_route("parentRefs: [{name: x}]");
+    RECORD("infra listens a.b.test\\n" BOTH "third serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "infra",
+        LISTENER("port: 80, protocol: HTTP, hostname: a.b.test, allowedRoutes: {namespaces: {from: All}}"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
+    expect_same_record();
+    assert_int_equal(p.gateways.match_count, 1);
+}
+
+static void an_orphan_keeps_no_host_of_an_ingress(UNUSED void **state)
+{
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: missing}]}");
+    pass_run(&p);
+    expect_owner("stranger");
 }
 
 static void a_route_that_moves_releases_its_listeners_host(void **state)
@@ -297,6 +313,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
         cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
         cmocka_unit_test_setup_teardown(a_route_keeps_the_host_of_a_deleted_listener, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_listeners_host, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_keeps_no_host_of_an_ingress, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
