@@ -82,7 +82,7 @@ expect "cut short" "is corrupt or truncated" "$said"
 out=$(host 4 snapshot restore "$work/saved" --key "$key" --host delta 2>&1) || fail "restore: $out"
 take_lines "$out"
 at=4 KUBECONFIG=$work/4/admin.kubeconfig
-expect "a permission that joins need" "warning: the new RoleBinding keelson:cluster-info" "$out"
+expect "a permission that joins need" "warning: the new RoleBinding kube-public/keelson:cluster-info grants system:anonymous" "$out"
 expect "another one" "warning: the new ClusterRoleBinding keelson:nodes-ask-for-certificates" "$out"
 expect "a withdrawn permission" NotFound "$(kubectl get clusterrolebinding keelson:nodes-renew-certificates 2>&1)"
 expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"

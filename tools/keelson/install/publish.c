@@ -95,6 +95,16 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     return rv;
 }
 
+static void warn_of_grant(const struct json *created)
+{
+    const struct slice namespace = json_string_at(created, "metadata.namespace");
+    const struct slice subject = json_string_at(json_element(json_get(created, "subjects"), 0), "name");
+    (void)fprintf(stderr, "keelson: warning: the new %.*s %.*s%s%.*s grants %s what joining hosts need\n",
+                  SLICE_ARGS(json_string_at(created, "kind")), SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "",
+                  SLICE_ARGS(json_string_at(created, "metadata.name")),
+                  subject.size > 0 ? subject.data : "its subjects");
+}
+
 /* `warns`: an administrator may have withdrawn the permission. */
 static int grant(struct api *a, const struct permission *p, bool warns, struct err *reterr)
 {
@@ -105,11 +115,7 @@ static int grant(struct api *a, const struct permission *p, bool warns, struct e
         status = api_request(a, "POST", p->path, object, d, &created, reterr);
 
     if (status == 201 && warns)
-        (void)fprintf(stderr,
-                      "keelson: warning: the new %.*s %.*s grants what joining hosts need: if you had deleted it, "
-                      "delete it again after they have joined\n",
-                      SLICE_ARGS(json_string_at(created, "kind")),
-                      SLICE_ARGS(json_string_at(created, "metadata.name")));
+        warn_of_grant(created);
     json_doc_free(d);
     return status == 409 ? 0 : api_result(status, reterr);
 }
