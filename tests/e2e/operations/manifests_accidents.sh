@@ -115,13 +115,14 @@ until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v2/widge
 rm "$files"/parent-*
 for parent in "Namespace used" "CustomResourceDefinition widgets.example.com"; do reports "$parent: .* go with it"; done
 kubectl -n used get configmap/inside widgets.v2.example.com/new >/dev/null || fail "a declared object is deleted"
+rm "$files/child-map.yaml"
+until_true 40 "the unused Namespace is pruned" active_are 8
 map unrelated >"$files/child-widget.yaml"
 reports "Widget new: it may hold"
 kubectl get widgets.v2.example.com/new >/dev/null || fail "an object that awaits a confirmation has gone with its CRD"
 rm "$files"/child-*
-reports "Namespace used: it may hold"
+reports "widgets.example.com: it may hold"
 touch "$work/1/manifests.confirm"
-until_true 40 "the unused Namespace is pruned" active_are 8
 until_true 20 "the unused CRD is pruned" is_gone crd widgets.example.com
 
 step "accidents prune nothing"

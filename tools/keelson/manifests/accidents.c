@@ -118,27 +118,40 @@ static bool shows_its_end(const struct json *file, const struct json *entry)
            json_same(json_at(file, "source.lastCount"), json_at(entry, "source.lastCount"));
 }
 
-struct json *reading_new_ends(const struct reading *r)
+static bool has_new_end(const struct reading *r, const struct json *earlier_files, struct slice path)
 {
-    struct json *known = json_new_object(r->d), *paths = json_new_object(r->d);
-    for (struct json_iterator i = json_iterate(r->applied); json_next(&i);) {
-        const struct slice path = json_string_at(i.value, "source.path");
-        if (path.size > 0 && shows_its_end(json_get_slice(r->files, path), i.value))
-            json_set_bool(r->d, known, path.data, true);
-    }
-
-    for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
-        if (json_get_slice(known, i.key) == NULL)
-            json_set_bool(r->d, paths, i.key.data, true);
-    return paths;
+    const struct json *file = json_get_slice(r->files, path);
+    return file != NULL && !shows_its_end(file, json_get_slice(earlier_files, path));
 }
 
-void reading_note_move(const struct reading *r, const struct json *new_ends, struct json *entry)
+static bool has_any_of(const struct json *file, const struct map *ids)
 {
-    const struct slice path = json_string_at(entry, "source.path");
-    const size_t own = path.size > 0 && json_get_slice(new_ends, path) != NULL;
-    if (json_size(new_ends) > own)
-        json_set_bool(r->d, entry, "mayHaveMoved", true);
+    for (struct json_iterator i = json_iterate(json_get(file, "ids")); json_next(&i);)
+        if (map_get(ids, json_string(i.value)) != NULL)
+            return true;
+    return false;
+}
+
+void reading_note_moves(const struct reading *r, const struct json *earlier_files, const struct map *declared)
+{
+    size_t new_ends = 0;
+    for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
+        new_ends += has_new_end(r, earlier_files, i.key);
+
+    struct json *replaced = json_new_object(r->d); /* their successors may be older than this edit */
+    for (struct json_iterator i = json_iterate(earlier_files); json_next(&i);)
+        if (json_get_slice(r->files, i.key) == NULL && has_any_of(i.value, declared))
+            json_set_bool(r->d, replaced, i.key.data, true);
+
+    for (struct json_iterator i = json_iterate(r->applied); json_next(&i);) {
+        const struct slice path = json_string_at(i.value, "source.path");
+        if (path.size == 0 || map_get(declared, i.key) != NULL)
+            continue;
+
+        const size_t other_ends = new_ends - has_new_end(r, earlier_files, path);
+        if (other_ends > 0 || json_get_slice(replaced, path) != NULL)
+            json_set_bool(r->d, i.value, "mayHaveMoved", true);
+    }
 }
 
 bool reading_may_lose_data(const struct reading *r, const struct json *entry)

@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/encoding/json.h"
+#include "common/map.h"
 
 /* What one pass has read. */
 struct reading {
@@ -28,10 +29,9 @@ void reading_find_cuts(struct reading *r, const struct json *missing);
 /* Adds the other accidents, and requires that all files were read. The files in `placeholders`
  * were already empty while no object was missing. */
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders);
-/* The keys are the paths of the files that are new, or that end with another object than in the last pass. */
-struct json *reading_new_ends(const struct reading *r);
-/* Records in a missing object's entry that it may have moved into the lost end of another of those files. */
-void reading_note_move(const struct reading *r, const struct json *new_ends, struct json *entry);
+/* Marks the entries of the missing objects that may have moved into the lost end of another file. `earlier_files` is
+ * the last pass's `files`. The keys of `declared` are the IDs of the objects in the files. */
+void reading_note_moves(const struct reading *r, const struct json *earlier_files, const struct map *declared);
 /* True if the missing object may hold or guard data, and a file may be cut between two documents. That is the same
  * text as an edit that removes the later ones, so it is no accident that stops other work. */
 bool reading_may_lose_data(const struct reading *r, const struct json *entry);

@@ -204,22 +204,11 @@ static struct json *unconfirmed_missing(struct pass *p, bool confirms)
     return missing;
 }
 
-/* An edit of several files may span the passes until the object is pruned. */
-static void note_moves(struct pass *p)
-{
-    const struct json *new_ends = reading_new_ends(&p->reading);
-    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
-        if (map_get(&p->declared, i.key) == NULL)
-            reading_note_move(&p->reading, new_ends, i.value);
-}
-
 /* A cut is reported even beside an invalid file, because applying the rest would erase its sign. */
 static void report_accidents(struct pass *p, bool confirms)
 {
     const bool has_read_all = p->problem_count == 0;
     const struct json *missing = unconfirmed_missing(p, confirms && has_read_all);
-    if (json_size(missing) > 0)
-        note_moves(p);
     reading_find_cuts(&p->reading, missing);
     if (has_read_all)
         reading_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
@@ -568,6 +557,10 @@ static int converge(struct pass *p, const struct json *files, struct err *reterr
     p->reading = reading_begin(p->d, p->directory, p->applied);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
+    if (files != NULL) {
+        reading_note_moves(&p->reading, json_get(p->state, "sources"), &p->declared);
+        json_set(p->d, p->state, "sources", p->reading.files);
+    }
     if (files != NULL && p->c->prune_manifests)
         report_accidents(p, confirms);
 
