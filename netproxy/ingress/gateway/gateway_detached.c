@@ -73,7 +73,8 @@ static void hold_inherited_hosts(struct gateway_work *w, const struct json *rout
         const bool is_for_mesh = slice_is(json_string_at(parent.value, "kind"), "Service");
 
         if (hosts == NULL && !is_for_mesh && may_inherit(route))
-            map_put(&w->model->owners.orphans, json_string_at(route, "metadata.namespace"), (void *)(uintptr_t)route);
+            map_put(&w->model->owners.orphans, json_string_at(route, "metadata.namespace"),
+                    arena_dup(&w->model->arena, &claimant, sizeof claimant));
         for (struct json_iterator i = json_iterate(hosts); count < GATEWAY_HELD_MAX && json_next(&i); count++)
             if (inherits(route, json_string(i.value)))
                 host_owners_note(&w->model->owners, json_string(i.value), claimant);

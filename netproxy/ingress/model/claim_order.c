@@ -23,54 +23,98 @@ static struct slice line_of(struct arena *arena, const struct json *object, enum
                                   pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
 }
 
-/* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
-static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
-{
-    const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
-    if (!model_is_host(line) || slice_is(use, "secures"))
-        return;
+struct line {
+    struct slice text, namespace, use, host;
+};
 
-    const struct json *object = host_owner_stand_in(d, namespace);
-    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
-    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
-    host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
-                     (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
+/* The reverse of line_of. Skips lines without a valid host. A claim from any other text matches no line, and thus has
+ * no effect. */
+static bool next_line(struct slice *record, struct line *ret)
+{
+    while (record->size > 0) {
+        ret->text = ret->host = slice_trim(slice_cut(record, '\n'));
+        ret->namespace = slice_cut(&ret->host, ' ');
+        ret->use = slice_cut(&ret->host, ' ');
+        if (model_is_host(ret->host))
+            return true;
+    }
+    return false;
+}
+
+static void note_line(struct host_owners *o, struct json_doc *d, const struct line *l, enum claim_state state)
+{
+    const struct json *object = host_owner_stand_in(d, l->namespace);
+    const enum owner_kind kind = slice_is(l->use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(l->use, "serves") && l->host.data[0] == '*';
+    host_owners_note(o, is_one_label ? slice_from(l->host, 1) : l->host,
+                     (struct host_owner){kind, object, .gateway = object, .state = state});
 }
 
 void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
 {
-    while (record.size > 0)
-        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
+    for (struct line l; next_line(&record, &l);)
+        if (!slice_is(l.use, "secures"))
+            note_line(o, d, &l, CLAIM_UNSEEN);
 }
 
-/* Adds host → a stand-in for the first Gateway that listens for it. */
-static void find_listeners(struct json_doc *d, struct slice record, struct map *gateways)
+/* --- routes whose parent is missing --- */
+
+struct listened_host {
+    const struct json *gateway; /* NULL: several namespaces have a line, and any tenant can get one */
+    bool has_orphan;
+};
+
+static void find_listened_hosts(struct json_doc *d, struct slice record, struct map *hosts)
 {
-    while (record.size > 0) {
-        struct slice host = slice_trim(slice_cut(&record, '\n'));
-        const struct slice namespace = slice_cut(&host, ' '), use = slice_cut(&host, ' ');
-        if (slice_is(use, "listens") && model_is_host(host) && map_get(gateways, host) == NULL)
-            map_put(gateways, host, (void *)(uintptr_t)host_owner_stand_in(d, namespace));
+    for (struct line l; next_line(&record, &l);) {
+        if (!slice_is(l.use, "listens"))
+            continue;
+
+        struct listened_host *h = NEW(struct listened_host);
+        h->gateway = map_get(hosts, l.host) == NULL ? host_owner_stand_in(d, l.namespace) : NULL;
+        mem_free(map_put(hosts, l.host, h));
     }
+}
+
+static void adopt_unclaimed_lines(struct host_owners *o, struct slice record, const struct map *hosts)
+{
+    struct map claimed = {0};
+    for (size_t i = 0; i < o->claim_count; i++) {
+        struct host_claim *c = &o->claims[i];
+        map_put(&claimed, line_of(o->arena, c->claimant.object, c->claimant.kind, c->pattern), o);
+    }
+
+    for (struct line l; next_line(&record, &l);) {
+        const struct host_owner *orphan = map_get(&o->orphans, l.namespace);
+        struct listened_host *h = map_get(hosts, l.host);
+        const bool is_of_a_route = slice_is(l.use, l.host.data[0] == '*' ? "routes" : "serves");
+        if (orphan == NULL || h == NULL || !is_of_a_route || map_get(&claimed, l.text) != NULL)
+            continue;
+
+        struct host_owner claimant = *orphan;
+        if (h->gateway != NULL) /* the namespace in parentRefs may be the mistake */
+            claimant.gateway = h->gateway;
+        host_owners_note(o, l.host, claimant);
+        h->has_orphan = true;
+    }
+    map_release(&claimed);
 }
 
 void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record)
 {
-    struct map gateways = {0};
-    if (o->orphans.size > 0)
-        find_listeners(d, record, &gateways);
+    if (o->orphans.size == 0)
+        return;
 
-    while (gateways.size > 0 && record.size > 0) {
-        struct slice host = slice_trim(slice_cut(&record, '\n'));
-        const struct slice namespace = slice_cut(&host, ' '), use = slice_cut(&host, ' ');
-        const struct json *route = map_get(&o->orphans, namespace), *gateway = map_get(&gateways, host);
-        if (route == NULL || gateway == NULL || !slice_is(use, host.data[0] == '*' ? "routes" : "serves"))
-            continue;
+    struct map hosts = {0}; /* → struct listened_host * */
+    find_listened_hosts(d, record, &hosts);
+    adopt_unclaimed_lines(o, record, &hosts);
 
-        host_owners_note(o, host, (struct host_owner){OWNER_ROUTE, route, gateway, .state = CLAIM_DETACHED});
-        host_owners_note(o, host, (struct host_owner){OWNER_LISTENER, gateway, gateway, .state = CLAIM_FORMER});
+    for (struct line l; next_line(&record, &l);) {
+        const struct listened_host *h = map_get(&hosts, l.host);
+        if (h != NULL && h->has_orphan && slice_is(l.use, "listens"))
+            note_line(o, d, &l, CLAIM_FORMER);
     }
-    map_release(&gateways);
+    MAP_RELEASE_WITH(&hosts, mem_free);
 }
 
 /* --- settling --- */

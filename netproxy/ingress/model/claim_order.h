@@ -16,7 +16,7 @@
 /* Notes a claim for each line, so that it owns its host even if the caches lack its object. */
 void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record);
 
-/* Notes claims of `o->orphans` to the recorded hosts of their namespaces that a listener has recorded too. */
+/* Gives `o->orphans` the unclaimed lines of their namespaces whose hosts a listener's line has too. */
 void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record);
 
 /* Decides again between all claims that `o` has noted, in the order of `record`. */

@@ -56,7 +56,7 @@ struct host_owners {
     struct host_claim *claims;
     size_t claim_count, claim_capacity;
     struct map by_line; /* → the first struct host_claim * */
-    struct map orphans; /* namespace → one of its routes that may have had hosts from a missing parent */
+    struct map orphans; /* namespace → struct host_owner *: a route that may have had hosts from a missing parent */
 };
 
 /* Stands for an object of which only the namespace is known. */

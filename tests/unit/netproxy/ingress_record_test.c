@@ -225,6 +225,31 @@ static void an_orphan_still_shares_its_listeners_host(UNUSED void **state)
     assert_int_equal(p.gateways.match_count, 1);
 }
 
+static void expect_no_match_of_a_third_gateway(void)
+{
+    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{namespace: infra, name: deleted}]}");
+    ADD(INPUT_GATEWAYS, "third", LISTENER("port: 80, protocol: HTTP, hostname: a.b.test"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
+    expect_same_record();
+    expect_owner("owner");
+    assert_int_equal(p.gateways.match_count, 0);
+}
+
+static void an_orphan_does_not_share_with_a_rival_listener(UNUSED void **state)
+{
+    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\ninfra listens a.b.test\\n", "");
+    expect_no_match_of_a_third_gateway();
+}
+
+static void an_orphan_does_not_replace_a_route_that_names_the_host(UNUSED void **state)
+{
+    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\n", "");
+    add_text(INPUT_HTTP_ROUTES,
+             "{metadata: {name: newer, namespace: owner, creationTimestamp: '2026-01-01T00:00:00Z'}," ROUTE_TO(
+                 "{namespace: infra, name: deleted}") "}");
+    expect_no_match_of_a_third_gateway();
+}
+
 static void an_orphan_keeps_no_host_of_an_ingress(UNUSED void **state)
 {
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: missing}]}");
@@ -315,6 +340,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_route_keeps_the_host_of_a_deleted_listener, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_listeners_host, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_keeps_no_host_of_an_ingress, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_rival_listener, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_does_not_replace_a_route_that_names_the_host, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
