@@ -15,7 +15,7 @@ UNLINKED(api_open, directory_make, directory_sync, file_write_durably, plan_api_
 
 #define SECRET "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}"
 
-/* Each letter is an object. A dot makes the file a single JSON value. */
+/* Each letter is an object. A dot makes the file a single JSON value. A dot alone is a file without bytes. */
 static void read_letters(struct reading *r, struct json *applied, const char *path, struct slice letters,
                          struct map *declared)
 {
@@ -27,7 +27,8 @@ static void read_letters(struct reading *r, struct json *applied, const char *pa
         json_append(objects, parse(r->d, SECRET));
         json_append(ids, json_new_string(r->d, slice_of(letters.data + i, 1)));
     }
-    reading_add(r, listed, is_json ? SLICE("{}") : SLICE("---"), objects, ids);
+    const struct slice text = is_json ? SLICE("{}") : SLICE("---");
+    reading_add(r, listed, json_size(ids) > 0 ? text : SLICE(""), objects, ids);
 
     for (struct json_iterator i = json_iterate(ids); json_next(&i);) {
         const struct slice id = json_string(i.value);
@@ -81,6 +82,8 @@ static void only_a_possible_cut_needs_a_confirmation(UNUSED void **state)
         {"a lost end", "aS a", true},
         {"a cut after a repeated object", "aSa a", true},
         {"a stream that is cut to one JSON value", "aS .a", true},
+        {"a split", "aDSb aDSb,D ab,D", true},
+        {"a successor without bytes", "S,a S,a,. ,a,.", true},
         {"a new file", "S ,b ,b", true},
         {"a new file after the removal", "S,a ,a ,a,b", true},
         {"another end of another file", "aSb,c ab,cd ab,cd", true},

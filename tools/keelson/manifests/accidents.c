@@ -56,7 +56,7 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
 {
     const char *path = json_string_at(listed, "path").data;
     if (json_size(objects) == 0) {
-        json_set_bool(r->d, r->empty, path, true);
+        json_set_int(r->d, r->empty, path, (int64_t)text.size);
         return;
     }
 
@@ -118,38 +118,50 @@ static bool shows_its_end(const struct json *file, const struct json *entry)
            json_same(json_at(file, "source.lastCount"), json_at(entry, "source.lastCount"));
 }
 
-static bool has_new_end(const struct reading *r, const struct json *earlier_files, struct slice path)
+/* A file without any bytes is what a failed generator leaves, so it counts in every pass. */
+static bool may_be_cut(const struct reading *r, const struct json *earlier_files, struct slice path)
 {
     const struct json *file = json_get_slice(r->files, path);
+    int64_t size;
+    if (json_int(json_get_slice(r->empty, path), &size))
+        return size == 0;
     return file != NULL && !shows_its_end(file, json_get_slice(earlier_files, path));
 }
 
-static bool has_any_of(const struct json *file, const struct map *ids)
+/* Whether one of the objects of `earlier` is now only in other files. `file` may be NULL. */
+static bool has_handed_over(const struct json *earlier, const struct json *file, const struct map *declared)
 {
+    struct map kept = {0};
     for (struct json_iterator i = json_iterate(json_get(file, "ids")); json_next(&i);)
-        if (map_get(ids, json_string(i.value)) != NULL)
-            return true;
-    return false;
+        (void)map_put(&kept, json_string(i.value), i.value);
+
+    bool has = false;
+    for (struct json_iterator i = json_iterate(json_get(earlier, "ids")); !has && json_next(&i);)
+        has = map_get(declared, json_string(i.value)) != NULL && map_get(&kept, json_string(i.value)) == NULL;
+    map_release(&kept);
+    return has;
 }
 
 void reading_note_moves(const struct reading *r, const struct json *earlier_files, const struct map *declared)
 {
-    size_t new_ends = 0;
+    size_t cuts = 0;
     for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
-        new_ends += has_new_end(r, earlier_files, i.key);
+        cuts += may_be_cut(r, earlier_files, i.key);
+    for (struct json_iterator i = json_iterate(r->empty); json_next(&i);)
+        cuts += may_be_cut(r, earlier_files, i.key);
 
-    struct json *replaced = json_new_object(r->d); /* their successors may be older than this edit */
+    struct json *donors = json_new_object(r->d); /* the files that got their objects may precede this edit */
     for (struct json_iterator i = json_iterate(earlier_files); json_next(&i);)
-        if (json_get_slice(r->files, i.key) == NULL && has_any_of(i.value, declared))
-            json_set_bool(r->d, replaced, i.key.data, true);
+        if (has_handed_over(i.value, json_get_slice(r->files, i.key), declared))
+            json_set_bool(r->d, donors, i.key.data, true);
 
     for (struct json_iterator i = json_iterate(r->applied); json_next(&i);) {
         const struct slice path = json_string_at(i.value, "source.path");
         if (path.size == 0 || map_get(declared, i.key) != NULL)
             continue;
 
-        const size_t other_ends = new_ends - has_new_end(r, earlier_files, path);
-        if (other_ends > 0 || json_get_slice(replaced, path) != NULL)
+        const size_t other_cuts = cuts - may_be_cut(r, earlier_files, path);
+        if (other_cuts > 0 || json_get_slice(donors, path) != NULL)
             json_set_bool(r->d, i.value, "mayHaveMoved", true);
     }
 }
