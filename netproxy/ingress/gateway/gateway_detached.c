@@ -70,9 +70,9 @@ static void hold_inherited_hosts(struct gateway_work *w, const struct json *rout
     for (struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs")); json_next(&parent);) {
         const struct json *hosts = hosts_of_parent(w, parent.value, gateway_namespace_of(parent.value, route));
         const struct host_owner claimant = claimant_of(w, route, parent.value);
-        const bool is_for_mesh = slice_is(json_string_at(parent.value, "kind"), "Service");
+        const struct slice kind = json_string_at(parent.value, "kind");
 
-        if (hosts == NULL && !is_for_mesh && may_inherit(route))
+        if (hosts == NULL && (kind.size == 0 || slice_is(kind, "Gateway")) && may_inherit(route))
             map_put(&w->model->owners.orphans, json_string_at(route, "metadata.namespace"),
                     arena_dup(&w->model->arena, &claimant, sizeof claimant));
         for (struct json_iterator i = json_iterate(hosts); count < GATEWAY_HELD_MAX && json_next(&i); count++)

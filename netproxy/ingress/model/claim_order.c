@@ -88,14 +88,17 @@ static void adopt_unclaimed_lines(struct host_owners *o, struct slice record, co
         const struct host_owner *orphan = map_get(&o->orphans, l.namespace);
         struct listened_host *h = map_get(hosts, l.host);
         const bool is_of_a_route = slice_is(l.use, l.host.data[0] == '*' ? "routes" : "serves");
-        if (orphan == NULL || h == NULL || !is_of_a_route || map_get(&claimed, l.text) != NULL)
+        if (orphan == NULL || h == NULL || !is_of_a_route)
+            continue;
+
+        h->has_orphan = true; /* it may outlast the other claim */
+        if (map_get(&claimed, l.text) != NULL)
             continue;
 
         struct host_owner claimant = *orphan;
         if (h->gateway != NULL) /* the namespace in parentRefs may be the mistake */
             claimant.gateway = h->gateway;
         host_owners_note(o, l.host, claimant);
-        h->has_orphan = true;
     }
     map_release(&claimed);
 }

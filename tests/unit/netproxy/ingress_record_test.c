@@ -250,6 +250,12 @@ static void an_orphan_does_not_replace_a_route_that_names_the_host(UNUSED void *
     expect_no_match_of_a_third_gateway();
 }
 
+static void an_orphan_keeps_its_listeners_line_beside_an_ingress(void **state)
+{
+    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
+    a_route_keeps_the_host_of_a_deleted_listener(state);
+}
+
 static void an_orphan_keeps_no_host_of_an_ingress(UNUSED void **state)
 {
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: missing}]}");
@@ -342,6 +348,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_orphan_keeps_no_host_of_an_ingress, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_rival_listener, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_does_not_replace_a_route_that_names_the_host, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_listeners_line_beside_an_ingress, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
