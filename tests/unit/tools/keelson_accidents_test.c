@@ -84,6 +84,7 @@ static void only_a_possible_cut_needs_a_confirmation(UNUSED void **state)
         {"a stream that is cut to one JSON value", "aS .a", true},
         {"a split", "aDSb aDSb,D ab,D", true},
         {"a successor without bytes", "S,a S,a,. ,a,.", true},
+        {"a merge", "D,S D,S,D ,,D", true},
         {"a new file", "S ,b ,b", true},
         {"a new file after the removal", "S,a ,a ,a,b", true},
         {"another end of another file", "aSb,c ab,cd ab,cd", true},

@@ -150,10 +150,9 @@ void reading_note_moves(const struct reading *r, const struct json *earlier_file
     for (struct json_iterator i = json_iterate(r->empty); json_next(&i);)
         cuts += may_be_cut(r, earlier_files, i.key);
 
-    struct json *donors = json_new_object(r->d); /* the files that got their objects may precede this edit */
-    for (struct json_iterator i = json_iterate(earlier_files); json_next(&i);)
-        if (has_handed_over(i.value, json_get_slice(r->files, i.key), declared))
-            json_set_bool(r->d, donors, i.key.data, true);
+    bool has_moves = false; /* the file that got the objects may precede this edit */
+    for (struct json_iterator i = json_iterate(earlier_files); !has_moves && json_next(&i);)
+        has_moves = has_handed_over(i.value, json_get_slice(r->files, i.key), declared);
 
     for (struct json_iterator i = json_iterate(r->applied); json_next(&i);) {
         const struct slice path = json_string_at(i.value, "source.path");
@@ -161,7 +160,7 @@ void reading_note_moves(const struct reading *r, const struct json *earlier_file
             continue;
 
         const size_t other_cuts = cuts - may_be_cut(r, earlier_files, path);
-        if (other_cuts > 0 || json_get_slice(donors, path) != NULL)
+        if (other_cuts > 0 || has_moves)
             json_set_bool(r->d, i.value, "mayHaveMoved", true);
     }
 }

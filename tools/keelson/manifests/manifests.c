@@ -12,6 +12,7 @@
  *                     current, "missing": since when, "confirmed" if the user wants it pruned, "goesInUse": false
  *                     when its use is reported and true once that is confirmed, and for a CRD "defines": hash_kind
  *   placeholders      the files that were empty while no object was missing
+ *   sources           what the last pass saw in each file, from which reading_note_moves sets "mayHaveMoved" in entries
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
 #include "common/base.h"
