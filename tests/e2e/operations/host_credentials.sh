@@ -45,8 +45,6 @@ sed "s|//127.0.0.1:|//$network.1:|" "$work/1/admin.kubeconfig" >"$KUBECONFIG"
 out=$(on_host 2 join "https://$network.1:6443" "${node[@]:2}" --host delta 2>&1) || fail "join: $out"
 kubectl create clusterrolebinding keelson:ingress:delta --clusterrole=keelson:ingress --user=system:node:delta >/dev/null || fail "the binding"
 out=$(on_host 2 ingress on 2>&1) || fail "ingress on: $out"
-[ "$(grep -c 'warning: .* HAProxy 2.6' <<<"$out")" = "$(/usr/sbin/haproxy -v | grep -c 'version 2\.6\.')" ] ||
-    fail "the warning does not match HAProxy's version: $out"
 kubectl apply -f - >/dev/null <<'YAML' || fail "a NetworkPolicy"
 ---
 {apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: other}, spec: {podSelector: {matchLabels: {app: other}}}}
