@@ -73,8 +73,7 @@ static void hold_inherited_hosts(struct gateway_work *w, const struct json *rout
         const struct slice kind = json_string_at(parent.value, "kind");
 
         if (hosts == NULL && (kind.size == 0 || slice_is(kind, "Gateway")) && may_inherit(route))
-            map_put(&w->model->owners.orphans, json_string_at(route, "metadata.namespace"),
-                    arena_dup(&w->model->arena, &claimant, sizeof claimant));
+            host_owners_note_orphan(&w->model->owners, w->d, claimant);
         for (struct json_iterator i = json_iterate(hosts); count < GATEWAY_HELD_MAX && json_next(&i); count++)
             if (inherits(route, json_string(i.value)))
                 host_owners_note(&w->model->owners, json_string(i.value), claimant);

@@ -63,6 +63,8 @@ struct host_owners {
 const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
 /* Only adds to `claims`. The pattern must live as long as `o`. */
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
+/* Adds to `orphans`. A host may have been any orphan's, so it is shared only as all of its namespace's agree. */
+void host_owners_note_orphan(struct host_owners *o, struct json_doc *d, struct host_owner route);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* The same result, but the claimant does not become an owner. */

@@ -256,6 +256,30 @@ static void an_orphan_keeps_its_listeners_line_beside_an_ingress(void **state)
     a_route_keeps_the_host_of_a_deleted_listener(state);
 }
 
+#define SHARING_ORPHAN(name)                                                                                           \
+    "{metadata: {name: " name ", namespace: owner, annotations: {" OWNER_SHARES_ANNOTATION ": '*'}},"                  \
+    "spec: {rules: [{}], parentRefs: [{name: missing}]}}"
+
+static void orphans_share_a_host_only_if_all_do(void **state)
+{
+    static const struct {
+        const char *route;
+        bool is_shared;
+    } rows[] = {{SHARING_ORPHAN("a"), false}, {SHARING_ORPHAN("z"), false}, {SHARING_ORPHAN("x"), true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        begin(state);
+        add_inheriting_route("parentRefs: [{name: missing}]"); /* its name is x */
+        add_text(INPUT_HTTP_ROUTES, rows[i].route);
+        expect_same_record();
+        expect_owner("owner");
+
+        const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
+        assert_int_equal(host_owner_admits(owner, host_owner_stand_in(p.doc, SLICE("stranger"))), rows[i].is_shared);
+        end(state);
+    }
+}
+
 static void an_orphan_keeps_no_host_of_an_ingress(UNUSED void **state)
 {
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: missing}]}");
@@ -349,6 +373,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_rival_listener, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_does_not_replace_a_route_that_names_the_host, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_keeps_its_listeners_line_beside_an_ingress, begin, end),
+        cmocka_unit_test(orphans_share_a_host_only_if_all_do),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
