@@ -15,7 +15,7 @@ UNLINKED(api_open, directory_make, directory_sync, file_write_durably, plan_api_
 
 #define SECRET "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}"
 
-/* Each letter is an object. A dot makes the file a single JSON value. A dot alone is a file without bytes. */
+/* Each letter is an object. A dot makes the file a single JSON value. A dot alone is a blank file. */
 static void read_letters(struct reading *r, struct json *applied, const char *path, struct slice letters,
                          struct map *declared)
 {
@@ -28,7 +28,7 @@ static void read_letters(struct reading *r, struct json *applied, const char *pa
         json_append(ids, json_new_string(r->d, slice_of(letters.data + i, 1)));
     }
     const struct slice text = is_json ? SLICE("{}") : SLICE("---");
-    reading_add(r, listed, json_size(ids) > 0 ? text : SLICE(""), objects, ids);
+    reading_add(r, listed, json_size(ids) > 0 ? text : SLICE("\n"), objects, ids);
 
     for (struct json_iterator i = json_iterate(ids); json_next(&i);) {
         const struct slice id = json_string(i.value);
@@ -83,7 +83,7 @@ static void only_a_possible_cut_needs_a_confirmation(UNUSED void **state)
         {"a cut after a repeated object", "aSa a", true},
         {"a stream that is cut to one JSON value", "aS .a", true},
         {"a split", "aDSb aDSb,D ab,D", true},
-        {"a successor without bytes", "S,a S,a,. ,a,.", true},
+        {"a blank successor", "S,a S,a,. ,a,.", true},
         {"a merge", "D,S D,S,D ,,D", true},
         {"a new file", "S ,b ,b", true},
         {"a new file after the removal", "S,a ,a ,a,b", true},

@@ -56,7 +56,7 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
 {
     const char *path = json_string_at(listed, "path").data;
     if (json_size(objects) == 0) {
-        json_set_int(r->d, r->empty, path, (int64_t)text.size);
+        json_set_bool(r->d, r->empty, path, slice_find(text, '#') == text.size);
         return;
     }
 
@@ -118,13 +118,12 @@ static bool shows_its_end(const struct json *file, const struct json *entry)
            json_same(json_at(file, "source.lastCount"), json_at(entry, "source.lastCount"));
 }
 
-/* A file without any bytes is what a failed generator leaves, so it counts in every pass. */
+/* A file without objects and comments is what a failed generator leaves, so it counts in every pass. */
 static bool may_be_cut(const struct reading *r, const struct json *earlier_files, struct slice path)
 {
     const struct json *file = json_get_slice(r->files, path);
-    int64_t size;
-    if (json_int(json_get_slice(r->empty, path), &size))
-        return size == 0;
+    if (json_bool(json_get_slice(r->empty, path), false))
+        return true;
     return file != NULL && !shows_its_end(file, json_get_slice(earlier_files, path));
 }
 

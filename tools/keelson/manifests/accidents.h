@@ -14,7 +14,7 @@ struct reading {
     const struct json *applied; /* the entries of the earlier passes, by ID */
     const struct json *mounts;  /* from directory_mounts */
     struct json *files;         /* for the path of each file that has objects: what reading_add has seen */
-    struct json *empty;         /* for the path of each file without objects: its size */
+    struct json *empty;         /* for the path of each file without objects: whether it lacks a comment too */
     struct json *accidents;     /* for the path of each suspect file or directory: the cause */
 };
 
