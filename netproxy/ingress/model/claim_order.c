@@ -95,10 +95,8 @@ static void adopt_unclaimed_lines(struct host_owners *o, struct slice record, co
         if (map_get(&claimed, l.text) != NULL)
             continue;
 
-        struct host_owner claimant = *orphan;
-        if (h->gateway != NULL) /* the namespace in parentRefs may be the mistake */
-            claimant.gateway = h->gateway;
-        host_owners_note(o, l.host, claimant);
+        host_owners_note(o, l.host, *orphan);
+        o->claims[o->claim_count - 1].sole_listener = h->gateway;
     }
     map_release(&claimed);
 }
@@ -164,10 +162,22 @@ static void find_in_record(struct host_owners *o, struct slice record)
     map_release(&lines);
 }
 
+/* An orphan's mistake may be the namespace in its parentRefs, and its Gateway's other routes must stay served. A rival
+ * listener has a line too, so only one that owns the host counts. */
+static void correct_orphans_gateway(const struct host_owners *o, struct host_claim *c)
+{
+    const struct host_owner *owner = c->sole_listener == NULL ? NULL : host_owners_find(o, c->pattern);
+    if (owner != NULL && owner->kind == OWNER_LISTENER &&
+        slice_equal(namespace_of(owner->object), namespace_of(c->sole_listener)))
+        c->claimant.gateway = c->sole_listener;
+}
+
 /* A route that yields to a listener has no line. With one, an Ingress or a detached route of its namespace could later
  * take the host from the listener's routes. */
 static void settle_claim(struct host_owners *o, struct host_claim *c)
 {
+    correct_orphans_gateway(o, c);
+
     const enum owner_kind kind = c->claimant.kind;
     const bool owns_nothing = kind == OWNER_CERTIFICATE || c->claimant.state == CLAIM_FORMER;
     const struct host_owner *winner = owns_nothing ? NULL : host_owners_claim(o, c->pattern, c->claimant);

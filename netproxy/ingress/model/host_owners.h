@@ -44,6 +44,8 @@ struct host_claim {
     struct host_owner claimant;
     struct slice line;  /* its text in the record */
     size_t recorded_at; /* the line's offset there, or SIZE_MAX */
+    /* Of an orphan: stands for the Gateway of the only listener with a line for the host, or is NULL. */
+    const struct json *sole_listener;
 };
 
 struct host_owners {

@@ -241,6 +241,19 @@ static void an_orphan_does_not_share_with_a_rival_listener(UNUSED void **state)
     expect_no_match_of_a_third_gateway();
 }
 
+static void an_orphan_does_not_share_with_a_later_sole_listener(UNUSED void **state)
+{
+    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\n", "");
+    expect_no_match_of_a_third_gateway();
+}
+
+static void an_orphan_does_not_share_with_a_listener_that_has_yielded(UNUSED void **state)
+{
+    RECORD("infra listens *.b.test\\nthird listens a.b.test\\n" BOTH "third serves a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
+    expect_no_match_of_a_third_gateway();
+}
+
 static void an_orphan_does_not_replace_a_route_that_names_the_host(UNUSED void **state)
 {
     RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\n", "");
@@ -374,6 +387,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_orphan_does_not_replace_a_route_that_names_the_host, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_keeps_its_listeners_line_beside_an_ingress, begin, end),
         cmocka_unit_test(orphans_share_a_host_only_if_all_do),
+        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_later_sole_listener, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_listener_that_has_yielded, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
