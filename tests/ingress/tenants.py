@@ -195,6 +195,26 @@ def detached_route() -> None:
     until("the next line", lambda: get("detached.test/").seen.get("pod") == "stranger")
 
 
+def deleted_gateway() -> None:
+    """A route keeps the host that it had from a listener."""
+    listener = {"name": "http", "port": 80, "protocol": "HTTP", "hostname": "orphan.test"}
+    spec = {"gatewayClassName": "keelson", "listeners": [listener]}
+    parent = thing(GATEWAY_API, "Gateway", "brief", "owner", spec=spec)
+    made = route("orphan", "orphan.test", "/", "one")
+    made["metadata"]["namespace"] = "owner"
+    made["spec"] |= {"parentRefs": [{"name": "brief"}], "hostnames": []}
+    publish(parent, made)
+    await_record(["orphan.test"])
+
+    delete(parent)
+    until("a record without the listener", lambda: "owner listens orphan.test" not in recorded_claims())
+    publish(named("stranger", "orphan.test"))
+    assert get("orphan.test/").status == 404
+
+    delete(made)
+    until("the next line", lambda: get("orphan.test/").seen.get("pod") == "stranger")
+
+
 def deleted_definition() -> None:
     """The record does not wait for a version of a kind that is gone. The kind is served again when it returns."""
     name = "httproutes.gateway.networking.k8s.io"
@@ -249,6 +269,7 @@ client_authorities()
 consent()
 early_wildcard()
 detached_route()
+deleted_gateway()
 deleted_definition()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):

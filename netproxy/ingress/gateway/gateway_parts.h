@@ -51,7 +51,7 @@ struct gateway_work {
     struct map grants;   /* "from-kind from-namespace to-kind to-namespace name"; an empty name stands for all */
     struct map policies; /* "namespace/service" → struct policy_target * */
     struct map doors;    /* their ports */
-    /* "namespace/gateway/[listener]", of any class → an array of hostnames */
+    /* "namespace[/gateway[/listener]]", of any class → an array of hostnames */
     struct map listener_hosts;
     struct tls_policy *all_policies;
     size_t policy_count;

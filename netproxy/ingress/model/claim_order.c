@@ -23,99 +23,42 @@ static struct slice line_of(struct arena *arena, const struct json *object, enum
                                   pattern.data[0] == '.' ? "*" : "", SLICE_ARGS(pattern)));
 }
 
-struct line {
-    struct slice text, namespace, use, host;
-};
-
-/* The reverse of line_of. Skips lines without a valid host. A claim from any other text matches no line, and thus has
- * no effect. */
-static bool next_line(struct slice *record, struct line *ret)
+/* The reverse of line_of. A claim from any other text matches no line, and thus has no effect. */
+static void note_line(struct host_owners *o, struct json_doc *d, struct slice line)
 {
-    while (record->size > 0) {
-        ret->text = ret->host = slice_trim(slice_cut(record, '\n'));
-        ret->namespace = slice_cut(&ret->host, ' ');
-        ret->use = slice_cut(&ret->host, ' ');
-        if (model_is_host(ret->host))
-            return true;
-    }
-    return false;
-}
+    const struct slice namespace = slice_cut(&line, ' '), use = slice_cut(&line, ' ');
+    if (!model_is_host(line) || slice_is(use, "secures"))
+        return;
 
-static void note_line(struct host_owners *o, struct json_doc *d, const struct line *l, enum claim_state state)
-{
-    const struct json *object = host_owner_stand_in(d, l->namespace);
-    const enum owner_kind kind = slice_is(l->use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
-    const bool is_one_label = slice_is(l->use, "serves") && l->host.data[0] == '*';
-    host_owners_note(o, is_one_label ? slice_from(l->host, 1) : l->host,
-                     (struct host_owner){kind, object, .gateway = object, .state = state});
+    const struct json *object = host_owner_stand_in(d, namespace);
+    const enum owner_kind kind = slice_is(use, "listens") ? OWNER_LISTENER : OWNER_ROUTE;
+    const bool is_one_label = slice_is(use, "serves") && line.data[0] == '*';
+    host_owners_note(o, is_one_label ? slice_from(line, 1) : line,
+                     (struct host_owner){kind, object, .gateway = object, .state = CLAIM_UNSEEN});
 }
 
 void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record)
 {
-    for (struct line l; next_line(&record, &l);)
-        if (!slice_is(l.use, "secures"))
-            note_line(o, d, &l, CLAIM_UNSEEN);
-}
-
-/* --- routes whose parent is missing --- */
-
-struct listened_host {
-    const struct json *gateway; /* NULL: several namespaces have a line, and any tenant can get one */
-    bool has_orphan;
-};
-
-static void find_listened_hosts(struct json_doc *d, struct slice record, struct map *hosts)
-{
-    for (struct line l; next_line(&record, &l);) {
-        if (!slice_is(l.use, "listens"))
-            continue;
-
-        struct listened_host *h = NEW(struct listened_host);
-        h->gateway = map_get(hosts, l.host) == NULL ? host_owner_stand_in(d, l.namespace) : NULL;
-        mem_free(map_put(hosts, l.host, h));
-    }
-}
-
-static void adopt_unclaimed_lines(struct host_owners *o, struct slice record, const struct map *hosts)
-{
-    struct map claimed = {0};
-    for (size_t i = 0; i < o->claim_count; i++) {
-        struct host_claim *c = &o->claims[i];
-        map_put(&claimed, line_of(o->arena, c->claimant.object, c->claimant.kind, c->pattern), o);
-    }
-
-    for (struct line l; next_line(&record, &l);) {
-        const struct host_owner *orphan = map_get(&o->orphans, l.namespace);
-        struct listened_host *h = map_get(hosts, l.host);
-        const bool is_of_a_route = slice_is(l.use, l.host.data[0] == '*' ? "routes" : "serves");
-        if (orphan == NULL || h == NULL || !is_of_a_route)
-            continue;
-
-        h->has_orphan = true; /* it may outlast the other claim */
-        if (map_get(&claimed, l.text) != NULL)
-            continue;
-
-        host_owners_note(o, l.host, *orphan);
-        o->claims[o->claim_count - 1].sole_listener = h->gateway;
-    }
-    map_release(&claimed);
+    while (record.size > 0)
+        note_line(o, d, slice_trim(slice_cut(&record, '\n')));
 }
 
 void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record)
 {
-    if (o->orphans.size == 0)
-        return;
+    while (o->orphans.size > 0 && record.size > 0) {
+        struct slice rest = slice_trim(slice_cut(&record, '\n'));
+        const struct slice namespace = slice_cut(&rest, ' '), use = slice_cut(&rest, ' ');
+        const struct slice host = slice_cut(&rest, ' '), name = slice_cut(&rest, ' ');
+        if (!slice_is(use, "inherits") || !model_is_host(host) || rest.size == 0)
+            continue;
 
-    struct map hosts = {0}; /* → struct listened_host * */
-    find_listened_hosts(d, record, &hosts);
-    adopt_unclaimed_lines(o, record, &hosts);
-
-    for (struct line l; next_line(&record, &l);) {
-        const struct listened_host *h = map_get(&hosts, l.host);
-        if (h != NULL && h->has_orphan && slice_is(l.use, "listens"))
-            note_line(o, d, &l, CLAIM_FORMER);
+        const char *key = arena_printf(o->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+        const struct json *route = map_get(&o->orphans, slice_str(key));
+        if (route != NULL)
+            host_owners_note(
+                o, host,
+                (struct host_owner){OWNER_ROUTE, route, host_owner_stand_in(d, rest), .state = CLAIM_ORPHANED});
     }
-    MAP_RELEASE_WITH(&hosts, mem_free);
 }
 
 /* --- settling --- */
@@ -162,25 +105,12 @@ static void find_in_record(struct host_owners *o, struct slice record)
     map_release(&lines);
 }
 
-/* An orphan's mistake may be the namespace in its parentRefs, and its Gateway's other routes must stay served. A rival
- * listener has a line too, so only one that owns the host counts. */
-static void correct_orphans_gateway(const struct host_owners *o, struct host_claim *c)
-{
-    const struct host_owner *owner = c->sole_listener == NULL ? NULL : host_owners_find(o, c->pattern);
-    if (owner != NULL && owner->kind == OWNER_LISTENER &&
-        slice_equal(namespace_of(owner->object), namespace_of(c->sole_listener)))
-        c->claimant.gateway = c->sole_listener;
-}
-
 /* A route that yields to a listener has no line. With one, an Ingress or a detached route of its namespace could later
  * take the host from the listener's routes. */
 static void settle_claim(struct host_owners *o, struct host_claim *c)
 {
-    correct_orphans_gateway(o, c);
-
     const enum owner_kind kind = c->claimant.kind;
-    const bool owns_nothing = kind == OWNER_CERTIFICATE || c->claimant.state == CLAIM_FORMER;
-    const struct host_owner *winner = owns_nothing ? NULL : host_owners_claim(o, c->pattern, c->claimant);
+    const struct host_owner *winner = kind == OWNER_CERTIFICATE ? NULL : host_owners_claim(o, c->pattern, c->claimant);
 
     if (kind == OWNER_ROUTE && winner != NULL && winner->kind == OWNER_LISTENER)
         return;
@@ -205,7 +135,7 @@ void claim_order_settle(struct host_owners *o, struct slice record)
             continue;
 
         const bool is_first_of_line = i == 0 || c[-1].recorded_at != c->recorded_at;
-        if (c->claimant.state < CLAIM_DETACHED || is_first_of_line)
+        if (c->claimant.state < CLAIM_ORPHANED || is_first_of_line)
             settle_claim(o, c);
     }
 }
@@ -229,9 +159,60 @@ size_t claim_order_tls_rank(const struct host_owners *o, const struct json *obje
 
 /* --- printing --- */
 
-static void print_within(const struct host_owners *o, size_t share_bytes, struct buf *out, struct map *omitted)
+/* Only a Gateway that has admitted the route counts. */
+static bool is_inherited(const struct host_claim *c)
 {
-    struct map sizes = {0}; /* namespace → size_t *, the bytes of its lines */
+    if (c->claimant.kind != OWNER_ROUTE || c->claimant.state > CLAIM_ORPHANED)
+        return false;
+
+    for (struct json_iterator i = json_iterate(json_at(c->claimant.object, "spec.hostnames")); json_next(&i);)
+        if (slice_equal(json_string(i.value), c->pattern))
+            return false;
+    return true;
+}
+
+static int by_text(const void *x, const void *y)
+{
+    return slice_compare(*(const struct slice *)x, *(const struct slice *)y);
+}
+
+/* The lines are sorted, so that a node that refuses a route prints the same record. An empty line ends them. */
+static struct slice *inherited_lines(const struct host_owners *o)
+{
+    struct slice *lines = arena_alloc(o->arena, (o->claim_count + 1) * sizeof *lines);
+    size_t count = 0;
+
+    for (size_t i = 0; i < o->claim_count; i++) {
+        const struct host_claim *c = &o->claims[i];
+        const struct json *route = c->claimant.object;
+        if (is_inherited(c) && map_get(&o->by_line, c->line) != NULL)
+            lines[count++] = slice_str(arena_printf(
+                o->arena, "%.*s inherits %.*s %.*s %.*s", SLICE_ARGS(namespace_of(route)), SLICE_ARGS(c->pattern),
+                SLICE_ARGS(json_string_at(route, "metadata.name")), SLICE_ARGS(namespace_of(c->claimant.gateway))));
+    }
+    qsort(lines, count, sizeof *lines, by_text);
+    lines[count] = SLICE("");
+    return lines;
+}
+
+/* `sizes`: namespace → size_t *, the bytes of its lines. Returns false if the line exceeds its namespace's share. */
+static bool print_line(struct slice line, struct map *sizes, size_t share_bytes, struct buf *out)
+{
+    const struct slice namespace = slice_of(line.data, slice_find(line, ' '));
+    if (map_get(sizes, namespace) == NULL)
+        map_put(sizes, namespace, NEW(size_t));
+
+    size_t *size = map_get(sizes, namespace);
+    *size += line.size + 1;
+    if (*size <= share_bytes)
+        buf_printf(out, "%.*s\n", SLICE_ARGS(line));
+    return *size <= share_bytes;
+}
+
+static void print_within(const struct host_owners *o, const struct slice *inherited, size_t share_bytes,
+                         struct buf *out, struct map *omitted)
+{
+    struct map sizes = {0};
 
     for (size_t i = 0; i < o->claim_count; i++) {
         const struct host_claim *c = &o->claims[i];
@@ -239,27 +220,25 @@ static void print_within(const struct host_owners *o, size_t share_bytes, struct
         if (map_get(&o->by_line, c->line) != c)
             continue;
 
-        if (map_get(&sizes, namespace) == NULL)
-            map_put(&sizes, namespace, NEW(size_t));
-        size_t *size = map_get(&sizes, namespace);
-        *size += c->line.size + 1;
-
-        if (*size <= share_bytes)
-            buf_printf(out, "%.*s\n", SLICE_ARGS(c->line));
-        else if (map_get(omitted, namespace) == NULL)
+        if (!print_line(c->line, &sizes, share_bytes, out) && map_get(omitted, namespace) == NULL)
             map_put(omitted, namespace, (void *)(uintptr_t)c->claimant.object);
     }
+
+    for (const struct slice *line = inherited; line->size > 0; line++)
+        if (!slice_equal(line[0], line[1]))
+            (void)print_line(*line, &sizes, share_bytes, out); /* a served route does not need it */
     MAP_RELEASE_WITH(&sizes, mem_free);
 }
 
 void claim_order_print(const struct host_owners *o, struct buf *out, struct map *ret_omitted)
 {
+    const struct slice *inherited = inherited_lines(o);
     size_t share_bytes = CLAIMS_BYTES_MAX;
 
     do {
         buf_reset(out);
         map_release(ret_omitted);
-        print_within(o, share_bytes, out, ret_omitted);
+        print_within(o, inherited, share_bytes, out, ret_omitted);
         share_bytes /= 2;
     } while (out->size > CLAIMS_BYTES_MAX);
 }

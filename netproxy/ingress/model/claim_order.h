@@ -16,7 +16,8 @@
 /* Notes a claim for each line, so that it owns its host even if the caches lack its object. */
 void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct slice record);
 
-/* Gives `o->orphans` the unclaimed lines of their namespaces whose hosts a listener's line has too. */
+/* Notes a claim for each host that one of `o->orphans` had from a listener. The record has a line for each such pair:
+ * "NAMESPACE inherits HOST ROUTE GATEWAY_NAMESPACE". */
 void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record);
 
 /* Decides again between all claims that `o` has noted, in the order of `record`. */

@@ -82,7 +82,7 @@ static bool yields(const struct host_owners *o, const struct host_owner *claiman
 {
     if (same_namespace(claimant->object, owner->object))
         return false;
-    if (claimant->kind == OWNER_ROUTE && claimant->state >= CLAIM_DETACHED) /* any route can name a Gateway */
+    if (claimant->kind == OWNER_ROUTE && claimant->state >= CLAIM_ORPHANED) /* any route can name a Gateway */
         return owner->kind != OWNER_LISTENER;
     if (same_namespace(claimant->gateway, owner->gateway))
         return false;
@@ -115,21 +115,6 @@ void host_owners_note(struct host_owners *o, struct slice pattern, struct host_o
 
     ARENA_GROW(o->arena, o->claims, o->claim_count, o->claim_capacity, 16);
     o->claims[o->claim_count++] = (struct host_claim){.pattern = pattern, .claimant = claimant};
-}
-
-void host_owners_note_orphan(struct host_owners *o, struct json_doc *d, struct host_owner route)
-{
-    const struct slice namespace = namespace_of(route.object);
-    struct host_owner *first = map_get(&o->orphans, namespace);
-    if (first == NULL) {
-        map_put(&o->orphans, namespace, arena_dup(o->arena, &route, sizeof route));
-        return;
-    }
-
-    if (!slice_equal(shares_of(first), shares_of(&route)))
-        first->object = host_owner_stand_in(d, namespace);
-    if (!same_namespace(first->gateway, route.gateway))
-        first->gateway = host_owner_stand_in(d, namespace);
 }
 
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)

@@ -26,9 +26,9 @@ enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE 
 enum claim_state {
     CLAIM_SERVED,
     CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
+    CLAIM_ORPHANED, /* a parent is missing, and the record says that the route had the host from a listener */
     CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
     CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
-    CLAIM_FORMER,   /* a listener's line, which owns nothing: it shows where an orphan's host came from */
 };
 
 struct host_owner {
@@ -44,8 +44,6 @@ struct host_claim {
     struct host_owner claimant;
     struct slice line;  /* its text in the record */
     size_t recorded_at; /* the line's offset there, or SIZE_MAX */
-    /* Of an orphan: stands for the Gateway of the only listener with a line for the host, or is NULL. */
-    const struct json *sole_listener;
 };
 
 struct host_owners {
@@ -58,15 +56,13 @@ struct host_owners {
     struct host_claim *claims;
     size_t claim_count, claim_capacity;
     struct map by_line; /* → the first struct host_claim * */
-    struct map orphans; /* namespace → struct host_owner *: a route that may have had hosts from a missing parent */
+    struct map orphans; /* "namespace/name" → a route whose Gateway or listener is missing */
 };
 
 /* Stands for an object of which only the namespace is known. */
 const struct json *host_owner_stand_in(struct json_doc *d, struct slice namespace);
 /* Only adds to `claims`. The pattern must live as long as `o`. */
 void host_owners_note(struct host_owners *o, struct slice pattern, struct host_owner claimant);
-/* Adds to `orphans`. A host may have been any orphan's, so it is shared only as all of its namespace's agree. */
-void host_owners_note_orphan(struct host_owners *o, struct json_doc *d, struct host_owner route);
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 /* The same result, but the claimant does not become an owner. */

@@ -6,6 +6,8 @@
 #include "netproxy/ingress/pass.h"
 
 #define BOTH "owner serves a.b.test\\nstranger serves a.b.test\\n"
+#define INHERITED "owner inherits a.b.test x infra\\n"
+#define WILDCARD "owner inherits *.b.test x owner\\n"
 #define RULES "rules: [{host: a.b.test}]"
 #define ROUTE "hostnames: [a.b.test], parentRefs: [{name: x}]"
 #define LISTENER(fields) "spec: {gatewayClassName: x, listeners: [{name: l, " fields "}]}"
@@ -192,7 +194,6 @@ static void a_detached_route_keeps_its_listeners_host(void **state)
         "parentRefs: [{namespace: infra, name: x}]", /* which does not allow it */
         "parentRefs: [{namespace: infra, name: x, sectionName: typo}]",
         "parentRefs: [{namespace: infra, name: x, port: 81}]",
-        "parentRefs: [{namespace: typo, name: x}]",
         "parentRefs: [{name: first}, {namespace: infra, name: typo}]",
         "parentRefs: [{namespace: infra, name: typo}], hostnames: ['*.test']",
     };
@@ -206,121 +207,88 @@ static void a_detached_route_keeps_its_listeners_host(void **state)
     }
 }
 
-static void a_route_keeps_the_host_of_a_deleted_listener(UNUSED void **state)
-{
-    add_inheriting_route("parentRefs: [{namespace: infra, name: x, sectionName: deleted}]");
-    ADD(INPUT_GATEWAYS, "infra", PLAIN);
-    expect_same_record();
-    expect_owner("owner");
-}
-
-static void an_orphan_still_shares_its_listeners_host(UNUSED void **state)
-{
-    add_inheriting_route("parentRefs: [{name: x}]");
-    RECORD("infra listens a.b.test\\n" BOTH "third serves a.b.test\\n", "");
-    ADD(INPUT_GATEWAYS, "infra",
-        LISTENER("port: 80, protocol: HTTP, hostname: a.b.test, allowedRoutes: {namespaces: {from: All}}"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
-    expect_same_record();
-    assert_int_equal(p.gateways.match_count, 1);
-}
-
-static void expect_no_match_of_a_third_gateway(void)
-{
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{namespace: infra, name: deleted}]}");
-    ADD(INPUT_GATEWAYS, "third", LISTENER("port: 80, protocol: HTTP, hostname: a.b.test"));
-    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
-    expect_same_record();
-    expect_owner("owner");
-    assert_int_equal(p.gateways.match_count, 0);
-}
-
-static void an_orphan_does_not_share_with_a_rival_listener(UNUSED void **state)
-{
-    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\ninfra listens a.b.test\\n", "");
-    expect_no_match_of_a_third_gateway();
-}
-
-static void an_orphan_does_not_share_with_a_later_sole_listener(UNUSED void **state)
-{
-    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\n", "");
-    expect_no_match_of_a_third_gateway();
-}
-
-static void an_orphan_does_not_share_with_a_listener_that_has_yielded(UNUSED void **state)
-{
-    RECORD("infra listens *.b.test\\nthird listens a.b.test\\n" BOTH "third serves a.b.test\\n", "");
-    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
-    expect_no_match_of_a_third_gateway();
-}
-
-static void an_orphan_does_not_replace_a_route_that_names_the_host(UNUSED void **state)
-{
-    RECORD(BOTH "third listens a.b.test\\nthird serves a.b.test\\n", "");
-    add_text(INPUT_HTTP_ROUTES,
-             "{metadata: {name: newer, namespace: owner, creationTimestamp: '2026-01-01T00:00:00Z'}," ROUTE_TO(
-                 "{namespace: infra, name: deleted}") "}");
-    expect_no_match_of_a_third_gateway();
-}
-
-static void an_orphan_keeps_its_listeners_line_beside_an_ingress(void **state)
-{
-    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
-    a_route_keeps_the_host_of_a_deleted_listener(state);
-}
-
-#define SHARING_ORPHAN(name)                                                                                           \
-    "{metadata: {name: " name ", namespace: owner, annotations: {" OWNER_SHARES_ANNOTATION ": '*'}},"                  \
-    "spec: {rules: [{}], parentRefs: [{name: missing}]}}"
-
-static void orphans_share_a_host_only_if_all_do(void **state)
-{
-    static const struct {
-        const char *route;
-        bool is_shared;
-    } rows[] = {{SHARING_ORPHAN("a"), false}, {SHARING_ORPHAN("z"), false}, {SHARING_ORPHAN("x"), true}};
-
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        begin(state);
-        add_inheriting_route("parentRefs: [{name: missing}]"); /* its name is x */
-        add_text(INPUT_HTTP_ROUTES, rows[i].route);
-        expect_same_record();
-        expect_owner("owner");
-
-        const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
-        assert_int_equal(host_owner_admits(owner, host_owner_stand_in(p.doc, SLICE("stranger"))), rows[i].is_shared);
-        end(state);
-    }
-}
-
-static void an_orphan_keeps_no_host_of_an_ingress(UNUSED void **state)
-{
-    ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: missing}]}");
-    pass_run(&p);
-    expect_owner("stranger");
-}
-
 static void a_route_that_moves_releases_its_listeners_host(void **state)
 {
     static const char *const specs[] = {
         "parentRefs: [{namespace: infra, name: x, sectionName: other}]",
         "parentRefs: [{namespace: infra, name: x}], hostnames: [c.test]",
-        "parentRefs: [{namespace: typo, name: x}], hostnames: [c.test]",
+        "parentRefs: [{namespace: elsewhere, name: x}], hostnames: [c.test]",
         "parentRefs: [{group: '', kind: Service, name: x}]",
     };
 
     for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
         begin(state);
         add_inheriting_route(specs[i]);
+        RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
         pass_run(&p);
         expect_owner("stranger");
         end(state);
     }
 }
 
+#define THIRD "third serves a.b.test\\n"
+#define RIVAL "third listens a.b.test\\n"
+#define OPEN_LISTENER LISTENER("port: 80, protocol: HTTP, hostname: a.b.test, allowedRoutes: {namespaces: {from: All}}")
+#define INHERITS_FROM(parent) "spec: {rules: [{}], parentRefs: [" parent "]}"
+
+static void an_inherited_host_is_recorded(UNUSED void **state)
+{
+    RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
+    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: x}"));
+    expect_same_record();
+}
+
+static void an_orphan_keeps_its_host_from_a_rival_listener(UNUSED void **state)
+{
+    RECORD("infra listens a.b.test\\n" RIVAL BOTH THIRD INHERITED, "");
+    ADD(INPUT_GATEWAYS, "infra", PLAIN);
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: x, sectionName: deleted}"));
+    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x}"));
+    pass_run(&p);
+    expect_owner("owner");
+    assert_int_equal(p.gateways.match_count, 0);
+
+    const char *record = json_string_at(p.claims_record, "data.claims").data;
+    assert_non_null(strstr(record, "owner inherits"));
+    assert_null(strstr(record, "infra listens"));
+}
+
+static void an_orphan_still_shares_its_host_with_its_gateway(UNUSED void **state)
+{
+    RECORD(BOTH "infra listens a.b.test\\n" RIVAL THIRD INHERITED, "");
+    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
+    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: typo, name: x}"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
+    expect_same_record();
+    expect_owner("owner");
+    assert_int_equal(p.gateways.match_count, 1);
+}
+
+static void an_orphan_keeps_its_line_beside_an_ingress(UNUSED void **state)
+{
+    RECORD(BOTH INHERITED, "");
+    ADD(INPUT_INGRESSES, "owner", "spec: {ingressClassName: x, " RULES "}");
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: deleted}"));
+    expect_same_record();
+}
+
+static void an_orphan_gets_no_host_of_another_route(UNUSED void **state)
+{
+    RECORD(BOTH RIVAL "owner inherits a.b.test deleted infra\\nowner inherits a.b.test x\\nowner inherits\\n", "");
+    ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{name: missing}"));
+    pass_run(&p);
+    expect_owner("stranger");
+}
+
 static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
 {
-    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n", "");
+    RECORD(
+        "owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n" WILDCARD,
+        "");
     ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
     ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: owner}"));
@@ -330,7 +298,9 @@ static void naming_a_gateway_gives_none_of_its_hosts(UNUSED void **state)
 
 static void a_rejected_route_holds_no_host_of_a_foreign_gateway(UNUSED void **state)
 {
-    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n", "");
+    RECORD(
+        "owner listens *.b.test\\nowner routes *.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n" WILDCARD,
+        "");
     ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
     ADD(INPUT_HTTP_ROUTES, "third",
@@ -356,7 +326,7 @@ static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
 {
     static char reason[] = "HAProxy refuses it";
 
-    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nstranger serves a.b.test\\n", "");
+    RECORD("owner listens *.b.test\\nowner routes *.b.test\\nstranger serves a.b.test\\n" WILDCARD, "");
     ADD(INPUT_GATEWAYS, "owner", SHARED("{from: Same}"));
     ADD(INPUT_HTTP_ROUTES, "owner", "spec: {rules: [{}], parentRefs: [{name: x}]}");
     map_put(&p.excluded, SLICE("u"), reason);
@@ -380,16 +350,12 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_unlisted_wildcard_keeps_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_detached_route_still_shares_its_host, begin, end),
         cmocka_unit_test(a_detached_route_keeps_its_listeners_host),
-        cmocka_unit_test_setup_teardown(a_route_keeps_the_host_of_a_deleted_listener, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_listeners_host, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_keeps_no_host_of_an_ingress, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_rival_listener, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_does_not_replace_a_route_that_names_the_host, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_listeners_line_beside_an_ingress, begin, end),
-        cmocka_unit_test(orphans_share_a_host_only_if_all_do),
-        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_later_sole_listener, begin, end),
-        cmocka_unit_test_setup_teardown(an_orphan_does_not_share_with_a_listener_that_has_yielded, begin, end),
         cmocka_unit_test(a_route_that_moves_releases_its_listeners_host),
+        cmocka_unit_test_setup_teardown(an_inherited_host_is_recorded, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_host_from_a_rival_listener, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_host_with_its_gateway, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_keeps_its_line_beside_an_ingress, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_gets_no_host_of_another_route, begin, end),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
