@@ -43,22 +43,45 @@ void claim_order_note_lines(struct host_owners *o, struct json_doc *d, struct sl
         note_line(o, d, slice_trim(slice_cut(&record, '\n')));
 }
 
+static struct slice inherited_line(struct arena *arena, const struct host_claim *c)
+{
+    const struct json *route = c->claimant.object;
+    return slice_str(arena_printf(arena, "%.*s inherits %.*s %.*s %.*s", SLICE_ARGS(namespace_of(route)),
+                                  SLICE_ARGS(c->pattern), SLICE_ARGS(json_string_at(route, "metadata.name")),
+                                  SLICE_ARGS(namespace_of(c->claimant.gateway))));
+}
+
+static void note_orphan(struct host_owners *o, struct json_doc *d, struct slice namespace, struct slice rest)
+{
+    const struct slice host = slice_cut(&rest, ' '), name = slice_cut(&rest, ' ');
+    const char *key = arena_printf(o->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    const struct json *route = map_get(&o->orphans, slice_str(key));
+    if (route != NULL && model_is_host(host) && rest.size > 0)
+        host_owners_note(
+            o, host, (struct host_owner){OWNER_ROUTE, route, host_owner_stand_in(d, rest), .state = CLAIM_ORPHANED});
+}
+
 void claim_order_note_orphans(struct host_owners *o, struct json_doc *d, struct slice record)
 {
-    while (o->orphans.size > 0 && record.size > 0) {
-        struct slice rest = slice_trim(slice_cut(&record, '\n'));
-        const struct slice namespace = slice_cut(&rest, ' '), use = slice_cut(&rest, ' ');
-        const struct slice host = slice_cut(&rest, ' '), name = slice_cut(&rest, ' ');
-        if (!slice_is(use, "inherits") || !model_is_host(host) || rest.size == 0)
-            continue;
-
-        const char *key = arena_printf(o->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-        const struct json *route = map_get(&o->orphans, slice_str(key));
-        if (route != NULL)
-            host_owners_note(
-                o, host,
-                (struct host_owner){OWNER_ROUTE, route, host_owner_stand_in(d, rest), .state = CLAIM_ORPHANED});
+    struct map lines = {0};
+    while (record.size > 0) {
+        const struct slice line = slice_trim(slice_cut(&record, '\n'));
+        struct slice rest = line;
+        const struct slice namespace = slice_cut(&rest, ' ');
+        if (slice_is(slice_cut(&rest, ' '), "inherits")) {
+            map_put(&lines, line, o);
+            note_orphan(o, d, namespace, rest);
+        }
     }
+
+    /* A detached route keeps these lines too, because its parent may go next. */
+    for (size_t i = 0; lines.size > 0 && i < o->claim_count; i++) {
+        struct host_claim *c = &o->claims[i];
+        const bool is_detached = c->claimant.kind == OWNER_ROUTE && c->claimant.state == CLAIM_DETACHED;
+        if (is_detached && map_get(&lines, inherited_line(o->arena, c)) != NULL)
+            c->claimant.state = CLAIM_ORPHANED;
+    }
+    map_release(&lines);
 }
 
 /* --- settling --- */
@@ -184,11 +207,8 @@ static struct slice *inherited_lines(const struct host_owners *o)
 
     for (size_t i = 0; i < o->claim_count; i++) {
         const struct host_claim *c = &o->claims[i];
-        const struct json *route = c->claimant.object;
         if (is_inherited(c) && map_get(&o->by_line, c->line) != NULL)
-            lines[count++] = slice_str(arena_printf(
-                o->arena, "%.*s inherits %.*s %.*s %.*s", SLICE_ARGS(namespace_of(route)), SLICE_ARGS(c->pattern),
-                SLICE_ARGS(json_string_at(route, "metadata.name")), SLICE_ARGS(namespace_of(c->claimant.gateway))));
+            lines[count++] = inherited_line(o->arena, c);
     }
     qsort(lines, count, sizeof *lines, by_text);
     lines[count] = SLICE("");

@@ -26,7 +26,7 @@ enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE, OWNER_CERTIFICATE 
 enum claim_state {
     CLAIM_SERVED,
     CLAIM_BROKEN,   /* its object has a mistake, or lacks a class or a certificate */
-    CLAIM_ORPHANED, /* a parent is missing, and the record says that the route had the host from a listener */
+    CLAIM_ORPHANED, /* it is detached, but the record says that it had the host from a listener */
     CLAIM_DETACHED, /* it only names the host, and its Gateway has not admitted it */
     CLAIM_UNSEEN,   /* only its line is known, because a cache lags */
 };

@@ -275,6 +275,23 @@ static void an_orphan_keeps_its_line_beside_an_ingress(UNUSED void **state)
     expect_same_record();
 }
 
+static void a_detached_route_stays_recorded_as_inheriting(UNUSED void **state)
+{
+    add_inheriting_route("parentRefs: [{namespace: infra, name: x}]");
+    RECORD("infra listens a.b.test\\n" BOTH INHERITED, "");
+    expect_same_record();
+}
+
+static void an_orphan_prefers_a_gateway_that_exists(UNUSED void **state)
+{
+    RECORD("infra listens a.b.test\\n" BOTH THIRD "owner inherits a.b.test x gone\\n" INHERITED, "");
+    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: typo}, {namespace: gone, name: x}"));
+    ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
+    expect_same_record();
+    assert_int_equal(p.gateways.match_count, 1);
+}
+
 static void an_orphan_gets_no_host_of_another_route(UNUSED void **state)
 {
     RECORD(BOTH RIVAL "owner inherits a.b.test deleted infra\\nowner inherits a.b.test x\\nowner inherits\\n", "");
@@ -355,6 +372,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_orphan_keeps_its_host_from_a_rival_listener, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_still_shares_its_host_with_its_gateway, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_keeps_its_line_beside_an_ingress, begin, end),
+        cmocka_unit_test_setup_teardown(a_detached_route_stays_recorded_as_inheriting, begin, end),
+        cmocka_unit_test_setup_teardown(an_orphan_prefers_a_gateway_that_exists, begin, end),
         cmocka_unit_test_setup_teardown(an_orphan_gets_no_host_of_another_route, begin, end),
         cmocka_unit_test_setup_teardown(naming_a_gateway_gives_none_of_its_hosts, begin, end),
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
