@@ -139,24 +139,25 @@ refuse "kube-apiserver --help" "^ *--insecure-port" "$("$assets/kube-apiserver" 
 
 # As its Go code does: a free port each, found just before.
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
-etcd=http://127.0.0.1:$(free_port) api=$(free_port)
+etcd=http://127.0.0.1:$(free_port)
 "$assets/etcd" "--advertise-client-urls=$etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" \
-    "--listen-peer-urls=http://127.0.0.1:$(free_port)" --unsafe-no-fsync=true 2>"$work/etcd.err" &
+    "--listen-peer-urls=http://127.0.0.1:$(free_port)" --unsafe-no-fsync=true 2>"$work/etcd.log" &
 store=$!
 helpers+=("$store")
 until_true 20 "/health" curl -fsS "$etcd/health"
+api=$(free_port) # only now, because the store has taken two more
 kube_apiserver=("$assets/kube-apiserver" --allow-privileged=true --authorization-mode=RBAC --bind-address=127.0.0.1 "--cert-dir=$work/certs"
     "--client-ca-file=$work/certs/client-cert-auth-ca.crt" --disable-admission-plugins=ServiceAccount "--secure-port=$api"
     "--service-account-issuer=https://127.0.0.1:$api/" "--service-account-key-file=$work/certs/sa-signer.crt"
     "--service-account-signing-key-file=$work/certs/sa-signer.key" --service-cluster-ip-range=10.0.0.0/24
     --disable-admission-plugins=LimitRanger --default-not-ready-toleration-seconds=17 --emulated-version=1.31)
-"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
+"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.log" &
 server=$!
 helpers+=("$server")
 until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
 expect "what is not honoured" \
     "ignoring unsupported flags: --service-cluster-ip-range=10.0.0.0/24 --emulated-version=1.31$" \
-    "$(cat "$work/api.err")"
+    "$(cat "$work/api.log")"
 unset KUBECONFIG
 ask() { "$assets/kubectl" --server "https://127.0.0.1:$api" --certificate-authority "$work/certs/apiserver.crt" --client-certificate "$work/certs/admin.crt" --client-key "$work/certs/admin.key" "$@" 2>&1; }
 expect "once /healthz is good all is there" "^namespace/default$" "$(ask get namespace default -o name)"
@@ -180,11 +181,11 @@ wait "$server" || fail "kube-apiserver ended with $?"
 until_true 10 "the controllers end" bash -c 'for p in $0; do ! grep -qsE "^State:.[RSD]" "/proc/$p/status" || exit 1; done' "$beside"
 kill -TERM "$store"
 wait "$store" || fail "etcd ended with $?"
-"$assets/etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" 2>"$work/etcd.err" &
+"$assets/etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" 2>"$work/etcd.log" &
 store=$!
 helpers+=("$store")
 until_true 20 "/health" curl -fsS "$etcd/health"
-"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.err" &
+"${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/api.log" &
 server=$!
 helpers+=("$server")
 until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
@@ -196,6 +197,6 @@ step "a store that is not ours; no kubectl"
 python3 -m http.server --bind 127.0.0.1 --directory "$work/certs" "$api" >/dev/null 2>&1 &
 helpers+=($!)
 until_true 10 "a server" curl -fsS "http://127.0.0.1:$api/"
-"${kube_apiserver[@]}" "--etcd-servers=http://127.0.0.1:$api" 2>"$work/api.err"
-expect "another program's port" "is not keelson's store" "$(cat "$work/api.err")"
+"${kube_apiserver[@]}" "--etcd-servers=http://127.0.0.1:$api" 2>"$work/api.log"
+expect "another program's port" "is not keelson's store" "$(cat "$work/api.log")"
 expect "no kubectl" "not found in PATH: install it" "$(mkdir "$work/few" && ln -s "$(command -v readlink)" "$work/few/" && PATH=$work/few "$assets/kubectl" version 2>&1)"
