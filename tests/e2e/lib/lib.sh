@@ -33,11 +33,20 @@ keelson() { # what a story kills stays dead until it starts it again
 rsctl() { "$bin/rsctl" "$@"; }
 
 helpers=() # processes of the story's own, ended with it
+# A helper may have ended long ago, and another test may have its PID by now.
+end_helpers() {
+    local pid
+    for pid in "${helpers[@]}"; do
+        if grep -qsx "PPid:.$$" "/proc/$pid/status" || [ "/proc/$pid/ns/net" -ef "/proc/$$/ns/net" ]; then
+            kill "$pid" 2>/dev/null
+        fi
+    done
+}
 cleanup() {
     local status=$?
     local CLUSTER_DIR=${CLUSTER_DIR:-$work/cluster} # the tutorial unsets it
     trap '' INT TERM PIPE # timeout sends its signal twice, and the output's reader may be gone
-    [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
+    end_helpers
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
         [ -z "${E2E_KEEP:-}" ] || [ ! -d "$CLUSTER_DIR/logs" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
         echo "--- last log lines"
