@@ -76,6 +76,7 @@ static void request_release(struct deferred *d)
     browser_token_release(&r->browser_token);
     flow_forget(r);
     json_doc_free(r->doc);
+    json_doc_free(r->first_doc);
     registry_unref(r->entry);
     mem_free(r);
     if (a->closing)

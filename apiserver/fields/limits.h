@@ -39,8 +39,7 @@
 #define WATCH_TIMEOUT_SPREAD_MS (30 * 60 * 1000)
 #define ACCOUNT_WAIT_MS 1500 /* a new pod waits so long for the account `default` of a new namespace */
 #define ACCOUNT_TRY_MS 150
-#define UPDATE_ATTEMPTS_MAX 8 /* optimistic writes: then 409 */
-#define PATCH_ATTEMPTS_MAX 5  /* a patch that says no version */
+#define WRITE_RETRY_MS 34000 /* a write retries after conflicts for so long, as in Kubernetes */
 #define GENERATE_ATTEMPTS_MAX 8
 #define DELETE_COLLECTION_MAX 100000
 #define PATCH_OPERATIONS_MAX 10000
@@ -84,7 +83,7 @@
     X(LIMIT_WRITE_BUDGET, "write_budget") /* WRITE_WORK_MS_MAX, WRITE_BYTES_MAX: 413 */ \
     X(LIMIT_DELETE_COLLECTION, "delete_collection") /* DELETE_COLLECTION_MAX: 413 */                                   \
     X(LIMIT_WATCH_RING, "watch_ring")               /* RING_*: 410 Expired in the watch, which ends */                 \
-    X(LIMIT_UPDATE_ATTEMPTS, "update_attempts")     /* UPDATE_ATTEMPTS_MAX, PATCH_ATTEMPTS_MAX: 409 */                 \
+    X(LIMIT_UPDATE_ATTEMPTS, "update_attempts")     /* WRITE_RETRY_MS: 504; a quota's attempts: 409 */                 \
     X(LIMIT_GENERATE_ATTEMPTS, "generate_attempts") /* GENERATE_ATTEMPTS_MAX: 409 */                                   \
     X(LIMIT_FRESH_WAIT, "fresh_wait")               /* FUTURE_WAIT_MS: 504; FRESH_WAIT_MS: 503 */                      \
     X(LIMIT_WARNINGS, "warnings")                   /* WARNINGS_*: further ones are left out */                        \

@@ -38,14 +38,14 @@ void request_lend(struct api_request *r, const struct job_ops *ops, void *data, 
 static void own(struct api_request *r, struct slice *s)
 {
     if (s->data != NULL)
-        s->data = memcpy(json_doc_alloc(r->doc, s->size + 1), s->data, s->size);
+        s->data = memcpy(json_doc_alloc(request_lasting_doc(r), s->size + 1), s->data, s->size);
 }
 
 static void detach_head(struct api_request *r)
 {
     const struct http_request *from = &r->job->x->request;
-    struct http_request *q = r->detached = json_doc_alloc(r->doc, sizeof *q);
-    struct http_header *headers = json_doc_alloc(r->doc, (from->header_count + 1) * sizeof *headers);
+    struct http_request *q = r->detached = json_doc_alloc(request_lasting_doc(r), sizeof *q);
+    struct http_header *headers = json_doc_alloc(request_lasting_doc(r), (from->header_count + 1) * sizeof *headers);
     struct route *o = &r->route;
     *q = (struct http_request){.query = from->query, .headers = headers, .header_count = from->header_count};
     struct slice *const borrowed[] = {&q->query, &o->group,       &o->version, &o->resource,  &o->namespace,
@@ -113,7 +113,7 @@ bool job_start(struct api_request *r, struct mem_pool *blocks)
     if (j->ops->start != NULL)
         j->ops->start(r, j->data);
     j->on_worker = true;
-    json_doc_move(r->doc, blocks);
+    json_doc_move(request_lasting_doc(r), blocks);
     return true;
 }
 
@@ -124,7 +124,7 @@ void job_finish(struct api_request *r)
     struct job j = *r->job;
     mem_free(r->job);
     r->job = NULL;
-    json_doc_move(r->doc, &r->api->blocks);
+    json_doc_move(request_lasting_doc(r), &r->api->blocks);
     buf_release(&j.body);
     r->x = j.x;
     if (r->x == NULL) {

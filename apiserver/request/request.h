@@ -77,6 +77,7 @@ struct api_request {
     bool pod_network; /* of struct ruling */
     struct failure failure;
     struct json_doc *doc;
+    struct json_doc *first_doc; /* holds the user and the body while `doc` is that of a write's later attempt; or NULL */
     struct strict strict; /* what could not be read */
     struct strict notes;  /* what else is to be told in Warning headers */
     struct {
@@ -109,6 +110,12 @@ struct api_request {
     struct archive_query *archive;
     struct metadata_stream *metadata;
 };
+
+/* The document that lives as long as the request. */
+static inline struct json_doc *request_lasting_doc(const struct api_request *r)
+{
+    return r->first_doc != NULL ? r->first_doc : r->doc;
+}
 
 /* Finds the kind that the route names, as it is served now. */
 void request_find_kind(struct api_request *r);

@@ -11,6 +11,7 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
+#define LEASES_LOST_MAX 8 /* for one write; only a revocation by hand loses a new lease */
 #define LEASE_REUSE_MS 60000
 #define LEASE_OBJECTS_MAX 1000 /* the store deletes them in one step */
 
@@ -85,7 +86,7 @@ bool expiry_join(struct api_request *r)
 bool expiry_lost(struct api_request *r, int status)
 {
     struct write *w = r->write;
-    if (status != ERR_NOT_FOUND || w->lease == 0 || ++w->attempts >= UPDATE_ATTEMPTS_MAX)
+    if (status != ERR_NOT_FOUND || w->lease == 0 || ++w->leases_lost >= LEASES_LOST_MAX)
         return false;
     if (r->api->expiry->lease == w->lease)
         r->api->expiry->lease = 0;

@@ -62,6 +62,7 @@ void write_free(struct write *w)
 
 void write_interrupt(struct api_request *r)
 {
+    write_attempt_release(r);
     if (r->write != NULL && r->write->target_next > 0) {
         versions_release(&r->write->versions); /* its CRD may have changed */
         return;
@@ -696,7 +697,8 @@ static enum stage_end await_authorizer(struct api_request *r)
         return STAGE_OVER;
     }
     /* A check of a generated name would otherwise be a new one each time. */
-    r->same_identity = memcpy(json_doc_alloc(r->doc, sizeof r->write->facts), &r->write->facts, sizeof r->write->facts);
+    r->same_identity = memcpy(json_doc_alloc(request_lasting_doc(r), sizeof r->write->facts), &r->write->facts,
+                              sizeof r->write->facts);
     if (!request_decides_again(r)) /* the response has arrived during a job */
         r->api->hooks->restart(&r->answer_wait);
     return STAGE_OVER;
@@ -800,6 +802,8 @@ static void decide_on_converted(struct api_request *r, const struct kv *objects,
 void write_decide(struct api_request *r, struct slice old, int64_t revision)
 {
     struct write *w = r->write;
+    if (w->stage > 0)
+        write_attempt_renew(r);
     if (revision != 0 && !w->from_cache && damaged_check(r, buf_slice(&w->key), revision, &old) != 0) {
         write_damaged_target(r, revision);
         return;
@@ -877,6 +881,7 @@ void write_begin(struct api_request *r)
     }
     struct write *w = NEW(struct write);
     r->write = w;
+    w->began_ms = r->began_ms;
     w->authorized_reads = r->basis.count;
     w->body_bytes = r->x->request.body.size;
     view_make(r);

@@ -178,6 +178,14 @@ static void fail(struct api_request *r, const struct claim *claim)
     request_fail(r);
 }
 
+static void choose_again(struct api_request *r)
+{
+    if (r->write->creating)
+        write_decide(r, (struct slice){NULL, 0}, 0);
+    else
+        write_load_from_store(r);
+}
+
 static bool claims_lost(struct api_request *r, const struct kv_range_result *seen)
 {
     bool any = false;
@@ -187,7 +195,7 @@ static bool claims_lost(struct api_request *r, const struct kv_range_result *see
     if (lost != NULL)
         fail(r, lost);
     else if (any && write_tries_again(r))
-        write_decide_again(r);
+        choose_again(r);
     return any;
 }
 

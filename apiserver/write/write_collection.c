@@ -15,7 +15,8 @@ void collection_next(struct api_request *r)
         buf_reset(&w->name);
         buf_append_slice(&w->name, o->name);
         store_key(r->route.kind, o->namespace, o->name, &w->key);
-        w->attempts = 0;
+        w->conflicts = w->leases_lost = 0;
+        w->began_ms = clock_monotonic_ms(&r->api->env->clock);
         r->is_final = false;
         r->restarts = 0;
         r->work_spent = r->bytes_spent = 0;

@@ -32,18 +32,6 @@ void txn_look(struct write_txn *t, struct kv_range range)
     txn_else(t, (struct kv_op){.kind = KV_OP_RANGE, .range = range});
 }
 
-bool write_tries_again(struct api_request *r)
-{
-    struct write *w = r->write;
-    metric_add(r->api->count.conflicts, 1);
-    if (++w->attempts < (w->kind == WRITE_PATCH ? PATCH_ATTEMPTS_MAX : UPDATE_ATTEMPTS_MAX))
-        return true;
-    failure_limit(&r->failure, LIMIT_UPDATE_ATTEMPTS);
-    failure_conflict(&r->failure, r->route.kind, buf_slice(&w->name));
-    request_fail(r);
-    return false;
-}
-
 /* --- the object itself: not there yet, or as it was --- */
 
 static struct kv_op put_object(const struct write *w)
@@ -99,9 +87,7 @@ static void create_again(struct api_request *r, struct slice existing)
     struct write *w = r->write;
     bool generated = w->result.name_generated;
     metric_add(r->api->count.conflicts, 1);
-    if (w->kind != WRITE_CREATE) { /* another client has created it meanwhile */
-        write_load_from_store(r);
-    } else if (generated && ++w->attempts < GENERATE_ATTEMPTS_MAX) {
+    if (generated && ++w->names_taken < GENERATE_ATTEMPTS_MAX) {
         write_decide_again(r);
     } else {
         if (generated)
@@ -120,7 +106,7 @@ static bool object_lost(struct api_request *r, const struct kv_range_result *see
     if (!w->creating && seen->kv_count > 0 && seen->kvs[0].mod_revision == w->revision)
         return false;
     w->from_cache = false;
-    if (w->creating)
+    if (w->kind == WRITE_CREATE)
         create_again(r, seen->kvs[0].value);
     else if (seen->kv_count == 0)
         write_decide(r, (struct slice){NULL, 0}, 0);

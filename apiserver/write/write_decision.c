@@ -14,7 +14,7 @@ void decision_take(struct api_request *r)
     const struct slice text = json_string(json_get(annotations, SCHEDULER_DECISION));
     if (text.size == 0)
         return;
-    w->decision = arena_slice(&w->memory, text);
+    w->decision = json_string(json_new_string(r->doc, text));
     if (w->kind == WRITE_PATCH && w->patch != PATCH_TYPE_APPLY) /* an older apiserver may have stored the annotation */
         json_set(r->doc, annotations, SCHEDULER_DECISION, json_new_null(r->doc));
     else

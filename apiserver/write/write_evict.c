@@ -72,13 +72,13 @@ static void budget_join(struct api_request *r, struct write_txn *t)
     txn_compare(t, (struct kv_compare){
                        .span = {key, {NULL, 0}}, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = b->revision});
     txn_do(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = key, .value = buf_slice(&b->bytes)}});
+    txn_look(t, (struct kv_range){.span = {key, {NULL, 0}}, .keys_only = true});
 }
 
 /* Someone else was paid for. */
 static bool budget_lost(struct api_request *r, const struct kv_range_result *seen)
 {
-    (void)seen;
-    if (r->write->budget.key.size == 0)
+    if (seen == NULL || (seen->kv_count > 0 && seen->kvs[0].mod_revision == r->write->budget.revision))
         return false;
     r->write->from_cache = false;
     if (write_tries_again(r))

@@ -92,7 +92,7 @@ struct write {
     int quota_attempts;
     uint64_t yields_until_ms; /* write_turn.c; 0: it has not yielded */
     int64_t lost_revision;    /* the store's revision when the last transaction failed */
-    struct arena memory;      /* lives as long as the write */
+    struct arena memory;      /* lives as long as the attempt */
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */
     const struct json *body;
@@ -112,10 +112,11 @@ struct write {
     } fence;
     bool dry_run, creating; /* creating: the object does not exist, and the verb creates it */
     bool from_cache, strict;
-    bool outdated;  /* the stored value needs a rewrite, such as with the current encryption key */
-    bool evicting;  /* the deletion that an Eviction asks for */
-    bool explained; /* the blockers of a deletion that left its object in place have been reported */
-    int attempts;
+    bool outdated;     /* the stored value needs a rewrite, such as with the current encryption key */
+    bool evicting;     /* the deletion that an Eviction asks for */
+    bool explained;    /* the blockers of a deletion that left its object in place have been reported */
+    uint64_t began_ms; /* of the request, or of this object of a deletecollection */
+    int conflicts, names_taken, leases_lost;
     uint64_t account_deadline_ms; /* end of a new pod's wait for its ServiceAccount; 0: it has not waited */
     int64_t revision;             /* mod revision of the old object */
     int64_t answered;             /* the revision of the response, once it is known */
@@ -162,8 +163,12 @@ void write_decide_again(struct api_request *r);
 void write_connect(struct api_request *r);
 /* Authorizes the request once more, with the verb create. Sets the failure. */
 int write_authorize_create(struct api_request *r);
-/* True if the write may be retried after a conflict. Otherwise the request has failed. */
+
+/* write_retry.c. True if the write may be retried after a conflict. Otherwise the request has failed. */
 bool write_tries_again(struct api_request *r);
+/* Frees the trees and lookups of the last attempt, and gives the next one its own r->doc, which uses no pool. */
+void write_attempt_renew(struct api_request *r);
+void write_attempt_release(struct api_request *r); /* r->doc is the request's first document again */
 
 /* write_convert.c. True if the stage has wanted a conversion: its failure is void, and it is repeated with the result. */
 bool conversion_waits(struct api_request *r);

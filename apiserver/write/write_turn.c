@@ -24,7 +24,7 @@ static enum turn lease_turn(const struct write *w)
 {
     if (keeps_spec(w))
         return TURN_YIELDS;
-    return w->kind == WRITE_PATCH && w->attempts > 0 ? TURN_STARVED : TURN_NONE;
+    return w->kind == WRITE_PATCH && w->conflicts > 0 ? TURN_STARVED : TURN_NONE;
 }
 
 static enum turn quota_turn(const struct api_request *r)

@@ -2,7 +2,7 @@
  *
  * The admission configuration comes from a snapshot. Every other lookup is made once, on the loop, and keeps references
  * to its objects until view_refresh. view_prefetch makes the usual ones before a job starts. For any other, the worker
- * waits for the loop. Trees and lists live as long as the write. What is read goes into the request's basis. */
+ * waits for the loop. Trees and lists live as long as the attempt. What is read goes into the request's basis. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"

@@ -29,6 +29,7 @@ struct direct {
     size_t calls;
     char dialled[64];    /* the endpoint of the newest client besides this one */
     const char *silent;  /* the member that does not answer; NULL: all do */
+    uint64_t rival_ms;   /* the time that each of the rivals takes */
     size_t rivals;       /* so many transactions find that what they compare was written just before them */
     bool mute;           /* watches tell nothing any more, and never of what happens meanwhile */
     const char *muted;   /* only those below this prefix; NULL: all */
@@ -170,7 +171,7 @@ static void direct_run_ms(struct direct *d, uint64_t ms)
     uint64_t until = d->now_ms + ms;
     while (direct_step(d, until)) {
     }
-    d->now_ms = until;
+    d->now_ms = MAX(d->now_ms, until);
 }
 
 static bool direct_in_span(const struct kv_span *s, struct slice key)
@@ -278,6 +279,7 @@ static void direct_rival(struct direct *d, const struct kv_txn *txn)
     struct kv_range_result was;
     struct slice key = txn->compares[0].span.key;
     d->rivals--;
+    d->now_ms += d->rival_ms;
     int status = mvcc_range(d->mvcc, &(struct kv_range){.span = {key, {NULL, 0}}}, &a, &was, NULL);
     ASSERT(status == 0);
     struct slice value = was.kv_count > 0 ? was.kvs[0].value : txn->success[0].put.value;

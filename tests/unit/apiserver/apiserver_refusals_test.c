@@ -111,7 +111,8 @@ static void unsafe_deletion_of_a_changing_value(void **state)
     store(f, MAP_KEY, "{");
 
     f->d.rivals = SIZE_MAX;
-    expect(f, "DELETE " NS "/configmaps/a", UNSAFE, 409, "");
+    f->d.rival_ms = 1000;
+    expect(f, "DELETE " NS "/configmaps/a", UNSAFE, 504, "other writes came first");
 }
 
 /* --- permissions --- */

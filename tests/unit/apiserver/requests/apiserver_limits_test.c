@@ -3,6 +3,8 @@
  * apiserver. */
 #include "tests/support/api/api_fixture.h"
 
+#include <malloc.h>
+
 #include "apiserver/fields/limits.h"
 #include "common/mem.h"
 
@@ -385,21 +387,53 @@ static void watch_ring_age(void **state)
 /* Somebody else is always faster. */
 static void update_attempts(void **state)
 {
-    static const char conflict[] =
-        "Operation cannot be fulfilled on configmaps \"m\": the object has been modified; please "
-        "apply your changes to the latest version and try again";
     struct fixture *f = *state;
     put_map(f, "m", 1);
-    f->d.rivals = UPDATE_ATTEMPTS_MAX;
-    refused(f, "PUT " MAPS "/m", NULL, SLICE("{\"metadata\":{\"name\":\"m\"},\"data\":{\"a\":\"b\"}}"), 409, "Conflict",
-            conflict);
-    assert_int_equal(f->d.rivals, 0);
-    f->d.rivals = PATCH_ATTEMPTS_MAX;
-    refused(f, "PATCH " MAPS "/m", STRATEGIC, SLICE("{\"data\":{\"a\":\"b\"}}"), 409, "Conflict", conflict);
-    assert_int_equal(f->d.rivals, 0);
+    f->d.rivals = SIZE_MAX;
+    f->d.rival_ms = 1000;
+    refused(f, "PUT " MAPS "/m", NULL, SLICE("{\"metadata\":{\"name\":\"m\"},\"data\":{\"a\":\"b\"}}"), 504, "Timeout",
+            "Timeout: other writes came first in each of 34 attempts to write configmaps \"m\"; try again");
+    refused(f, "PATCH " MAPS "/m?timeout=3s", STRATEGIC, SLICE("{\"data\":{\"a\":\"b\"}}"), 504, "Timeout",
+            "Timeout: other writes came first in each of 3 attempts to write configmaps \"m\"; try again");
     assert_hits(f, LIMIT_UPDATE_ATTEMPTS, 2);
-    f->d.rivals = PATCH_ATTEMPTS_MAX - 1; /* the last attempt counts */
+    f->d.rivals = 33; /* the last attempt counts */
     assert_int_equal(ask(f, "PATCH " MAPS "/m", "{\"data\":{\"a\":\"b\"}}", NULL, NULL), 200);
+}
+
+size_t __sanitizer_get_current_allocated_bytes(void) __attribute__((weak)); /* NOLINT: the sanitizer's name */
+
+static size_t heap_bytes(void)
+{
+    if (__sanitizer_get_current_allocated_bytes != NULL)
+        return __sanitizer_get_current_allocated_bytes();
+    return mallinfo2().uordblks + mallinfo2().hblkhd;
+}
+
+/* Memory stays level, and the attempts end when the client leaves. */
+static void attempts_keep_nothing(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {.status = 0};
+    struct buf patch = {0};
+    buf_printf(&patch, "{\"data\":{\"k\":\"v\"");
+    for (int i = 0; i < 2000; i++)
+        buf_printf(&patch, ",\"k%d\":\"v\"", i);
+    buf_append_str(&patch, "}}");
+    put_map(f, "m", 1);
+
+    const size_t before = heap_bytes();
+    f->d.rivals = 400;
+    client_hand(f->api, &c, "PATCH " MAPS "/m", NULL, STRATEGIC, buf_slice(&patch));
+    while (f->d.rivals > 100 && !c.answered)
+        assert_true(direct_step(&f->d, UINT64_MAX));
+    assert_false(c.answered);
+    assert_in_range(heap_bytes(), 0, before + (8 << 20));
+
+    c.x.gone(&c.x);
+    direct_run_ms(&f->d, 100);
+    assert_in_range(f->d.rivals, 99, 100);
+    client_release(&c);
+    buf_release(&patch);
 }
 
 static void generate_attempts(void **state)
@@ -651,6 +685,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(watch_ring, setup, teardown),
         cmocka_unit_test_setup_teardown(watch_ring_age, setup, teardown),
         cmocka_unit_test_setup_teardown(update_attempts, setup, teardown),
+        cmocka_unit_test_setup_teardown(attempts_keep_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(generate_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(fresh_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(warnings, setup, teardown),
