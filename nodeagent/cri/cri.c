@@ -15,6 +15,7 @@
 #include "nodeagent/cri/config.h"
 #include "nodeagent/cri/parts.h"
 #include "nodeagent/host/slices.h"
+#include "nodeagent/runtime/pod_clean.h"
 #include "nodeagent/runtime/recovery.h"
 
 #define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
@@ -577,6 +578,7 @@ static void sandbox_stop(struct call *c)
 }
 
 static void directory_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
+static void pod_clean(struct call *c) { pod_clean_start(&c->w); }
 static void pod_remove(struct call *c) { snapshots_remove(c, directory_remove); }
 
 /* --- RUNTIME_CONTAINER_START --- */
@@ -954,6 +956,7 @@ static void cri_call(void *impl, struct runtime_call *request)
         [RUNTIME_CONTAINER_SIGNAL] = container_signal,
         [RUNTIME_CONTAINER_EXEC] = container_exec,
         [RUNTIME_CONTAINER_RESIZE] = container_resize,
+        [RUNTIME_POD_CLEAN] = pod_clean,
         [RUNTIME_POD_LIMITS] = pod_limit,
         [RUNTIME_VOLUMES_WRITE] = volumes_write,
     };

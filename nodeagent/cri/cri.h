@@ -53,9 +53,8 @@ struct json *runtime_cri_handlers(const struct runtime_cri *r, struct json_doc *
 const char *runtime_cri_image_directory(const struct runtime_cri *r); /* on the image filesystem; NULL: not known yet */
 int runtime_cri_process(const struct runtime_cri *r);                 /* its process ID; 0: not known */
 void runtime_cri_collect_images(struct runtime_cri *r);               /* schedules image garbage collection */
-/* The size of a container's writable layer in bytes, measured a few seconds ago. `container` NULL: the sum for the
- * pod. */
-uint64_t runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);
+/* The usage of a container's writable layer. `container` NULL: the sum for the pod. */
+struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);
 void runtime_cri_metrics(const struct runtime_cri *r, struct buf *out); /* as runtime_oci_metrics */
 
 #endif

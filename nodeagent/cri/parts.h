@@ -54,9 +54,9 @@ struct cri_watch {
     bool gone;                 /* its process has exited */
     struct timer timer;
     struct cri_query status, stop;
-    int wanted, sent;     /* signals; 0: none */
-    bool over;            /* the exit was reported; it is being removed */
-    uint64_t layer_bytes; /* last reported size of the writable layer */
+    int wanted, sent;                   /* signals; 0: none */
+    bool over;                          /* the exit was reported; it is being removed */
+    uint64_t layer_bytes, layer_inodes; /* last reported size of the writable layer */
 };
 
 /* watch.c */

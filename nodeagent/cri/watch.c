@@ -280,24 +280,26 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
     struct json_iterator i = json_iterate(json_get(q->query.response, "stats"));
     (void)status; /* the monitor reports a runtime that is down; the old values stay */
     (void)why;
+    rt->layers_at_ms = clock_monotonic_ms(&rt->env->clock);
     while (json_next(&i)) {
         const struct slice id = json_string_at(i.value, "attributes.id");
         LIST_FOR_EACH(at, &rt->watches)
         {
             struct cri_watch *w = container_of(at, struct cri_watch, link);
-            if (slice_is(id, w->id))
-                w->layer_bytes = (uint64_t)json_int_at(i.value, "writable_layer.used_bytes.value", 0);
+            if (!slice_is(id, w->id))
+                continue;
+            w->layer_bytes = (uint64_t)json_int_at(i.value, "writable_layer.used_bytes.value", 0);
+            w->layer_inodes = (uint64_t)json_int_at(i.value, "writable_layer.inodes_used.value", 0);
         }
     }
 }
 
-uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char *container)
+struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char *container)
 {
-    uint64_t bytes = 0;
+    struct runtime_layer_usage usage = {0};
     const uint64_t now_ms = clock_monotonic_ms(&rt->env->clock);
     if (!cri_query_open(&rt->layers) && (rt->layers_at_ms == 0 || now_ms - rt->layers_at_ms >= LAYERS_KEEP_MS)) {
         struct json_doc *d = json_doc_new();
-        rt->layers_at_ms = now_ms;
         rt->layers.done = on_layers;
         cri_query_start(rt, &rt->layers, &cri_container_stats, json_new_object(d), rt->request_ms);
         json_doc_free(d);
@@ -306,10 +308,13 @@ uint64_t runtime_cri_layers(struct runtime_cri *rt, const char *uid, const char 
     {
         const struct cri_watch *w = container_of(at, struct cri_watch, link);
         if (strcmp(w->uid, uid) == 0 && w->container != NULL &&
-            (container == NULL || strcmp(w->container, container) == 0))
-            bytes += w->layer_bytes;
+            (container == NULL || strcmp(w->container, container) == 0)) {
+            usage.bytes += w->layer_bytes;
+            usage.inodes += w->layer_inodes;
+        }
     }
-    return bytes;
+    usage.is_stale = cri_query_open(&rt->layers);
+    return usage;
 }
 
 /* --- recovery --- */

@@ -14,6 +14,7 @@
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
+#include "nodeagent/host/finished_pod.h"
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
@@ -171,6 +172,8 @@ int host_helper_main(int argc, char **argv)
     } helpers[] = {
         {"shim", host_shim_main},
         {"remove", remove_main},
+        {"clean", host_clean_main},
+        {"trim-logs", host_trim_logs_main},
         {"unpack", host_unpack_main},
         {"verify", verify_main},
         {"sync-layers", host_sync_layers_main},

@@ -24,7 +24,6 @@
 #include "nodeagent/node/stats.h"
 #include "nodeagent/node/volume_reclaim.h"
 
-#define AGENT_WORKERS_MAX 512 /* pods on one node, leaving ones included */
 #define AGENT_STREAMS_MAX 512 /* of log streams, of sessions and of port-forward clients; a namespace gets half */
 
 struct nodeagent {
@@ -64,7 +63,8 @@ struct nodeagent {
     struct timer version_timer; /* until it is asked again */
     const char *version_argv[3];
     struct pod_worker_options worker_options;
-    struct map workers; /* uid → struct pod_worker */
+    struct map workers; /* uid → struct pod_worker; admission limits them */
+    struct map retired; /* the same for finished pods, which may be thousands: no periodic work visits them */
     struct shared_objects objects;
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */

@@ -302,9 +302,9 @@ void agent_runtime_metrics(const struct nodeagent *a, struct buf *out)
         runtime_oci_metrics(a->oci, out);
 }
 
-uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container)
+struct runtime_layer_usage agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container)
 {
-    return a->cri == NULL ? 0 : runtime_cri_layers(a->cri, uid, container);
+    return a->cri == NULL ? (struct runtime_layer_usage){0} : runtime_cri_layers(a->cri, uid, container);
 }
 
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container)

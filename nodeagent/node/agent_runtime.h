@@ -27,8 +27,8 @@ void agent_runtime_collect_images(struct nodeagent *a);               /* removes
 const char *agent_runtime_problem(const struct nodeagent *a);         /* why pods cannot start, or NULL */
 const char *agent_runtime_network_problem(const struct nodeagent *a); /* the same, if hostNetwork pods can */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
-/* The size of a writable layer outside the agent's directory, in bytes. `container` NULL: the sum for the pod. */
-uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);
+/* The usage of a writable layer outside the agent's directory. `container` NULL: the sum for the pod. */
+struct runtime_layer_usage agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);
 /* The directory with everything else that a container has written, except its log. As under a kubelet, exited
  * attempts do not count. The caller frees the path. NULL: the container is not running. */
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);

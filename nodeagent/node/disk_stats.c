@@ -296,7 +296,7 @@ struct usage_filesystem disk_stats_get(const struct disk_stats *s, const char *u
     const struct pod_disk *d = disk_find(s, uid, kind, name);
     struct usage_filesystem u = d == NULL ? (struct usage_filesystem){0} : d->usage;
     if (kind == DISK_ROOTFS) /* a CRI runtime measures its layers on a schedule of its own */
-        u.bytes.used += agent_runtime_layers(s->agent, uid, name);
+        u.bytes.used += agent_runtime_layers(s->agent, uid, name).bytes;
     return u;
 }
 

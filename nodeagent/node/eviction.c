@@ -51,6 +51,8 @@ static int parse_list(const char *text, bool soft, struct eviction *ret, struct 
                            "%.*s is not one of memory.available, nodefs.available, nodefs.inodesFree, "
                            "imagefs.available, imagefs.inodesFree, pid.available",
                            SLICE_ARGS(name));
+        if (slice_is(slice_trim(amount), "0%") || slice_is(slice_trim(amount), "100%"))
+            continue; /* both disable the signal, as in a kubelet */
         if (parse_amount(slice_trim(amount), t, reterr) != 0)
             return ERR_BAD_REQUEST;
         ret->count++;

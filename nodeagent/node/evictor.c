@@ -1,4 +1,8 @@
-/* Measures resources and evicts pods; see evictor.h. */
+/* Measures resources and evicts pods; see evictor.h. A check that has to evict for disk space takes these steps:
+ *
+ *   IDLE ──▶ TRIMMING ──still short──▶ MEASURING ──still short──▶ one pod is evicted
+ *
+ * TRIMMING shortens the logs of finished pods. Other checks only measure, for the pods' own limits. */
 #include "common/base.h"
 #include "nodeagent/node/evictor.h"
 
@@ -9,14 +13,22 @@
 #include "common/kube/amounts.h"
 #include "common/mem.h"
 #include "common/shortage.h"
+#include "common/transition.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/kubelet_pod.h"
 
 #define CHECK_MS 10000
 #define RECLAIM_WAIT_MS (2 * SHORTAGE_LASTS_MS) /* the longest that evictions wait for deleted volumes to go */
 #define FILES_TIMEOUT_MS 120000
+#define LAYERS_WAIT_MS 1000 /* until the next check, while the runtime reports its writable layers */
+/* How long a pod may take to free its resources before the next one is evicted. The first is a kubelet's. */
+#define MEMORY_FREED_MS 30000
+#define FILES_FREED_MS 600000
+
+enum evictor_state { EVICTOR_IDLE, EVICTOR_TRIMMING, EVICTOR_MEASURING };
 
 /* Directories whose disk usage is added up. */
 struct portion {
@@ -25,7 +37,7 @@ struct portion {
     size_t directory_count;
     uint64_t limit; /* 0: none; the usage only ranks the pod */
     char *over;     /* the eviction message if the limit is exceeded */
-    uint64_t used;
+    struct runtime_layer_usage used;
     const char *signal; /* the limit's name in a kubelet's metrics */
 };
 
@@ -39,9 +51,12 @@ struct evictor {
     size_t count;
     const char **argv;
     struct proc_run run;
-    bool running, pressed[EVICTION_RESOURCES];
+    enum evictor_state state;
+    bool pressed[EVICTION_RESOURCES];
     bool images_gone; /* unused images were already removed for this disk pressure */
     uint64_t images_gone_ms;
+    uint64_t evicted_ms;  /* of the last eviction */
+    uint64_t deferred_ms; /* since when an eviction for files has waited for other pods; 0: none waits */
     const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
     struct eviction_reading readings[EVICTION_RESOURCES];
     struct closing close;
@@ -64,14 +79,71 @@ static struct metric *evictions(const struct evictor *e, const char *signal)
     return m;
 }
 
-static void evict(struct evictor *e, const char *uid, const char *signal, const char *why, int64_t grace_ms)
+/* `t` is NULL if the pod exceeds its own limit. */
+static void evict(struct evictor *e, const char *uid, const char *signal, const char *why,
+                  const struct eviction_threshold *t)
 {
     struct pod_worker *w = map_get(&e->a->workers, slice_str(uid));
     if (!is_candidate(w))
         return;
+
     log_warn(e->a->env->log, "evicting a pod", "uid=%s why=%s", uid, why);
     metric_add(evictions(e, signal), 1);
-    pod_worker_end(w, "Evicted", why, grace_ms);
+    pod_worker_evict(w, why, t != NULL && t->soft ? e->soft_grace_ms : 0, t == NULL);
+
+    e->evicted_ms = clock_monotonic_ms(&e->a->env->clock);
+    e->deferred_ms = 0;
+}
+
+/* Whether a pod that began to free its resources by `begun_ms` still does so. A stuck pod counts only for `limit_ms`. */
+static bool is_being_freed(const struct evictor *e, uint64_t begun_ms, uint64_t limit_ms)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&e->a->env->clock);
+    struct map_entry *entry;
+    for (size_t i = 0; (entry = map_next(&e->a->workers, &i)) != NULL;) {
+        const uint64_t since_ms = pod_worker_freeing_since_ms(entry->value);
+        if (since_ms <= begun_ms && now_ms - since_ms < (uint64_t)e->soft_grace_ms + limit_ms)
+            return true;
+    }
+    return false;
+}
+
+/* --- the ranking --- */
+
+struct victim {
+    const char *uid; /* NULL: none yet */
+    struct eviction_pod rank;
+};
+
+/* `kind` is "requests" or "limits". That of the pod is the sum for its containers and sidecars, or an init
+ * container's if that is larger. */
+static struct quantity storage_of(const struct pod *p, const char *kind)
+{
+    struct arena arena = {0};
+    const struct amounts all = pod_amounts(&arena, json_get(p->tree, "spec"), kind, true);
+    const struct quantity *found = amounts_get(&all, SLICE("ephemeral-storage"));
+    const struct quantity storage = found == NULL || found->nano < 0 ? (struct quantity){0} : *found;
+
+    arena_clear(&arena);
+    return storage;
+}
+
+static uint64_t request_of(const struct pod *p, enum eviction_resource r)
+{
+    if (r == EVICTION_DISK)
+        return (uint64_t)quantity_value(storage_of(p, "requests"));
+    return r == EVICTION_INODES || r == EVICTION_PIDS ? 0 : (uint64_t)pod_requests_of(p).memory_bytes;
+}
+
+static void rank(struct victim *first, const struct pod_worker *w, enum eviction_resource r, uint64_t used)
+{
+    if (!is_candidate(w))
+        return;
+
+    const struct pod *p = pod_worker_pod(w);
+    const struct eviction_pod one = {json_int_at(p->tree, "spec.priority", 0), used, request_of(p, r)};
+    if (first->uid == NULL || eviction_goes_first(&one, &first->rank))
+        *first = (struct victim){p->uid, one};
 }
 
 static void print_amount(uint64_t amount, enum eviction_resource r, struct buf *out)
@@ -83,20 +155,22 @@ static void print_amount(uint64_t amount, enum eviction_resource r, struct buf *
     quantity_print(q, out);
 }
 
-static void evict_for(struct evictor *e, const struct eviction_threshold *t, const char *uid,
-                      const struct eviction_pod *victim)
+static void evict_for(struct evictor *e, const struct eviction_threshold *t, const struct victim *victim)
 {
+    if (victim->uid == NULL)
+        return;
+
     const struct eviction_reading *r = &e->readings[t->resource];
     struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
     print_amount(eviction_amount(t, r->capacity), t->resource, &wanted);
     print_amount(r->available, t->resource, &left);
-    print_amount(victim->used, EVICTION_MEMORY, &used); /* in bytes, also for disk usage */
-    print_amount(victim->requested, EVICTION_MEMORY, &requested);
+    print_amount(victim->rank.used, t->resource, &used);
+    print_amount(victim->rank.requested, t->resource, &requested);
     char *why =
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
                    "request is %s. ",
                    resource_names[t->resource], wanted.data, left.data, used.data, requested.data);
-    evict(e, uid, t->signal, why, t->soft ? e->soft_grace_ms : 0);
+    evict(e, victim->uid, t->signal, why, t);
     mem_free(why);
     buf_release(&wanted);
     buf_release(&left);
@@ -106,28 +180,34 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
 
 /* --- memory and process ids --- */
 
-static void evict_by_memory(struct evictor *e, const struct eviction_threshold *t)
+static uint64_t process_count(const struct evictor *e, const struct pod *p)
+{
+    struct buf text = {0};
+    char *path = cgroup_path_of(agent_runtime_cgroup_root(e->a), p, NULL);
+    (void)host_cgroup_read("pids", path, "pids.current", &text, NULL); /* the pod may have just stopped */
+    const uint64_t count = text.size == 0 ? 0 : strtoull(text.data, NULL, 10);
+
+    mem_free(path);
+    buf_release(&text);
+    return count;
+}
+
+static void evict_by_cgroups(struct evictor *e, const struct eviction_threshold *t)
 {
     struct usage_report all = {0};
-    struct eviction_pod first = {0};
-    const char *uid = NULL;
+    struct victim first = {0};
     stats_report(e->a->stats, &all);
+
     for (size_t i = 0; i < all.count; i++) {
         const struct usage_entry *u = &all.entries[i];
-        const struct pod_worker *w =
-            u->pod == NULL || u->container != NULL ? NULL : map_get(&e->a->workers, slice_str(u->uid));
-        if (!is_candidate(w))
+        if (u->pod == NULL || u->container != NULL)
             continue;
-        const struct pod *p = pod_worker_pod(w);
-        const struct eviction_pod one = {json_int_at(p->tree, "spec.priority", 0), u->reading.memory_bytes,
-                                         (uint64_t)pod_requests_of(p).memory_bytes};
-        if (uid == NULL || eviction_goes_first(&one, &first)) {
-            first = one;
-            uid = u->uid;
-        }
+        const struct pod_worker *w = map_get(&e->a->workers, slice_str(u->uid));
+        rank(&first, w, t->resource,
+             t->resource == EVICTION_PIDS ? process_count(e, pod_worker_pod(w)) : u->reading.memory_bytes);
     }
-    if (uid != NULL)
-        evict_for(e, t, uid, &first);
+
+    evict_for(e, t, &first);
     usage_report_release(&all);
 }
 
@@ -207,127 +287,210 @@ static void add_containers(struct evictor *e, const struct pod_worker *w)
     }
 }
 
-/* The pod's limit is the sum of its containers' and sidecars' limits, or an init container's limit if that is
- * larger. */
-static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any_case)
+static void add_files_outside(struct evictor *e, struct portion *to, const struct pod *p)
+{
+    add_directory(to, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, ""));
+    add_directory(to, kubelet_pod_messages(e->a->root, p->uid, ""));
+    to->used = agent_runtime_layers(e->a, p->uid, NULL);
+}
+
+static void add_pod_limit(struct evictor *e, const struct pod_worker *w)
 {
     const struct pod *p = pod_worker_pod(w);
-    struct arena arena = {0};
+    const struct quantity limit = storage_of(p, "limits");
     struct buf text = {0};
-    const struct amounts limits = pod_amounts(&arena, json_get(p->tree, "spec"), "limits", true);
-    const struct quantity *limit = amounts_get(&limits, SLICE("ephemeral-storage"));
-    const uint64_t bytes = limit == NULL || limit->nano < 0 ? 0 : (uint64_t)quantity_value(*limit);
-    if (bytes > 0)
-        quantity_print(*limit, &text);
-    arena_clear(&arena);
-    if (bytes == 0 && !in_any_case)
+    if (limit.nano == 0)
         return;
-    struct portion *all =
-        add(e, p, limit_signals[2], bytes,
-            bytes == 0 ? NULL
-                       : mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ",
-                                    text.data));
+
+    quantity_print(limit, &text);
+    char *over = mem_printf("Pod ephemeral local storage usage exceeds the total limit of containers %s. ", text.data);
+    struct portion *all = add(e, p, limit_signals[2], (uint64_t)quantity_value(limit), over);
+    buf_release(&text);
+
     add_directory(all, mem_printf("%s/run/%s/volumes", e->a->root, p->uid));
-    add_directory(all, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, ""));
-    add_directory(all, kubelet_pod_messages(e->a->root, p->uid, ""));
     for (size_t i = 0; i < p->container_count; i++)
         add_directory(all, agent_runtime_attempt_directory(e->a, w, p->containers[i].name));
-    all->used = agent_runtime_layers(e->a, p->uid, NULL);
-    buf_release(&text);
+    add_files_outside(e, all, p);
 }
 
-static void add_pod(struct evictor *e, const struct pod_worker *w, bool whole)
+static void add_pod(struct evictor *e, const struct pod_worker *w)
 {
-    add_volumes(e, pod_worker_pod(w));
+    const struct pod *p = pod_worker_pod(w);
+    add_volumes(e, p);
     add_containers(e, w);
-    add_whole(e, w, whole);
+    add_pod_limit(e, w);
+    if (e->due == NULL)
+        return;
+
+    /* The ranking counts all that an eviction frees. A container often crashes when it has filled the disk. */
+    struct portion *all = add(e, p, NULL, 0, NULL);
+    add_directory(all, mem_printf("%s/run/%s", e->a->root, p->uid));
+    add_files_outside(e, all, p);
 }
 
-/* Under disk pressure, evicts the pod with the largest disk usage, because few pods request storage. */
+static void read_all(struct evictor *e);
+
+static bool is_still_short(struct evictor *e)
+{
+    read_all(e);
+    const struct eviction_reading *r = &e->readings[e->due->resource];
+    return r->available < eviction_amount(e->due, r->capacity);
+}
+
+/* Pods that finish during this wait do not prolong it, or a stream of short Jobs would prevent every eviction. */
+static bool awaits_clean_up(struct evictor *e)
+{
+    const uint64_t since_ms = e->deferred_ms > 0 ? e->deferred_ms : clock_monotonic_ms(&e->a->env->clock);
+    const bool waits = is_being_freed(e, since_ms, FILES_FREED_MS);
+    if (waits)
+        e->deferred_ms = since_ms;
+    return waits;
+}
+
 static void evict_by_files(struct evictor *e)
 {
-    struct eviction_pod first = {0};
-    const char *uid = NULL;
-    for (size_t i = 0; i < e->count; i++) {
-        const struct pod_worker *w = map_get(&e->a->workers, slice_str(e->portions[i].uid));
-        const bool whole =
-            i + 1 == e->count || strcmp(e->portions[i].uid, e->portions[i + 1].uid) != 0; /* the pod's last portion */
-        if (!whole || !is_candidate(w))
+    struct victim first = {0};
+    for (const struct portion *p = e->portions; p < e->portions + e->count; p++) {
+        if (p->limit > 0)
             continue;
-        const struct eviction_pod one = {json_int_at(pod_worker_pod(w)->tree, "spec.priority", 0), e->portions[i].used,
-                                         0};
-        if (uid == NULL || eviction_goes_first(&one, &first)) {
-            first = one;
-            uid = e->portions[i].uid;
-        }
+        rank(&first, map_get(&e->a->workers, slice_str(p->uid)), e->due->resource,
+             e->due->resource == EVICTION_INODES ? p->used.inodes : p->used.bytes);
     }
-    if (uid != NULL)
-        evict_for(e, e->due, uid, &first);
+    evict_for(e, e->due, &first);
 }
+
+/* --- the helper processes --- */
 
 static void finish_close(struct evictor *e)
 {
     portions_free(e);
+    buf_release(&e->run.output);
+    buf_release(&e->run.errors);
     mem_free(e->self);
     closing_free(e->close, e);
+}
+
+static void helper_start(struct evictor *e, enum evictor_state state,
+                         void (*done)(struct proc_run *run, int status, const struct proc_exit *exit))
+{
+    TRANSITION(e->state, FROM(EVICTOR_IDLE), state);
+    buf_release(&e->run.output);
+    buf_release(&e->run.errors);
+
+    e->run = (struct proc_run){
+        .argv = e->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = FILES_TIMEOUT_MS, .done = done, .data = e};
+    proc_run(&e->a->env->proc, &e->run);
+}
+
+/* NULL: it has succeeded. */
+static const char *helper_failure(const struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    if (status != 0)
+        return run->err.message;
+    if (exit->code == 0 && exit->signal == 0)
+        return NULL;
+    return run->errors.size > 0 ? run->errors.data : "timed out";
+}
+
+static void apply_measurement(struct evictor *e, struct slice lines)
+{
+    for (struct portion *p = e->portions; p < e->portions + e->count; p++) {
+        for (size_t k = 0; k < p->directory_count; k++) {
+            struct usage_filesystem usage = {0};
+            (void)usage_read_filesystem(slice_cut(&lines, '\n'), &usage); /* the directory may be missing */
+            p->used.bytes += usage.bytes.used;
+            p->used.inodes += usage.inodes.used;
+        }
+        if (p->limit > 0 && p->used.bytes > p->limit)
+            evict(e, p->uid, p->signal, p->over, NULL);
+    }
+
+    if (e->due != NULL && is_still_short(e) && !awaits_clean_up(e))
+        evict_by_files(e);
 }
 
 static void on_counted(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct evictor *e = run->data;
-    struct slice rest = buf_slice(&run->output);
-    const bool good = status == 0 && exit->code == 0 && exit->signal == 0;
-    for (size_t i = 0; good && i < e->count; i++)
-        for (size_t k = 0; k < e->portions[i].directory_count; k++)
-            e->portions[i].used += strtoull(slice_cut(&rest, '\n').data, NULL, 10);
-    e->running = false;
-    for (size_t i = 0; good && !e->close.begun && i < e->count; i++)
-        if (e->portions[i].limit > 0 && e->portions[i].used > e->portions[i].limit)
-            evict(e, e->portions[i].uid, e->portions[i].signal, e->portions[i].over, 0);
-    if (good && !e->close.begun && e->due != NULL)
-        evict_by_files(e);
-    else if (!good && !e->close.begun)
-        log_warn(e->a->env->log, "cannot measure the disk usage of pods", "why=%s",
-                 status != 0 ? run->err.message : "timed out");
-    buf_release(&run->output);
-    buf_release(&run->errors);
-    if (e->close.begun)
+    TRANSITION(e->state, FROM(EVICTOR_MEASURING), EVICTOR_IDLE);
+    if (e->close.begun) {
         finish_close(e);
+        return;
+    }
+
+    const char *failure = helper_failure(run, status, exit);
+    if (failure != NULL)
+        log_warn(e->a->env->log, "cannot measure the disk usage of pods", "why=%s", failure);
     else
-        portions_free(e);
+        apply_measurement(e, buf_slice(&run->output));
+    portions_free(e);
 }
 
 /* `due` is set under disk pressure. */
 static void count_files(struct evictor *e, const struct eviction_threshold *due)
 {
     struct map_entry *entry;
-    size_t n = 0;
-    if (e->running)
+    size_t n = 0, directory_count = 0;
+    if (e->state != EVICTOR_IDLE)
         return;
+
     e->due = due;
     for (size_t i = 0; (entry = map_next(&e->a->workers, &i)) != NULL;)
         if (is_candidate(entry->value))
-            add_pod(e, entry->value, due != NULL);
+            add_pod(e, entry->value);
     if (e->count == 0)
         return;
-    size_t directory_count = 0;
+
     for (size_t i = 0; i < e->count; i++)
         directory_count += e->portions[i].directory_count;
-    e->argv = mem_alloc((directory_count + 3) * sizeof *e->argv);
+    e->argv = mem_alloc((2 * directory_count + 3) * sizeof *e->argv);
     e->argv[n++] = e->self;
     e->argv[n++] = "measure";
     for (size_t i = 0; i < e->count; i++)
-        for (size_t k = 0; k < e->portions[i].directory_count; k++)
+        for (size_t k = 0; k < e->portions[i].directory_count; k++) {
+            e->argv[n++] = "--tree";
             e->argv[n++] = e->portions[i].directories[k];
+        }
     e->argv[n] = NULL;
-    e->running = true;
-    e->run = (struct proc_run){.argv = e->argv,
-                               .stdout_fd = -1,
-                               .stderr_fd = -1,
-                               .timeout_ms = FILES_TIMEOUT_MS,
-                               .done = on_counted,
-                               .data = e};
-    proc_run(&e->a->env->proc, &e->run);
+    helper_start(e, EVICTOR_MEASURING, on_counted);
+}
+
+static void on_trimmed(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct evictor *e = run->data;
+    TRANSITION(e->state, FROM(EVICTOR_TRIMMING), EVICTOR_IDLE);
+    if (e->close.begun) {
+        finish_close(e);
+        return;
+    }
+
+    const char *failure = helper_failure(run, status, exit);
+    const unsigned long long bytes = run->output.size == 0 ? 0 : strtoull(run->output.data, NULL, 10);
+    if (failure != NULL)
+        log_warn(e->a->env->log, "cannot shorten the logs of finished pods", "why=%s", failure);
+    if (bytes > 0)
+        log_warn(e->a->env->log, "shortened the logs of finished pods for lack of disk space", "bytes=%llu", bytes);
+
+    portions_free(e);
+    count_files(e, is_still_short(e) ? e->due : NULL);
+}
+
+/* As under a kubelet, the logs of finished pods go before a running pod does. */
+static void free_files(struct evictor *e, const struct eviction_threshold *due)
+{
+    const char *argv[] = {e->self, "trim-logs", e->a->root, NULL};
+    if (agent_runtime_layers(e->a, "", NULL).is_stale) { /* the old sizes would hide a fast writer */
+        loop_timer_start(&e->a->env->loop, &e->timer, LAYERS_WAIT_MS);
+        return;
+    }
+    if (e->state != EVICTOR_IDLE || due->resource != EVICTION_DISK) {
+        count_files(e, due);
+        return;
+    }
+
+    e->due = due;
+    e->argv = mem_dup(argv, sizeof argv);
+    helper_start(e, EVICTOR_TRIMMING, on_trimmed);
 }
 
 /* --- the periodic check --- */
@@ -354,16 +517,6 @@ static void read_all(struct evictor *e)
     e->readings[EVICTION_PIDS] = (struct eviction_reading){u.pids_free, u.pids_total};
 }
 
-/* Only one pod is evicted at a time. The next check sees what it has freed. */
-static bool one_is_going(const struct evictor *e)
-{
-    struct map_entry *entry;
-    for (size_t i = 0; (entry = map_next(&e->a->workers, &i)) != NULL;)
-        if (pod_worker_is_being_evicted(entry->value))
-            return true;
-    return false;
-}
-
 /* The kept data of deleted volumes goes before a running pod does. */
 static bool awaits_reclaim(const struct evictor *e, uint64_t now_ms)
 {
@@ -374,6 +527,7 @@ static void look(struct timer *timer)
 {
     struct evictor *e = container_of(timer, struct evictor, timer);
     const uint64_t now_ms = clock_monotonic_ms(&e->a->env->clock);
+    loop_timer_start(&e->a->env->loop, &e->timer, CHECK_MS);
     read_all(e);
     const struct eviction_threshold *due = eviction_check(&e->rules, e->readings, now_ms);
     bool changed = false;
@@ -388,17 +542,16 @@ static void look(struct timer *timer)
     if (files && !e->images_gone) {
         agent_runtime_collect_images(e->a);
         e->images_gone_ms = now_ms;
+        e->deferred_ms = 0;
         count_files(e, NULL);
-    } else if (due != NULL && !one_is_going(e) && !(files && awaits_reclaim(e, now_ms))) {
-        if (files)
-            count_files(e, due);
-        else
-            evict_by_memory(e, due);
+    } else if (files && !awaits_reclaim(e, now_ms) && !awaits_clean_up(e)) {
+        free_files(e, due);
+    } else if (due != NULL && !files && !is_being_freed(e, e->evicted_ms, MEMORY_FREED_MS)) {
+        evict_by_cgroups(e, due);
     } else {
         count_files(e, NULL);
     }
     e->images_gone = files;
-    loop_timer_start(&e->a->env->loop, &e->timer, CHECK_MS);
 }
 
 bool evictor_pressure(const struct evictor *e, enum eviction_resource r) { return e != NULL && e->pressed[r]; }
@@ -424,7 +577,7 @@ void evictor_close(struct evictor *e, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&e->close, closed, arg);
     loop_timer_stop(&e->a->env->loop, &e->timer);
-    if (!e->running)
+    if (e->state == EVICTOR_IDLE)
         finish_close(e);
     else
         proc_run_kill(&e->a->env->proc, &e->run);

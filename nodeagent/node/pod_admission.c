@@ -4,7 +4,7 @@
  *     └─fits─▶ worker ◀── PREEMPTING ◀──others must go────────┴─fits─▶ worker
  *
  * A rejection or preemption cannot be undone, and the watch may lag behind what the scheduler has seen. So both are
- * decided on a Node that was read after the pod arrived. */
+ * decided on a Node that was read after the pod arrived. A pod that cannot be parsed is rejected in any state. */
 #include "common/base.h"
 #include "nodeagent/node/pod_admission.h"
 
@@ -24,9 +24,10 @@
 enum state { QUEUED, CHECKING, CHECKED, PREEMPTING, REJECTED, STATE_COUNT };
 
 static const bool moves[STATE_COUNT][STATE_COUNT] = {
-    [QUEUED] = {[CHECKING] = true},
-    [CHECKING] = {[CHECKED] = true, [QUEUED] = true},
+    [QUEUED] = {[CHECKING] = true, [REJECTED] = true},
+    [CHECKING] = {[CHECKED] = true, [QUEUED] = true, [REJECTED] = true},
     [CHECKED] = {[PREEMPTING] = true, [REJECTED] = true},
+    [PREEMPTING] = {[REJECTED] = true},
 };
 
 struct candidate {
@@ -368,10 +369,9 @@ void pod_admission_gone(struct pod_admission *m, const char *uid)
 void pod_admission_update(struct pod_admission *m, const struct object *o, struct pod *p)
 {
     struct candidate *c = map_get(&m->candidates, slice_str(o->uid));
-    const bool has_worker = map_get(&m->a->workers, slice_str(o->uid)) != NULL;
+    const bool has_worker = agent_worker(m->a, o->uid) != NULL;
     const bool was_accepted = has_worker || json_at(p->tree, "status.startTime") != NULL;
-    if (o->ended && !o->deleting &&
-        !has_worker) { /* workers are limited, and there may be thousands of rejected pods */
+    if (o->ended && !o->deleting && !has_worker) { /* it has nothing on this node */
         pod_admission_gone(m, o->uid);
         pod_free(p);
     } else if (o->deleting || was_accepted) {
@@ -383,6 +383,50 @@ void pod_admission_update(struct pod_admission *m, const struct object *o, struc
     } else {
         enqueue(m, o, p);
     }
+}
+
+/* The pod without its spec, which is enough to reject it and to confirm its deletion. NULL: its name is invalid. */
+static struct pod *without_spec(const struct object *o)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree, *spec;
+    struct buf text = {0};
+    struct pod *p = NULL;
+
+    if (json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 &&
+        json_parse(d, SLICE("{\"containers\":[{\"name\":\"unknown\"}]}"), &spec, NULL) == 0) {
+        json_set(d, tree, "spec", spec);
+        json_print(tree, &text);
+        (void)pod_parse(buf_slice(&text), &p, NULL);
+    }
+
+    buf_release(&text);
+    json_doc_free(d);
+    return p;
+}
+
+bool pod_admission_refuse(struct pod_admission *m, const struct object *o, const struct err *why)
+{
+    struct pod *p = agent_worker(m->a, o->uid) == NULL ? without_spec(o) : NULL;
+    if (p == NULL)
+        return false;
+    if (o->ended) {
+        pod_admission_update(m, o, p);
+        return true;
+    }
+
+    if (map_get(&m->candidates, slice_str(o->uid)) == NULL)
+        enqueue(m, o, p);
+    else
+        pod_free(p);
+
+    struct arena arena = {0};
+    struct candidate *c = map_get(&m->candidates, slice_str(o->uid));
+    if (c->state != REJECTED)
+        reject(m, c, &(struct pod_admission_verdict){.reason = "Unsupported", .message = why->message}, &arena);
+    arena_clear(&arena);
+    pod_admission_wake(m);
+    return true;
 }
 
 void pod_admission_static(struct pod_admission *m, const struct pod *p)

@@ -18,6 +18,8 @@ void pod_admission_close(struct pod_admission *m, void (*closed)(void *arg), voi
  * inside this call or later. */
 void pod_admission_update(struct pod_admission *m, const struct object *o, struct pod *p);
 void pod_admission_gone(struct pod_admission *m, const char *uid);
+/* Rejects a pod that cannot be parsed. False: it is on the node already, or its name is invalid. */
+bool pod_admission_refuse(struct pod_admission *m, const struct object *o, const struct err *why);
 /* A new static pod is never rejected, but it may preempt other pods. */
 void pod_admission_static(struct pod_admission *m, const struct pod *p);
 void pod_admission_wake(struct pod_admission *m); /* the list of pods is complete, or a pod has terminated */

@@ -6,15 +6,24 @@
 #include "nodeagent/node/pods.h"
 #include "nodeagent/pod/pod_support.h"
 #include "nodeagent/volume/kubelet_pod.h"
+#include "nodeagent/worker/pod_status.h"
 
-struct pod_worker *agent_worker(struct nodeagent *a, const char *uid) { return map_get(&a->workers, slice_str(uid)); }
+struct pod_worker *agent_worker(struct nodeagent *a, const char *uid)
+{
+    struct pod_worker *w = map_get(&a->workers, slice_str(uid));
+    return w != NULL ? w : map_get(&a->retired, slice_str(uid));
+}
+
+struct pod_worker *agent_worker_next(const struct nodeagent *a, struct agent_cursor *at)
+{
+    const struct map_entry *e = map_next(&a->workers, &at->active);
+    if (e == NULL)
+        e = map_next(&a->retired, &at->retired);
+    return e == NULL ? NULL : e->value;
+}
 
 static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
 {
-    if (a->workers.size >= AGENT_WORKERS_MAX) {
-        log_error(a->env->log, "cannot run a pod: too many pods on this node", "uid=%s max=%d", uid, AGENT_WORKERS_MAX);
-        return NULL;
-    }
     struct pod_worker *w = pod_worker_new(&a->worker_options, uid);
     (void)map_put(&a->workers, slice_str(uid), w);
     return w;
@@ -31,14 +40,29 @@ static bool has_pods(const struct nodeagent *a, const char *namespace)
     return false;
 }
 
+static void remove_active(struct nodeagent *a, const struct pod_worker *w)
+{
+    const struct pod *p = pod_worker_pod(w);
+    (void)map_remove(&a->workers, slice_str(pod_worker_uid(w)));
+
+    if (p != NULL && map_get(&a->services, slice_str(p->namespace)) != NULL && !has_pods(a, p->namespace))
+        mem_free(map_remove(&a->services, slice_str(p->namespace)));
+}
+
+void agent_worker_retired(void *arg, struct pod_worker *w)
+{
+    struct nodeagent *a = arg;
+    remove_active(a, w);
+    (void)map_put(&a->retired, slice_str(pod_worker_uid(w)), w);
+}
+
 void agent_worker_forgotten(void *arg, struct pod_worker *w)
 {
     struct nodeagent *a = arg;
-    const struct pod *p = pod_worker_pod(w);
     char *uid = mem_strdup(pod_worker_uid(w));
-    (void)map_remove(&a->workers, slice_str(uid));
-    if (p != NULL && !has_pods(a, p->namespace))
-        mem_free(map_remove(&a->services, slice_str(p->namespace)));
+    if (map_remove(&a->retired, slice_str(uid)) == NULL)
+        remove_active(a, w);
+
     pod_worker_free(w);
     cgroup_node_changed(a->cgroups);
     static_pods_ended(a->static_pods, uid);
@@ -52,14 +76,10 @@ void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
         pod_admission_static(a->admission, p);
     if (w == NULL)
         w = worker_add(a, uid);
-    if (w == NULL) {
-        pod_free(p);
-        return;
-    }
     if (p->unsupported == NULL) /* static pods, and those of an earlier agent, have not passed admission here */
         p->unsupported = pod_sysctls_refusal(p, a->unsafe_sysctls, &p->arena);
     const bool is_new = pod_worker_pod(w) == NULL;
-    if (is_new)
+    if (is_new && !pod_status_is_final(p->tree))
         (void)kubelet_pod_make(a->root, uid, NULL); /* the start of its sandbox tries again, and logs the error */
     pod_worker_update(w, p);
     cgroup_node_changed(a->cgroups); /* a termination or resize also arrives here, as a status update */
@@ -88,8 +108,7 @@ void agent_pod_found(void *arg, const struct runtime_found *f)
     struct pod_worker *w = agent_worker(a, f->uid);
     if (w == NULL)
         w = worker_add(a, f->uid);
-    if (w != NULL)
-        pod_worker_found(w, f);
+    pod_worker_found(w, f);
 }
 
 /* Adds the pods that have CSI volumes but never got a sandbox. Their names are not recorded, so the UID is used. */
@@ -117,16 +136,17 @@ void agent_pods_known(struct nodeagent *a)
             absent_pods_add(a->absent, uid);
         }
     }
-    log_info(a->env->log, "listed the pods of this node", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
+    log_info(a->env->log, "listed the pods of this node", "pods=%zu orphans=%zu",
+             a->workers.size + a->retired.size - orphans, orphans);
 }
 
 struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
-        const struct pod *p = pod_worker_pod(e->value);
+    struct pod_worker *w;
+    for (struct agent_cursor at = {0}; (w = agent_worker_next(a, &at)) != NULL;) {
+        const struct pod *p = pod_worker_pod(w);
         if (p != NULL && slice_is(namespace, p->namespace) && slice_is(name, p->name))
-            return e->value;
+            return w;
     }
     return NULL;
 }

@@ -90,7 +90,7 @@ static void end(struct static_pods *s, struct static_pod *p)
     manifest_ended(buf_slice(&p->json), now_us(s), &ended);
     run(s, p, buf_slice(&ended));
     buf_release(&ended);
-    if (map_get(&s->a->workers, slice_str(p->uid)) == NULL) /* it never got a worker */
+    if (agent_worker(s->a, p->uid) == NULL) /* it never got a worker */
         static_pods_ended(s, p->uid);
 }
 

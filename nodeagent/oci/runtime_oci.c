@@ -16,6 +16,7 @@
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/runtime/pod_clean.h"
 #include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
@@ -470,6 +471,7 @@ static void sandbox_stop(struct call *c)
 
 /* --- RUNTIME_POD_REMOVE, RUNTIME_IMAGE --- */
 
+static void pod_clean(struct call *c) { pod_clean_start(&c->w); }
 static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
 
 static void on_image(struct image_request *r, int status, const struct err *why)
@@ -911,6 +913,7 @@ static void oci_call(void *impl, struct runtime_call *request)
         [RUNTIME_POD_REMOVE] = pod_remove,           [RUNTIME_IMAGE] = call_pod_image,
         [RUNTIME_CONTAINER_START] = container_start, [RUNTIME_CONTAINER_SIGNAL] = container_signal,
         [RUNTIME_CONTAINER_EXEC] = container_exec,     [RUNTIME_CONTAINER_RESIZE] = container_resize,
+        [RUNTIME_POD_CLEAN] = pod_clean,
         [RUNTIME_POD_LIMITS] = pod_limit,
         [RUNTIME_VOLUMES_WRITE] = volumes_write,
     };

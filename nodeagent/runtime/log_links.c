@@ -4,9 +4,12 @@
 
 #include <limits.h>
 
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/container_id.h"
+
+#define META_BYTES_MAX 65536
 
 /* Relative to the directory of logs. */
 char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
@@ -44,8 +47,10 @@ int log_links_add(const struct log_link *l, const char *container_id, struct err
     int rv = host_mkdirs(directory, 0755, reterr);
     if (rv == 0 && host_stat(file, &st) == ERR_NOT_FOUND)
         rv = host_write_file(file, (struct slice){0}, 0640, reterr);
-    if (rv == 0)
+    struct buf old = {0};
+    if (rv == 0 && (host_read_link(link, &old) < 0 || !slice_is(buf_slice(&old), target)))
         rv = host_symlink(target, link, reterr);
+    buf_release(&old);
     char *texts[] = {log, link, file, target, directory};
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         mem_free(texts[i]);
@@ -91,8 +96,57 @@ static void links_remove(const char *root, const char *pod, const char *log)
     mem_free(directory);
 }
 
+/* The directory of links has an entry for each finished pod too, so it is searched only if a record is missing. */
+struct lookup {
+    struct log_link link;
+    size_t removed, unknown;
+};
+
+static void remove_recorded(void *arg, const char *attempt)
+{
+    struct lookup *k = arg;
+    struct json_doc *d = json_doc_new();
+    struct json *meta = NULL;
+    char *file =
+        mem_printf("%s/run/%s/containers/%s/%s/meta.json", k->link.root, k->link.uid, k->link.container, attempt);
+    (void)host_json_read(file, META_BYTES_MAX, d, &meta, NULL); /* then the ID is unknown */
+
+    const struct slice id = json_string_at(meta, "id");
+    char *link = id.size == 0 ? NULL : link_path(&k->link, id.data);
+    const bool is_unique = link != NULL && strlen(strrchr(link, '/') + 1) < NAME_MAX; /* else its ID is cut off */
+    if (is_unique && host_remove_empty(link, NULL) == 0)
+        k->removed++;
+    else
+        k->unknown++;
+
+    mem_free(link);
+    mem_free(file);
+    json_doc_free(d);
+}
+
+static void remove_of_container(void *arg, const char *container)
+{
+    struct lookup *k = arg;
+    char *directory = mem_printf("%s/run/%s/containers/%s", k->link.root, k->link.uid, container);
+
+    k->link.container = container;
+    if (host_list(directory, remove_recorded, k, NULL) < 0)
+        k->unknown++;
+    mem_free(directory);
+}
+
 void log_links_remove(const struct log_link *l)
 {
+    struct lookup k = {.link = *l};
+    struct arena arena = {0};
+    if (l->container != NULL)
+        remove_recorded(&k, arena_printf(&arena, "%u", l->attempt));
+    else
+        (void)host_list(arena_printf(&arena, "%s/run/%s/containers", l->root, l->uid), remove_of_container, &k, NULL);
+    arena_clear(&arena);
+    if (k.removed > 0 && k.unknown == 0)
+        return;
+
     char *log = log_path(l);
     links_remove(l->root, l->pod, log);
     mem_free(log);

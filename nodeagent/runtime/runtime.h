@@ -33,6 +33,7 @@ enum runtime_verb {
     RUNTIME_SANDBOX_START,   /* → address */
     RUNTIME_VOLUMES_WRITE,   /* can the pod's volumes be had? With a sandbox: their files, from `data`; containers see the change */
     RUNTIME_SANDBOX_STOP,    /* everything in it is killed; address and cgroup are given back; logs and exits stay */
+    RUNTIME_POD_CLEAN,       /* after SANDBOX_STOP: writable layers and volumes; logs and exits stay */
     RUNTIME_POD_REMOVE,      /* after SANDBOX_STOP: state, volumes and logs */
     RUNTIME_IMAGE,           /* → image_id, pulled; status as image.h */
     RUNTIME_CONTAINER_START, /* attempt `attempt` of container `index` → container_id, started_ms */
@@ -51,6 +52,7 @@ struct runtime_call {
     size_t index;      /* of the container in pod->containers */
     unsigned attempt;  /* from 0 */
     int signal;
+    bool trims_logs;  /* of POD_CLEAN: only their last lines stay */
     bool raises_only; /* of POD_LIMITS */
     const struct pod_data *fetched; /* of VOLUMES_WRITE, SANDBOX_START and CONTAINER_START */
     const struct json *edits;       /* of CONTAINER_START: see environment_facts */
@@ -141,6 +143,11 @@ struct runtime_policy {
     bool apparmor_default; /* containers without an AppArmor profile get RuntimeDefault, if the host can load it */
     int64_t log_bytes_max; /* of one file of a container's log; 0: the default */
     int log_files;         /* of a container; 0: the default */
+};
+
+struct runtime_layer_usage {
+    uint64_t bytes, inodes;
+    bool is_stale; /* the values are older than a few seconds, and new ones have been requested */
 };
 
 struct runtime_features {

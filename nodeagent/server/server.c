@@ -192,13 +192,13 @@ static bool has_running_container(const struct pod_worker *w, const struct pod *
 static void serve_pods(struct nodeagent *a, struct http_exchange *x, bool only_running)
 {
     struct buf out = {0};
-    struct map_entry *e;
+    const struct pod_worker *w;
     bool first = true;
     struct http_header type = {SLICE("Content-Type"), SLICE("application/json")};
     buf_append_str(&out, "{\"kind\":\"PodList\",\"apiVersion\":\"v1\",\"metadata\":{},\"items\":[");
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
-        const struct pod *p = pod_worker_pod(e->value);
-        if (p == NULL || (only_running && !has_running_container(e->value, p)))
+    for (struct agent_cursor at = {0}; (w = agent_worker_next(a, &at)) != NULL;) {
+        const struct pod *p = pod_worker_pod(w);
+        if (p == NULL || (only_running && !has_running_container(w, p)))
             continue;
         buf_append_str(&out, first ? "" : ",");
         first = false;

@@ -4,7 +4,7 @@
 
 #include "nodeagent/host/host.h"
 
-#define RECORD_PATH "%s/run/%s/active.json"
+#define RECORD_PATH "%s/run/%s/" POD_AGE_FILE
 #define RECORD_BYTES_MAX 1024
 
 /* A startTime in the future, or before the pod's creation, was taken from a wrong clock. */

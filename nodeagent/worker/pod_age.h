@@ -9,6 +9,8 @@
 #include "common/env/clock.h"
 #include "nodeagent/pod/pod_spec.h"
 
+#define POD_AGE_FILE "active.json"
+
 /* Without a record of this boot, it follows from the pod's startTime. It is negative if that was before the boot. */
 int64_t pod_age_since_ms(const struct pod *p, const char *root, const char *boot_id, struct clock *clock);
 void pod_age_record(const struct pod *p, const char *root, const char *boot_id,

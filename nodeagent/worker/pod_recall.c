@@ -23,15 +23,15 @@ void pod_doubt_success(const struct pod_container *spec, struct pod_observed_con
 
 /* --- the status of one container --- */
 
-static const struct json *status_of(const struct pod *p, const struct pod_container *spec)
+static const struct json *status_of(const struct json *pod_status, const struct pod_container *spec)
 {
-    const char *list = "status.containerStatuses";
+    const char *list = "containerStatuses";
     if (spec->init)
-        list = "status.initContainerStatuses";
+        list = "initContainerStatuses";
     if (spec->ephemeral)
-        list = "status.ephemeralContainerStatuses";
+        list = "ephemeralContainerStatuses";
 
-    return json_find(json_at(p->tree, list), "name", slice_str(spec->name));
+    return json_find(json_get(pod_status, list), "name", slice_str(spec->name));
 }
 
 /* The state of the newest attempt that has started; NULL: none has. */
@@ -134,24 +134,43 @@ static void recall_container(const struct pod_container *spec, const struct json
         pod_doubt_success(spec, c);
 }
 
-static void recall_initialization(const struct pod *p, struct pod_observed *o, size_t index)
+/* Otherwise a pod that is over would start its sidecars again. */
+static void recall_initialization(const struct pod *p, struct pod_observed *o)
 {
-    struct pod_observed_container *c = &o->containers[index];
-    const bool has_successor = o->containers[index + 1].attempts > 0;
-    ASSERT(index < p->init_count);
+    for (size_t i = 0; i < p->init_count && i + 1 < p->own_count; i++)
+        o->containers[i].initialized = p->containers[i].sidecar && o->containers[i + 1].attempts > 0;
 
-    /* Otherwise a pod that is over would get a new sandbox, only for its sidecars. */
-    if (o->sandbox != POD_SANDBOX_READY)
-        c->initialized = p->containers[index].sidecar && has_successor;
-    else if (c->of_earlier_boot && c->state == POD_CONTAINER_ENDED) /* it has not run in this sandbox */
-        c->state = POD_CONTAINER_NEW;
+    const bool is_over = pod_is_over(p, o) && pod_init_done(p, o);
+    for (size_t i = 0; i < p->init_count && o->sandbox == POD_SANDBOX_READY && !is_over; i++) {
+        struct pod_observed_container *c = &o->containers[i];
+        c->initialized = false;
+        if (c->of_earlier_boot && c->state == POD_CONTAINER_ENDED) /* it has not run in this sandbox */
+            c->state = POD_CONTAINER_NEW;
+    }
+}
+
+static void join(const struct pod *p, const struct json *status, struct pod_observed *o, int64_t wall_ms)
+{
+    for (size_t i = 0; i < p->container_count && (status != NULL || !p->is_static); i++)
+        recall_container(&p->containers[i], status_of(status, &p->containers[i]), &o->containers[i], wall_ms);
+
+    recall_initialization(p, o);
 }
 
 void pod_recall(const struct pod *p, struct pod_observed *o, int64_t wall_ms)
 {
-    for (size_t i = 0; i < p->container_count && !p->is_static; i++) /* a manifest has no status */
-        recall_container(&p->containers[i], status_of(p, &p->containers[i]), &o->containers[i], wall_ms);
+    join(p, p->is_static ? NULL : json_get(p->tree, "status"), o, wall_ms); /* a manifest has no status */
+}
 
-    for (size_t i = 0; i < p->init_count && i + 1 < p->own_count; i++)
-        recall_initialization(p, o, i);
+void pod_recall_finished(const struct pod *p, const struct json *status, struct pod_observed *o, int64_t wall_ms)
+{
+    if (o->sandbox == POD_SANDBOX_READY)
+        o->sandbox = POD_SANDBOX_ENDED;
+
+    for (struct pod_observed_container *c = o->containers; c < o->containers + p->container_count; c++) {
+        if (c->state == POD_CONTAINER_RUNNING) /* a full disk has refused the record of its exit */
+            add_lost_attempt(c, c->attempts, wall_ms);
+        c->of_earlier_boot = c->state == POD_CONTAINER_ENDED;
+    }
+    join(p, status, o, wall_ms);
 }

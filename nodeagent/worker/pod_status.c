@@ -336,6 +336,12 @@ static void put_restarting(struct builder *b, struct json *conditions, const cha
                   holds ? "container exited with restart policy rule" : "");
 }
 
+/* A final phase tells controllers and the scheduler that the pod's claims and devices are free. */
+static bool withholds_outcome(const struct builder *b)
+{
+    return pod_is_over(b->pod, b->observed) && (!pod_is_finished(b->pod, b->observed) || b->observed->devices_held);
+}
+
 static void put_conditions(struct builder *b, struct json *status, const char *phase)
 {
     struct json *conditions = json_new_array(b->d);
@@ -352,7 +358,8 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     put_condition(b, conditions, "PodScheduled", true, "", "");
     if (can_restart)
         put_restarting(b, conditions, phase);
-    const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0 &&
+    const bool ends = b->observed->evicted[0] != '\0' && !withholds_outcome(b) && !b->observed->is_over_own_limit &&
+                      strcmp(b->observed->evicted_reason, "NodeShutdown") != 0 &&
                       strcmp(b->observed->evicted_reason, POD_STATUS_ATTACH_LIMIT) != 0 &&
                       strcmp(b->observed->evicted_reason, POD_STATUS_NO_DEVICES) != 0; /* those never ran */
     if (ends)
@@ -427,13 +434,22 @@ static void put_addresses(struct builder *b, struct json *status)
     json_set(b->d, status, "podIPs", addresses_list(b->d, chosen));
 }
 
-/* A final phase frees the pod's devices for the scheduler, so it waits until the node has released them. */
-static const char *phase_shown(const struct pod_status_options *o, const char *phase)
+static void put_phase(struct builder *b, struct json *status, const char *phase)
 {
-    const struct slice before = json_string_at(o->previous, "phase");
-    if (!o->observed->devices_held || !pod_is_over(o->pod, o->observed))
-        return phase;
-    return before.size > 0 ? before.data : "Pending";
+    if (withholds_outcome(b)) {
+        const struct slice before = json_string_at(b->o->previous, "phase");
+        json_set_str(b->d, status, "phase", before.size > 0 ? before.data : "Pending");
+        return;
+    }
+
+    json_set_str(b->d, status, "phase", phase);
+    if (b->observed->evicted[0] != '\0') {
+        json_set_str(b->d, status, "reason", b->observed->evicted_reason);
+        json_set_str(b->d, status, "message", b->observed->evicted);
+    } else if (b->observed->expired) {
+        json_set_str(b->d, status, "reason", "DeadlineExceeded");
+        json_set_str(b->d, status, "message", "Pod was active on the node longer than the specified deadline");
+    }
 }
 
 struct json *pod_status_build(const struct pod_status_options *o, struct json_doc *d)
@@ -441,15 +457,8 @@ struct json *pod_status_build(const struct pod_status_options *o, struct json_do
     struct builder b = {o, o->pod, o->observed, d};
     struct json *status = json_new_object(d);
     const char *phase = pod_phase(o->pod, o->observed);
-    json_set_str(d, status, "phase", phase_shown(o, phase));
+    put_phase(&b, status, phase);
     put_generation(&b, status, o->pod->generation);
-    if (o->observed->evicted[0] != '\0') {
-        json_set_str(d, status, "reason", o->observed->evicted_reason);
-        json_set_str(d, status, "message", o->observed->evicted);
-    } else if (o->observed->expired) {
-        json_set_str(d, status, "reason", "DeadlineExceeded");
-        json_set_str(d, status, "message", "Pod was active on the node longer than the specified deadline");
-    }
     put_conditions(&b, status, phase);
     put_addresses(&b, status);
     put_time(d, status, "startTime", o->accepted_ms);

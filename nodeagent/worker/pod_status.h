@@ -6,6 +6,7 @@
 #include "common/encoding/json.h"
 #include "nodeagent/worker/pod_sync.h"
 
+#define POD_STATUS_EVICTED "Evicted"
 #define POD_STATUS_PREEMPTING "Preempting" /* the reason of a pod that made way for a critical one */
 #define POD_STATUS_ATTACH_LIMIT "VolumeAttachmentLimitExceeded" /* of one whose volume the node could not attach */
 #define POD_STATUS_NO_DEVICES "UnexpectedAdmissionError" /* of one whose devices could not be allocated */

@@ -219,13 +219,20 @@ static bool init_failed(const struct pod *p, const struct pod_observed *o)
     return false;
 }
 
-bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o)
+bool pod_has_running_container(const struct pod *p, const struct pod_observed *o)
 {
     for (size_t i = 0; i < p->container_count; i++)
         if (o->containers[i].state == POD_CONTAINER_RUNNING)
-            return false;
-    return (p->deleting || o->expired) && o->sandbox == POD_SANDBOX_NONE;
+            return true;
+    return false;
 }
+
+static bool has_stopped(const struct pod *p, const struct pod_observed *o)
+{
+    return o->sandbox == POD_SANDBOX_NONE && !pod_has_running_container(p, o);
+}
+
+bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o) { return (p->deleting || o->expired) && has_stopped(p, o); }
 
 const char *pod_phase(const struct pod *p, const struct pod_observed *o)
 {
@@ -252,6 +259,13 @@ bool pod_is_over(const struct pod *p, const struct pod_observed *o)
 {
     const char *phase = pod_phase(p, o);
     return o->terminal || strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0;
+}
+
+bool pod_is_finished(const struct pod *p, const struct pod_observed *o) { return has_stopped(p, o) && pod_is_over(p, o); }
+
+bool pod_is_over_for_good(const struct pod *p, const struct pod_observed *o)
+{
+    return pod_is_over(p, o) && !(p->is_static && o->expired);
 }
 
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c)
@@ -351,6 +365,17 @@ static struct pod_action release(const struct pod_observed *o, uint64_t now_ms)
     if (volumes_ms == 0 && (devices_ms > 0 || o->release_retry_at_ms < o->devices_retry_at_ms))
         return act(POD_RELEASE_VOLUMES, 0);
     return devices_ms == 0 ? act(POD_RELEASE_DEVICES, 0) : wait_for(MIN(devices_ms, volumes_ms));
+}
+
+/* The files go first, because drivers may need the API, and the API may need the space. */
+static struct pod_action clean_up(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
+{
+    const uint64_t clean_ms = o->cleaned || !pod_is_over_for_good(p, o) ? POD_NEVER : left(o->clean_backoff.retry_at_ms, now_ms);
+    if (clean_ms == 0)
+        return act(POD_CLEAN, 0);
+
+    const struct pod_action a = release(o, now_ms);
+    return a.kind == POD_WAIT ? wait_for(MIN(a.wait_ms, clean_ms)) : a;
 }
 
 /* The containers, then the sandbox, then what is on disk, then the object. */
@@ -500,8 +525,8 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
     if (o->sandbox == POD_SANDBOX_ENDED || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o)))
         return now_ms < o->sandbox_backoff.retry_at_ms ? wait_for(left(o->sandbox_backoff.retry_at_ms, now_ms))
                                                        : act(POD_STOP_SANDBOX, 0);
-    if (pod_is_over(p, o) && (o->volumes_held || o->devices_held))
-        return release(o, now_ms);
+    if (pod_is_finished(p, o))
+        return clean_up(p, o, now_ms);
     if (p->unsupported != NULL || pod_is_over(p, o))
         return wait_for(POD_NEVER);
     if (o->restarting_all && !is_starting_containers(p, o, now_ms))

@@ -76,6 +76,8 @@ struct pod_observed {
     enum pod_sandbox_state sandbox;
     struct pod_backoff sandbox_backoff;
     char address[ADDRESSES_TEXT_MAX];
+    bool cleaned; /* it has finished, and only its logs and the records of its status are left */
+    struct pod_backoff clean_backoff;
     bool removed; /* nothing of it is left on this node */
     bool terminal; /* the API says Succeeded or Failed: never started again */
     bool volumes_written;    /* all volumes can be had, for the sandbox to come */
@@ -101,6 +103,7 @@ struct pod_observed {
     bool expired;  /* the node ends it: activeDeadlineSeconds are over, or `evicted` says why */
     char evicted[ERR_MESSAGE_MAX]; /* why the node does not keep it; "": it does */
     const char *evicted_reason;    /* of its status: "Evicted", "Terminated", "NodeShutdown" */
+    bool is_over_own_limit;        /* that is why it was evicted, so it is no disruption */
     int64_t expired_grace_ms;      /* of one that was evicted */
     struct pod_observed_container *containers; /* one for each of the pod, in its order */
 };
@@ -122,6 +125,7 @@ enum pod_action_kind {
     POD_SET_LIMITS,       /* and after that */
     POD_RELEASE_DEVICES,
     POD_RELEASE_VOLUMES,  /* storage drivers take back what they have mounted */
+    POD_CLEAN,            /* of a finished pod: all files except its logs and status */
     POD_REMOVE,           /* state, volumes and logs */
     POD_CONFIRM,          /* tell the API that it is gone */
     POD_FORGET,           /* gone here and there */
@@ -162,6 +166,12 @@ bool pod_container_is_sized(const struct pod_container *spec, const struct pod_o
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all that run have the limits they were granted */
 bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it was deleted or expired, and nothing of it runs */
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
-bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* Succeeded or Failed */
+bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* it will be Succeeded or Failed, but may still run */
+bool pod_has_running_container(const struct pod *p, const struct pod_observed *o);
+/* It is over, and its containers and sandbox have stopped. Only then does it get its final phase, give up its claims
+ * and lose its files. */
+bool pod_is_finished(const struct pod *p, const struct pod_observed *o);
+/* It is over, and also a later agent will not start it. A static pod that the node has stopped runs after the next boot. */
+bool pod_is_over_for_good(const struct pod *p, const struct pod_observed *o);
 
 #endif

@@ -25,6 +25,7 @@
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/pod_age.h"
 #include "nodeagent/worker/pod_metrics.h"
+#include "nodeagent/worker/pod_outcome.h"
 #include "nodeagent/worker/pod_recall.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/probes.h"
@@ -35,7 +36,8 @@
 #define API_RETRY_MS 1000
 #define REPLACEMENT_MS 5000 /* after this, the status shows that a replaced container has no successor yet */
 #define LAST_STATUS_TRIES 10 /* then a pod is deleted without its final status */
-#define POST_START_MAX_MS 600000 /* a postStart hook that takes longer has failed */
+#define HOOK_MS_MAX (24 * 24 * 3600 * 1000) /* a kubelet has no limit; this one fits a timer */
+#define SPACE_RETURN_MS 5000 /* containerd and some file systems free space in the background */
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
 #define RESIZE_RETRY_MS 5000  /* others may have made room, or the kernel takes it now */
 #define VOLUMES_RETRY_MS 3000
@@ -72,6 +74,9 @@ struct pod_worker {
     enum worker_state state;
     struct pod *pod, *next; /* `next` replaces `pod` between two actions */
     bool gone, closing, told_unsupported;
+    bool has_final_record; /* its outcome is on disk with its status */
+    bool is_retired;
+    uint64_t freeing_since_ms, freed_at_ms; /* of its memory and files, once it is over; the former is POD_NEVER before */
     struct pod_observed observed;
     struct found *found; /* grows to FOUND_MAX */
     size_t found_count;
@@ -252,9 +257,8 @@ static const struct json *previous_status(struct pod_worker *w, struct json_doc 
     return json_get(newest_object(w), "status");
 }
 
-static void status_build(struct pod_worker *w, struct buf *out)
+static struct json *status_of(struct pod_worker *w, struct json_doc *d)
 {
-    struct json_doc *d = json_doc_new();
     struct pod_status_options o = {
         .pod = w->pod,
         .observed = &w->observed,
@@ -265,9 +269,15 @@ static void status_build(struct pod_worker *w, struct buf *out)
         .accepted_ms = w->accepted_ms,
         .previous = previous_status(w, d),
     };
+    return pod_status_build(&o, d);
+}
+
+static void status_build(struct pod_worker *w, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
     struct json *body = json_new_object(d);
     json_set_str(d, json_ensure_object(d, body, "metadata"), "uid", w->pod->is_static ? w->mirror : w->uid);
-    json_set(d, body, "status", pod_status_build(&o, d));
+    json_set(d, body, "status", status_of(w, d));
     json_print(body, out);
     json_doc_free(d);
 }
@@ -326,6 +336,65 @@ static void status_write(struct pod_worker *w)
     mem_free(path);
 }
 
+/* --- finished pods --- */
+
+static int outcome_record(struct pod_worker *w, struct err *reterr)
+{
+    if (w->has_final_record || !pod_is_over_for_good(w->pod, &w->observed))
+        return 0;
+
+    struct json_doc *d = json_doc_new();
+    const struct json *status = w->action.kind == POD_CLEAN ? status_of(w, d) : NULL;
+    const int rv = pod_outcome_record(w->pod, &w->observed, status, w->o->root, reterr);
+
+    w->has_final_record = rv == 0 && status != NULL;
+    json_doc_free(d);
+    return rv;
+}
+
+/* On a full disk, the record succeeds only after the clean-up. */
+static void cleaned_up(struct pod_worker *w, int status, const struct err *why)
+{
+    struct err err;
+    const int recorded = outcome_record(w, &err);
+    if (w->freed_at_ms == 0)
+        w->freed_at_ms = now_ms(w) + SPACE_RETURN_MS;
+
+    w->observed.cleaned = status == 0 && recorded == 0;
+    if (w->observed.cleaned)
+        return;
+
+    const char *message = status < 0 ? why->message : err.message;
+    pod_backoff_failed(&w->observed.clean_backoff, now_ms(w), false);
+    log_warn(w->o->env->log, "cannot clean up after a finished pod; retrying later", "uid=%s why=%s", w->uid, message);
+    tell(w, NULL, true, "FailedCleanUp", "Cannot clean up after the pod: %s", message);
+}
+
+static void freeing_observe(struct pod_worker *w)
+{
+    const struct pod_observed *o = &w->observed;
+    const bool is_freeing = o->evicted[0] != '\0' || (pod_worker_is_over(w) && !pod_has_running_container(w->pod, o));
+    if (is_freeing && !o->cleaned)
+        w->freeing_since_ms = MIN(w->freeing_since_ms, now_ms(w));
+}
+
+/* Returns the time until it is due, or POD_NEVER. */
+static uint64_t retire_if_due(struct pod_worker *w)
+{
+    const uint64_t now = now_ms(w);
+    if (w->is_retired || !w->observed.cleaned || w->observed.volumes_held || w->observed.devices_held)
+        return POD_NEVER;
+    if (now < w->freed_at_ms)
+        return w->freed_at_ms - now;
+
+    w->is_retired = true;
+    loop_timer_stop(&w->o->env->loop, &w->refresh_timer);
+    pod_data_free(w->fetched);
+    w->fetched = NULL;
+    w->o->retired(w->o->arg, w);
+    return POD_NEVER;
+}
+
 /* --- probes --- */
 
 /* It is told once and ended by pod_sync. */
@@ -381,7 +450,7 @@ static void hook_run(struct hook *h)
         .address = w->observed.address,
         .is_hook = true,
         .what = h->stopping ? &spec->pre_stop : &spec->post_start,
-        .timeout_ms = h->stopping ? (unsigned)MIN(MAX(w->pod->grace_ms, 1000), POST_START_MAX_MS) : POST_START_MAX_MS,
+        .timeout_ms = h->stopping ? (unsigned)MIN(MAX(w->pod->grace_ms, 1000), HOOK_MS_MAX) : HOOK_MS_MAX,
     };
     h->pending = false;
     handler_start(&h->handler, &o);
@@ -707,6 +776,7 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
             loop_timer_start(&w->o->env->loop, &w->refresh_timer, VOLUMES_REFRESH_MS);
         break;
     case POD_STOP_SANDBOX: sandbox_stopped(w, status, why); break;
+    case POD_CLEAN: cleaned_up(w, status, why); break;
     case POD_GET_IMAGE: image_got(w, status, why); break;
     case POD_START_CONTAINER:
         container_started(w, status, why);
@@ -813,7 +883,7 @@ static void act(struct pod_worker *w)
         [POD_START_SANDBOX] = RUNTIME_SANDBOX_START,     [POD_STOP_SANDBOX] = RUNTIME_SANDBOX_STOP,
         [POD_GET_IMAGE] = RUNTIME_IMAGE,                 [POD_START_CONTAINER] = RUNTIME_CONTAINER_START,
         [POD_RESIZE_CONTAINER] = RUNTIME_CONTAINER_RESIZE, [POD_OPEN_LIMITS] = RUNTIME_POD_LIMITS,
-        [POD_SET_LIMITS] = RUNTIME_POD_LIMITS,
+        [POD_SET_LIMITS] = RUNTIME_POD_LIMITS,           [POD_CLEAN] = RUNTIME_POD_CLEAN,
         [POD_SIGNAL_CONTAINER] = RUNTIME_CONTAINER_SIGNAL, [POD_REMOVE] = RUNTIME_POD_REMOVE,
     };
     bool of_container = w->action.kind >= POD_GET_IMAGE && w->action.kind <= POD_SIGNAL_CONTAINER;
@@ -823,6 +893,7 @@ static void act(struct pod_worker *w)
                                     .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched,
                                     .edits = w->devices.edits, .metrics = w->o->metrics, .done = on_called, .data = w};
     (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
+    w->call.trims_logs = w->observed.is_over_own_limit; /* or each of its successors would leave as much again */
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
     if (w->action.kind == POD_SIGNAL_CONTAINER && !c->term_sent && c->pre_stop == POD_HOOK_NONE)
@@ -1209,6 +1280,8 @@ static uint64_t deadline_check(struct pod_worker *w)
     if (now < begun_ms + w->pod->deadline_ms)
         return (uint64_t)(begun_ms + w->pod->deadline_ms - now);
     w->observed.expired = true;
+    (void)outcome_record(w, NULL); /* cleaned_up tries again */
+    w->observed.sandbox_backoff = (struct pod_backoff){0};
     tell(w, NULL, false, "DeadlineExceeded", "Pod was active on the node longer than the specified deadline");
     return POD_NEVER;
 }
@@ -1343,7 +1416,10 @@ static void step(struct pod_worker *w)
     pod_observe_initialized(w->pod, &w->observed);
     probes_sync(w->probes, w->pod, &w->observed);
     w->action = pod_sync(w->pod, w->gone, &w->observed, now_ms(w));
-    uint64_t shown_ms = MIN(expires_ms, w->gone || w->observed.halted ? POD_NEVER : show_backoff(w));
+    freeing_observe(w);
+    const uint64_t retires_ms = retire_if_due(w);
+    expires_ms = MIN(expires_ms, retires_ms);
+    uint64_t shown_ms = MIN(expires_ms, pod_worker_is_over(w) || w->observed.halted ? POD_NEVER : show_backoff(w));
     status_write(w);
     switch (w->action.kind) {
     case POD_WAIT:
@@ -1395,6 +1471,12 @@ static void step(struct pod_worker *w)
             devices_ask(w, devices_edit);
         else
             act(w);
+        return;
+    case POD_CLEAN:
+        ASSERT(pod_is_finished(w->pod, &w->observed));
+        (void)outcome_record(w, NULL); /* cleaned_up tries again */
+        move(w, WORKER_ACTING);
+        act(w);
         return;
     case POD_RESET_ALL:
         pod_observe_reset(w->pod, &w->observed);
@@ -1565,12 +1647,12 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     w->may_be_stale = p->deleting && !p->is_static;
     adopt_resize(w);
     adopt_found(w);
-    pod_recall(p, &w->observed, w->accepted_ms);
+    w->observed.terminal = pod_status_is_final(p->tree);
+    pod_outcome_recall(p, &w->observed, w->o->root, w->accepted_ms);
     adopt_restart(w);
     w->observed.refresh_due = w->observed.sandbox == POD_SANDBOX_READY; /* older agents left /var/lib/kubelet/pods empty */
     for (size_t i = 0; i < w->pod->volume_count; i++)
         w->observed.has_new_volumes |= is_awaited(w, &w->pod->volumes[i]);
-    w->observed.terminal = pod_status_is_final(p->tree);
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
     w->observed.devices_held = devices_holds(w->o->devices, w->uid);
     w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
@@ -1657,7 +1739,19 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
     (void)snprintf(w->observed.evicted, sizeof w->observed.evicted, "%s", why);
     w->observed.evicted_reason = reason;
     tell(w, NULL, true, reason, "%s", why);
+
+    (void)outcome_record(w, NULL); /* cleaned_up tries again */
+    freeing_observe(w);
+    w->observed.sandbox_backoff = (struct pod_backoff){0}; /* failed starts must not delay its end */
+    wait_cancel(w);
     wake(w);
+}
+
+void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, bool is_over_own_limit)
+{
+    ASSERT(!pod_worker_is_over(w));
+    w->observed.is_over_own_limit = is_over_own_limit;
+    pod_worker_end(w, POD_STATUS_EVICTED, why, grace_ms);
 }
 
 void pod_worker_halt(struct pod_worker *w, int64_t grace_ms)
@@ -1762,6 +1856,7 @@ struct pod_worker *pod_worker_new(const struct pod_worker_options *o, const char
     struct pod_worker *w = NEW(struct pod_worker);
     w->o = o;
     w->uid = mem_strdup(uid);
+    w->freeing_since_ms = POD_NEVER;
     struct probes_options probes = {.env = o->env, .runtime = o->runtime, .outcome = on_probed, .idle = on_probes_idle, .arg = w};
     w->probes = probes_new(&probes);
     timer_init(&w->timer, on_timer);
@@ -1832,7 +1927,8 @@ const char *pod_worker_addresses(const struct pod_worker *w) { return w->observe
 
 bool pod_worker_is_ending(const struct pod_worker *w)
 {
-    return is_stopped_by_node(w) && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing || w->devices.impl != NULL);
+    const bool is_cleaning = w->state == WORKER_ACTING && w->action.kind == POD_CLEAN;
+    return is_stopped_by_node(w) && (w->observed.sandbox != POD_SANDBOX_NONE || is_cleaning || w->writing || w->devices.impl != NULL);
 }
 
 bool pod_worker_is_halting(const struct pod_worker *w)
@@ -1840,10 +1936,13 @@ bool pod_worker_is_halting(const struct pod_worker *w)
     if (!w->observed.halted)
         return false;
 
-    for (size_t i = 0; i < w->pod->container_count; i++)
-        if (w->observed.containers[i].state == POD_CONTAINER_RUNNING)
-            return true;
-    return w->state == WORKER_ACTING && w->action.kind == POD_START_CONTAINER;
+    return pod_has_running_container(w->pod, &w->observed) || (w->state == WORKER_ACTING && w->action.kind == POD_START_CONTAINER);
+}
+
+uint64_t pod_worker_freeing_since_ms(const struct pod_worker *w)
+{
+    const bool is_freed = w->freed_at_ms > 0 && clock_monotonic_ms(&w->o->env->clock) >= w->freed_at_ms;
+    return is_freed || w->observed.removed ? POD_NEVER : w->freeing_since_ms;
 }
 
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container)
@@ -1896,7 +1995,7 @@ void pod_worker_print_probes(const struct pod_worker *w, struct buf *out)
 
 bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const struct pod_volume *volume)
 {
-    if (w->pod == NULL || pod_is_over(w->pod, &w->observed))
+    if (w->pod == NULL || pod_is_finished(w->pod, &w->observed))
         return false;
 
     /* Of two pods that start together, the first decides the group. If they agree, each applies it before it starts. */

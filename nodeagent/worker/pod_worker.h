@@ -32,6 +32,7 @@ struct pod_worker_options {
     const char *boot_id;
     const char *host_ip;
     const char *self, *root; /* the agent's executable and directory */
+    void (*retired)(void *arg, struct pod_worker *w);   /* once: its pod has finished, and keeps only logs and status */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     const struct pod *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* another pod here, or NULL */
     enum pod_resize (*resize_judge)(void *arg, const struct pod_resize_rival *own, char *why); /* as pod_resize_decide */
@@ -56,6 +57,8 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
 
 /* The pod fails, and ends within `grace_ms` or its own grace period, whichever is shorter. `reason`, a literal, is its status's. */
 void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms);
+/* The same for an eviction. */
+void pod_worker_evict(struct pod_worker *w, const char *why, int64_t grace_ms, bool is_over_own_limit);
 /* Its containers stop within the same time, but the pod does not fail. After the next boot its restart policy applies. */
 void pod_worker_halt(struct pod_worker *w, int64_t grace_ms);
 
@@ -66,6 +69,8 @@ bool pod_worker_is_over(const struct pod_worker *w);          /* Succeeded, Fail
 bool pod_worker_is_being_evicted(const struct pod_worker *w); /* and still has something of the node */
 bool pod_worker_is_ending(const struct pod_worker *w);        /* the same, or the API is just being told; also if it is halted */
 bool pod_worker_is_halting(const struct pod_worker *w);       /* it is halted, and a container still runs */
+/* Since when (monotonic) the pod has been giving back its memory and disk space; POD_NEVER: it is not doing that. */
+uint64_t pod_worker_freeing_since_ms(const struct pod_worker *w);
 
 /* Does nothing new from now on; `closed` when no call of it is open. Containers run on. */
 void pod_worker_close(struct pod_worker *w, void (*closed)(void *arg), void *arg);

@@ -22,9 +22,10 @@ const char *agent_runtime_problem(UNUSED const struct nodeagent *a) { return NUL
 const char *agent_runtime_network_problem(UNUSED const struct nodeagent *a) { return NULL; }
 void agent_runtime_metrics(UNUSED const struct nodeagent *a, UNUSED struct buf *out) {}
 
-uint64_t agent_runtime_layers(UNUSED const struct nodeagent *a, UNUSED const char *uid, UNUSED const char *container)
+struct runtime_layer_usage agent_runtime_layers(UNUSED const struct nodeagent *a, UNUSED const char *uid,
+                                                UNUSED const char *container)
 {
-    return 0;
+    return (struct runtime_layer_usage){0};
 }
 
 char *agent_runtime_attempt_directory(UNUSED const struct nodeagent *a, UNUSED const struct pod_worker *w,

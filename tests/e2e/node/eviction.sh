@@ -18,6 +18,10 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
   "command": ["sh", "-c", "head -c 3000000 /dev/zero >/heap/f; exec sleep 1000"]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "writer"}, "spec": {"containers": [{"name": "main", "image": "keelson/demo:1",
   "resources": {"limits": {"ephemeral-storage": "1Mi"}}, "command": ["sh", "-c", "head -c 3000000 /dev/zero >/f; exec sleep 1000"]}]}},
+{"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "talker"}, "spec": {"backoffLimit": 0,
+ "podFailurePolicy": {"rules": [{"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget"}]}]},
+ "template": {"spec": {"restartPolicy": "Never", "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "1Mi"}},
+  "command": ["sh", "-c", "yes $(seq 500) | head -n 300; echo last line; head -c 700000 /dev/zero >/f; exec sleep 1000"]}]}}}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "sidecar"}, "spec": {"terminationGracePeriodSeconds": 0, "initContainers": [{"name": "side", "image": "keelson/demo:1",
   "restartPolicy": "Always", "resources": {"limits": {"ephemeral-storage": "100Mi"}}, "command": ["sh", "-c", "head -c 12000000 /dev/zero >/f; exec sleep 1000"]}],
  "containers": [{"name": "main", "image": "keelson/demo:1", "resources": {"limits": {"ephemeral-storage": "5Mi"}}, "command": ["sleep", "1000"]}]}},
@@ -33,7 +37,17 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 JSON
 until_true 40 "a volume" evicted hoarder 'Usage of EmptyDir volume "heap" exceeds the limit "1Mi"'
 until_true 40 "a container" evicted writer 'Container main exceeded its local ephemeral storage limit "1Mi"'
-expect "the condition" "DisruptionTarget=True" "$(kubectl get pod writer -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {end}')"
+conditions() { kubectl get pod "$1" -o 'jsonpath={range .status.conditions[*]}{.type}={.status} {end}'; }
+refuse_output "its own limit is no disruption" DisruptionTarget conditions writer
+until_output 40 "so a Job that ignores disruptions fails" "BackoffLimitExceeded" kubectl get job talker -o 'jsonpath={.status.conditions}'
+has_no_large_file() { # the arguments of kubectl get pod
+    local uid
+    uid=$(kubectl get pod "$@" -o custom-columns=:metadata.uid --no-headers) &&
+        ! find "$CLUSTER_DIR"/data/node-1/{run/,logs/pods/*}"$uid" -size +100k | grep .
+}
+until_true 30 "the volume is removed" has_no_large_file hoarder
+until_true 30 "the Job's log is shortened" has_no_large_file -l job-name=talker
+expect "its end" "^last line$" "$(kubectl logs job/talker --tail 1)"
 until_output 10 "an event" "Warning +Evicted +pod/hoarder" kubectl get events
 expect "the metric" '^kubelet_evictions.*\.limit"\} [1-9]' "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics)"
 kubectl wait pod/frugal --for=condition=Ready --timeout=10s >/dev/null || fail "who keeps to his limit does not run"
@@ -49,6 +63,13 @@ until_true 40 "the files were counted once more" evicted witness "exceeds the to
 expect "the others" "^Running Running Running$" "$(kubectl get pod sidecar prepared restarted -o 'jsonpath={.items[*].status.phase}')"
 refuse_output "their events" "Evicted +pod/(sidecar|prepared|restarted)" kubectl get events
 kubectl delete pod sidecar prepared restarted >/dev/null || fail "delete"
+
+step "a pod that the node cannot take"
+jq -n '{apiVersion: "v1", kind: "Pod", metadata: {name: "crowd"},
+    spec: {containers: [range(300) | {name: "c\(.)", image: "keelson/demo:1"}]}}' | kubectl create -f - >/dev/null 2>&1 || fail "create"
+until_output 30 "its status" "^Failed Pod was rejected: .*has 300" kubectl get pod crowd -o 'jsonpath={.status.phase} {.status.message}'
+until_output 30 "its Event" "Warning +Unsupported +pod/crowd" kubectl get events
+kubectl delete pod crowd --timeout=30s >/dev/null || fail "delete"
 
 step "too little memory"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
@@ -66,11 +87,12 @@ kill "$pid"
 until_true 10 "the agent's end" test ! -e "/proc/$pid"
 enter=(ip netns exec "$(tag)-node-1")
 if on_containerd; then enter=(nsenter -t "$(cat "$CLUSTER_DIR/data/node-1/containerd/mounts.pid")" -m -n); fi
-"${enter[@]}" "${command[@]}" --eviction-hard 'memory.available<100%' 2>"$work/agent.log" &
+"${enter[@]}" "${command[@]}" --eviction-hard 'memory.available<1Pi' 2>"$work/agent.log" &
 helpers+=("$!")
 until_true 40 "the greediest goes first" evicted greedy 'The node was low on resource: memory. Threshold quantity: '
 node_is() { [ "$(kubectl get node node-1 -o 'jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status}')" = "$1" ]; }
 until_true 10 "the node says so" node_is True
 [ "$(grep -c "evicting a pod" "$work/agent.log")" = 1 ] || fail "several at a time: $(cat "$work/agent.log")"
+expect "the condition" "DisruptionTarget=True" "$(conditions greedy)"
 until_true 30 "the next" evicted frugal memory
 [ "$(kubectl get pod vital -n kube-system -o 'jsonpath={.status.phase}')" = Running ] || fail "what the system needs was evicted"

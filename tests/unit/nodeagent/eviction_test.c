@@ -23,6 +23,8 @@ static void thresholds(void **state)
     assert_int_equal(e.count, 4);
     assert_int_equal(eviction_amount(&e.list[0], 1), 100 << 20);
     assert_int_equal(eviction_amount(&e.list[1], 1000), 100);
+    assert_ok(eviction_parse("nodefs.available<0%,imagefs.available<100%", "pid.available<0%", "", &e, &err));
+    assert_int_equal(e.count, 0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         assert_int_equal(eviction_parse(rows[i].hard, rows[i].soft, rows[i].grace, &e, &err), ERR_BAD_REQUEST);
         assert_string_equal(err.message, rows[i].why);

@@ -102,7 +102,7 @@ static struct pod_action action_after_boot(struct pod *p, enum pod_sandbox_state
 static void the_sidecar_of_a_failed_pod_stays_stopped(UNUSED void **state)
 {
     struct pod *p = pod_with("Never", "{'name': 'side', 'image': 'a', 'restartPolicy': 'Always'}", RUNNING);
-    assert_int_equal(action_after_boot(p, POD_SANDBOX_NONE).kind, POD_WAIT);
+    assert_int_equal(action_after_boot(p, POD_SANDBOX_NONE).kind, POD_CLEAN);
 }
 
 static void a_new_sandbox_is_initialized_again(UNUSED void **state)

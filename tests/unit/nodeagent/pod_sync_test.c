@@ -121,7 +121,16 @@ static void never_and_on_failure(void **state)
     assert_string_equal(pod_phase(f->pod, &f->observed), "Failed");
     expect(f, POD_STOP_SANDBOX, 0);
     f->observed.sandbox = POD_SANDBOX_NONE;
+    f->observed.volumes_held = true;
+    expect(f, POD_CLEAN, 0);
+    pod_backoff_failed(&f->observed.clean_backoff, f->now_ms, false);
+    expect(f, POD_RELEASE_VOLUMES, 0); /* neither holds up the other */
+    f->observed.volumes_held = false;
+    f->now_ms += next(f, false).wait_ms;
+    expect(f, POD_CLEAN, 0);
+    f->observed.cleaned = true;
     expect(f, POD_WAIT, 0);
+    assert_int_equal(next(f, false).wait_ms, POD_NEVER);
     close_pod(f);
     f = open_pod("", "{\"restartPolicy\":\"OnFailure\",\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
     f->observed.sandbox = POD_SANDBOX_READY;
@@ -146,6 +155,7 @@ static void what_cannot_start_has_ended(void **state)
         f->observed.sandbox = POD_SANDBOX_READY;
         run_through(f, 0);
         pod_observe_end(&f->observed.containers[0], &exit, f->now_ms);
+        f->observed.sandbox = POD_SANDBOX_NONE;
         struct json *status = pod_status_build(&o, d);
         struct json *ended = json_at(json_element(json_get(status, "containerStatuses"), 0), "state.terminated");
         assert_slice_equal(json_string_at(status, "phase"), phases[i]);
@@ -424,6 +434,8 @@ static void volumes_of_drivers_are_released(void **state)
     ended(f, 0, 0);
     expect(f, POD_STOP_SANDBOX, 0);
     f->observed.sandbox = POD_SANDBOX_NONE;
+    expect(f, POD_CLEAN, 0);
+    f->observed.cleaned = true;
     expect(f, POD_RELEASE_VOLUMES, 0);
     f->observed.release_retry_at_ms = f->now_ms + 3000;
     assert_int_equal(next(f, false).wait_ms, 3000);

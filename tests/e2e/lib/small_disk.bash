@@ -1,0 +1,52 @@
+# A cluster whose node has a disk of its own: 300 MiB and 12,000 inodes of ext4. Sourced after lib.sh with `own_mounts`.
+node=$CLUSTER_DIR/data/node-1
+
+release_disk() {
+    local status=$?
+    end_helpers
+    keelson stop node-1 >/dev/null 2>&1
+    umount -l "$node"
+    return "$status"
+}
+small_disk_up() {
+    local out
+    tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+    mkdir -p "$node" "$work/signals"
+    trap 'release_disk; cleanup' EXIT
+    truncate -s 300M "$work/disk" && mkfs.ext4 -q -m 0 -b 4096 -N 12000 "$work/disk" &&
+        mount -o loop "$work/disk" "$node" || fail "the disk"
+    out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+}
+free_mib() { df --output=avail -m "$node" | tail -n 1 | tr -d ' '; }
+has_free_mib() { [ "$(free_mib)" -ge "$1" ]; }
+
+# Prints a pod with the emptyDir /scratch. It logs its name, counts its starts, and runs its script after `trigger`.
+waiting_pod() { # name, script, restart policy, resources
+    cat <<YAML
+---
+apiVersion: v1
+kind: Pod
+metadata: {name: $1}
+spec:
+  restartPolicy: ${3:-Always}
+  terminationGracePeriodSeconds: 0
+  volumes: [{name: scratch, emptyDir: {}}, {name: signals, hostPath: {path: $work/signals}}]
+  containers:
+  - name: main
+    image: keelson/demo:1
+    resources: {${4:-}}
+    volumeMounts: [{name: scratch, mountPath: /scratch}, {name: signals, mountPath: /signals}]
+    command:
+    - sh
+    - -c
+    - |
+      echo $1; echo >>/signals/$1.starts
+      until [ -e /signals/$1 ]; do sleep 1; done
+      $2
+      touch /signals/$1.done; exec sleep 10000
+YAML
+}
+trigger() { touch "$work/signals/$1"; }
+starts() { wc -l <"$work/signals/$1.starts"; }
+outcome() { kubectl get pod "$1" -o 'jsonpath={.status.phase} {.status.reason}: {.status.message}'; }
+evictions() { grep -c "evicting a pod" "$CLUSTER_DIR"/logs/node-1.nodeagent*; }
