@@ -11,7 +11,8 @@
 #include "common/mem.h"
 
 struct remembered {
-    char *namespace, *name; /* of the Event */
+    int64_t first_us; /* with the salt, it gives the Event's name */
+    uint64_t salt;
     int64_t count;
 };
 
@@ -21,9 +22,8 @@ struct posting {
     char *namespace, *uid; /* of its subject */
     struct fair_claim place;
     struct kube_call call;
-    char *path;
-    struct buf body;
-    bool repeat;
+    char *collection, *path;
+    struct buf event, patch; /* without a patch, the Event is created */
 };
 
 struct events {
@@ -44,7 +44,9 @@ static void posting_free(struct posting *p)
     mem_free(p->namespace);
     mem_free(p->uid);
     mem_free(p->path);
-    buf_release(&p->body);
+    mem_free(p->collection);
+    buf_release(&p->event);
+    buf_release(&p->patch);
     mem_free(p);
 }
 
@@ -56,11 +58,24 @@ static void count_call(struct posting *p, bool up)
     map_count(&p->events->subject_calls, slice_str(p->uid), up);
 }
 
+static void send_now(struct posting *p)
+{
+    if (p->patch.size > 0)
+        kube_patch(p->events->client, &p->call, p->path, KUBE_PATCH_MERGE, buf_slice(&p->patch));
+    else
+        kube_create(p->events->client, &p->call, p->collection, buf_slice(&p->event));
+}
+
 static void on_posted(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     (void)body;
     struct posting *p = container_of(call, struct posting, call);
     struct events *e = p->events;
+    if (status == ERR_NOT_FOUND && p->patch.size > 0) { /* the Event has expired, or its creation had failed */
+        buf_reset(&p->patch);
+        send_now(p);
+        return;
+    }
     count_call(p, false);
     if (status < 0 && status != ERR_CANCELED)
         log_debug(e->env->log, "cannot create an Event", "path=%s why=%s", p->path, why->message);
@@ -81,10 +96,7 @@ static void send_if_free(struct posting *p)
     list_remove(&p->link);
     count_call(p, true);
     p->call.done = on_posted;
-    if (p->repeat)
-        kube_patch(p->events->client, &p->call, p->path, KUBE_PATCH_MERGE, buf_slice(&p->body));
-    else
-        kube_create(p->events->client, &p->call, p->path, buf_slice(&p->body));
+    send_now(p);
 }
 
 /* The end of a call frees only its own namespace. */
@@ -100,23 +112,14 @@ static void send_next(struct events *e, const char *namespace)
     }
 }
 
-static void remembered_free(struct remembered *r)
-{
-    if (r == NULL)
-        return;
-    mem_free(r->namespace);
-    mem_free(r->name);
-    mem_free(r);
-}
-
 /* Bounded: at the limit everything is forgotten, which only costs exact counts. */
 static void forget_all(struct events *e)
 {
-    MAP_RELEASE_WITH(&e->remembered, remembered_free);
+    MAP_RELEASE_WITH(&e->remembered, mem_free);
     e->remembered = (struct map){0};
 }
 
-static struct posting *posting_new(struct events *e, const struct events_subject *s, bool repeat)
+static struct posting *posting_new(struct events *e, const struct events_subject *s)
 {
     struct posting *p = NEW(struct posting);
     if (!fair_take(&e->places, slice_str(s->namespace), FAIR_HALF, &p->place)) {
@@ -127,22 +130,8 @@ static struct posting *posting_new(struct events *e, const struct events_subject
     p->namespace = mem_strdup(s->namespace);
     p->uid = mem_strdup(s->uid);
     p->events = e;
-    p->repeat = repeat;
     list_push_back(&e->queue, &p->link);
     return p;
-}
-
-static void post_repeat(struct events *e, const struct events_subject *s, struct remembered *r)
-{
-    char now[TIME_TEXT_MAX];
-    struct posting *p = posting_new(e, s, true);
-    if (p == NULL)
-        return;
-    r->count++;
-    time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
-    p->path = kube_path("/api/v1/namespaces/%s/events/%s", r->namespace, r->name);
-    buf_printf(&p->body, "{\"count\":%lld,\"lastTimestamp\":\"%s\"}", (long long)r->count, now);
-    send_if_free(p);
 }
 
 /* The fields of the subject that event_new reads. */
@@ -157,29 +146,43 @@ static struct json *subject_object(struct json_doc *d, const struct events_subje
     return object;
 }
 
-static struct remembered *post_new(struct events *e, const struct events_subject *s, bool warning, const char *reason,
-                                   const char *message)
+static struct remembered *remember(struct events *e, const char *key)
 {
+    struct remembered *r = map_get(&e->remembered, slice_str(key));
+    if (r != NULL)
+        return r;
+    if (e->remembered.size >= EVENTS_REMEMBERED_MAX)
+        forget_all(e);
     /* The time is part of the name, so a list is in the order of what happened. Within a millisecond our own count keeps
      * the order, and the salt keeps two agents apart. */
-    const struct event_facts facts = {.component = e->component, .host = e->host, .type = warning ? "Warning" : "Normal",
-                                      .reason = reason, .message = message, .field_path = s->field_path,
-                                      .wall_us = clock_wall_ms(&e->env->clock) * 1000 + (int64_t)(e->posted++ % 1000),
-                                      .salt = random_u64(&e->env->random)};
-    struct json_doc *d = json_doc_new();
-    const struct json *event = event_new(d, subject_object(d, s), &facts);
-    struct remembered *r = NEW(struct remembered);
-    r->count = 1;
-    r->namespace = mem_slice_dup(json_string_at(event, "metadata.namespace"));
-    r->name = mem_slice_dup(json_string_at(event, "metadata.name"));
-    struct posting *p = posting_new(e, s, false);
-    if (p != NULL) {
-        p->path = kube_path("/api/v1/namespaces/%s/events", r->namespace);
-        json_print(event, &p->body);
-        send_if_free(p);
-    }
-    json_doc_free(d);
+    r = NEW(struct remembered);
+    r->first_us = clock_wall_ms(&e->env->clock) * 1000 + (int64_t)(e->posted++ % 1000);
+    r->salt = random_u64(&e->env->random);
+    (void)map_put(&e->remembered, slice_str(key), r); /* the key is new */
     return r;
+}
+
+static void post(struct events *e, const struct events_subject *s, const struct event_facts *facts, int64_t count)
+{
+    struct posting *p = posting_new(e, s);
+    if (p == NULL)
+        return;
+    struct json_doc *d = json_doc_new();
+    struct json *event = event_new(d, subject_object(d, s), facts);
+    if (count > 1) {
+        char now[TIME_TEXT_MAX];
+        time_format(clock_wall_ms(&e->env->clock) * 1000, 0, now);
+        json_set_int(d, event, "count", count);
+        json_set_str(d, event, "lastTimestamp", now);
+        buf_printf(&p->patch, "{\"count\":%lld,\"lastTimestamp\":\"%s\"}", (long long)count, now);
+    }
+
+    const struct slice namespace = json_string_at(event, "metadata.namespace"), name = json_string_at(event, "metadata.name");
+    p->collection = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(namespace));
+    p->path = kube_path("/api/v1/namespaces/%.*s/events/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    json_print(event, &p->event);
+    json_doc_free(d);
+    send_if_free(p);
 }
 
 void events_post(struct events *e, const struct events_subject *s, bool warning, const char *reason, const char *format, ...)
@@ -190,14 +193,11 @@ void events_post(struct events *e, const struct events_subject *s, bool warning,
     (void)vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
     char *key = mem_printf("%s/%s/%s/%s", s->uid, s->field_path == NULL ? "" : s->field_path, reason, message);
-    struct remembered *r = map_get(&e->remembered, slice_str(key));
-    if (r != NULL) {
-        post_repeat(e, s, r);
-    } else {
-        if (e->remembered.size >= EVENTS_REMEMBERED_MAX)
-            forget_all(e);
-        (void)map_put(&e->remembered, slice_str(key), post_new(e, s, warning, reason, message));
-    }
+    struct remembered *r = remember(e, key);
+    const struct event_facts facts = {.component = e->component, .host = e->host, .type = warning ? "Warning" : "Normal",
+                                      .reason = reason, .message = message, .field_path = s->field_path,
+                                      .wall_us = r->first_us, .salt = r->salt};
+    post(e, s, &facts, ++r->count);
     mem_free(key);
 }
 

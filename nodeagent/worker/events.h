@@ -1,6 +1,7 @@
-/* Posts Events about pods and the node. An event that repeats raises the count of the one posted before. Losing one is
- * allowed: the queue is bounded, and what the API refuses is dropped with a log line. The Events of one
- * subject are sent in order. Each namespace has its share of the calls and of the queue, because its webhook may hang. */
+/* Posts Events about pods and the node. An event that repeats raises the count of the one posted before, or creates
+ * that one again if it has expired. Losing one is allowed: the queue is bounded, and what the API refuses is dropped
+ * with a log line. The Events of one subject are sent in order. Each namespace has its share of the calls and of the
+ * queue, because its webhook may hang. */
 #ifndef NODEAGENT_EVENTS_H
 #define NODEAGENT_EVENTS_H
 
