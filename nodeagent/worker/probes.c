@@ -9,6 +9,11 @@
 #include "common/mem.h"
 #include "nodeagent/worker/handler.h"
 
+/* A kubelet probes an unready container at each sync of its pod: twice as it starts, and then about every minute. */
+#define EARLY_PAUSE_MS 1000
+#define EARLY_SPAN_MS 2000
+#define UNREADY_PAUSE_MS_MAX 60000
+
 enum probe_result probe_tally_add(struct probe_tally *t, const struct pod_probe *p, bool ok)
 {
     t->in_a_row = t->last_ok == ok ? t->in_a_row + 1 : 1;
@@ -32,6 +37,31 @@ bool probe_wanted(const struct pod *p, const struct pod_observed *o, size_t inde
     return c->started; /* readiness counts until the end */
 }
 
+struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms)
+{
+    const uint64_t period_ms = (uint64_t)p->period_s * 1000, earliest_ms = MAX(age_ms, (uint64_t)p->delay_s * 1000);
+    const uint64_t tick_ms = (earliest_ms / period_ms + 1) * period_ms;
+    const uint64_t first_ms = kind == POD_PROBE_LIVENESS ? tick_ms : earliest_ms;
+    return (struct probe_schedule){.first_ms = first_ms, .tick_ms = tick_ms, .run_ms = first_ms};
+}
+
+bool probe_failure_counts(const struct probe_schedule *s, enum pod_probe_kind kind, bool ready)
+{
+    return kind == POD_PROBE_READINESS ? ready || s->run_ms > s->first_ms : s->run_ms >= s->tick_ms;
+}
+
+uint64_t probe_schedule_advance(struct probe_schedule *s, const struct pod_probe *p, enum pod_probe_kind kind, bool is_awaited)
+{
+    const uint64_t retry_ms = s->run_ms < s->first_ms + EARLY_SPAN_MS ? EARLY_PAUSE_MS : UNREADY_PAUSE_MS_MAX;
+    uint64_t pause_ms = (uint64_t)p->period_s * 1000;
+    if (kind == POD_PROBE_READINESS && is_awaited)
+        pause_ms = MIN(pause_ms, retry_ms);
+    else if (kind == POD_PROBE_STARTUP && s->run_ms < s->tick_ms)
+        pause_ms = MIN(s->tick_ms - s->run_ms, retry_ms);
+    s->run_ms += pause_ms;
+    return pause_ms;
+}
+
 struct probe {
     struct probes *of;
     size_t index;
@@ -39,6 +69,7 @@ struct probe {
     bool on, due; /* due: runs as soon as the handler before is through */
     unsigned attempts;
     uint64_t begun_ms;
+    struct probe_schedule schedule;
     struct probe_tally tally;
     unsigned outcomes[3]; /* failed, successful, unknown */
     struct timer timer;
@@ -78,9 +109,9 @@ static void on_timer(struct timer *t)
         run(p);
 }
 
-static void again(struct probe *p)
+static void again(struct probe *p, bool is_awaited)
 {
-    uint64_t next_ms = p->begun_ms + (uint64_t)spec_of(p)->period_s * 1000, now = now_ms(p->of);
+    uint64_t next_ms = p->begun_ms + probe_schedule_advance(&p->schedule, spec_of(p), p->kind, is_awaited), now = now_ms(p->of);
     loop_timer_start(&p->of->o.env->loop, &p->timer, next_ms > now ? next_ms - now : 0);
 }
 
@@ -95,7 +126,11 @@ static void on_outcome(struct handler *h, bool ok, const char *message)
             s->o.idle(s->o.arg);
         return;
     }
-    again(p);
+    const bool ready = s->observed->containers[p->index].ready;
+    const bool counts = ok || probe_failure_counts(&p->schedule, p->kind, ready);
+    again(p, !ok && !ready);
+    if (!counts)
+        return;
     p->outcomes[h->unknown ? 2 : ok]++;
     /* A container is not to blame for a runtime that is down: it is told, and does not count. */
     const enum probe_result result = h->unknown ? PROBE_UNDECIDED : probe_tally_add(&p->tally, spec_of(p), ok);
@@ -109,15 +144,23 @@ static void turn_off(struct probe *p)
     handler_cancel(&p->handler);
 }
 
-/* The delay counts from the container's start; one that was found running has no such moment and waits no more. */
+/* Only the wall clock knows the age of a container that an earlier agent has started. */
+static uint64_t age_of(const struct probes *s, const struct pod_observed_container *c)
+{
+    if (c->started_at_ms > 0)
+        return now_ms(s) - c->started_at_ms;
+    return (uint64_t)MAX(clock_wall_ms(&s->o.env->clock) - c->started_ms, (int64_t)0);
+}
+
 static void turn_on(struct probe *p)
 {
     const struct pod_observed_container *c = &p->of->observed->containers[p->index];
-    uint64_t first_ms = c->started_at_ms == 0 ? 0 : c->started_at_ms + (uint64_t)spec_of(p)->delay_s * 1000, now = now_ms(p->of);
+    const uint64_t age_ms = age_of(p->of, c);
     p->on = true;
     p->attempts = c->attempts;
     p->tally = (struct probe_tally){0};
-    loop_timer_start(&p->of->o.env->loop, &p->timer, first_ms > now ? first_ms - now : 0);
+    p->schedule = probe_schedule_make(spec_of(p), p->kind, age_ms);
+    loop_timer_start(&p->of->o.env->loop, &p->timer, p->schedule.first_ms - age_ms);
 }
 
 /* Of those that there are: most containers have none. */

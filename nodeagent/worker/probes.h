@@ -19,6 +19,18 @@ enum probe_result probe_tally_add(struct probe_tally *t, const struct pod_probe 
 /* Does this probe run at all, as things are? */
 bool probe_wanted(const struct pod *p, const struct pod_observed *o, size_t index, enum pod_probe_kind kind);
 
+/* A kubelet probes at whole periods from the container's start, and users size their thresholds for that. Startup and
+ * readiness probes also run before the first such tick, so that a quick program does not wait for it. */
+struct probe_schedule {
+    uint64_t first_ms, tick_ms, run_ms; /* the container's age at the first run, the first tick and the current run */
+};
+
+struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms);
+/* False: a failure of the current run is neither counted nor reported. */
+bool probe_failure_counts(const struct probe_schedule *s, enum pod_probe_kind kind, bool ready);
+/* Returns the time from the current run to the next. `is_awaited`: the run failed, and the container is not ready. */
+uint64_t probe_schedule_advance(struct probe_schedule *s, const struct pod_probe *p, enum pod_probe_kind kind, bool is_awaited);
+
 /* --- the driver --- */
 
 struct probes;

@@ -79,6 +79,39 @@ static void thresholds(void **state)
     assert_int_equal(probe_tally_add(&t, &p, false), PROBE_FAILURE);
 }
 
+/* Each run fails. Those in parentheses do not count. */
+static void failures_count_from_the_kubelets_first_tick(void **state)
+{
+    (void)state;
+    static const struct {
+        enum pod_probe_kind kind;
+        unsigned delay_s, period_s, age_s;
+        bool ready;
+        const char *runs;
+    } rows[] = {
+        {POD_PROBE_LIVENESS, 0, 10, 0, false, "10 20 30 40 50 "},
+        {POD_PROBE_LIVENESS, 15, 10, 0, true, "20 30 40 50 60 "},
+        {POD_PROBE_LIVENESS, 300, 10, 12, true, "310 320 330 340 350 "},
+        {POD_PROBE_LIVENESS, 5, 10, 1003, true, "1010 1020 1030 1040 1050 "},
+        {POD_PROBE_STARTUP, 0, 20, 0, true, "(0) (1) (2) 20 40 "},
+        {POD_PROBE_STARTUP, 9, 10, 0, false, "(9) 10 20 30 40 "},
+        {POD_PROBE_READINESS, 0, 20, 0, false, "(0) 1 2 22 42 "},
+        {POD_PROBE_READINESS, 5, 600, 0, false, "(5) 6 7 67 127 "},
+        {POD_PROBE_READINESS, 0, 20, 100, true, "100 120 140 160 180 "},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct pod_probe p = {.delay_s = rows[i].delay_s, .period_s = rows[i].period_s};
+        struct probe_schedule s = probe_schedule_make(&p, rows[i].kind, (uint64_t)rows[i].age_s * 1000);
+        struct buf runs = {0};
+        for (uint64_t n = 0, at_ms = s.first_ms; n < 5; n++) {
+            buf_printf(&runs, probe_failure_counts(&s, rows[i].kind, rows[i].ready) ? "%g " : "(%g) ", (double)at_ms / 1000);
+            at_ms += probe_schedule_advance(&s, &p, rows[i].kind, !rows[i].ready);
+        }
+        assert_string_equal(runs.data, rows[i].runs);
+        buf_release(&runs);
+    }
+}
+
 #define ALL ",\"livenessProbe\":{\"tcpSocket\":{\"port\":1}},\"readinessProbe\":{\"tcpSocket\":{\"port\":1}}," \
             "\"startupProbe\":{\"tcpSocket\":{\"port\":1}}"
 
@@ -161,7 +194,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(fields_and_defaults),         cmocka_unit_test(variables_in_commands_are_limited), cmocka_unit_test(thresholds),
         cmocka_unit_test(startup_suspends_the_others), cmocka_unit_test(unhealthy_is_ended_in_order),
-        cmocka_unit_test(a_deadline_ends_the_pod),
+        cmocka_unit_test(a_deadline_ends_the_pod),     cmocka_unit_test(failures_count_from_the_kubelets_first_tick),
     };
     return RUN_TESTS(tests);
 }
