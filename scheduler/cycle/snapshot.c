@@ -21,7 +21,7 @@ static void read_requests(struct snapshot *s, struct pod_info *ret)
     struct arena memory = {0};
     struct amounts all = pod_takes(&memory, ret->tree);
     amounts_set(&all, SLICE("pods"), (struct quantity){.nano = 1000000000});
-    needs_read(&s->table, &all, false, &ret->requests);
+    needs_read(&s->table, &all, &ret->requests);
     for (size_t i = 0; s->extender_count > 0 && i < ret->requests.count; i++) {
         struct need *need = &ret->requests.all[i];
         if (extenders_count_alone(s->extenders, s->extender_count, table_name(&s->table, need->kind)))
@@ -178,11 +178,9 @@ bool snapshot_set_node(struct snapshot *s, struct object *node)
     n->unschedulable = json_bool(json_get(tree, "unschedulable"), false);
     struct arena memory = {0};
     const struct amounts allocatable = amounts_from_json(&memory, json_get(tree, "allocatable"));
-    struct needs room;
-    needs_read(&s->table, &allocatable, true, &room);
-    arena_clear(&memory);
     bool more = takes_more(n, &before);
-    more |= table_set_room(&s->table, n->slot, &room);
+    more |= table_set_room(&s->table, n->slot, &allocatable);
+    arena_clear(&memory);
     s->table.there[n->slot] = 1;
     shapes_forget(&s->shapes, n->slot);
     domains_set_node(s, n);

@@ -105,13 +105,17 @@ int64_t needs_of(const struct needs *n, uint32_t kind)
     return 0;
 }
 
-void needs_read(struct table *t, const struct amounts *all, bool of_node, struct needs *ret)
+static int64_t value_of(const struct amount *a)
+{
+    const int64_t value = slice_is(a->name, first_names[RESOURCE_CPU]) ? quantity_milli(a->is) : quantity_value(a->is);
+    return MIN(MAX(value, (int64_t)0), AMOUNT_MAX);
+}
+
+void needs_read(struct table *t, const struct amounts *all, struct needs *ret)
 {
     for (ret->count = 0; ret->count < MIN(all->count, (size_t)NEEDS_MAX); ret->count++) {
         const struct amount *a = &all->list[ret->count];
-        const uint32_t kind = kind_of(t, a->name, of_node);
-        const int64_t value = kind == RESOURCE_CPU ? quantity_milli(a->is) : quantity_value(a->is);
-        ret->all[ret->count] = (struct need){kind, MIN(MAX(value, (int64_t)0), AMOUNT_MAX)};
+        ret->all[ret->count] = (struct need){kind_of(t, a->name, false), value_of(a)};
     }
     if (all->count > NEEDS_MAX)
         ret->all[NEEDS_MAX - 1].kind = RESOURCES_MAX - 1;
@@ -131,16 +135,23 @@ static __int128 *taken_column(struct table *t, uint32_t kind)
     return t->taken[kind];
 }
 
-bool table_set_room(struct table *t, uint32_t slot, const struct needs *room)
+bool table_set_room(struct table *t, uint32_t slot, const struct amounts *allocatable)
 {
+    /* A Node keeps the resource of a removed device plugin, with the amount 0. That takes no column. */
+    for (size_t i = 0; i < allocatable->count && t->kinds < RESOURCES_MAX - 1; i++)
+        if (value_of(&allocatable->list[i]) > 0)
+            (void)kind_of(t, allocatable->list[i].name, true);
+
     bool more = false;
-    for (size_t i = 0; i < room->count; i++) {
-        const struct need *a = &room->all[i];
-        more |= a->kind < RESOURCES_MAX - 1 && a->value > free_column(t, a->kind)[slot];
+    for (uint32_t k = 0; k < t->kinds; k++) {
+        const struct slice name = slice_str(table_name(t, k));
+        const struct quantity *amount = amounts_get(allocatable, name);
+        const int64_t before = table_room(t, slot, k);
+        const int64_t now = amount == NULL ? 0 : value_of(&(struct amount){name, *amount});
+        more |= now > before;
+        if (now != before)
+            free_column(t, k)[slot] = now;
     }
-    for (uint32_t k = 0; k < RESOURCES_MAX - 1; k++)
-        if (t->room[k] != NULL)
-            t->room[k][slot] = needs_of(room, k);
     return more;
 }
 

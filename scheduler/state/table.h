@@ -9,8 +9,8 @@
 /* Kinds of resources. After the first four come extended resources and huge pages, in the order in which they were
  * first seen. */
 enum { RESOURCE_CPU /* in thousandths */, RESOURCE_MEMORY, RESOURCE_EPHEMERAL, RESOURCE_PODS, RESOURCE_OTHERS };
-#define RESOURCES_MAX 64              /* in a cluster; the last one represents all further ones, which no node has */
-#define NEEDS_MAX 24                  /* resources of one pod or node; the last one likewise represents the rest */
+#define RESOURCES_MAX 1024            /* in a cluster; the last one represents all further ones, which no node has */
+#define NEEDS_MAX 24                  /* resources of one pod; the last one likewise represents the rest */
 #define AMOUNT_MAX (INT64_C(1) << 60) /* a larger request or capacity counts as this, so a few can be added */
 
 struct need {
@@ -41,13 +41,13 @@ void table_release(struct table *t);
 uint32_t table_add(struct table *t);             /* a free slot */
 void table_drop(struct table *t, uint32_t slot); /* its usage must be zero */
 
-/* Amounts by kind, each rounded up. Only nodes introduce kinds into the second half of the table, so that names which
- * pods invent cannot displace a resource that nodes have. */
-void needs_read(struct table *t, const struct amounts *all, bool of_node, struct needs *ret);
+/* A pod's amounts by kind, each rounded up. Only nodes introduce kinds into the second half of the table, so that names
+ * which pods invent cannot displace a resource that nodes have. */
+void needs_read(struct table *t, const struct amounts *all, struct needs *ret);
 int64_t needs_of(const struct needs *n, uint32_t kind); /* 0: none */
 
 /* True if any resource has grown. */
-bool table_set_room(struct table *t, uint32_t slot, const struct needs *room);
+bool table_set_room(struct table *t, uint32_t slot, const struct amounts *allocatable);
 void table_take(struct table *t, uint32_t slot, const struct need *all, size_t count, int sign);
 static inline int64_t table_room(const struct table *t, uint32_t slot, uint32_t kind)
 {

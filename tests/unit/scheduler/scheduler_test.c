@@ -387,7 +387,9 @@ static uint32_t kind_named(struct table *t, const char *name, bool of_node)
     struct amounts one = {.memory = &memory};
     struct needs needs;
     amounts_set(&one, slice_str(name), (struct quantity){.nano = 1});
-    needs_read(t, &one, of_node, &needs);
+    if (of_node)
+        assert_true(table_set_room(t, table_add(t), &one));
+    needs_read(t, &one, &needs);
     arena_clear(&memory);
     return needs.all[0].kind;
 }
