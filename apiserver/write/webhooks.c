@@ -28,7 +28,6 @@
 
 #include <stdio.h>
 
-#define HOOKS_MAX 1000
 #define ANNOTATIONS_MAX 64 /* annotations per response, for the audit event */
 
 struct hook {
@@ -279,16 +278,16 @@ static void list_hooks(struct api_request *r, bool mutating, bool policies, bool
     for (size_t i = 0; i < n; i++)
         all += json_size(json_get(configs[i], "webhooks"));
     w->hooks = arena_alloc(&w->memory, sizeof *w->hooks);
-    *w->hooks = (struct hooks){
-        .mutating = mutating,
-        .list = arena_alloc(&w->memory, (first + MIN(all, (size_t)HOOKS_MAX) + 1) * sizeof(struct hook))};
+    *w->hooks =
+        (struct hooks){.mutating = mutating, .list = arena_alloc(&w->memory, (first + all + 1) * sizeof(struct hook))};
     for (size_t i = 0; i < first; i++)
         w->hooks->list[w->hooks->count++] =
             (struct hook){.config = json_get(invocations[i].policy, "spec"), .invocation = &invocations[i]};
     for (size_t i = 0; i < n; i++) {
         struct json_iterator each = json_iterate(json_get(configs[i], "webhooks"));
-        while (json_next(&each) && w->hooks->count < first + HOOKS_MAX)
-            w->hooks->list[w->hooks->count++] = (struct hook){.config = each.value, .configuration = configs[i]};
+        while (json_next(&each))
+            if (json_size(json_get(each.value, "rules")) > 0) /* unlike a binding, it matches nothing without them */
+                w->hooks->list[w->hooks->count++] = (struct hook){.config = each.value, .configuration = configs[i]};
     }
 }
 
