@@ -9,7 +9,7 @@
 struct metrics;
 struct metric;
 
-#define METRICS_MAX 4096
+#define METRICS_MAX 8192
 
 struct metrics *metrics_new(void);
 void metrics_free(struct metrics *m); /* NULL is fine */

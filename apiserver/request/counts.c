@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #define KEY_MAX 512
+#define NAMED_MAX (METRICS_MAX / 4) /* label sets that name a resource; each takes three series */
 
 struct counted {
     struct metric *requests, *by_verb, *seconds, *sli_seconds, *terminated;
@@ -126,22 +127,37 @@ static void print_certificates(const struct request_counts *c, struct buf *out)
                c->certificate_seconds, name, count);
 }
 
-void counts_responded(struct api_request *r, int status)
+/* NULL: the labels are new, and `may_add` is false. */
+static struct counted *counted_of(struct api_request *r, const struct labels *l, int status, bool may_add)
 {
-    struct apiserver *a = r->api;
-    const struct labels l = labels_of(&r->route);
-    const char *const texts[] = {l.group, l.version, l.resource, l.subresource, l.scope, route_verb_name(&r->route),
-                                 l.verb};
+    struct map *found = &r->api->request_counts.found;
+    const char *const texts[] = {
+        l->group, l->version, l->resource, l->subresource, l->scope, route_verb_name(&r->route), l->verb};
     char key[KEY_MAX];
     size_t size = sizeof status;
     memcpy(key, &status, sizeof status);
     for (size_t i = 0; i < ARRAY_LEN(texts); i++)
         size = put(key, size, texts[i]);
-    struct counted *c = map_get(&a->request_counts.found, slice_of(key, size));
-    if (c == NULL) {
-        c = count_new(a->metrics, &r->route, &l, status);
-        map_put(&a->request_counts.found, slice_of(key, size), c);
+
+    struct counted *c = map_get(found, slice_of(key, size));
+    if (c == NULL && may_add) {
+        c = count_new(r->api->metrics, &r->route, l, status);
+        map_put(found, slice_of(key, size), c);
     }
+    return c;
+}
+
+void counts_responded(struct api_request *r, int status)
+{
+    struct apiserver *a = r->api;
+    struct labels l = labels_of(&r->route);
+    struct counted *c = counted_of(r, &l, status, a->request_counts.found.size < NAMED_MAX);
+    if (c == NULL) { /* sums by verb and code, on which alerts rest, stay complete */
+        l.group = l.version = l.subresource = "";
+        l.resource = "other";
+        c = counted_of(r, &l, status, true);
+    }
+
     metric_add(c->requests, 1);
     metric_add(c->by_verb, 1);
     metric_add(c->terminated, r->failure.limit != LIMIT_NONE); /* not the 429 of a disruption budget */

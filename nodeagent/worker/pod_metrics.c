@@ -30,7 +30,7 @@ void pod_metrics_container_not_started(struct metrics *m, const struct pod *p)
     count_user_namespace_errors(m, p->own_users);
 }
 
-/* With 256 exit codes, pods can create about a thousand series, a quarter of METRICS_MAX. */
+/* With 256 exit codes, pods can create about a thousand series, far below METRICS_MAX. */
 void pod_metrics_container_ended(struct metrics *m, const struct pod_container *c, const struct runtime_exit *exit)
 {
     if (c->ephemeral)
