@@ -51,7 +51,6 @@
 #define HURRY_ALL_MS 250 /* between two restarts of all watches that lag */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
-#define SCALES_MAX 1024 /* read in one round */
 #define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
 #define LOOKED_PER_MS 10 /* objects: the pause between two looks at all of them, while CRDs keep coming */
 #define BEGIN_MS 2       /* between the beginnings of two caches: without HTTP/2, each has a connection of its own to make */
@@ -384,7 +383,7 @@ static void scales_needed(const struct view *v, struct poll *p)
     struct map_entry *e;
     autoscaler_scales(v, &paths);
     disruption_scales(v, &paths);
-    for (size_t at = 0, n = 0; n < SCALES_MAX && (e = map_next(&paths, &at)) != NULL; n++)
+    for (size_t at = 0; (e = map_next(&paths, &at)) != NULL;)
         poll_add(p, e->key, NULL);
     map_release(&paths);
 }

@@ -153,7 +153,7 @@ static void gather(void *arg, struct object *pod)
 {
     struct gathering *g = arg;
     struct service_pods *l = g->list;
-    if (pod->ended || pod->ip.size == 0 || (pod->deleting && !g->terminating) || l->count == SERVICE_PODS_MAX)
+    if (pod->ended || pod->ip.size == 0 || (pod->deleting && !g->terminating))
         return;
     ARRAY_GROW(l->pods, l->count, l->capacity, 16);
     l->pods[l->count++] = (struct service_pod){.object = pod, .ports = ports_on(g, pod)};

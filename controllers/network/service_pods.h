@@ -7,8 +7,6 @@
 #include "controllers/framework/controller.h"
 #include "controllers/framework/plan.h"
 
-#define SERVICE_PODS_MAX 10000 /* behind one Service; more are left out */
-
 #define SERVICE_TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
 #define ENDPOINTS_MANAGER_LABEL "endpoints.kubernetes.io/managed-by"
 
