@@ -41,6 +41,7 @@ struct defined {
 struct definitions {
     struct apiserver *api;
     struct reconciler reconciler;
+    char page_query[32];
     struct self_call call;
     struct cache_wait fresh;         /* confirms that no objects remain before a CRD is removed */
     struct registry_entry *cleaning; /* whose cache is waited for; NULL: none */
@@ -347,7 +348,9 @@ static bool delete_some(struct definitions *s, const struct kind *k, const struc
             buf_printf(&s->call.path, "namespaces/%.*s/", SLICE_ARGS(o->namespace));
         buf_append_str(&s->call.path, k->plural);
         buf_reset(&s->call.body);
-        s->call.content_type = s->call.query = NULL;
+        (void)snprintf(s->page_query, sizeof s->page_query, "limit=%zu", i + DELETION_PAGE_OBJECTS);
+        s->call.query = s->page_query;
+        s->call.content_type = NULL;
         self_send(&s->call, "DELETE");
         return true;
     }

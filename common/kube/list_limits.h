@@ -14,4 +14,8 @@
 /* A pod's containers times the values that all LimitRanges of its namespace have for containers. */
 #define LIMIT_RANGE_VALUES_MAX 16384
 
+/* A namespace or CRD is emptied in pages, because one request can delete only so much. A page has this many objects
+ * beside those that already wait for their finalizers. */
+#define DELETION_PAGE_OBJECTS 5000
+
 #endif

@@ -286,13 +286,15 @@ void plan_delete_member(struct plan *p, const char *resource, const struct objec
         p->actions[p->count - 1].grounds.selector = json_at(workload, "spec.selector");
 }
 
-void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace)
+void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace, size_t limit)
 {
     const struct kube_deletion deletion = {.exception = "all content goes with its namespace", .propagation = "Background"};
     ASSERT(p->premise.judged != NULL && p->premise.judged->deleting && slice_equal(p->premise.judged->name, namespace));
     struct plan_action *a = add(p, PLAN_DELETE_COLLECTION, resource, namespace, (struct slice){0}, NULL);
-    if (a != NULL)
-        a->body = kube_deletion_options(p->doc, &deletion);
+    if (a == NULL)
+        return;
+    a->path = arena_printf(&p->arena, "%s?limit=%zu", a->path, limit);
+    a->body = kube_deletion_options(p->doc, &deletion);
 }
 
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty)

@@ -4,6 +4,7 @@
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
+#include "common/kube/list_limits.h"
 #include "common/map.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -219,21 +220,18 @@ static uint64_t next_look_ms(const struct view *v, const struct object *o, const
     return (uint64_t)MAX(MIN(quarter, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
 }
 
-/* Does our cache show something that has not been asked to go? What no cache shows may always be there. */
-static bool has_content(const struct view *v, const struct resource *r, struct slice namespace)
-{
-    struct counting c = {0};
-    view_in(v, r->name, namespace, count, &c);
-    return v->cache(v, r->name) == NULL || c.staying > 0;
-}
-
 static void delete_content(const struct view *v, struct plan *plan, const struct resource *r, struct slice namespace,
                            const char *const *pods)
 {
-    if (!has_content(v, r, namespace) || (!is_pods(r) && has_pods(v, namespace)))
+    struct counting c = {0};
+    view_in(v, r->name, namespace, count, &c);
+    const bool has_content = v->cache(v, r->name) == NULL || c.staying > 0; /* what no cache shows may always be there */
+    if (!has_content || (!is_pods(r) && has_pods(v, namespace)))
         return;
-    plan_delete_collection(plan, r->name, namespace);
+    plan_delete_collection(plan, r->name, namespace, c.n - c.staying + DELETION_PAGE_OBJECTS);
     plan_always(plan); /* what cannot be deleted holds up nothing else */
+    if (c.staying > DELETION_PAGE_OBJECTS)
+        plan->again_ms = LOOK_MIN_MS;
     if (!is_pods(r))
         plan_if_empty(plan, pods); /* the cache may lack the newest pod */
 }
@@ -252,6 +250,7 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     const char **empty = arena_alloc(&plan->arena, (resources_count(v->resources) + 1) * sizeof(const char *));
     const char **pods = arena_alloc(&plan->arena, 2 * sizeof(const char *));
     size_t n = 0;
+    plan->again_ms = next_look_ms(v, o, namespace);
     pods[0] = resource_path(&plan->arena, resource_find("pods"), o->name, (struct slice){0}, NULL);
     for (size_t i = 0; i < resources_count(v->resources); i++) {
         const struct resource *r = resources_at(v->resources, i);
@@ -261,7 +260,6 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
         empty[n++] = resource_path(&plan->arena, r, o->name, (struct slice){0}, NULL);
     }
     empty[n] = NULL;
-    plan->again_ms = next_look_ms(v, o, namespace);
     if (tell_remaining(v, plan, o, namespace) || has_pods(v, o->name) || (v->resources != NULL && v->resources->silent != NULL))
         return;
     if (waits_for_discovery(v, o))
