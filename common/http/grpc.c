@@ -45,6 +45,8 @@ static void on_header(struct http2_stream *s, struct slice name, struct slice va
         buf_append(&c->message, value.data, MIN(value.size, (size_t)ERROR_TEXT_MAX));
 }
 
+static size_t message_max(const struct grpc_call *c) { return c->message_max > 0 ? c->message_max : GRPC_MESSAGE_MAX; }
+
 /* Delivers a stream's messages in place. Only a message that arrives in pieces is buffered. */
 static void take_messages(struct grpc_call *c, struct slice bytes)
 {
@@ -55,7 +57,7 @@ static void take_messages(struct grpc_call *c, struct slice bytes)
     struct slice rest = gathers ? buf_slice(&c->body) : bytes;
     while (!c->over && rest.size >= PREFIX_BYTES) {
         const size_t size = be32_at(rest.data + 1);
-        if (rest.data[0] != 0 || size > c->message_max) {
+        if (rest.data[0] != 0 || size > message_max(c)) {
             end(c,
                 err_set(&err, ERR_TOO_LARGE, "%s: the response message is compressed or too large (%zu bytes)",
                         c->method, size),
@@ -79,8 +81,8 @@ static void on_data(struct http2_stream *s, struct slice bytes)
     struct err err;
     if (c->on_message != NULL && !c->over)
         take_messages(c, bytes);
-    else if (c->body.size + bytes.size > GRPC_MESSAGE_MAX + PREFIX_BYTES)
-        end(c, err_set(&err, ERR_TOO_LARGE, "%s: the response is larger than %d bytes", c->method, GRPC_MESSAGE_MAX),
+    else if (c->body.size + bytes.size > message_max(c) + PREFIX_BYTES)
+        end(c, err_set(&err, ERR_TOO_LARGE, "%s: the response is larger than %zu bytes", c->method, message_max(c)),
             &err);
     else if (!c->over)
         buf_append_slice(&c->body, bytes);

@@ -48,9 +48,9 @@ struct grpc_call {
     unsigned timeout_ms;  /* duration of the whole call, sent to the server; only a stream may have 0: none */
     /* For a stream: called with each message, which is borrowed and has at most `message_max` bytes. */
     void (*on_message)(struct grpc_call *c, struct slice message);
-    size_t message_max;
+    size_t message_max; /* 0: GRPC_MESSAGE_MAX */
     /* Called once, never inside a function of this header. `status` is 0 or the error. A server's error reads "rpc
-     * error: code = NotFound desc = …". ERR_TOO_LARGE: the response has more than GRPC_MESSAGE_MAX bytes. */
+     * error: code = NotFound desc = …". ERR_TOO_LARGE: the response has more than `message_max` bytes. */
     void (*done)(struct grpc_call *c, int status, const struct err *why);
     void *data; /* for the caller's use */
 

@@ -390,6 +390,7 @@ static const struct protobuf_field disk_fields[] = {
     {.number = 1, .name = "timestamp", .type = PROTOBUF_INT},
     {.number = 2, .name = "fs_id", .type = PROTOBUF_MESSAGE, .message = &place},
     {.number = 3, .name = "used_bytes", .type = PROTOBUF_MESSAGE, .message = &count},
+    {.number = 4, .name = "inodes_used", .type = PROTOBUF_MESSAGE, .message = &count},
     {0},
 };
 static const struct protobuf_message disk = {"FilesystemUsage", disk_fields};
@@ -512,10 +513,11 @@ static const struct protobuf_field disks_fields[] = {
 static const struct protobuf_message disks = {"ImageFsInfoResponse", disks_fields};
 /* clang-format on */
 
+#define RESPONSE_BYTES_MAX ((size_t)16 << 20) /* a kubelet's limit: a list has the annotations of all pods */
 #define RUNTIME(name, path, request, response)                                                                         \
-    const struct grpc_method name = {"/runtime.v1.RuntimeService/" path, &(request), &(response), 0}
+    const struct grpc_method name = {"/runtime.v1.RuntimeService/" path, &(request), &(response), RESPONSE_BYTES_MAX}
 #define IMAGE(name, path, request, response)                                                                           \
-    const struct grpc_method name = {"/runtime.v1.ImageService/" path, &(request), &(response), 0}
+    const struct grpc_method name = {"/runtime.v1.ImageService/" path, &(request), &(response), RESPONSE_BYTES_MAX}
 
 RUNTIME(cri_version, "Version", version_request, version);
 RUNTIME(cri_status, "Status", verbose, status);

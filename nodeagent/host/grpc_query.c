@@ -29,10 +29,6 @@ static void on_done(struct grpc_call *c, int status, const struct err *why)
         err = *a->malformed;
         rv = err.code;
         why = &err;
-    } else if (status == 0 && a->method->response_max > 0 && c->response.size > a->method->response_max) {
-        rv = err_set(&err, ERR_TOO_LARGE, "%s: the response is larger than %zu bytes", a->method->path,
-                     a->method->response_max);
-        why = &err;
     } else if (status == 0 &&
                (rv = protobuf_read(d, a->method->response, buf_slice(&c->response), &a->response, &err)) < 0) {
         (void)err_wrap(&err, rv, "response to %s", a->method->path);
@@ -59,7 +55,7 @@ void grpc_query_start(struct env *env, struct grpc_query *a, const char *socket,
                                  .request = buf_slice(&a->message),
                                  .timeout_ms = timeout_ms,
                                  .on_message = a->on_message == NULL ? NULL : on_message,
-                                 .message_max = method->response_max > 0 ? method->response_max : GRPC_MESSAGE_MAX,
+                                 .message_max = method->response_max,
                                  .done = on_done,
                                  .data = a};
     grpc_call_start(env, &a->call);

@@ -12,7 +12,6 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
-#define SOCKETS_MAX 128
 #define TYPES_MAX 3
 #define SCAN_MS 1000
 #define CALL_TIMEOUT_MS 10000
@@ -58,7 +57,7 @@ struct plugin_registry {
     struct env *env;
     char *directory;
     struct plugin_type types[TYPES_MAX];
-    size_t type_count, count, calls;
+    size_t type_count, calls;
     struct list entries;
     struct timer timer;
     struct closing close;
@@ -75,7 +74,6 @@ static void move(struct entry *e, enum state to)
 static void entry_free(struct entry *e)
 {
     list_remove(&e->link);
-    e->registry->count--;
     mem_free(e->plugin.name);
     mem_free(e->plugin.endpoint);
     mem_free(e->path);
@@ -189,12 +187,11 @@ static void see(void *arg, const char *file)
     char *path = mem_printf("%s/%s", r->directory, file);
     const bool is_socket = file[0] != '.' && host_stat(path, &st) == 0 && st.is_socket;
     struct entry *e = is_socket ? entry_find(r, path, &st) : NULL;
-    if (is_socket && e == NULL && r->count < SOCKETS_MAX) {
+    if (is_socket && e == NULL) {
         e = NEW(struct entry);
         *e = (struct entry){
             .registry = r, .path = mem_strdup(path), .inode = st.inode, .changed_ns = st.changed_ns, .state = RESTING};
         list_push_back(&r->entries, &e->link);
-        r->count++;
     }
     mem_free(path);
     if (e != NULL)
