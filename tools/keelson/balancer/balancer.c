@@ -24,6 +24,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
+#include "common/rate_limit.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "common/process/version.h"
@@ -108,6 +109,7 @@ struct balance {
     struct tls_watch credentials;
     struct target targets[TARGETS_MAX];
     size_t target_count, connections;
+    struct rate_limit refusal_warnings;
     unsigned next_target;
     bool one_master;
     struct target *chosen; /* NULL: none yet, or `one_master` is not set */
@@ -371,7 +373,10 @@ static void pair_connect(struct pair *p)
 static struct net_conn *on_accept(struct net_listener *l)
 {
     struct balance *b = l->data;
-    if (b->connections >= CONNECTIONS_MAX || b->closing)
+    const bool is_full = b->connections >= CONNECTIONS_MAX;
+    if (is_full && rate_limit_take(&b->refusal_warnings, clock_monotonic_ms(&b->env->clock), 60000, 1))
+        log_warn(b->env->log, "too many connections: new ones are refused", "limit=%d", CONNECTIONS_MAX);
+    if (is_full || b->closing)
         return NULL;
     struct pair *p = NEW(struct pair);
     b->connections++;
