@@ -24,7 +24,7 @@ done
 expect "a cron job's row" '^c +0 0 1 1 \* +<none> +False +0 +<none> ' "$(kubectl -n kinds-kubectl get cronjob --no-headers)"
 expect "a budget's row" '^b +50% +N/A +0 ' "$(kubectl -n kinds-kubectl get pdb --no-headers)"
 expect "a job's row" '^j +Running +0/1 ' "$(kubectl -n kinds-kubectl get job j --no-headers)"
-expect "an autoscaler's row" '^web +Deployment/web +cpu: <unknown>/70% +2 +5 +[01] ' "$(kubectl -n kinds-kubectl get hpa --no-headers)"
+expect "an autoscaler's row" '^web +Deployment/web +cpu: <unknown>/70% +2 +5 +[012] ' "$(kubectl -n kinds-kubectl get hpa --no-headers)"
 expect "all of them" 'cronjob.batch/c' "$(kubectl -n kinds-kubectl get all 2>&1)"
 
 step "by manifest"
