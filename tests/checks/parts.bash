@@ -126,6 +126,7 @@ part_replicas() {
 part_controllers() {
     builds build/release/unit/controllers_sim_test
     tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
+    e2e 45 many_objects OBJECTS=100001 STAGES=deletions
     step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
 }
 
@@ -153,7 +154,7 @@ part_kubelet() {
     local test
     tested waits 60 "the same pods as under a kubelet" tests/differential/node
     for test in runtime_classes pod_features device_plugins dra_drivers huge_pages new_image; do e2e 15 "$test" E2E_RUNTIME=containerd; done
-    for test in device_plugins dra_drivers huge_pages new_image simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
+    for test in device_plugins dra_drivers huge_pages new_image probe_times simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
 }
 
 part_network() {
