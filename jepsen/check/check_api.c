@@ -6,6 +6,7 @@
  *   lost-update    two updates that were acknowledged replaced the same version, or one stands between another's two versions
  *   stale-read     a get that began after a version had been told of gives an older one (so also read-your-writes)
  *   wrong-value    one version with two contents
+ *   reapplied      one value at two versions: each value is written once
  *   garbage, aborted   a value that nobody wrote; of a write that was refused
  *   watch-order    the versions of a watch do not rise, or begin at or before `from`
  *   watch-gap      an acknowledged write within what a watch was told is missing there */
@@ -26,6 +27,7 @@ struct objects {
     struct report *report;
     struct map versions; /* number → struct version */
     struct map values;   /* value → attempt */
+    struct map stored;   /* value → struct version */
     struct version **order;
     size_t order_count, watched;
     struct arena arena;
@@ -81,6 +83,9 @@ static struct version *note(struct objects *s, struct edn name, struct edn value
             anomaly(s, "garbage", "a value that no client wrote", told, NULL);
         else if (attempt_outcome(write) == OPERATION_FAIL)
             anomaly(s, "aborted", "the value of a rejected write", told, write->done);
+        const struct version *same = map_put(&s->stored, slice_of(&v->value, sizeof v->value), v);
+        if (same != NULL && write != NULL)
+            anomaly(s, "reapplied", "one write, two versions", told, same->told);
     } else if (v->name != name.number || v->value != value.number) {
         anomaly(s, "wrong-value", "one version, two contents", told, v->told);
     }
@@ -240,6 +245,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         judge(&s, attempts, count);
     map_release(&s.versions);
     map_release(&s.values);
+    map_release(&s.stored);
     arena_clear(&s.arena);
 }
 

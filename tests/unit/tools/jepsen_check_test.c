@@ -293,6 +293,7 @@ static void objects(void **state)
         {"stale-read", VERDICT_INVALID, MADE I(0, get, [1 nil nil]) O(0, get, [1 nil nil])},
         {"wrong-value", VERDICT_INVALID, MADE I(0, update, [1 11 5 nil]) U(0, update, [1 11 5 nil]) I(1, get, [1 nil nil]) O(1, get, [1 11 5])},
         {"wrong-value", VERDICT_INVALID, MADE I(0, update, [1 11 5 nil]) O(0, update, [1 11 5 7]) I(0, create, [2 12 nil nil]) O(0, create, [2 12 nil 7])},
+        {"reapplied", VERDICT_INVALID, MADE I(0, update, [1 11 5 nil]) O(0, update, [1 11 5 7]) I(1, get, [1 nil nil]) O(1, get, [1 10 9])},
         {"garbage", VERDICT_INVALID, MADE I(1, get, [1 nil nil]) O(1, get, [1 77 6])},
         {"aborted", VERDICT_INVALID, MADE I(0, update, [1 11 5 nil]) F(0, update, [1 11 5 nil]) I(1, get, [1 nil nil]) O(1, get, [1 11 6])},
         {"watch-order", VERDICT_INVALID, MADE I(0, update, [1 11 5 nil]) O(0, update, [1 11 5 7]) I(2, watch, [1 nil]) O(2, watch, [1 [[1 10 5] [1 10 5] [1 11 7]]])},
