@@ -317,7 +317,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         tls_watch_add(&p->credentials, all[i]);
     struct store_client_options store = {
-        .endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = p->store_tls, .codec = vault_codec(p->vault)};
+        .endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = p->store_tls, .codec = vault_codec(p->vault),
+        .own_address = o->advertise};
     p->store = store_client_new(env, &store);
     vault_on_keys(p->vault, &(struct vault_readers){list_again, resume_reading, p});
     struct apiserver_options api = {.store = p->store,

@@ -9,6 +9,7 @@
 #include "common/metrics.h"
 #include "common/crypto/tls.h"
 #include "common/hex.h"
+#include "raftstore/api/store_errors.h"
 #include "raftstore/etcd/front.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/peer.h"
@@ -869,7 +870,8 @@ bool raftstore_ready(const struct raftstore *r)
     struct driver_status d = {0};
     if (is_up(r))
         driver_status(r->driver, &d);
-    return d.leader != 0 && !d.catching_up && d.needed == 0 && !server_quarantined(r->server);
+    return d.leader != 0 && !d.catching_up && d.needed == 0 && d.stalled_ms == 0 && !d.disk_hangs &&
+           !server_quarantined(r->server);
 }
 
 void raftstore_metrics(void *core, struct buf *out)
@@ -880,6 +882,21 @@ void raftstore_metrics(void *core, struct buf *out)
         return;
     driver_status(r->driver, &d);
     put_metrics(r, &d, out);
+}
+
+static const char *why_not_ready(const struct raftstore *r, const struct driver_status *d)
+{
+    if (r->rejoin != NULL)
+        return "joining the cluster";
+    if (is_up(r) && server_quarantined(r->server))
+        return "quarantined: the state is damaged or differs from the others'; restart";
+    if (d->needed != 0)
+        return "waiting for a member that is down and alone has the latest entries";
+    if (d->disk_hangs)
+        return STORE_DISK_HANGS_TEXT;
+    if (d->leader == 0)
+        return "no leader";
+    return d->catching_up ? "catching up with the leader" : STORE_STALLED_TEXT;
 }
 
 void raftstore_http(void *core, struct http_exchange *x)
@@ -900,13 +917,12 @@ void raftstore_http(void *core, struct http_exchange *x)
     if (slice_is(path, "/healthz") || slice_is(path, "/livez")) {
         buf_append_str(&out, "ok\n");
     } else if (slice_is(path, "/readyz") || slice_is(path, "/health")) {
-        bool quarantined = up && server_quarantined(r->server), ready = raftstore_ready(r);
+        const bool ready = raftstore_ready(r);
         status = ready ? 200 : 503;
-        buf_append_str(&out, slice_is(path, "/health") ? (ready ? "{\"health\":\"true\"}\n" : "{\"health\":\"false\"}\n")
-                                                       : (ready ? "ok\n" : r->rejoin != NULL ? "joining the cluster\n"
-                                                                   : quarantined ? "quarantined: the state is damaged or differs from the others'; restart\n"
-                                                                   : d.needed != 0 ? "waiting for a member that is down and alone has the latest entries\n"
-                                                                   : d.leader != 0 ? "catching up with the leader\n" : "no leader\n"));
+        if (slice_is(path, "/health"))
+            buf_printf(&out, "{\"health\":\"%s\"}\n", ready ? "true" : "false");
+        else
+            buf_printf(&out, "%s\n", ready ? "ok" : why_not_ready(r, &d));
     } else if (up && slice_is(path, "/metrics")) {
         put_metrics(r, &d, &out);
         health_process_metrics(&out);

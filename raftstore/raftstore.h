@@ -98,7 +98,7 @@ struct raftstore_folder {
  * Changes no file. ret->state is to be released, unless there was an error. */
 int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, struct err *reterr);
 
-bool raftstore_ready(const struct raftstore *r); /* there is a leader, which can go on, and this member has caught up with it */
+bool raftstore_ready(const struct raftstore *r); /* there is a leader, which can go on, and this member keeps up with it */
 
 /* /healthz, /livez, /readyz, /health, /metrics, /debug/state, and /v2/keys (http_keys.h) for whoever has a certificate. `core` is the struct raftstore. */
 void raftstore_http(void *core, struct http_exchange *x);

@@ -7,6 +7,10 @@
 #include "common/base.h"
 #include "common/err.h"
 
+/* In a member's status and readiness. */
+#define STORE_STALLED_TEXT "this member makes no progress while the others commit: check its disk and network"
+#define STORE_DISK_HANGS_TEXT "this member's log makes no progress: check its disk"
+
 /* No text is the beginning of another one that could be followed by ": " (asserted in tests). */
 /*      cause                     status               gRPC  text */
 #define STORE_ERROR_TABLE(X)                                                                                           \

@@ -22,7 +22,7 @@ enum store_frame {
     STORE_PING = 2,        /* number */
     STORE_RANGE = 3,       /* request id, range */
     STORE_WRITE = 4,       /* request id, command */
-    STORE_STATUS = 5,      /* request id */
+    STORE_STATUS = 5,      /* request id, with conditions? */
     STORE_HASHKV = 6,      /* request id */
     STORE_MEMBERS = 7,     /* request id, as this member knows them? */
     STORE_WATCH = 8,       /* watch id, span, start revision, prev_kv, progress ms, filters (WATCH_NO_*) */

@@ -199,8 +199,7 @@ static void on_close(struct net_conn *net, const struct err *why)
     }
     leader_endpoint_failed(c);
     c->failures = MAX(c->failures, (size_t)1);
-    if (!c->pinned)
-        c->endpoint = (c->endpoint + 1) % c->endpoint_count;
+    endpoint_choose_next(c);
     bool all_tried = c->failures % c->endpoint_count == 0, long_gone = c->failures / c->endpoint_count > CLIENT_ROUNDS_QUICK;
     if (c->refusals >= c->endpoint_count) {
         all_tried = true;
@@ -262,7 +261,7 @@ struct store_client *store_client_new(struct env *env, const struct store_client
     c->endpoint_count = o->pinned ? 1 : o->endpoint_count;
     for (size_t i = c->endpoint_count; i < o->endpoint_count; i++)
         mem_free(c->endpoints[i]);
-    c->endpoint = (size_t)random_below(&env->random, c->endpoint_count);
+    endpoint_choose_home(c, o->own_address);
     c->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     c->calls_max = o->calls_max != 0 ? o->calls_max : CLIENT_CALLS_MAX;
     c->formats = o->formats != 0 ? o->formats : FORMATS_READ;

@@ -39,6 +39,7 @@ struct store_codec {
 struct store_client_options {
     const char *const *endpoints; /* numeric "host:port"; tried in order, starting at a random one unless `pinned` */
     size_t endpoint_count;
+    const char *own_address; /* the caller's "host:port", or NULL; it starts at an endpoint on that host */
     bool pinned; /* stay with the first one (rsctl endpoint status, tests) */
     bool quiet;  /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
     struct tls *tls; /* a reference is taken; NULL: plain TCP (tests) */
@@ -71,13 +72,15 @@ struct store_status_result {
     uint64_t formats_logged; /* the newest that its log and state may hold; a replacement must read it */
     bool witness;            /* it keeps the log and no state, and serves no clients */
     uint64_t needed; /* the member that writes are waiting for, because only it has the latest entries; 0: none */
+    bool stalled;    /* the others commit without it; false from an older member */
+    bool disk_hangs; /* a write to its log does not complete; false from an older member */
     enum { STORE_FOLLOWER, STORE_CANDIDATE, STORE_LEADER } role;
 };
 
 /* False: the member gets no new entries, so its state may be old. */
 static inline bool store_status_has_leader(const struct store_status_result *s)
 {
-    return s->leader != 0 && s->needed == 0;
+    return s->leader != 0 && s->needed == 0 && !s->stalled;
 }
 
 struct store_hashkv_result {

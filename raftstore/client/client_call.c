@@ -95,6 +95,7 @@ static void call_send(struct client_call *k)
         list_push_back(&c->writes, &k->write_link);
     }
     k->sent = true;
+    k->sent_ms = clock_monotonic_ms(&c->env->clock);
     k->attempts++;
     if (is_write(k)) {
         send_write(k);
@@ -136,6 +137,14 @@ void calls_lost(struct store_client *c)
 
 /* --- starting --- */
 
+/* A member that has served other calls meanwhile is slow or busy, and a move would only repeat their work. */
+static bool shows_stall(const struct client_call *k)
+{
+    const struct store_client *c = k->client;
+    return k->sent && k->needs_quorum && !c->held && c->served_ms <= k->sent_ms &&
+           clock_monotonic_ms(&c->env->clock) - k->sent_ms >= CLIENT_UNSERVED_MS;
+}
+
 static void deadline_passed(struct timer *t)
 {
     struct client_call *k = container_of(t, struct client_call, deadline);
@@ -146,6 +155,8 @@ static void deadline_passed(struct timer *t)
         err_set(&why, ERR_TIMEOUT, "no response from %s in time%s", c->endpoints[c->endpoint], effect);
     else
         err_set(&why, ERR_TIMEOUT, "no connection to the store (%s)%s", c->last.code == 0 ? "connecting" : c->last.message, effect);
+    if (shows_stall(k))
+        endpoint_leave(c, ERR_TIMEOUT, "no response in time");
     call_done(k, ERR_TIMEOUT, &why);
     session_settle(c);
 }
@@ -161,6 +172,7 @@ static struct client_call *call_new(struct store_client *c, struct store_call *c
     k->client = c;
     k->call = call;
     k->type = type;
+    k->needs_quorum = type == STORE_WRITE;
     k->id = c->next_id++;
     list_init(&k->link);
     list_init(&k->write_link);
@@ -209,6 +221,7 @@ static void call_start(struct client_call *k, unsigned timeout_ms)
 void store_range(struct store_client *c, struct store_call *call, const struct kv_range *range, unsigned timeout_ms)
 {
     struct client_call *k = call_new(c, call, STORE_RANGE);
+    k->needs_quorum = !range->serializable;
     range_encode(&k->body, range);
     call_start(k, timeout_ms);
 }
@@ -289,7 +302,9 @@ void store_lease_list(struct store_client *c, struct store_call *call, int64_t i
 
 void store_status(struct store_client *c, struct store_call *call, unsigned timeout_ms)
 {
-    call_start(call_new(c, call, STORE_STATUS), timeout_ms);
+    struct client_call *k = call_new(c, call, STORE_STATUS);
+    pack_bool(&k->body, true); /* with conditions */
+    call_start(k, timeout_ms);
 }
 
 void store_hashkv(struct store_client *c, struct store_call *call, unsigned timeout_ms)
@@ -307,6 +322,7 @@ void store_snapshot(struct store_client *c, struct store_call *call, uint64_t nu
 void store_member_list(struct store_client *c, struct store_call *call, bool serializable, unsigned timeout_ms)
 {
     struct client_call *k = call_new(c, call, STORE_MEMBERS);
+    k->needs_quorum = !serializable;
     pack_bool(&k->body, serializable);
     call_start(k, timeout_ms);
 }
@@ -464,6 +480,8 @@ void call_part(struct store_client *c, struct unpack *u, struct slice payload)
     (void)payload;
     if (k == NULL || k->type != STORE_RANGE || !k->sent)
         return;
+    if (k->needs_quorum)
+        endpoint_served(c);
     if (k->call->part != NULL) {
         give_part(k, u);
     } else {
@@ -521,6 +539,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     s->role = role == 2 ? STORE_LEADER : role == 1 ? STORE_CANDIDATE : STORE_FOLLOWER;
     s->learner = unpack_below(u, 2) == 1;
     s->formats = s->formats_logged = FORMATS_RELEASED;
+    s->stalled = s->disk_hangs = false;
     if (u->bad || u->in.size == 0)
         return !u->bad; /* an older member */
     s->connections = unpack_uint(u);
@@ -534,6 +553,10 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     if (!u->bad && u->in.size > 0) {
         s->witness = unpack_uint(u) != 0;
         s->needed = unpack_uint(u);
+    }
+    if (!u->bad && u->in.size > 0) {
+        s->stalled = unpack_bool(u);
+        s->disk_hangs = unpack_bool(u);
     }
     return !u->bad;
 }
@@ -633,6 +656,8 @@ static bool changed_before(const struct client_call *k, int status)
            ((k->verb == MEMBER_REMOVE && status == ERR_NOT_FOUND) || (k->verb == MEMBER_PROMOTE && status == ERR_INVALID));
 }
 
+static bool sends_away(int status) { return status == ERR_UNAVAILABLE || status == ERR_NOT_LEADER; }
+
 static void call_failed(struct client_call *k, const struct store_result *head)
 {
     struct store_client *c = k->client;
@@ -649,10 +674,9 @@ static void call_failed(struct client_call *k, const struct store_result *head)
         session_refused(k, &why);
     } else if (k->parted) {
         call_done(k, head->status, &why); /* what was told of cannot be taken back */
-    } else if (head->status == ERR_UNAVAILABLE || head->status == ERR_NOT_LEADER) {
+    } else if (sends_away(head->status)) {
         send_later(k); /* until the deadline; perhaps another member sees a leader */
-        if (!c->pinned && c->endpoint_count > 1)
-            client_hang_up(c, head->status, why.message);
+        endpoint_leave(c, head->status, why.message);
     } else if (head->status == ERR_BUSY || k->call == NULL || (head->status == ERR_NO_SPACE && is_write(k) && k->attempts > 1)) {
         /* No room is said of this attempt only; an earlier one may have been executed. */
         send_later(k);
@@ -693,8 +717,12 @@ void call_result(struct store_client *c, struct unpack *u, struct slice payload)
         return;
     }
     struct client_call *k = find_call(c, id);
+    if (k == NULL && sends_away(head.status))
+        endpoint_leave(c, head.status, "it refused a call that had timed out");
     if (k == NULL || !k->sent)
         return;
+    if (head.status == 0 && k->needs_quorum)
+        endpoint_served(c);
     if (head.status != 0)
         call_failed(k, &head);
     else if (k->call == NULL)

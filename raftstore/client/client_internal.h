@@ -16,6 +16,7 @@
 #define CLIENT_CONNECT_MAX_MS 6400u
 #define CLIENT_PING_MS 500
 #define CLIENT_SILENCE_MS 1500 /* and two round trips */
+#define CLIENT_UNSERVED_MS 3000 /* a shorter timeout says nothing about the member */
 #define CLIENT_ROUNDS_QUICK 50 /* through all endpoints; who finds nobody for so long asks less often */
 #define CLIENT_RETRY_MAX_MS 1000
 #define CLIENT_RETRY_MS 100 /* before an endpoint is tried again, and before a busy store is */
@@ -33,6 +34,8 @@ struct client_call {
     uint64_t sequence;       /* of a write; 0: has none yet */
     unsigned attempts;       /* times sent under this sequence */
     bool sent;               /* on this connection */
+    bool needs_quorum;       /* so its success shows that the member makes progress */
+    uint64_t sent_ms;
     bool parted;             /* a part went to call->part */
     struct timer deadline, again;
     struct kv *kvs;          /* of parts, in call->arena */
@@ -75,6 +78,9 @@ struct store_client {
     char *endpoints[STORE_ENDPOINTS_MAX];
     size_t endpoint_count, endpoint, failures; /* failures: in a row, of connecting */
     size_t refusals; /* after a welcome, which resets `failures`; a round of them also causes a pause */
+    size_t home;        /* the endpoint that each search starts at */
+    unsigned tried;     /* a bit for each endpoint that has failed in this search */
+    uint64_t served_ms; /* when a member last showed progress */
     bool pinned;
     struct tls *tls;
     size_t calls_max, call_count;
@@ -125,6 +131,12 @@ void codec_open_txn(const struct store_codec *codec, struct kv_txn_result *r, st
 struct kv_txn codec_seal(const struct store_client *c, const struct kv_txn *txn, struct arena *arena);
 const char *codec_refusal(const struct store_codec *codec, const struct kv_txn *txn); /* NULL: it can be sealed */
 bool codec_is_ready(const struct store_codec *codec, struct slice payload);           /* for all values of a frame */
+
+/* client_endpoint.c */
+void endpoint_choose_home(struct store_client *c, const char *own_address);
+void endpoint_choose_next(struct store_client *c);
+void endpoint_served(struct store_client *c);                           /* ends the search */
+void endpoint_leave(struct store_client *c, int code, const char *why); /* if there is another one */
 
 /* client_leader.c */
 void leader_init(struct store_client *c);

@@ -483,6 +483,8 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
             rv = consensus_receive(d->consensus, driver_now_ms(d), &m.consensus, &u);
         if (m.consensus.kind != MESSAGE_INSTALL_SNAPSHOT)
             carry_out_checked(d, rv, &u, "message");
+        if (m.consensus.kind == MESSAGE_APPEND && rv == 0)
+            driver_progress_appended(d, m.consensus.append.leader_commit);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT)
             driver_heard(d, from);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT) { /* who acknowledges after the commit has not heard of it yet; and has room */
@@ -735,6 +737,8 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .role = consensus_role(d->consensus),
         .log_bytes = d->wal == NULL ? 0 : driver_log_bytes(d),
         .allowance_ms = d->delays.allowance_ms,
+        .stalled_ms = driver_stalled_ms(d),
+        .disk_hangs = driver_disk_hangs(d),
         .unheard = consensus_in_grace(d->consensus),
         .catching_up = d->catch_up != CATCH_UP_DONE,
         .witness = d->options.witness,

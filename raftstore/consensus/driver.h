@@ -125,6 +125,8 @@ struct driver_status {
     enum role role;
     uint64_t log_bytes;
     uint64_t allowance_ms; /* to add to the timeout of a request, for slow disks and links */
+    uint64_t stalled_ms;   /* for how long the others have committed without this member; 0: it keeps up */
+    bool disk_hangs;       /* it may still apply entries, and serve */
     bool unheard;     /* it leads, but has heard no majority for an election timeout */
     bool catching_up; /* just started, and without what was committed then, or not told yet what that was */
     bool witness;     /* keeps the log alone: it may lead, and even then takes no proposals */

@@ -119,7 +119,8 @@ static void derive_timeouts(struct driver *d, uint64_t now_ms)
 {
     struct delays *t = &d->delays;
     const uint64_t commit_ms = rounded_ms(recent_least_ms(&t->commits, RECENT_FEW));
-    const uint64_t voting_ms = d->barrier == NULL ? 0 : now_ms - MIN(now_ms, d->barrier->began_ms);
+    const bool is_awaited = d->barrier != NULL && driver_stalled_ms(d) == 0; /* not if the others commit without it */
+    const uint64_t voting_ms = is_awaited ? now_ms - MIN(now_ms, d->barrier->began_ms) : 0;
     const uint64_t write_ms = MAX(t->write_ms, voting_ms);
 
     t->round_trip_ms = rounded_ms(relevant_round_trip_ms(d, now_ms));

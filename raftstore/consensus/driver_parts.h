@@ -122,6 +122,12 @@ struct delays {
     uint64_t allowance_ms;   /* as of driver_status */
 };
 
+/* CURRENT ──the leader has committed more──▶ BEHIND ──time──▶ STALLED; a new commit index starts over. */
+struct progress_mark {
+    enum { PROGRESS_CURRENT, PROGRESS_BEHIND, PROGRESS_STALLED } state;
+    uint64_t commit_index, since_ms;
+};
+
 struct driver_transfer {
     uint64_t to, term, deadline_ms; /* to 0: none */
     bool told;
@@ -156,6 +162,7 @@ struct driver {
     struct timed_write timed;
     struct patience patience;
     struct delays delays;
+    struct progress_mark progress;
     uint64_t reassured_ms;      /* when driver_peer_sending last responded to the leader */
     struct {
         uint64_t told_ms;            /* a leader, its witness */
@@ -229,6 +236,11 @@ void driver_follow_configuration(struct driver *d);
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats);
 bool driver_promotable(struct driver *d, uint64_t member);
 bool driver_keep(struct driver *d); /* leader: what it does by itself; true while the pulse must go on for it */
+
+/* driver_progress.c */
+void driver_progress_appended(struct driver *d, uint64_t leader_commit); /* after the core has taken the append */
+uint64_t driver_stalled_ms(const struct driver *d);
+bool driver_disk_hangs(const struct driver *d);
 
 /* driver_delays.c */
 void driver_delays_init(struct driver *d);

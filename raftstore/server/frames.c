@@ -35,6 +35,7 @@ struct connection {
     unsigned formats;       /* that its client reads */
     size_t unsent_max;      /* above it the client counts as too slow; see too_slow */
     bool open, welcomed;
+    bool reads_conditions;  /* in a status; earlier releases reject values that they do not know */
     bool greeted;           /* with a name, which is being looked into */
     bool awaited;           /* `out` holds more than events: an answer */
     void *guest;            /* it speaks another protocol; NULL: ours, or nothing yet */
@@ -211,6 +212,10 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
         pack_uint(&c->out, d->witness);
         pack_uint(&c->out, d->needed);
     }
+    if (c->formats >= FORMATS_WITNESS && c->reads_conditions) {
+        pack_bool(&c->out, d->stalled_ms > 0);
+        pack_bool(&c->out, d->disk_hangs);
+    }
     conn_frame_end(c, mark);
 }
 
@@ -313,7 +318,7 @@ static void refuse(struct caller *caller, int status, const char *message)
     pack_int(&c->out, status);
     pack_bytes(&c->out, slice_str(message));
     conn_frame_end(c, mark);
-    if (strcmp(message, SERVER_CATCHING_UP_TEXT) != 0) /* usual after a start, and every client repeats it */
+    if (strcmp(message, SERVER_CATCHING_UP_TEXT) != 0 && strcmp(message, STORE_STALLED_TEXT) != 0) /* every client repeats these */
         log_warn(c->frames->options.env->log, "refused a client", "address=%s why=\"%s\"", c->net.peer.address, message);
     conn_close(c, true);
 }
@@ -419,7 +424,7 @@ static void on_write(struct connection *c, uint64_t id, struct unpack *u)
 
 static void on_status(struct connection *c, uint64_t id, struct unpack *u)
 {
-    (void)u;
+    c->reads_conditions = u->in.size > 0 && unpack_bool(u);
     serve_status(&c->caller, id);
 }
 

@@ -172,15 +172,30 @@ void caller_require_leader(struct caller *c)
         refuse_leaderless(c);
 }
 
-/* A watch on a member that is cut off is as quiet as one whose keys do not change. */
+static bool awaits_entries(struct caller *c)
+{
+    LIST_FOR_EACH(node, &c->reads)
+        if (container_of(node, struct read, link)->waiting)
+            return true;
+    return !list_empty(&c->writes) || !list_empty(&c->watches);
+}
+
+/* A watch on a member that is cut off or stalled is as quiet as one whose keys do not change. The client library
+ * continues all its calls and watches at another member. etcd's clients would fail, so they keep their deadlines. */
 static void callers_tick(struct server *s)
 {
-    if (!server_leaderless_for(s, LEADERLESS_STREAM_MS))
+    const uint64_t stalled_ms = server_status(s).stalled_ms;
+    const bool ends_streams = server_leaderless_for(s, LEADERLESS_STREAM_MS) || stalled_ms >= LEADERLESS_STREAM_MS;
+    if (!ends_streams && stalled_ms == 0)
         return;
     LIST_FOR_EACH(node, &s->callers) {
         struct caller *c = container_of(node, struct caller, link);
-        if (c->wants_leader && !c->closing)
+        if (c->closing || c->front->refuse == NULL)
+            continue;
+        if (ends_streams && c->wants_leader)
             refuse_leaderless(c);
+        else if (stalled_ms > 0 && c->front->format == CALLER_FRAMES && awaits_entries(c))
+            c->front->refuse(c, ERR_UNAVAILABLE, STORE_STALLED_TEXT);
     }
 }
 

@@ -334,10 +334,11 @@ static bool awaits_election(const struct caller *c, uint64_t allowance_ms)
 }
 
 /* etcd's clients do not repeat a write, and no other member would commit it sooner than the leader. A sync that has just
- * stalled is not measured yet. */
+ * stalled is not measured yet. A stalled follower may recover. */
 static uint64_t deadline_of(struct server *s, const struct write *w)
 {
-    const bool waits_as_etcd = server_leads(s) && w->caller != NULL && w->caller->front->awaits_elections;
+    const bool waits_as_etcd = w->caller != NULL && w->caller->front->awaits_elections &&
+                               (server_leads(s) || server_status(s).stalled_ms > 0);
     return w->deadline_ms + (waits_as_etcd ? ETCD_WRITE_MS - WRITE_PARKED_MS : 0);
 }
 

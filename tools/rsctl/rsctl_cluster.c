@@ -87,6 +87,16 @@ static int print_failures(struct rsctl *r, const struct endpoint *all)
     return code;
 }
 
+/* NULL: none. */
+static const char *status_error(const struct store_status_result *s)
+{
+    if (s->disk_hangs)
+        return STORE_DISK_HANGS_TEXT;
+    if (s->stalled)
+        return STORE_STALLED_TEXT;
+    return s->leader == 0 ? store_error_row(STORE_NO_LEADER)->text : NULL;
+}
+
 static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
 {
     const struct store_status_result *s = &e->call.call.status;
@@ -101,8 +111,8 @@ static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
         buf_append_str(&r->out, ",\"isWitness\":true");
     if (s->needed != 0)
         buf_printf(&r->out, ",\"needs\":%llu", (unsigned long long)s->needed);
-    if (s->leader == 0)
-        buf_printf(&r->out, ",\"errors\":[\"%s\"]", store_error_row(STORE_NO_LEADER)->text);
+    if (status_error(s) != NULL)
+        buf_printf(&r->out, ",\"errors\":[\"%s\"]", status_error(s));
     buf_append_str(&r->out, "}}");
 }
 
@@ -118,13 +128,17 @@ static void status_fields(struct rsctl *r, const struct endpoint *e)
         buf_append_str(&r->out, "\"IsWitness\" : true\n");
     if (s->needed != 0)
         buf_printf(&r->out, "\"Needs\" : %llu\n", (unsigned long long)s->needed);
-    if (s->leader == 0)
-        buf_printf(&r->out, "\"Errors\" : [%s]\n", store_error_row(STORE_NO_LEADER)->text);
+    if (status_error(s) != NULL)
+        buf_printf(&r->out, "\"Errors\" : [%s]\n", status_error(s));
     buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\n", e->address);
 }
 
-static const char *needs(struct arena *a, const struct store_status_result *s)
+static const char *error_cell(struct arena *a, const struct store_status_result *s)
 {
+    if (s->disk_hangs || s->stalled)
+        return status_error(s);
+    if (s->leader == 0)
+        return "no leader";
     return s->needed == 0 ? "" : arena_printf(a, "needs member %llx, which is down and alone has the latest entries: start it", (unsigned long long)s->needed);
 }
 
@@ -137,7 +151,7 @@ static void status_row(struct print_table *t, const struct endpoint *e)
         e->address, arena_printf(&a, "%llx", (unsigned long long)h->member_id), RSCTL_STORE_VERSION, print_size(&a, s->state_bytes),
         s->role == STORE_LEADER ? "true" : "false", s->learner ? "true" : "false", arena_printf(&a, "%llu", (unsigned long long)h->term),
         arena_printf(&a, "%llu", (unsigned long long)s->last_index), arena_printf(&a, "%llu", (unsigned long long)s->applied_index),
-        arena_printf(&a, "%lld", (long long)h->revision), s->leader == 0 ? "no leader" : needs(&a, s),
+        arena_printf(&a, "%lld", (long long)h->revision), error_cell(&a, s),
         s->witness ? "true" : "false"};
     print_table_add(t, cells);
     arena_clear(&a);

@@ -36,7 +36,16 @@ expect "the log" "disk is slow: transferring leadership" "$(cat "$work/member-$s
 step "a disk stands still"
 rm "$work/disk-$slow" "$work/data-$full/ballast"
 stuck=$(leader)
-echo "slow 60000" >"$work/disk-$stuck"
-export RSCTL_ENDPOINTS=127.0.0.1:2441$full,127.0.0.1:2441$slow
+"$bin/rsctl" --endpoints "127.0.0.1:2441$stuck" watch key >"$work/watch.log" 2>&1 &
+helpers+=("$!")
+echo "hold-write value" >"$work/disk-$stuck"
 until_true 40 "one of the others leads" writes_under "$full$slow"
-crash "${pids[stuck]}"
+for i in $(seq 12); do rsctl put key "v$i" >/dev/null || fail "a client stays with the member"; done
+until_output 20 "its health" false curl -s "http://127.0.0.1:2441$stuck/health"
+expect "its status" "2441$stuck,.*makes no progress" "$(rsctl endpoint status)"
+rsctl --endpoints "127.0.0.1:2441$stuck" get key --consistency s >/dev/null || fail "a serializable read"
+
+rm "$work/disk-$stuck"
+until_true 20 "it is ready again" ready "$stuck"
+rsctl put key last >/dev/null || fail "the last write"
+until_true 20 "a watch without another endpoint continues" grep -x last "$work/watch.log"
