@@ -33,11 +33,13 @@ static void compacted(struct apiserver *a, struct store_call *call, int status, 
                  why == NULL ? err_text(status) : why->message);
 }
 
-/* If the store is larger than the kept revisions should be, it has large objects or much other data. */
+/* If the store is larger than the kept revisions should be, it has large objects or much other data. One
+ * that exceeds its quota needs the space of deleted objects. */
 static void measured(struct apiserver *a, struct store_call *call, int status, const struct err *why)
 {
     const struct compaction *c = a->compaction;
-    bool small = status == 0 && call->status.state_bytes < (uint64_t)c->keeps * COMPACTION_VERSION_BYTES;
+    bool small = status == 0 && !call->status.over_quota &&
+                 call->status.state_bytes < (uint64_t)c->keeps * COMPACTION_VERSION_BYTES;
     int64_t target = small ? MIN(c->old, a->store_revision - c->keeps) : c->old;
     if (status != 0)
         compacted(a, call, status, why);

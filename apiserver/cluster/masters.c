@@ -307,6 +307,7 @@ static void masters_beat(struct timer *t)
     b->api = a;
     b->began_ms = clock_monotonic_ms(&a->env->clock);
     b->call.done = beat_done;
+    b->call.purpose = STORE_FOR_UPKEEP;
     deferred_init(&b->over, beat_over);
     a->ops_open++;
     TRANSITION(m->step, FROM(MASTERS_IDLE), MASTERS_BEATING);

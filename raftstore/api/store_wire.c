@@ -34,7 +34,20 @@ bool command_decode(struct unpack *u, struct store_command *ret)
     ret->oldest = unpack_uint(u);
     ret->kind = (enum store_command_kind)unpack_below(u, 256);
     ret->body = unpack_bytes(u);
+    ret->purpose = STORE_FOR_ANYTHING;
     return !u->bad;
+}
+
+void purpose_encode(struct buf *out, enum store_purpose purpose)
+{
+    if (purpose != STORE_FOR_ANYTHING)
+        pack_uint(out, purpose);
+}
+
+enum store_purpose purpose_decode(struct unpack u)
+{
+    const uint64_t number = unpack_uint(&u);
+    return u.bad || number > STORE_FOR_DELETION ? STORE_FOR_ANYTHING : (enum store_purpose)number;
 }
 
 struct store_command command_as(const struct store_command *c, struct slice user, struct buf *body)

@@ -12,6 +12,7 @@
 #include "raftstore/api/formats.h"
 #include "raftstore/api/kv.h"
 #include "raftstore/api/member.h"
+#include "raftstore/api/purpose.h"
 
 #define STORE_WIRE_FORMAT FORMAT_FRAME
 #define STORE_ID_BYTES 16
@@ -21,14 +22,14 @@ enum store_frame {
     STORE_HELLO = 1,       /* cluster id (or empty: any) */
     STORE_PING = 2,        /* number */
     STORE_RANGE = 3,       /* request id, range */
-    STORE_WRITE = 4,       /* request id, command */
+    STORE_WRITE = 4,       /* request id, command, purpose */
     STORE_STATUS = 5,      /* request id, with conditions? */
     STORE_HASHKV = 6,      /* request id */
     STORE_MEMBERS = 7,     /* request id, as this member knows them? */
     STORE_WATCH = 8,       /* watch id, span, start revision, prev_kv, progress ms, filters (WATCH_NO_*) */
     STORE_WATCH_STOP = 9,  /* watch id */
     STORE_WATCH_ASK = 10,  /* watch id: progress now */
-    STORE_FORWARD = 11,    /* command; between members only: server_link.c */
+    STORE_FORWARD = 11,    /* command, purpose; between members only: server_link.c */
     STORE_LEASES = 12,     /* request id, lease id (0: list them), with keys? */
     STORE_MEMBER = 13,     /* request id, member request */
     STORE_REPORT = 14,     /* disk low?, index, hash of the state there; between members */
@@ -70,10 +71,14 @@ struct store_command {
     uint64_t sequence, oldest; /* oldest: the smallest sequence whose result the client still waits for */
     enum store_command_kind kind;
     struct slice body;
+    enum store_purpose purpose; /* not part of its encoding */
 };
 
 void command_encode(struct buf *out, const struct store_command *c);
 bool command_decode(struct unpack *u, struct store_command *ret); /* false: malformed */
+/* Behind the command of a frame. A missing or unknown one is STORE_FOR_ANYTHING. */
+void purpose_encode(struct buf *out, enum store_purpose purpose);
+enum store_purpose purpose_decode(struct unpack u);
 
 /* A command in the name of `user`, in the place of `c`; `body` is its memory. */
 struct store_command command_as(const struct store_command *c, struct slice user, struct buf *body);

@@ -12,6 +12,7 @@
 #include "common/mem.h"
 #include "raftstore/api/auth_change.h"
 #include "raftstore/api/kv.h"
+#include "raftstore/api/purpose.h"
 #include "raftstore/api/store_errors.h"
 
 struct store_client;
@@ -40,8 +41,8 @@ struct store_client_options {
     const char *const *endpoints; /* numeric "host:port"; tried in order, starting at a random one unless `pinned` */
     size_t endpoint_count;
     const char *own_address; /* the caller's "host:port", or NULL; it starts at an endpoint on that host */
-    bool pinned; /* stay with the first one (rsctl endpoint status, tests) */
-    bool quiet;  /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
+    bool pinned;             /* stay with the first one (rsctl endpoint status, tests) */
+    bool quiet; /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
     struct tls *tls; /* a reference is taken; NULL: plain TCP (tests) */
     unsigned
         formats; /* generation that the caller reads (raftstore/api/formats.h); 0: FORMATS_READ. Tests use later ones */
@@ -74,6 +75,7 @@ struct store_status_result {
     uint64_t needed; /* the member that writes are waiting for, because only it has the latest entries; 0: none */
     bool stalled;    /* the others commit without it; false from an older member */
     bool disk_hangs; /* a write to its log does not complete; false from an older member */
+    bool over_quota; /* false from an older member */
     enum { STORE_FOLLOWER, STORE_CANDIDATE, STORE_LEADER } role;
 };
 
@@ -146,6 +148,7 @@ struct store_call {
      * rest, or everything if there was no part. After the first part, a lost connection gives ERR_UNAVAILABLE
      * instead of a retry. NULL: the parts are collected for `done`. */
     void (*part)(struct store_call *call, const struct kv *kvs, size_t n);
+    enum store_purpose purpose; /* of a write */
 
     bool sent;     /* valid in done; false: the request never left this client, so a failed write did not happen */
     bool outdated; /* valid in done: the codec would now store a value of the response differently */

@@ -74,6 +74,8 @@ static void send_write(struct client_call *k)
     memcpy(command.client, k->sequence == 0 ? c->nonce : c->session_id, STORE_ID_BYTES);
     pack_uint(&values, k->id);
     command_encode(&values, &command);
+    if (k->call != NULL)
+        purpose_encode(&values, k->call->purpose);
     client_send(c, STORE_WRITE, buf_slice(&values), SLICE(""));
     buf_release(&values);
 }
@@ -539,7 +541,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     s->role = role == 2 ? STORE_LEADER : role == 1 ? STORE_CANDIDATE : STORE_FOLLOWER;
     s->learner = unpack_below(u, 2) == 1;
     s->formats = s->formats_logged = FORMATS_RELEASED;
-    s->stalled = s->disk_hangs = false;
+    s->stalled = s->disk_hangs = s->over_quota = false;
     if (u->bad || u->in.size == 0)
         return !u->bad; /* an older member */
     s->connections = unpack_uint(u);
@@ -557,6 +559,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     if (!u->bad && u->in.size > 0) {
         s->stalled = unpack_bool(u);
         s->disk_hangs = unpack_bool(u);
+        s->over_quota = unpack_bool(u);
     }
     return !u->bad;
 }

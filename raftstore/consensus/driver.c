@@ -736,6 +736,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .snapshot_index = d->snapshot.index,
         .role = consensus_role(d->consensus),
         .log_bytes = d->wal == NULL ? 0 : driver_log_bytes(d),
+        .log_prepared_bytes = d->wal == NULL ? 0 : wal_prepared_bytes(d->wal),
         .allowance_ms = d->delays.allowance_ms,
         .stalled_ms = driver_stalled_ms(d),
         .disk_hangs = driver_disk_hangs(d),

@@ -6,7 +6,7 @@
 
 #include "raftstore/consensus/driver_parts.h"
 
-#define STALL_MS 1000     /* beyond a round of replication */
+#define STALL_MS 1000      /* beyond a round of replication */
 #define DISK_HUNG_MS 15000 /* the longest that a client's write waits at a member */
 
 static bool is_stuck(const struct driver *d)

@@ -16,6 +16,7 @@
 #define SLOW_SYNC_MS 100
 #define STALLED_SYNC_MS 5000
 #define REMOVE_PAUSE_MS 1000
+#define SPARE_RETRY_MS 1000
 #define AHEAD_BYTES (256 * 1024)
 
 static void kick(struct wal *w);
@@ -115,6 +116,11 @@ uint64_t wal_term_of(const struct wal *w, uint64_t index)
 }
 
 bool wal_is_starting(const struct wal *w) { return !w->current_open && w->spare.filled == 0; }
+
+uint64_t wal_prepared_bytes(const struct wal *w)
+{
+    return w->spare.filled + (w->current_open ? w->current_size - w->current_used : 0);
+}
 
 static uint64_t write_age_ms(const struct wal *w) { return (clock_monotonic_ns(&w->env->clock) - w->write_began_ns) / 1000000; }
 
@@ -341,14 +347,30 @@ void wal_release(struct wal *w, uint64_t index)
 
 static void spare_fill(struct wal *w);
 
+static bool spare_is_lacking(const struct wal *w) { return w->writer == WAL_WAITING && w->spare.filled < w->spare.needed; }
+
+/* The piece held no data, and is written again as a whole. Until then the log uses the space that it has. */
+static void spare_postpone(struct wal *w, const struct err *why)
+{
+    if (w->spare.retry_ms == 0)
+        log_warn(w->env->log, "the disk is full: the log continues in its prepared space", "prepared_bytes=%llu why=\"%s\"",
+                 (unsigned long long)wal_prepared_bytes(w), why->message);
+    w->spare.retry_ms = clock_monotonic_ms(&w->env->clock) + SPARE_RETRY_MS;
+    if (w->writer == WAL_WAITING)
+        kick(w);
+}
+
 static void spare_done(struct disk_job *job, int status, const struct err *why)
 {
     struct wal *w = container_of(job, struct wal, spare.job);
     w->jobs--;
     w->spare.busy = false;
-    if (status != 0) {
+    if (status == ERR_NO_SPACE && !spare_is_lacking(w)) {
+        spare_postpone(w, why);
+    } else if (status != 0) {
         fail(w, why, w->spare.name);
     } else if (w->writer != WAL_CLOSED) {
+        w->spare.retry_ms = 0;
         w->spare.filled += job->kind == DISK_CREATE ? job->size : job->bytes.size;
         if (w->writer == WAL_WAITING)
             kick(w);
@@ -369,9 +391,12 @@ static void spare_fill(struct wal *w)
     struct wal_spare *s = &w->spare;
     if (s->busy || s->filled >= s->target || w->writer == WAL_FAILED || spare_can_wait(w))
         return;
+    if (w->writer != WAL_WAITING && clock_monotonic_ms(&w->env->clock) < s->retry_ms)
+        return;
     uint64_t n = MIN(s->target - s->filled, (uint64_t)ZERO_BYTES);
     if (s->filled == 0) {
-        s->number = w->next_number++;
+        if (s->number == 0)
+            s->number = w->next_number++;
         wal_segment_name(s->number, s->name);
         s->job = (struct disk_job){.kind = DISK_CREATE, .name = s->name, .size = n, .done = spare_done};
     } else {
@@ -387,13 +412,14 @@ static void spare_fill(struct wal *w)
  * a disk that other members may be starting from too. A reset starts short again, because a slow disk has no whole spare. */
 static bool spare_enough(const struct wal *w, uint64_t size)
 {
-    uint64_t least = w->current_open && !w->reset_wanted ? MIN(2 * w->current_size, w->spare.target) : 0;
+    uint64_t least = w->current_open && !w->reset_wanted && w->spare.retry_ms == 0 ? MIN(2 * w->current_size, w->spare.target) : 0;
     return !w->spare.busy && w->spare.filled >= MAX(size, least);
 }
 
 /* Makes sure that a spare is on its way; true when one of `size` bytes is there, and no piece of it is being written. */
 static bool spare_ready(struct wal *w, uint64_t size)
 {
+    w->spare.needed = size;
     w->spare.target = MAX(w->spare.target, MAX(w->options.segment_bytes, size));
     if (!spare_enough(w, size))
         spare_fill(w);

@@ -86,6 +86,7 @@ uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes_max, u
 uint64_t wal_last_removable(const struct wal *w, uint64_t index); /* in the segments that wal_release would remove; 0: none */
 uint64_t wal_segment_count(const struct wal *w);
 bool wal_is_starting(const struct wal *w); /* a write would wait for the creation of this run's first segment */
+uint64_t wal_prepared_bytes(const struct wal *w); /* allocated, and not used yet */
 uint64_t wal_sync_ms(const struct wal *w); /* what each of the last syncs took at least, or the age of a stalled one */
 void wal_release(struct wal *w, uint64_t index);  /* entries up to `index` are no longer needed; whole segments go, at the rate of remove_bytes */
 /* After an installed snapshot: the log is empty and begins behind `index`. done->done once that is durable. */

@@ -43,6 +43,8 @@ enum wal_writer { WAL_IDLE, WAL_WAITING, WAL_HEADER, WAL_WRITING, WAL_FAILED, WA
 
 struct wal_spare {
     uint64_t number, filled, target; /* zeros written so far and wanted; ready when equal */
+    uint64_t needed;                 /* by the batch that waits for it */
+    uint64_t retry_ms;               /* the disk was full: when to go on; 0: it was not */
     bool busy;
     char name[WAL_NAME_MAX];
     struct disk_job job;

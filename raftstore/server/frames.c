@@ -215,6 +215,7 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
     if (c->formats >= FORMATS_WITNESS && c->reads_conditions) {
         pack_bool(&c->out, d->stalled_ms > 0);
         pack_bool(&c->out, d->disk_hangs);
+        pack_bool(&c->out, m->over_quota);
     }
     conn_frame_end(c, mark);
 }
@@ -416,10 +417,12 @@ static void on_range(struct connection *c, uint64_t id, struct unpack *u)
 static void on_write(struct connection *c, uint64_t id, struct unpack *u)
 {
     struct store_command command;
-    if (command_decode(u, &command))
-        serve_write(&c->caller, id, &command);
-    else
+    if (!command_decode(u, &command)) {
         malformed(c, id, "malformed write");
+        return;
+    }
+    command.purpose = purpose_decode(*u);
+    serve_write(&c->caller, id, &command);
 }
 
 static void on_status(struct connection *c, uint64_t id, struct unpack *u)

@@ -48,6 +48,7 @@ struct write {
     unsigned sends, formats;         /* formats: command_formats */
     bool doubtful;
     struct slice command;            /* encoded, behind the struct */
+    struct slice forwarded;          /* the same bytes, and the purpose */
 };
 
 struct watch {
@@ -231,6 +232,7 @@ void server_clock_follow(struct server *s, uint64_t index); /* the entry was app
 
 /* server_space.c */
 void space_tick(struct server *s);
+bool space_over_quota(struct server *s);
 int space_admit(struct server *s, const struct store_command *c, struct err *reterr); /* leader; ERR_NO_SPACE */
 
 /* server_handover.c */

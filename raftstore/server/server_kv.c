@@ -484,6 +484,7 @@ void serve_status(struct caller *c, uint64_t id)
     status.watches = load.watches;
     status.requests_total = load.requests_total;
     status.disk_free_bytes = s->space.free_bytes;
+    status.over_quota = space_over_quota(s);
     status.formats = load.formats;
     status.formats_logged = s->options.consensus.formats_logged == NULL ? FORMATS_RELEASED
                                                                         : s->options.consensus.formats_logged(s->options.consensus.impl);

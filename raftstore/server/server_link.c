@@ -145,7 +145,7 @@ static void on_forward(struct server *s, uint64_t from, struct unpack *u)
         log_warn(s->env->log, "a member forwarded a malformed write", "member=%016llx", (unsigned long long)from);
         return;
     }
-    int status = serve_forwarded(s, slice_of(bytes.data, bytes.size - u->in.size));
+    int status = serve_forwarded(s, slice_of(bytes.data, bytes.size - u->in.size), purpose_decode(*u));
     if (status == 0)
         return;
     struct buf values = {0};

@@ -1,6 +1,7 @@
 /* Room: requests that would grow the state are refused while the disk has less than the floor or the state more than the
  * quota, with nobody having to clear anything afterwards. Deletions, compactions and ends of leases pass, so that there is a
- * way back; the floor is what they and the snapshots of a full store need.
+ * way back; the floor is what they and the snapshots of a full store need. A client can mark the puts that its deletions
+ * need (purpose.h).
  *
  * (A snapshot that cannot be written would end the member; a log that cannot be cut behind it, later.)
  *
@@ -9,6 +10,8 @@
 #include "common/base.h"
 
 #include "raftstore/server/server_internal.h"
+
+#define DELETIONS_SHARE 32 /* of the floor: by default 8 MiB, or a thousand small entries */
 
 /* The floor is what must be left when the next snapshot, as large as the state at most, stands beside the last one. Free
  * again only when there is clearly more, so that it does not flap. */
@@ -81,6 +84,18 @@ static bool command_grows(const struct store_command *asked, struct arena *arena
            (ops_grow(txn.success, txn.success_count) || ops_grow(txn.failure, txn.failure_count));
 }
 
+/* Upkeep never ends, so it leaves the log's last space to deletions. */
+static bool may_use_reserve(struct server *s, enum store_purpose purpose)
+{
+    const uint64_t left_bytes = s->space.free_bytes + server_status(s).log_prepared_bytes;
+    return purpose == STORE_FOR_DELETION || (purpose == STORE_FOR_UPKEEP && left_bytes >= s->options.space_floor_bytes / DELETIONS_SHARE);
+}
+
+bool space_over_quota(struct server *s)
+{
+    return s->options.quota_bytes != 0 && mvcc_bytes(server_store(s)) > s->options.quota_bytes;
+}
+
 /* Why there is no room; 0: there is. */
 static int room(struct server *s, struct err *reterr)
 {
@@ -92,7 +107,7 @@ static int room(struct server *s, struct err *reterr)
     if (low > 0 && voters - low - silent < voters / 2 + 1)
         return store_err(reterr, STORE_NO_SPACE, "the disks of %zu of %zu members are below their free space floor, and %zu members do not respond", low,
                          voters, silent);
-    if (s->options.quota_bytes != 0 && bytes > s->options.quota_bytes)
+    if (space_over_quota(s))
         return store_err(reterr, STORE_NO_SPACE, "the state has %llu bytes, more than the quota of %llu: delete keys and compact",
                          (unsigned long long)bytes, (unsigned long long)s->options.quota_bytes);
     return 0;
@@ -104,7 +119,7 @@ int space_admit(struct server *s, const struct store_command *c, struct err *ret
     s->space.admitted_bytes += c->body.size;
     space_tick(s); /* by bytes too: what is written in a second may be more than the floor */
     int status = room(s, &why);
-    if (status == 0)
+    if (status == 0 || may_use_reserve(s, c->purpose))
         return 0;
     bool grows = command_grows(c, &s->arena);
     arena_clear(&s->arena);

@@ -120,7 +120,7 @@ static void write_send(struct server *s, struct write *w)
         w->sends++;
         return;
     }
-    if (!link_request(s, STORE_FORWARD, w->command))
+    if (!link_request(s, STORE_FORWARD, w->forwarded))
         return;
     w->sent_ms = server_now_ms(s);
     w->sends++;
@@ -165,16 +165,18 @@ static struct write *write_new(struct server *s, const struct store_command *com
     struct buf *b = &s->scratch;
     buf_reset(b);
     command_encode(b, command);
+    const size_t command_bytes = b->size;
+    purpose_encode(b, command->purpose);
     struct write *w = mem_alloc(sizeof *w + b->size);
     *w = (struct write){.deadline_ms = server_now_ms(s) + WRITE_PARKED_MS, .formats = command_formats(command->kind),
-                        .command = {(char *)(w + 1), b->size}};
+                        .command = {(char *)(w + 1), command_bytes}, .forwarded = {(char *)(w + 1), b->size}};
     memcpy(w + 1, b->data, b->size);
     memcpy(w->key, command->client, STORE_ID_BYTES);
     memcpy(w->key + STORE_ID_BYTES, &command->sequence, 8);
     list_init(&w->caller_link);
     list_push_back(&s->writes, &w->link);
     map_put(&s->writes_by_key, slice_of(w->key, sizeof w->key), w);
-    s->write_bytes += b->size;
+    s->write_bytes += command_bytes;
     return w;
 }
 
@@ -284,12 +286,13 @@ void serve_write(struct caller *c, uint64_t id, const struct store_command *comm
     buf_release(&body);
 }
 
-int serve_forwarded(struct server *s, struct slice bytes)
+int serve_forwarded(struct server *s, struct slice bytes, enum store_purpose purpose)
 {
     struct store_command command;
     struct unpack u = unpack_of(bytes);
     bool ok = command_decode(&u, &command) && apply_check(&command, &s->arena, NULL) == 0;
     arena_clear(&s->arena);
+    command.purpose = purpose;
     int status = !ok                                  ? ERR_INVALID
                  : !server_leads(s)                   ? ERR_NOT_LEADER
                  : s->batch.size > WRITES_BYTES_MAX   ? ERR_BUSY

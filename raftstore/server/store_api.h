@@ -29,7 +29,7 @@ struct member_status {
     struct driver_status consensus;
     uint64_t state_bytes;
     int64_t compact_revision;
-    bool learner; /* what a witness is stands in `consensus` */
+    bool learner, over_quota; /* what a witness is stands in `consensus` */
     uint64_t connections, watches, requests_total;
     uint64_t disk_free_bytes; /* as last polled; 0: not known */
     unsigned formats;         /* server_formats */
@@ -167,7 +167,7 @@ int64_t caller_watched(struct caller *c);
 /* --- between members --- */
 
 /* A write that another member has taken and passes on: 0 when this one leads and has taken it, else why not. */
-int serve_forwarded(struct server *s, struct slice command);
+int serve_forwarded(struct server *s, struct slice command, enum store_purpose purpose);
 /* What a member tells the leader each second. True: a majority has another state than it. */
 bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, uint64_t hash, unsigned formats);
 

@@ -11,7 +11,7 @@ for part in certificate-authority:ca client-certificate:crt client-key:key; do
 done
 curl=(curl -sSfN --cacert "$work/admin.ca" --cert "$work/admin.crt" --key "$work/admin.key")
 maps() { echo "https://${stores[$1]%:*}:6443/api/v1/namespaces/default/configmaps"; } # master
-writes() { # master, name
+writes() {                                                                            # master, name
     "${curl[@]}" -m 5 -X PATCH -H 'Content-Type: application/apply-patch+yaml' "$(maps "$1")/$2?fieldManager=test" \
         -d "{apiVersion: v1, kind: ConfigMap, metadata: {name: $2}, data: {time: '$EPOCHREALTIME'}}"
 }

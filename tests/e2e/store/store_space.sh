@@ -79,6 +79,23 @@ wait "$pid" 2>/dev/null
 start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
 rs get big/again --keys-only | grep -q big/again || fail "after a restart"
 ok "deletions and a compaction make room, and it is used at once; nothing has to be cleared"
+
+# The log has begun with a short segment. These deletions exceed it, so the log tries to prepare another one.
+has_spare() { [ "$(stat -c %s "$dir"/small/data/log-* | tail -1)" = 2097152 ]; }
+await "the next segment is prepared" has_spare
+cat /dev/zero >"$dir/small/ballast" 2>/dev/null
+await "the disk is full" disk_is_low
+for n in $(seq 15); do
+    rs del "$(printf %0100000d "$n")" >/dev/null || fail "deletion $n with no byte free"
+    cat /dev/zero >>"$dir/small/ballast" 2>/dev/null
+done
+rm "$dir/small/ballast"
+for n in 1 2 3 4; do await "writes are accepted again" put_big "after-$n"; done
+kill -9 "$pid"
+wait "$pid" 2>/dev/null
+start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
+[ "$(rs get big/after --prefix --keys-only | grep -c .)" = 4 ] || fail "the log after a full disk"
+ok "the member outlasts a disk with no byte free"
 kill -TERM "$pid"
 wait "$pid" || fail "no clean end"
 

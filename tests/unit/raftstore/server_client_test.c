@@ -30,6 +30,7 @@ struct node {
     size_t applied;        /* entries */
     bool lags;             /* it applies them only for a linearizable read */
     bool catching_up;
+    uint64_t stalled_ms, allowance_ms;
 };
 
 struct cluster {
@@ -162,6 +163,8 @@ static void status(void *impl, struct driver_status *ret)
                                   .term = 7,
                                   .leader = (uint64_t)(node->cluster->leader + 1),
                                   .catching_up = node->catching_up,
+                                  .stalled_ms = node->stalled_ms,
+                                  .allowance_ms = node->allowance_ms,
                                   .applied_index = node->applied};
     ret->role = node->cluster->leader == at ? ROLE_LEADER : ROLE_FOLLOWER;
 }
@@ -825,14 +828,19 @@ static bool no_space(void *arg)
 }
 static bool has_space(void *arg) { return !no_space(arg); }
 
-static int write_status(struct cluster *k, struct store_client *c, const struct kv_op *op)
+static int status_for(struct cluster *k, struct store_client *c, const struct kv_op *op, enum store_purpose purpose)
 {
-    struct call call = {.call = {.done = finish_txn}};
+    struct call call = {.call = {.done = finish_txn, .purpose = purpose}};
     store_txn(c, &call.call, &(struct kv_txn){.success = op, .success_count = 1}, 0);
     wait_for(k, is_set, &call.done);
     if (call.status != 0)
         assert_true(store_error_find(slice_str(call.message)) == store_error_row(STORE_NO_SPACE));
     return call.status;
+}
+
+static int write_status(struct cluster *k, struct store_client *c, const struct kv_op *op)
+{
+    return status_for(k, c, op, STORE_FOR_ANYTHING);
 }
 
 /* Below the floor what grows is refused, at the leader and through others; what shrinks passes; room ends it. */
@@ -857,6 +865,7 @@ static void disk_floor(void **state)
         struct call grant = {.call = {.done = finish}}, compact = {.call = {.done = finish}};
         assert_int_equal(write_status(k, clients[i], &write), ERR_NO_SPACE);
         assert_int_equal(write_status(k, clients[i], &nested), ERR_NO_SPACE);
+        assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_UPKEEP), 0);
         assert_int_equal(write_status(k, clients[i], &erase), 0);
         store_lease_grant(clients[i], &grant.call, 0, 60, 0);
         store_compact(clients[i], &compact.call, 2 + i, 0);
@@ -866,11 +875,73 @@ static void disk_floor(void **state)
     }
     space.free_bytes = 10ull << 30;
     wait_for(k, has_space, &k->nodes[0]);
+    space.free_bytes = 0;
+    wait_for(k, no_space, &k->nodes[0]);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_UPKEEP), ERR_NO_SPACE);
+        assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_DELETION), 0);
+    }
+    space.free_bytes = 10ull << 30;
+    wait_for(k, has_space, &k->nodes[0]);
     for (int i = 0; i < 2; i++) {
         put(k, clients[i], "a", "2");
         close_client(k, clients[i]);
     }
     k->env->disk = (struct disk){0};
+}
+
+static void watch_leaves_a_stalled_member(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 1, 2), *writer = client_of(k, 0, 1);
+    struct seen seen;
+    watch(c, &seen, "a", "", 0);
+    wait_for(k, is_set, &seen.synced);
+
+    k->nodes[c->member_id - 1].lags = true;
+    k->nodes[c->member_id - 1].stalled_ms = 1;
+    put(k, writer, "a", "1");
+    wait_for(k, is_set, &seen.events);
+    close_client(k, c);
+    close_client(k, writer);
+}
+
+/* A member of an earlier release does not know that it is stalled. */
+static void client_leaves_after_a_timeout(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 1, 2);
+    put(k, c, "a", "1");
+    const uint64_t first = c->member_id;
+
+    struct call call = {.call = {.done = finish}};
+    k->nodes[first - 1].lags = true;
+    k->nodes[first - 1].allowance_ms = 60000;
+    store_lease_grant(c, &call.call, 0, 60, CLIENT_UNSERVED_MS + 500);
+    wait_for(k, is_set, &call.done);
+    assert_int_equal(call.status, ERR_TIMEOUT);
+
+    put(k, c, "a", "2");
+    assert_int_not_equal(c->member_id, first);
+    close_client(k, c);
+}
+
+static void search_starts_at_home(void **state)
+{
+    struct cluster *k = *state;
+    char a[] = "10.0.0.11:2379", b[] = "10.0.0.1:2379", d[] = "10.0.0.2:2379";
+    struct store_client c = {.env = k->env, .endpoints = {a, b, d}, .endpoint_count = 3};
+    endpoint_choose_home(&c, "10.0.0.1:6443");
+    for (size_t i = 0; i < 7; i++) {
+        assert_int_equal(c.endpoint, (1 + i) % 3);
+        endpoint_choose_next(&c);
+    }
+
+    endpoint_served(&c);
+    endpoint_choose_next(&c);
+    assert_int_equal(c.endpoint, 1);
+    endpoint_choose_next(&c);
+    assert_int_equal(c.endpoint, 0); /* not the one that has just failed */
 }
 
 static bool is_quarantined(void *arg) { return server_quarantined(((struct node *)arg)->server); }
@@ -1831,6 +1902,7 @@ int main(void)
         STORY(time_outs),     STORY(about_members),       STORY(garbage),        STORY(snapshots),
         STORY(addition_is_answered_when_committed),
         STORY(absence_is_reported_when_committed), STORY(formats_of_clients),
+        STORY(watch_leaves_a_stalled_member), STORY(client_leaves_after_a_timeout), STORY(search_starts_at_home),
         STORY(watch_filters), STORY(watch_of_the_future), STORY(a_lagging_member_knows_a_new_lease), STORY(disk_floor),     STORY(odd_one_out),
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
         STORY(codec),         STORY(users),
