@@ -115,6 +115,36 @@ static uint64_t relevant_round_trip_ms(const struct driver *d, uint64_t now_ms)
     return longest_ms;
 }
 
+/* Only those that have responded to this leader count: a former leader may have been near. */
+static size_t voters_within(const struct driver *d, uint64_t limit_ms, uint64_t now_ms)
+{
+    const struct configuration *c = consensus_newest(d->consensus, NULL);
+    size_t n = 1;
+
+    for (size_t i = 0; i < c->count; i++) {
+        const struct round_trips *t = &d->delays.peers[i];
+        n += c->members[i].voter && t->member != d->options.member_id && t->ponged_ms > d->lead_began_ms &&
+             now_ms - t->ponged_ms < VALID_MS && rounded_ms(least_ms(t, RECENT_FEW, now_ms)) <= limit_ms;
+    }
+    return n;
+}
+
+/* A leader needs only a majority, so a slow minority does not delay its resignation. A transfer may need any member. */
+static uint64_t awaited_round_trip_ms(const struct driver *d, uint64_t now_ms)
+{
+    uint64_t best_ms = d->delays.round_trip_ms;
+    if (d->lead_term == 0 || d->transfer.to != 0)
+        return best_ms;
+
+    const size_t voters = configuration_voters(consensus_newest(d->consensus, NULL));
+    for (size_t i = 0; i < ARRAY_LEN(d->delays.peers); i++) {
+        const uint64_t ms = rounded_ms(least_ms(&d->delays.peers[i], RECENT_FEW, now_ms));
+        if (ms < best_ms && voters_within(d, ms, now_ms) > voters / 2)
+            best_ms = ms;
+    }
+    return best_ms;
+}
+
 static void derive_timeouts(struct driver *d, uint64_t now_ms)
 {
     struct delays *t = &d->delays;
@@ -129,7 +159,8 @@ static void derive_timeouts(struct driver *d, uint64_t now_ms)
     /* A write can wait for the entry before it, and each entry for another write to the disk. */
     t->allowance_ms = MIN(4 * MAX(commit_ms, write_ms + t->round_trip_ms), (uint64_t)ALLOWANCE_MS_MAX);
 
-    consensus_set_timeout(d->consensus, (unsigned)t->election_ms, GRACE_TIMEOUTS * d->options.election_timeout_ms);
+    const uint64_t timeout_ms = d->options.election_timeout_ms + 2 * awaited_round_trip_ms(d, now_ms);
+    consensus_set_timeout(d->consensus, (unsigned)timeout_ms, GRACE_TIMEOUTS * d->options.election_timeout_ms);
 }
 
 void driver_delays_init(struct driver *d) { derive_timeouts(d, driver_now_ms(d)); }

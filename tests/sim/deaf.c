@@ -42,3 +42,23 @@ void scenario_deaf_candidate(struct sim *s)
     scenario_start(s, 1ull << 40, 1);
     expect_other_leader(s, &s->nodes[0], SLOW_ELECTION_MS);
 }
+
+/* The follower that still hears the leader refuses its vote until the leader steps down. */
+void scenario_slow_minority(struct sim *s)
+{
+    scenario_start(s, 1ull << 40, 1);
+    const struct sim_node *leader = scenario_elect(s);
+    if (leader == NULL)
+        return;
+
+    struct sim_node *slow = &s->nodes[(leader->index + 1) % s->members];
+    for (int i = 0; i < 6; i++) {
+        slow->paused_until_us = s->now_us + 3000 * MS;
+        sim_run_until(s, slow->paused_until_us + 1);
+    }
+
+    slow->paused_until_us = s->now_us + 3000 * MS;
+    for (size_t i = 0; i < s->members; i++)
+        s->net.blocked[i][leader->index] = s->net.blocked[leader->index][i] = i != (slow->index + 1) % s->members;
+    expect_other_leader(s, leader, 2 * STEP_DOWN_MS);
+}

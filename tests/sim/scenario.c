@@ -24,6 +24,7 @@
  * abandoned_transfer   the leader does not keep that log for a dead member, or on a disk that fills
  * deaf_leader          a leader that receives nothing is replaced as soon as it steps down (deaf.c)
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
+ * slow_minority        one slow member of five does not delay the replacement of a leader
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
  * long_appends         R8: snapshots while appends that span many batches are partly written
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
@@ -380,6 +381,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"abandoned_transfer", scenario_abandoned_transfer},
         {"deaf_leader", scenario_deaf_leader},
         {"deaf_candidate", scenario_deaf_candidate},
+        {"slow_minority", scenario_slow_minority},
         {"mute_follower", scenario_mute_follower},
         {"long_appends", long_appends},
         {"power_loss", scenario_power_loss},

@@ -389,6 +389,7 @@ void scenario_slow_transfer(struct sim *s); /* slow_transfer.c */
 void scenario_abandoned_transfer(struct sim *s);
 void scenario_deaf_leader(struct sim *s); /* deaf.c */
 void scenario_deaf_candidate(struct sim *s);
+void scenario_slow_minority(struct sim *s);
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);
