@@ -9,7 +9,7 @@
 #define AUTOMATIC_EVERY_MS 50
 #define AUTOMATIC_BURST 200
 
-static bool is_component(struct slice user)
+bool author_is_component(struct slice user)
 {
     return slice_is(user, "system:kube-controller-manager") || slice_is(user, "system:kube-scheduler") ||
            slice_is(user, SELF_USER) || slice_has_prefix(user, SLICE("system:node:"));
@@ -26,7 +26,7 @@ void author_join(struct api_request *r, struct write_txn *t)
     const struct author author = {.time_ms = clock_wall_ms(&r->api->env->clock),
                                   .user = r->user.name,
                                   .is_deliberate =
-                                      !is_component(r->user.name) && !slice_is(r->route.subresource, "status"),
+                                      !author_is_component(r->user.name) && !slice_is(r->route.subresource, "status"),
                                   .is_undo = slice_is(buf_slice(&w->manager), UNDO_MANAGER)};
     if (!author.is_deliberate && !rate_limit_take(&r->api->automatic_authors, clock_monotonic_ms(&r->api->env->clock),
                                                   AUTOMATIC_EVERY_MS, AUTOMATIC_BURST))

@@ -156,6 +156,13 @@ static void committed(struct api_request *r, struct store_call *call, int status
     }
 }
 
+static void send_txn(struct api_request *r, const struct kv_txn *txn)
+{
+    struct store_call *call = &request_op(r, committed)->call;
+    call->purpose = write_purpose(r);
+    store_txn(r->api->store, call, txn, STORE_TIMEOUT_MS);
+}
+
 void write_commit(struct api_request *r)
 {
     struct write *w = r->write;
@@ -175,6 +182,6 @@ void write_commit(struct api_request *r)
     if (t.unconfirmed)
         request_confirm(r, write_commit);
     else
-        store_txn(r->api->store, &request_op(r, committed)->call, &t.txn, STORE_TIMEOUT_MS);
+        send_txn(r, &t.txn);
     arena_clear(&t.memory);
 }

@@ -214,6 +214,10 @@ extern const struct write_condition condition_budget, condition_claims, conditio
 
 /* write_author.c: adds the time and the user of the write to its transaction. */
 void author_join(struct api_request *r, struct write_txn *t);
+bool author_is_component(struct slice user); /* a node, the controllers, the scheduler or the API server itself */
+
+/* write_purpose.c: for a store that is short of space. */
+enum store_purpose write_purpose(const struct api_request *r);
 
 /* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
 void decision_take(struct api_request *r);

@@ -1,0 +1,77 @@
+#!/usr/bin/env bash
+# A single host on a small ext4 file system. Deletions complete while its store is short of space, and other writes are
+# refused. The host recovers by itself after a pod has filled the disk, and a bystander keeps running. Needs root.
+own_mounts=1 hosts=1
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/hosts.bash
+unmount() {
+    local status=$?
+    umount -l "$work/1"
+    return "$status"
+}
+trap 'leave; unmount; cleanup' EXIT
+
+mkdir "$work/1" && truncate -s 800M "$work/disk" && mkfs.ext4 -q -m 0 "$work/disk" &&
+    mount -o loop "$work/disk" "$work/1" && rmdir "$work/1/lost+found" || fail "the disk"
+out=$(host 1 init --pods --host single 2>&1) || fail "init: $out"
+export KUBECONFIG=$work/1/admin.kubeconfig
+free_mb() { df --output=avail -m "$work/1" | tail -1; }
+has_space() { (($(free_mb) > 300)); }
+writes() { write "$EPOCHREALTIME"; }
+is_refused() { output_matches "database space exceeded" kubectl "$@"; }
+refuses_writes() { is_refused create configmap "c$RANDOM"; }
+spec() { # command, further fields
+    echo "{terminationGracePeriodSeconds: 1, ${2:-}
+        containers: [{name: c, image: 'keelson/demo:1', command: [sh, -c, '$1']}]}"
+}
+pod() { # name, further metadata, command, further fields
+    printf -- '---\n{apiVersion: v1, kind: Pod, metadata: {name: %s, %s}, spec: %s}\n' "$1" "$2" "$(spec "${@:3}")"
+}
+all_run() { [ "$(kubectl get pods -A -l test --no-headers | grep -c '1/1 *Running')" = 6 ]; }
+
+until_true 60 "the default ServiceAccount" kubectl get serviceaccount default
+kubectl create -f - >/dev/null <<END || fail "create"
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: doomed}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: moving}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {test: web}, ports: [{port: 80}]}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {test: web}},
+  template: {metadata: {labels: {test: web}}, spec: $(spec 'sleep 9999')}}}
+---
+{apiVersion: batch/v1, kind: Job, metadata: {name: job},
+  spec: {template: {metadata: {labels: {test: job}}, spec: $(spec 'sleep 9999' 'restartPolicy: Never,')}}}
+$(pod graceful 'labels: {test: pod}' 'sleep 9999' 'volumes: [{name: v, persistentVolumeClaim: {claimName: data}}],')
+$(pod forced 'labels: {test: pod}' 'sleep 9999')
+$(pod inside 'labels: {test: pod}, namespace: doomed' 'sleep 9999')
+$(pod bystander 'labels: {test: bystander}' 'sleep 9999')
+END
+until_true 90 "the pods run" all_run
+
+step "the disk is below the store's floor of 25 %, and above the node's threshold"
+fallocate -l "$(($(free_mb) - 160))M" "$work/1/ballast" || fail "fallocate"
+until_true 30 "creates are refused" refuses_writes
+is_refused label configmap moving a=b >/dev/null || fail "an update was accepted"
+read -r controllers _ <"$work"/1/pids/*.controllers && kill "$controllers" || fail "restart the controllers"
+kubectl delete pod forced --force --timeout 60s 2>&1 || fail "delete with --force"
+kubectl delete deployment web --cascade=foreground --timeout 90s || fail "delete the Deployment"
+kubectl delete pod/graceful job/job service/web pvc/data namespace/doomed --timeout 90s || fail "delete"
+until_true 60 "their pods are gone" is_gone pods -A -l 'test,test!=bystander'
+until_true 60 "the claim's volume is gone" is_gone persistentvolumes
+refuses_writes >/dev/null || fail "the store was not short of space throughout"
+rm "$work/1/ballast"
+until_true 30 "writes are accepted" writes
+
+step "a pod fills the disk"
+pod writer '' 'cat /dev/zero >/tmp/fill; sleep 9999' | kubectl create -f - >/dev/null || fail "create the writer"
+until_output 120 "it is evicted" Evicted kubectl get pod writer -o 'jsonpath={.status.reason}'
+until_true 60 "its space returns" has_space
+until_true 60 "writes are accepted" writes
+expect "the bystander" '1/1 +Running +0 ' "$(kubectl get pod bystander)"
+until_true 30 "its container runs" kubectl exec bystander -- true
+kubectl delete pod writer --timeout 60s || fail "delete the writer"
