@@ -166,8 +166,10 @@ part_operations() {
     e2e 45 released_history RELEASE=15142c97
     e2e 45 released_history RELEASE=b5602b47
     e2e 45 released_history RELEASE=7aa37fe2
+    e2e 45 released_history RELEASE=7dbbd076
     e2e 45 upgrade_all RELEASE=15142c97
     e2e 45 upgrade_all RELEASE=7aa37fe2
+    e2e 45 upgrade_all RELEASE=7dbbd076
 }
 
 part_migration() {

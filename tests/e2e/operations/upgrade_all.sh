@@ -131,10 +131,12 @@ set_arguments() { # of delta's node agent
     echo "arguments: {nodeagent: [$1]}" >"$work/arguments.yaml"
     out=$(installed 4 config apply "$work/arguments.yaml" 2>&1) || fail "config apply: $out"
 }
-set_arguments --seccomp-default
-upgrade_all 2 older --roll-back
-expect "the refusal" "would not start on delta .*arguments.nodeagent: .*--seccomp-default" "$out"
-expect "the releases" "^new new new new new$" "$(all_releases)"
+if [ "${RELEASE:-}" != 7dbbd076 ]; then # its node agent lacks no flag
+    set_arguments --seccomp-default
+    upgrade_all 2 older --roll-back
+    expect "the refusal" "would not start on delta .*arguments.nodeagent: .*--seccomp-default" "$out"
+    expect "the releases" "^new new new new new$" "$(all_releases)"
+fi
 set_arguments --log-level=info
 
 step "a rollback"
