@@ -107,9 +107,19 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
 
 int host_sync_directory(const char *path, struct err *reterr) { return file_sync(path, reterr); }
 
+static bool has_content(const char *path, struct slice content)
+{
+    struct buf old = {0};
+    const bool has = host_read_file(path, 0, content.size + 1, &old, NULL) == 0 && slice_equal(buf_slice(&old), content);
+    buf_release(&old);
+    return has;
+}
+
+/* The agent writes several files again at each start. It must start on a full disk, because only it can evict a pod. */
 int host_replace_file(const char *path, struct slice content, unsigned mode, enum file_durability durability, struct err *reterr)
 {
-    return file_replace(path, content, mode, durability, reterr);
+    const int rv = file_replace(path, content, mode, durability, reterr);
+    return rv == ERR_NO_SPACE && durability != FILE_DURABLE && has_content(path, content) ? 0 : rv;
 }
 
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)

@@ -463,6 +463,18 @@ static unsigned long oom_kills(const struct shim *s)
     return count;
 }
 
+/* On a full disk, the status takes the place of a file that is no longer needed. Without it, the agent reports the
+ * status as unknown. */
+static void exit_put(const struct shim *s, const char *text)
+{
+    if (file_put(s, "exit", text) != ERR_NO_SPACE)
+        return;
+
+    const int fd SCOPED_FD = open("pid", O_WRONLY | O_CLOEXEC);
+    if (fd >= 0 && write(fd, text, strlen(text)) == (ssize_t)strlen(text))
+        (void)rename("pid", "exit");
+}
+
 static void container_wait(struct shim *s, int signal_fd)
 {
     bool ended = false;
@@ -507,7 +519,7 @@ static void container_wait(struct shim *s, int signal_fd)
                                          (long long)(wall_ns() / 1000000));
     const char *delete[] = {"delete", "--force", s->id, NULL};
     (void)runtime_run(s, delete, NULL, s->limit_ms); /* the agent deletes again when it removes the container */
-    (void)file_put(s, "exit", text);    /* unwritable: the agent reports the status as unknown */
+    exit_put(s, text);
 }
 
 static int keeper_main(struct shim *s)

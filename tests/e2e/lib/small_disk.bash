@@ -15,6 +15,9 @@ small_disk_up() {
     trap 'release_disk; cleanup' EXIT
     truncate -s 300M "$work/disk" && mkfs.ext4 -q -m 0 -b 4096 -N 12000 "$work/disk" &&
         mount -o loop "$work/disk" "$node" || fail "the disk"
+    if on_containerd; then # on a host, its state is in /run
+        mkdir -p "$node/containerd/state" && mount -t tmpfs state "$node/containerd/state" || fail "the state"
+    fi
     out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 }
 free_mib() { df --output=avail -m "$node" | tail -n 1 | tr -d ' '; }

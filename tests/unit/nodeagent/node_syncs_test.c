@@ -5,6 +5,7 @@
 #include <sys/syscall.h>
 #include <sys/xattr.h>
 
+#include "nodeagent/host/finished_pod.h"
 #include "nodeagent/volume/volumes.h"
 
 static bool lacks_attributes, sync_fails;
@@ -83,9 +84,21 @@ static void an_imported_blob_is_synced(UNUSED void **state)
     }
 }
 
+static void a_pod_that_has_lost_its_files_keeps_its_outcome(UNUSED void **state)
+{
+    char *arguments[] = {"clean", synced.directory, "uid"};
+    assert_ok(host_mkdirs(arena_printf(&synced.memory, "%s/run/uid/volumes/v/d", synced.directory), 0700, NULL));
+    assert_ok(host_write_file("run/uid/" HOST_OUTCOME, SLICE("{}"), 0644, NULL));
+
+    assert_ok(host_clean_main(ARRAY_LEN(arguments), arguments));
+    assert_durable("run/uid/" HOST_OUTCOME);
+    assert_int_equal(access("run/uid/volumes", F_OK), -1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        SYNCED_TEST(a_pod_that_has_lost_its_files_keeps_its_outcome),
         SYNCED_TEST(an_imported_blob_is_synced),
         SYNCED_TEST(the_id_of_the_volumes_is_durable),
         SYNCED_TEST(a_layer_keeps_its_mark_until_it_is_synced),
