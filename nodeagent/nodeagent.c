@@ -23,7 +23,6 @@
 #include "nodeagent/server/system_logs.h"
 #include "nodeagent/volume/volumes.h"
 
-#define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 
 /* --- pods --- */
 
@@ -169,8 +168,6 @@ static int parts_open(struct nodeagent *a, const struct nodeagent_options *o, st
     const struct runtime_events events = {on_ended, a};
     int rv = host_mkdirs(a->root, 0755, reterr);
     if (rv == 0)
-        rv = host_mkdirs(a->volumes_folder, VOLUMES_MODE, reterr);
-    if (rv == 0)
         volumes_id_make(a->root, &a->env->random, a->volumes_id);
     if (rv == 0)
         rv = image_node_describe(a->root, o->image_endpoint != NULL ? o->image_endpoint : o->runtime_endpoint, o->images, reterr);
@@ -201,14 +198,14 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                               .client = a->client,
                               .node = a->name,
                               .directory = HOST_KUBELET,
-                              .self = o->self,
+                              .root = a->root,
                               .node_object = node_of,
                               .metrics = a->metrics,
                               .changed = on_volumes_changed,
                               .arg = a};
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
-                                                    .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
+                                                    .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_user = claim_user, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     a->worker_options.retired = agent_worker_retired;
     a->worker_options.seccomp_default = o->seccomp_default;
@@ -277,8 +274,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                              .node = a->name,
                                              .root = a->root,
                                              .directory = a->volumes_folder,
-                                             .volumes_id = a->volumes_id,
-                                             .self = o->self};
+                                             .volumes_id = a->volumes_id};
     a->reclaim = volume_reclaim_new(&reclaim);
     if (o->reverse_tunnel != NULL && strcmp(o->reverse_tunnel, REVERSE_TUNNEL_NEVER) != 0)
         a->dial_back = dial_back_new(&(struct dial_back_options){.client = a->client, .tls = o->tls, .node = a->name, .listen = o->listen});

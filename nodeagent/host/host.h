@@ -265,6 +265,7 @@ int host_shim_main(int argc, char **argv);
  *   cdi NAME…                     see host_linux_cdi.c
  *   snapshot SOCKET POD …         see host_linux_snapshot.c
  *   slices …                      see slices.h
+ *   guard, inspect, volumes …     see host_volumes.h
  *   inhibit MS                    see host_linux_logind.c
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);

@@ -68,6 +68,15 @@ int host_grow_main(int argc, char **argv)
     if (argc != 5 || argv[1][0] != '/')
         return 2;
     const char *device = argv[1], *type = argv[2], *target = argv[4];
+    struct host_stat st = {0};
+    if (host_stat(device, &st) == 0 && st.is_folder) /* a directory has nothing to grow */
+        return 0;
+
+    if (!st.is_block) { /* its mount point would make the volume count as a disk */
+        (void)fprintf(stderr, "it cannot be read, or is not a block device\n");
+        return 1;
+    }
+
     const char *const *program = strncmp(type, "ext", 3) == 0 ? (const char *[]){"resize2fs", device, NULL}
                                  : strcmp(type, "xfs") == 0   ? (const char *[]){"xfs_growfs", "-d", target, NULL}
                                  : strcmp(type, "btrfs") == 0

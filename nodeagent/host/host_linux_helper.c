@@ -16,6 +16,7 @@
 #include "common/process/oom_score.h"
 #include "nodeagent/host/finished_pod.h"
 #include "nodeagent/host/host_expose.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/slices.h"
@@ -196,6 +197,9 @@ int host_helper_main(int argc, char **argv)
         {"snapshot", host_snapshot_main},
         {"expose", host_expose_main},
         {"slices", host_slices_main},
+        {"guard", host_guard_main},
+        {"inspect", host_inspect_main},
+        {"volumes", host_volumes_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -20,6 +20,7 @@
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
+#include "nodeagent/host/host_volumes.h"
 
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define HOLDER "mounts-of" /* the holder's first argument, which identifies it */
@@ -77,6 +78,7 @@ static int holder_start(const char *file, const char *root, struct err *reterr)
     if (pid < 0)
         return err_set_errno(reterr, errno, "start the process that holds the node's mount namespace");
     (void)snprintf(text, sizeof text, "%d", (int)pid);
+    (void)host_remove_empty(file, NULL); /* on a full disk, the new file needs the block of the stale one */
     return host_write_file(file, slice_str(text), 0644, reterr);
 }
 
@@ -93,18 +95,44 @@ static void unescape(char *path)
     *to = '\0';
 }
 
-/* Returns the mount point in a line of mountinfo if it is at or below `path`, else NULL. The caller frees it. */
-static char *target_below(struct slice line, const char *path)
+/* Returns the mount point in a line of mountinfo. The caller frees it. */
+static char *target_of(struct slice line)
 {
-    const size_t size = strlen(path);
     for (int i = 0; i < 4; i++) /* "36 35 98:0 / /mnt …" */
         (void)slice_cut(&line, ' ');
     char *target = mem_slice_dup(slice_cut(&line, ' '));
     unescape(target);
-    if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0'))
+    return target;
+}
+
+static bool is_within(const char *inner, const char *outer)
+{
+    const size_t size = strlen(outer);
+    return strncmp(inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == '\0');
+}
+
+/* The same if the mount point is at or below `path`, else NULL. */
+static char *target_below(struct slice line, const char *path)
+{
+    char *target = target_of(line);
+    if (is_within(target, path))
         return target;
     mem_free(target);
     return NULL;
+}
+
+void host_mounts_above(const char *path, struct buf *out)
+{
+    struct buf text = {0};
+    (void)host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, NULL); /* then there are none */
+    for (struct slice rest = buf_slice(&text); rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        char *target = target_of(line);
+        if (is_within(path, target))
+            buf_printf(out, " %ld", strtol(line.data, NULL, 10));
+        mem_free(target);
+    }
+    buf_release(&text);
 }
 
 /* The staged copy of a volume is a peer of the original. Unmounting what is below it would unmount that on the host,

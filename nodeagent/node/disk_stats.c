@@ -4,6 +4,7 @@
 
 #include "common/closing.h"
 #include "common/mem.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/volume/csi_messages.h"
@@ -31,6 +32,9 @@ struct pod_disk {
     uint64_t seen, due_ms; /* seen: the latest refresh that found its pod running */
     struct usage_filesystem usage;
     struct grpc_query *query;
+    char *source;         /* for a PVC that is not a CSI volume: its path or server */
+    struct proc_run *run; /* its own helper, because its file system may hang */
+    const char *argv[HOST_GUARD_ARGUMENTS + 4];
 };
 
 struct disk_stats {
@@ -39,8 +43,8 @@ struct disk_stats {
     struct map disks; /* by key_of */
     uint64_t refreshes, refreshed_ms;
     struct timer timer;
-    struct pod_disk **batch; /* what the helper is measuring; NULL: no helper runs */
-    size_t batch_count, queries;
+    struct pod_disk **batch;     /* what the helper is measuring; NULL: no helper runs */
+    size_t batch_count, queries; /* queries: PVCs that are being measured */
     const char **argv;
     struct proc_run run;
     struct deferred finish;
@@ -69,6 +73,8 @@ static void disk_free(struct pod_disk *d)
     mem_free(d->volume);
     mem_free(d->labels);
     mem_free(d->query);
+    mem_free(d->source);
+    mem_free(d->run);
     mem_free(d);
 }
 
@@ -91,23 +97,33 @@ static struct pod_disk *disk_see(struct disk_stats *s, const struct pod *p, enum
     return made;
 }
 
+/* A volume that only an ephemeral container uses is known to be a disk only later, so the path is always renewed. */
+static void claim_locate(struct pod_disk *d, const struct pod *p, const struct pod_volume *real, struct arena *arena)
+{
+    const struct volumes v = {
+        .pod = p, .pod_directory = arena_printf(arena, "%s/run/%s", d->all->agent->root, p->uid), .arena = arena};
+    const bool has_mount = real->kind == POD_VOLUME_NFS || volumes_is_disk(&v, real);
+    mem_free(d->path);
+    mem_free(d->source);
+    d->path = mem_strdup(has_mount ? kubelet_pod_volume(&v, real) : real->path);
+    d->source = mem_strdup(real->path);
+}
+
 static void see_claim(struct disk_stats *s, const struct pod_worker *w, const struct pod_volume *v)
 {
     const struct pod *p = pod_worker_pod(w);
     struct arena arena = {0};
     struct pod_volume real;
-    struct pod_disk *d = NULL;
     if (pod_worker_data(w) != NULL && volume_claim_resolve(p, v, pod_worker_data(w), &arena, &real, NULL) == 0 &&
-        (real.kind == POD_VOLUME_CSI || !real.is_block))
-        d = disk_see(s, p, DISK_VOLUME, v->name);
-    if (d != NULL) {
-        d->labels = mem_printf("namespace=\"%s\",persistentvolumeclaim=\"%s\"", p->namespace, v->claim);
-        if (real.kind == POD_VOLUME_CSI)
-            d->volume = mem_strdup(real.spec_name);
-        else if (real.kind == POD_VOLUME_NFS || volumes_is_disk(&real))
-            d->path = mem_strdup(kubelet_pod_volume(&(struct volumes){.pod = p, .arena = &arena}, &real));
-        else
-            d->path = mem_strdup(real.path);
+        (real.kind == POD_VOLUME_CSI || !real.is_block)) {
+        const bool is_new = disk_see(s, p, DISK_VOLUME, v->name) != NULL;
+        struct pod_disk *d = disk_find(s, p->uid, DISK_VOLUME, v->name);
+        if (is_new) {
+            d->labels = mem_printf("namespace=\"%s\",persistentvolumeclaim=\"%s\"", p->namespace, v->claim);
+            d->volume = real.kind == POD_VOLUME_CSI ? mem_strdup(real.spec_name) : NULL;
+        }
+        if (real.kind != POD_VOLUME_CSI && !d->busy && now_ms(s) >= d->due_ms)
+            claim_locate(d, p, &real, &arena);
     }
     arena_clear(&arena);
 }
@@ -201,6 +217,40 @@ static void query_driver(struct pod_disk *d)
     d->all->queries += d->busy;
 }
 
+static void claim_measured(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct pod_disk *d = run->data;
+    struct slice rest = buf_slice(&run->output);
+    if ((status < 0 || exit->signal != 0) && !d->all->close.begun)
+        log_warn(d->all->agent->env->log, "cannot measure a directory", "path=%s", d->path);
+    measured(d, rest.size > 0 && usage_read_filesystem(slice_cut(&rest, '\n'), &d->usage));
+
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    d->busy = false;
+    d->all->queries--;
+    check_closed(d->all);
+}
+
+/* A PVC's directory has no quota, so its whole file system counts. */
+static void measure_claim(struct pod_disk *d)
+{
+    const char *argv[] = {"measure", "--filesystem", d->path, NULL};
+    memcpy(d->argv + host_guard_arguments(d->all->agent->root, d->source, d->argv), argv, sizeof argv);
+    if (d->run == NULL)
+        d->run = NEW(struct proc_run);
+
+    *d->run = (struct proc_run){.argv = d->argv,
+                                .stdout_fd = -1,
+                                .stderr_fd = -1,
+                                .timeout_ms = HELPER_TIMEOUT_MS,
+                                .done = claim_measured,
+                                .data = d};
+    d->busy = true;
+    d->all->queries++;
+    proc_run(&d->all->agent->env->proc, d->run);
+}
+
 /* If the helper was killed, the disk that blocked it is left alone for ten minutes. Those after it stay due. */
 static void helper_exited(struct proc_run *run, int status, const struct proc_exit *exit)
 {
@@ -240,7 +290,7 @@ static void start_helper(struct disk_stats *s, struct pod_disk **batch, size_t c
     s->argv[n++] = "measure";
     for (size_t i = 0; i < count; i++) {
         batch[i]->busy = true;
-        s->argv[n++] = batch[i]->labels != NULL ? "--filesystem" : "--tree"; /* a PVC's directory has no quota */
+        s->argv[n++] = "--tree";
         s->argv[n++] = batch[i]->path;
     }
     s->argv[n] = NULL;
@@ -272,6 +322,8 @@ void disk_stats_refresh(struct disk_stats *s)
             continue;
         else if (d->path == NULL)
             query_driver(d);
+        else if (d->source != NULL)
+            measure_claim(d);
         else if (count < BATCH_MAX)
             batch[count++] = d;
     }
@@ -359,6 +411,8 @@ void disk_stats_close(struct disk_stats *s, void (*closed)(void *arg), void *arg
         const struct pod_disk *d = e->value;
         if (d->busy && d->path == NULL)
             grpc_query_cancel(d->query);
+        else if (d->busy && d->source != NULL)
+            proc_run_kill(&s->agent->env->proc, d->run);
     }
     check_closed(s);
 }

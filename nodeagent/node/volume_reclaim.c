@@ -1,10 +1,11 @@
 /* Removes the directories of deleted local-path volumes, one at a time; see volume_reclaim.h.
  *
- *   RESTING ──(a volume is deleted, or kept data is due)──▶ CONFIRMING ──▶ HELPING ──▶ RELEASING the finalizer
- *      │                                                       └──(its data is kept, deleted_volumes.h)──▶ RELEASING
+ *   RESTING ──(a volume is deleted)──▶ CONFIRMING ──▶ HELPING: remove or keep its data ──▶ RELEASING the finalizer
+ *      ├──(kept data is due, deleted_volumes.h)──▶ CONFIRMING ──▶ HELPING: doom it
  *      ├──(an undo has restored a volume)──▶ REPORTING whether it has its data
- *      └──(kept data is measured, or its removal continues)──▶ HELPING
+ *      └──▶ HELPING: create or survey the directory, measure kept data, or continue its removal
  *
+ * Only helper processes touch the volumes' directory, because it may be on a file server.
  * Each state can return to RESTING. The cache may be stale, so only a fresh read of the volume decides a removal.
  * A failed volume is retried later, and does not block the others. */
 #include "common/base.h"
@@ -21,12 +22,14 @@
 #include "common/text_file.h"
 #include "common/transition.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/deleted_volumes.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
 
 #define SWEEP_MS 10000           /* while deleted volumes are kept */
 #define REMOVE_TIMEOUT_MS 600000 /* the next attempt continues the removal */
+#define REQUEST_TIMEOUT_MS 120000
 
 enum reclaim_state { RECLAIM_RESTING, RECLAIM_CONFIRMING, RECLAIM_HELPING, RECLAIM_RELEASING, RECLAIM_REPORTING };
 
@@ -34,7 +37,7 @@ struct volume_reclaim {
     struct env *env;
     struct kube_client *client;
     struct events *events;
-    char *node, *self, *made, *removals, *directory_of_all, *directory_of_deleted, *volumes_id;
+    char *node, *root, *made, *removals, *directory_of_all, *directory_of_deleted, *volumes_id;
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
     struct map failed;                      /* names of volumes that wait for the retry timer */
@@ -45,7 +48,10 @@ struct volume_reclaim {
     char *unrecorded;         /* an early removal whose record did not fit on the disk yet, or NULL */
     void (*helped)(struct volume_reclaim *r, struct slice output);
     struct proc_run run;
-    const char *argv[5];
+    const char *argv[HOST_GUARD_ARGUMENTS + 4];
+    struct buf request;  /* the helper's input */
+    bool has_changed;    /* since the survey began, in a way that may outdate it */
+    bool is_volume_gone; /* the PersistentVolume of the entry that is being doomed is gone */
     struct kube_call call;
     struct timer timer, sweep;
     struct deferred deferred;
@@ -125,6 +131,13 @@ static void postpone(struct volume_reclaim *r)
 
 static void failed(struct volume_reclaim *r, const char *why)
 {
+    if (r->name == NULL) {
+        log_warn(r->env->log, "cannot access the directory of local-path volumes; retrying later", "folder=%s why=%s",
+                 r->directory_of_all, why);
+        r->step = (struct deleted_step){.action = DELETED_KEEP};
+        return;
+    }
+
     struct events_subject s = {"PersistentVolume", "", r->name, r->uid, NULL};
     log_warn(r->env->log, "cannot remove the directory of a volume; retrying later", "folder=%s why=%s", r->directory,
              why);
@@ -143,7 +156,8 @@ static void reclaim_free(struct volume_reclaim *r)
     mem_free(r->node);
     mem_free(r->removals);
     mem_free(r->unrecorded);
-    mem_free(r->self);
+    mem_free(r->root);
+    buf_release(&r->request);
     mem_free(r->made);
     mem_free(r->directory_of_all);
     mem_free(r->directory_of_deleted);
@@ -177,7 +191,7 @@ static void release_finalizer(struct volume_reclaim *r)
     char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
     char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
                             r->version);
-    TRANSITION(r->state, FROM(RECLAIM_CONFIRMING, RECLAIM_HELPING), RECLAIM_RELEASING);
+    TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RELEASING);
     r->call = (struct kube_call){.done = on_released, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
     mem_free(path);
@@ -206,12 +220,16 @@ static void on_helper_exited(struct proc_run *run, int status, const struct proc
         mem_free(why);
     }
     buf_release(&run->errors);
+    buf_release(&r->request);
     if (r->close.begun && r->volumes == NULL) {
         reclaim_free(r);
     } else if (r->close.begun) {
         TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RESTING);
     } else if (succeeded) {
         r->helped(r, buf_slice(&output));
+    } else if (r->name == NULL) {
+        TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RESTING);
+        loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
     } else {
         rest(r);
     }
@@ -224,23 +242,48 @@ static bool is_below(const char *path, const char *root, const char *name)
     return strncmp(path, root, size) == 0 && path[size] == '/' && strcmp(path + size + 1, name) == 0;
 }
 
-/* A helper process walks the directory, which may hold any number of files. */
 static void helper_begin(struct volume_reclaim *r, const char *const arguments[3],
                          void (*helped)(struct volume_reclaim *r, struct slice output))
 {
     TRANSITION(r->state, FROM(RECLAIM_RESTING, RECLAIM_CONFIRMING), RECLAIM_HELPING);
     r->helped = helped;
-    r->argv[0] = r->self;
-    for (size_t i = 0; i < 3; i++)
-        r->argv[i + 1] = arguments[i];
+    memcpy(r->argv + host_guard_arguments(r->root, r->directory_of_all, r->argv), arguments, 3 * sizeof *arguments);
     r->run = (struct proc_run){.argv = r->argv,
                                .stdout_fd = -1,
                                .stderr_fd = -1,
-                               .timeout_ms = REMOVE_TIMEOUT_MS,
+                               .input = r->request.size > 0 ? buf_slice(&r->request) : (struct slice){0},
+                               .timeout_ms = r->request.size > 0 ? REQUEST_TIMEOUT_MS : REMOVE_TIMEOUT_MS,
                                .done = on_helper_exited,
                                .data = r};
     proc_run(&r->env->proc, &r->run);
 }
+
+static void request_begin(struct volume_reclaim *r, const struct json *request,
+                          void (*helped)(struct volume_reclaim *r, struct slice output))
+{
+    json_print(request, &r->request);
+    helper_begin(r, (const char *[]){"volumes", r->directory_of_all, NULL}, helped);
+}
+
+/* Also logs the moves that it reports. NULL, after `failed`: it is not JSON. */
+static const struct json *response_read(struct volume_reclaim *r, struct slice output, struct json_doc *d)
+{
+    struct json *response = NULL;
+    struct err why;
+    if (json_parse(d, output, &response, &why) < 0) {
+        failed(r, why.message);
+        return NULL;
+    }
+
+    for (struct json_iterator at = json_iterate(json_get(response, "returned")); json_next(&at);)
+        log_info(r->env->log, "a deleted volume has its data again", "volume=%.*s", SLICE_ARGS(at.key));
+    for (struct json_iterator at = json_iterate(json_get(response, "errors")); json_next(&at);)
+        log_warn(r->env->log, "cannot give a deleted volume its data back; retrying later", "volume=%.*s why=\"%s\"",
+                 SLICE_ARGS(at.key), json_string(at.value).data);
+    return response;
+}
+
+static void on_kept(struct volume_reclaim *r, UNUSED struct slice output) { release_finalizer(r); }
 
 static void on_removed(struct volume_reclaim *r, struct slice output)
 {
@@ -275,21 +318,19 @@ static int reclaim_volume(struct volume_reclaim *r, const struct json *volume, s
         return 0;
     }
 
-    const int rv = deleted_volume_keep(&r->kept, r->name, keep_s, reterr);
-    if (rv != 0)
-        return rv;
     log_info(r->env->log, "keeping the data of a deleted volume", "volume=%s seconds=%lld", r->name, (long long)keep_s);
-    release_finalizer(r);
+    struct json_doc *d = json_doc_new();
+    request_begin(r, deleted_volume_keep(&r->kept, r->name, keep_s, d), on_kept);
+    json_doc_free(d);
     return 0;
 }
 
 /* --- kept data --- */
 
-static bool is_wanted(void *arg, const char *name)
+static bool is_wanted(const struct object *volume)
 {
-    const struct object *volume = informer_get(((const struct volume_reclaim *)arg)->volumes, slice_str(name));
-    if (volume == NULL)
-        return false;
+    if (!volume->deleting)
+        return true;
 
     struct json_doc *d = json_doc_new();
     const bool is = wants_data(object_tree(volume, d));
@@ -317,23 +358,31 @@ static void record_early_removal(struct volume_reclaim *r)
 
 /* The next sweep removes the data. If it goes early, it keeps its marker: a volume that an undo brings back then gets
  * no empty directory. */
-static int doom_kept(struct volume_reclaim *r, const struct json *volume, struct err *reterr)
+static void on_doomed(struct volume_reclaim *r, struct slice output)
 {
     const char *name = deleted_volume_name(r->name);
-    const int rv = deleted_volume_doom(&r->kept, r->name, wants_data(volume), reterr);
-    if (rv != 0)
-        return rv;
+    struct json_doc *d = json_doc_new();
+    const struct json *response = response_read(r, output, d);
+    const bool is_doomed = response != NULL && !json_bool_at(response, "needed", false);
+    json_doc_free(d);
 
-    if (r->step.action == DELETED_EARLY) {
+    if (!is_doomed) {
+        postpone(r);
+    } else if (r->step.action == DELETED_EARLY) {
         log_warn(r->env->log, "the disk is short of space, so the data of a deleted volume is removed early",
                  "volume=%s", name);
         mem_free(r->unrecorded);
         r->unrecorded = mem_printf(EARLY_REMOVAL_OF_VOLUME "%s, because the disk was nearly full", name);
-    } else if (volume == NULL) {
+    } else if (r->is_volume_gone) {
         unmark(r, name);
     }
     rest(r);
-    return 0;
+}
+
+static void doom_begin(struct volume_reclaim *r, const struct json *volume, struct json_doc *d)
+{
+    r->is_volume_gone = volume == NULL;
+    request_begin(r, deleted_volume_doom(&r->kept, r->name, wants_data(volume), d), on_doomed);
 }
 
 /* The helper prints "CAPACITY AVAILABLE USED INODES INODES_FREE INODES_USED". */
@@ -368,13 +417,13 @@ static void note_restored(struct volume_reclaim *r, const struct object *volume)
 }
 
 /* A volume that no pod has used has neither a directory nor a marker, and has lost nothing. */
-static bool has_data(const struct volume_reclaim *r, const struct json *volume)
+static bool has_data(const struct volume_reclaim *r, const struct json *volume, const struct json *survey)
 {
     const char *name = json_string_at(volume, "metadata.name").data;
     const struct slice id = json_string(json_get(json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION));
     struct arena a = {0};
     struct host_stat st;
-    const bool exists = host_stat(arena_printf(&a, "%s/%s", r->directory_of_all, name), &st) == 0;
+    const bool exists = json_get(json_get(survey, "absent"), name) == NULL;
     const bool is_unmarked = host_stat(arena_printf(&a, "%s/%s", r->made, name), &st) == ERR_NOT_FOUND;
 
     arena_clear(&a);
@@ -394,9 +443,9 @@ static void on_reported(struct kube_call *call, int status, UNUSED struct slice 
 }
 
 /* It is repeated until the volume shows that its data is found, because a disk may be mounted later. */
-static void report_data(struct volume_reclaim *r, const struct json *volume)
+static void report_data(struct volume_reclaim *r, const struct json *volume, const struct json *survey)
 {
-    const char *result = has_data(r, volume) ? KEPT_DATA_FOUND : KEPT_DATA_MISSING;
+    const char *result = has_data(r, volume, survey) ? KEPT_DATA_FOUND : KEPT_DATA_MISSING;
     retry_later(r);
     if (slice_is(volume_kept_data(volume), result))
         return;
@@ -412,8 +461,8 @@ static void report_data(struct volume_reclaim *r, const struct json *volume)
     mem_free(body);
 }
 
-/* Call it just after a sweep, which has moved the kept data back. True: a report has begun. */
-static bool report_next(struct volume_reclaim *r)
+/* The survey has moved the kept data back. True: a report has begun. */
+static bool report_next(struct volume_reclaim *r, const struct json *survey)
 {
     while (r->state == RECLAIM_RESTING && r->restored.size > 0) {
         const struct slice name = slice_str(map_next(&r->restored, &(size_t){0})->key);
@@ -423,7 +472,7 @@ static bool report_next(struct volume_reclaim *r)
         struct json_doc *d = json_doc_new();
         const struct json *tree = volume == NULL ? NULL : object_tree(volume, d);
         if (awaits_data(tree))
-            report_data(r, tree);
+            report_data(r, tree, survey);
         json_doc_free(d);
     }
     return r->state == RECLAIM_REPORTING;
@@ -440,8 +489,10 @@ static int act_on_list(struct volume_reclaim *r, struct slice body, struct err *
         rv = err_set(reterr, ERR_FORMAT, "the API server's response is not a list");
 
     const struct json *volume = json_element(json_get(list, "items"), 0);
-    if (rv == 0)
-        rv = r->uid != NULL ? reclaim_volume(r, volume, reterr) : doom_kept(r, volume, reterr);
+    if (rv == 0 && r->uid != NULL)
+        rv = reclaim_volume(r, volume, reterr);
+    else if (rv == 0)
+        doom_begin(r, volume, d);
     json_doc_free(d);
     return rv;
 }
@@ -461,7 +512,7 @@ static void on_confirmed(struct kube_call *call, int status, struct slice body, 
         return;
     if (rv != ERR_CONFLICT)
         failed(r, err.message);
-    else if (r->uid == NULL || informer_get(r->volumes, slice_str(r->name)) != NULL) /* the cache may be behind */
+    else if (informer_get(r->volumes, slice_str(r->name)) != NULL) /* the cache may be behind */
         postpone(r);
     rest(r);
 }
@@ -499,13 +550,10 @@ static void step_begin(struct volume_reclaim *r)
         confirm_begin(r, deleted_volume_name(r->name));
 }
 
-static void sweep(struct volume_reclaim *r)
+static void act_on_survey(struct volume_reclaim *r, const struct json *survey)
 {
-    if (r->unrecorded != NULL)
-        record_early_removal(r);
-    r->step =
-        informer_synced(r->volumes) ? deleted_volumes_sweep(&r->kept) : (struct deleted_step){.action = DELETED_KEEP};
-    if (informer_synced(r->volumes) && report_next(r))
+    r->step = deleted_volumes_sweep(&r->kept, survey);
+    if (report_next(r, survey))
         return;
 
     if (r->step.action == DELETED_WAIT)
@@ -513,6 +561,50 @@ static void sweep(struct volume_reclaim *r)
     else if (r->step.entry[0] != '\0')
         step_begin(r);
     else if (r->step.action == DELETED_KEEP || r->unrecorded != NULL)
+        loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
+}
+
+static void on_surveyed(struct volume_reclaim *r, struct slice output)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *survey = response_read(r, output, d);
+    TRANSITION(r->state, FROM(RECLAIM_HELPING), RECLAIM_RESTING);
+
+    if (r->has_changed)
+        loop_defer(&r->env->loop, &r->deferred);
+    else if (survey == NULL)
+        loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
+    else
+        act_on_survey(r, survey);
+    json_doc_free(d);
+}
+
+static void survey_begin(struct volume_reclaim *r)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d), *wanted = json_ensure_object(d, request, "survey");
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(informer_objects(r->volumes), &at)) != NULL;) {
+        const struct object *volume = e->value;
+        if (!is_wanted(volume))
+            continue;
+        struct json *options = json_new_object(d);
+        json_set_bool(d, options, "seek", map_get(&r->restored, volume->name) != NULL);
+        json_set_slice(d, wanted, volume->name, options);
+    }
+
+    r->has_changed = false;
+    request_begin(r, request, on_surveyed);
+    json_doc_free(d);
+}
+
+static void sweep(struct volume_reclaim *r)
+{
+    if (r->unrecorded != NULL)
+        record_early_removal(r);
+    if (informer_synced(r->volumes))
+        survey_begin(r);
+    else
         loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);
 }
 
@@ -552,8 +644,10 @@ static void on_changed(void *arg, struct object *old, struct object *new)
         note_restored(r, new);
 
     if (new != NULL && (r->restored.size > 0 || new->deleting || old == NULL || strcmp(old->uid, new->uid) != 0) &&
-        r->state == RECLAIM_RESTING && !r->close.begun)
+        !r->close.begun) {
+        r->has_changed = true;
         loop_defer(&r->env->loop, &r->deferred);
+    }
 }
 
 static void on_timer(struct timer *t)
@@ -565,10 +659,23 @@ static void on_timer(struct timer *t)
     const struct map_entry *e;
     for (size_t at = 0; (e = map_next(informer_objects(r->volumes), &at)) != NULL;)
         note_restored(r, e->value);
+    r->has_changed = true;
     loop_defer(&r->env->loop, &r->deferred);
 }
 
 /* --- life cycle --- */
+
+static void on_created(struct volume_reclaim *r, UNUSED struct slice output) { rest(r); }
+
+/* Only a starting agent does this. A directory that is missing later is on a disk that is not mounted. */
+static void create_begin(struct volume_reclaim *r)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d);
+    json_set_bool(d, request, "create", true);
+    request_begin(r, request, on_created);
+    json_doc_free(d);
+}
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o)
 {
@@ -576,17 +683,15 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     r->env = o->env;
     r->client = o->client;
     r->events = o->events;
-    r->self = mem_strdup(o->self);
+    r->root = mem_strdup(o->root);
     r->made = mem_printf("%s/" VOLUMES_MADE, o->root);
     r->directory_of_all = mem_strdup(o->directory);
     r->directory_of_deleted = mem_printf("%s/" DELETED_VOLUMES, o->directory);
     r->volumes_id = mem_strdup(o->volumes_id);
     r->node = mem_strdup(o->node);
     r->removals = mem_printf("%s/" EARLY_REMOVALS_OF_NODE, o->root);
-    r->kept = (struct deleted_volumes){.volumes = r->directory_of_all,
-                                       .log = r->env->log,
-                                       .clock = &r->env->clock,
-                                       .is_wanted = is_wanted,
+    r->kept = (struct deleted_volumes){.clock = &r->env->clock,
+
                                        .has_failed = has_failed,
                                        .arg = r};
     timer_init(&r->timer, on_timer);
@@ -601,6 +706,7 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
                                        .arg = r};
     r->volumes = informer_new(r->client, &volumes);
     mem_free(selector);
+    create_begin(r);
     return r;
 }
 

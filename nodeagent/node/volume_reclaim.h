@@ -27,13 +27,12 @@ struct volume_reclaim_options {
     const char *root;       /* the agent's directory */
     const char *directory;  /* holds this node's volumes; nothing outside it is removed */
     const char *volumes_id; /* see HOST_VOLUMES_ID_ANNOTATION */
-    const char *self;       /* the agent's executable, for helpers (host.h) */
 }; /* texts are copied */
 
 struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o);
 /* True while the kept data of a deleted volume is being removed, or may soon be for lack of space. */
 bool volume_reclaim_frees_space(const struct volume_reclaim *r);
 void volume_reclaim_close(struct volume_reclaim *r, void (*closed)(void *arg),
-                          void *arg); /* a running removal continues */
+                          void *arg); /* the next agent continues a removal */
 
 #endif

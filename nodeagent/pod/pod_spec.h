@@ -97,6 +97,7 @@ struct pod_volume {
     bool is_new;           /* the sandbox runs without it, and an ephemeral container waits; the worker sets this */
     bool is_withheld;      /* it would be new, but another pod has its ReadWriteOncePod claim; the worker sets this */
     bool is_shared;        /* another pod had it first, so fsGroup leaves it alone; the worker sets this */
+    int64_t shared_group;  /* that pod's fsGroup, or 0 */
     bool is_block;         /* containers get the disk itself */
     bool is_provisioned;   /* a folder that is made for its claim, once */
     const char *volumes_id; /* and HOST_VOLUMES_ID_ANNOTATION of its PersistentVolume; NULL: none */

@@ -69,6 +69,11 @@ static int volume_get(const struct volumes *volumes, const char *name, bool as_b
     return rv < 0 ? rv : volumes_check_mode(ret, as_block, reterr);
 }
 
+bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real)
+{
+    return m->read_only || real->read_only || real->kind == POD_VOLUME_FILES;
+}
+
 static int bind_volume(struct binds *b, const struct volumes *volumes, const struct pod_mount *m, struct err *reterr)
 {
     struct pod_volume real;
@@ -79,7 +84,9 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     /* crun would mount it without the options that the administrator gave the filesystem. */
     const bool is_of_node =
         rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
-    const unsigned restrictions = is_of_node ? host_restrictions(source, &b->mounts) : 0;
+    const struct json *found = json_get(b->found, m->volume);
+    const unsigned restrictions = is_of_node ? (unsigned)json_int_at(found, "restrictions", 0) : 0;
+    const char *whole = source;
     if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
         rv = err_set(
             reterr, ERR_INVALID,
@@ -94,15 +101,17 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
         rv = sub_path_list(b, m, &source, reterr);
     if (rv < 0)
         return rv;
+    if (source == whole && strcmp(m->path, "/etc") == 0)
+        b->etc_names = json_get(found, "names");
+
     const bool is_image = real.kind == POD_VOLUME_IMAGE;
-    b->binds[b->count++] =
-        (struct oci_bind){.source = source,
-                          .target = m->path,
-                          .read_only = m->read_only || real.read_only || real.kind == POD_VOLUME_FILES,
-                          .propagation = m->propagation,
-                          .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
-                          .restrictions = is_image ? HOST_NO_EXEC : restrictions,
-                          .has_pod_owners = is_image};
+    b->binds[b->count++] = (struct oci_bind){.source = source,
+                                             .target = m->path,
+                                             .read_only = binds_is_read_only(m, &real),
+                                             .propagation = m->propagation,
+                                             .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
+                                             .restrictions = is_image ? HOST_NO_EXEC : restrictions,
+                                             .has_pod_owners = is_image};
     if (!is_image && real.kind != POD_VOLUME_FILES)
         b->written[b->written_count++] = source;
     return 0;
@@ -111,22 +120,23 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
 static int add_device(struct binds *b, const struct volumes *volumes, const struct pod_device *d, struct err *reterr)
 {
     struct pod_volume real;
-    struct host_stat disk;
+    const struct json *disk = json_get(b->found, d->volume);
     const char *source = "";
     int rv = volume_get(volumes, d->volume, true, &real, reterr);
     if (rv == 0)
         rv = volumes_source(volumes, &real, &source, reterr);
-    if (rv == 0 && host_stat(source, &disk) < 0)
+    if (rv == 0 && json_get(disk, "type") == NULL)
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is gone", source);
-    if (rv == 0 && !disk.is_block) /* a CSI driver may have provided something else */
+    if (rv == 0 &&
+        !slice_is(json_string_at(disk, "type"), "BlockDevice")) /* a CSI driver may have provided something else */
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not a block device", source);
     if (rv == 0)
         b->devices[b->device_count++] = (struct oci_device){.path = d->path,
-                                                            .major = disk.major,
-                                                            .minor = disk.minor,
-                                                            .mode = disk.mode,
-                                                            .uid = disk.uid,
-                                                            .gid = disk.gid,
+                                                            .major = (unsigned)json_int_at(disk, "major", 0),
+                                                            .minor = (unsigned)json_int_at(disk, "minor", 0),
+                                                            .mode = (unsigned)json_int_at(disk, "mode", 0),
+                                                            .uid = (unsigned)json_int_at(disk, "uid", 0),
+                                                            .gid = (unsigned)json_int_at(disk, "gid", 0),
                                                             .access = real.read_only ? "rm" : "rwm",
                                                             .source = source};
     return rv;
@@ -143,13 +153,11 @@ static const struct oci_bind *bind_at(const struct binds *b, const char *target)
 /* In a read-only volume at /etc the runtime cannot create a mount point, so only files that exist there are covered. */
 static void bind_etc(struct binds *b)
 {
-    static const char *const names[] = {"hosts", "hostname", "resolv.conf"};
+    static const char *const names[] = VOLUMES_ETC_FILES;
     const struct oci_bind *etc = bind_at(b, "/etc");
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        struct host_stat st;
         const char *target = arena_printf(b->arena, "/etc/%s", names[i]);
-        const bool has_place = etc == NULL || !etc->read_only ||
-                               host_stat(arena_printf(b->arena, "%s/%s", etc->source, names[i]), &st) == 0;
+        const bool has_place = etc == NULL || !etc->read_only || json_get(b->etc_names, names[i]) != NULL;
         if (has_place && bind_at(b, target) == NULL)
             b->binds[b->count++] = (struct oci_bind){.source = arena_printf(b->arena, "%s%s", b->pod_directory, target),
                                                      .target = target,
@@ -261,9 +269,10 @@ int binds_build(struct binds *b, struct err *reterr)
     int rv = volumes_bind(b, reterr);
     if (rv == 0)
         rv = device_binds_add(b, reterr);
+    struct buf mounts = {0};
     const unsigned shm_restrictions =
-        b->pod->host_ipc ? host_restrictions(b->shm, &b->mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
-    buf_release(&b->mounts);
+        b->pod->host_ipc ? host_restrictions(b->shm, &mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
+    buf_release(&mounts);
     environment_release(&b->environment);
     if (rv < 0)
         return rv;

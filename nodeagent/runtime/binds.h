@@ -1,4 +1,4 @@
-/* Builds a container's bind mounts: its volumes and devices, the pod's files in /etc, and the termination log. Missing sources
+/* Builds a container's bind mounts: its volumes and devices, the pod's files in /etc, and the termination log. Missing emptyDirs
  * are created. Memory-backed volumes and subPaths are only listed, in files of the attempt's directory (host.h), and
  * the shim mounts them. Both runtimes call this through runtime_work.c. */
 #ifndef NODEAGENT_RUNTIME_BINDS_H
@@ -21,6 +21,7 @@ struct binds {
     const struct json *image; /* its configuration; NULL: a CRI runtime creates its VOLUMEs */
     int64_t image_uid;        /* for a CRI runtime: the image's user */
     const struct pod_data *fetched;
+    const struct json *found; /* by the names of volumes: the output of `inspect` (host_volumes.h) */
     struct environment_facts facts;
     bool own_users;      /* user namespace: the shim mounts all sources first (HOST_STAGE) */
     bool can_recurse;    /* the runtime can make mounts recursively read-only */
@@ -39,11 +40,12 @@ struct binds {
 
     struct json_doc *doc; /* private from here on; holds the lists */
     struct json *subpaths, *memory;
-    struct buf mounts;              /* for host_restrictions */
+    const struct json *etc_names;   /* the files that a volume at /etc has */
     struct environment environment; /* for subPathExpr */
 };
 
 /* ERR_INVALID: a mount of the pod's spec is impossible. Other errors name the path. */
 int binds_build(struct binds *b, struct err *reterr);
+bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real);
 
 #endif

@@ -370,9 +370,9 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
                        (b->restrictions & HOST_NO_SUID) != 0 ? ",nosuid" : "", (b->restrictions & HOST_NO_DEVICES) != 0 ? ",nodev" : "");
         put_mount(d, mounts, "bind", b->source, b->target, options);
     }
-    /* Without it, the runtime cuts off all mounts of the container. With "rshared", crun would mark them all as shared. */
-    if (most > POD_MOUNTS_PRIVATE)
-        json_set_str(d, json_ensure_object(d, spec, "linux"), "rootfsPropagation", most == POD_MOUNTS_SHARED ? "shared" : "rslave");
+    /* By default crun makes its copies of the node's mounts private. While it waits for one volume, they would keep other pods'
+     * disks mounted. With "rshared", it would mark them all as shared. */
+    json_set_str(d, json_ensure_object(d, spec, "linux"), "rootfsPropagation", most == POD_MOUNTS_SHARED ? "shared" : "rslave");
     json_set(d, spec, "mounts", mounts);
 }
 

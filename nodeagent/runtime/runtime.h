@@ -60,6 +60,8 @@ struct runtime_call {
     unsigned timeout_ms;        /* of EXEC */
     bool is_hook;               /* of EXEC: children of the command may write to its output after its exit */
     struct metrics *metrics;    /* for operations on volumes; may be NULL */
+    /* Posts a warning Event about a volume. False: the caller no longer wants to wait for it. May be NULL. */
+    bool (*warn)(void *data, const char *reason, const struct err *why);
     void (*done)(struct runtime_call *c, int status, const struct err *why);
     void *data;        /* of the caller */
 

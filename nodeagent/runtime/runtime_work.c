@@ -18,6 +18,7 @@
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/log_links.h"
 #include "nodeagent/host/host_expose.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
 #include "nodeagent/runtime/recovery.h"
@@ -25,9 +26,12 @@
 #include "nodeagent/volume/volume_metrics.h"
 
 #define HELPER_TIMEOUT_MS 600000
+#define VOLUME_WARN_MS 10000
+#define VOLUME_LOOK_MS 1000 /* after that, to notice that the pod is being deleted */
 #define ATTEMPTS_KEPT 2
 #define HOSTNAME_BYTES_MAX 64 /* the kernel's limit */
 #define CREDENTIALS_FILE_BYTES_MAX (1024 * 1024)
+#define NO_RESPONSE "%s does not respond: check its file server or disk"
 #define RESOLVED_UPSTREAMS "/run/systemd/resolve/resolv.conf"
 
 /* --- the node --- */
@@ -101,6 +105,7 @@ static void complete(struct deferred *d)
     list_remove(&w->link);
     loop_timer_stop(&env->loop, &w->timer);
     buf_release(&w->run.errors);
+    json_doc_free(w->found_doc);
     struct arena arena = w->arena;
     w->free_call(w);
     arena_clear(&arena);
@@ -123,6 +128,24 @@ static void on_stop_timeout(struct timer *t)
                                    p->namespace, p->name, RUNTIME_STOP_TIMEOUT_MS / 1000));
 }
 
+static void on_volume_slow(struct timer *t)
+{
+    struct runtime_work *w = container_of(t, struct runtime_work, patience);
+    const struct runtime_call *r = w->request;
+    const struct pod_volume *volume = &r->pod->volumes[w->next_volume - 1];
+    const bool walks = w->run.timeout_ms == 0;
+    struct err why;
+    if (walks)
+        (void)err_set(&why, ERR_TIMEOUT, VOLUMES_WALK_MESSAGE, volume->name);
+    else
+        (void)volumes_failed(volume, err_set(&why, ERR_TIMEOUT, NO_RESPONSE, w->awaited), &why);
+
+    if (r->warn(r->data, walks ? VOLUMES_WALK_REASON : "FailedMount", &why))
+        loop_timer_start(&w->place->env->loop, t, VOLUME_LOOK_MS);
+    else
+        proc_run_kill(&w->place->env->proc, &w->run);
+}
+
 void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts,
                         void (*free_call)(struct runtime_work *w))
 {
@@ -131,6 +154,7 @@ void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts,
     w->began_ns = clock_monotonic_ns(&w->place->env->clock);
     deferred_init(&w->completion, complete);
     timer_init(&w->timer, on_stop_timeout);
+    timer_init(&w->patience, on_volume_slow);
 }
 
 /* --- files --- */
@@ -279,6 +303,8 @@ static void on_helped(struct proc_run *run, int status, const struct proc_exit *
         w->err = run->err;
     else if (w->canceled)
         rv = err_set(&w->err, ERR_CANCELED, "the operation was canceled");
+    else if (exit->signal == SIGKILL && w->awaited != NULL)
+        rv = err_set(&w->err, ERR_TIMEOUT, NO_RESPONSE, w->awaited);
     else if (exit->code != 0 || exit->signal != 0)
         rv = err_set(&w->err, exit->code == HOST_HELPER_INVALID ? ERR_INVALID : ERR_IO, "%.*s",
                      (int)MIN(words.size, (size_t)400), words.data == NULL ? "timed out" : words.data);
@@ -287,6 +313,10 @@ static void on_helped(struct proc_run *run, int status, const struct proc_exit *
                  w->request->pod->uid, (int)MIN(words.size, (size_t)400), words.data);
     for (char *at = w->err.message; rv < 0 && *at != '\0'; at++)
         *at = *at == '\n' ? ' ' : *at;
+
+    loop_timer_stop(&w->place->env->loop, &w->patience);
+    w->awaited = NULL;
+    w->output = arena_slice(&w->arena, buf_slice(&run->output));
     buf_release(&run->output);
     buf_release(&run->errors);
     w->helped(w, rv);
@@ -297,7 +327,6 @@ static void help_within(struct runtime_work *w, size_t n, unsigned timeout_ms,
 {
     w->helper_began_ns = clock_monotonic_ns(&w->place->env->clock);
     w->helped = then;
-    w->argv[0] = w->place->self;
     w->argv[n] = NULL;
     buf_release(&w->run.output); /* left by the previous process */
     buf_release(&w->run.errors);
@@ -308,7 +337,17 @@ static void help_within(struct runtime_work *w, size_t n, unsigned timeout_ms,
 
 void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status))
 {
+    w->argv[0] = w->place->self;
     help_within(w, n, HELPER_TIMEOUT_MS, then);
+}
+
+void runtime_work_help_volume(struct runtime_work *w, size_t n, const char *path, unsigned timeout_ms,
+                              void (*then)(struct runtime_work *w, int status))
+{
+    w->awaited = path;
+    if (w->request->warn != NULL)
+        loop_timer_start(&w->place->env->loop, &w->patience, timeout_ms == 0 ? VOLUMES_WALK_WARN_MS : VOLUME_WARN_MS);
+    help_within(w, n, timeout_ms, then);
 }
 
 /* A sandbox takes the pod's mounts below HOST_KUBELET with it, and the pod its directory there. */
@@ -422,7 +461,7 @@ struct slice runtime_work_credentials(struct runtime_work *w)
 
 /* --- volumes --- */
 
-static struct volumes volumes_of(struct runtime_work *w)
+struct volumes runtime_work_volumes(struct runtime_work *w)
 {
     const int sandbox = w->place->mounts_of(w->place, w->request->pod->uid);
     return (struct volumes){.pod = w->request->pod,
@@ -440,7 +479,7 @@ static struct volumes volumes_of(struct runtime_work *w)
 int runtime_work_volumes_put(struct runtime_work *w)
 {
     char stamp[TIME_TEXT_MAX];
-    struct volumes v = volumes_of(w);
+    struct volumes v = runtime_work_volumes(w);
     if (v.sandbox == 0)
         return volumes_prepare(&v, &w->err);
     time_format(clock_wall_ms(&w->place->env->clock) * 1000, 6, stamp);
@@ -484,7 +523,7 @@ static void volumes_expose(struct runtime_work *w, const struct volumes *v)
 
 void runtime_work_volumes_refresh(struct runtime_work *w)
 {
-    const struct volumes v = volumes_of(w);
+    const struct volumes v = runtime_work_volumes(w);
     w->status = runtime_work_volumes_put(w);
 
     const int rv = volumes_prepare(&v, &w->err);
@@ -494,28 +533,55 @@ void runtime_work_volumes_refresh(struct runtime_work *w)
         runtime_work_volumes_finish(w, runtime_work_finish);
 }
 
+static void volumes_go_on(struct runtime_work *w, int status);
+
+/* `w->argv` has the helper's `count` arguments, after the space for its guard's. */
+static void volume_help(struct runtime_work *w, const struct volumes *v, size_t count)
+{
+    struct pod_volume real;
+    (void)volumes_resolve(v, &v->pod->volumes[w->next_volume - 1], &real, NULL); /* as volumes_slow just did */
+
+    /* Another pod may mount the same export with options that work. */
+    const char *key = real.kind == POD_VOLUME_NFS ? volumes_own_directory(v, &real) : real.path;
+    const size_t n = host_guard_arguments(v->root, key, w->argv);
+    const unsigned timeout_ms = volumes_slow_walks(w->argv + n, count) ? 0 : HELPER_TIMEOUT_MS;
+    runtime_work_help_volume(w, n + count, real.path, timeout_ms, volumes_go_on);
+}
+
 static void volumes_go_on(struct runtime_work *w, int status)
 {
-    struct volumes v = volumes_of(w);
+    struct volumes v = runtime_work_volumes(w);
     if (w->next_volume > 0)
         volume_metrics_observe(v.metrics, volume_plugin(v.pod, &v.pod->volumes[w->next_volume - 1], v.fetched),
                                "volume_mount", status, clock_monotonic_ns(v.clock) - w->helper_began_ns);
-    size_t count = status < 0 ? 0 : volumes_slow(&v, &w->next_volume, w->argv + 1);
+    size_t count = status < 0 ? 0 : volumes_slow(&v, &w->next_volume, w->argv + HOST_GUARD_ARGUMENTS);
     if (status < 0)
         (void)volumes_failed(&w->request->pod->volumes[w->next_volume - 1], status, &w->err);
     if (count > 0)
-        help_within(w, 1 + count, volumes_slow_walks(w->argv + 1, count) ? 0 : HELPER_TIMEOUT_MS, volumes_go_on);
+        volume_help(w, &v, count);
     else if (status < 0)
         w->finished(w, status);
     else
         volumes_expose(w, &v);
 }
 
+static void on_volumes_checked(struct runtime_work *w, int status)
+{
+    w->next_volume = 0;
+    if (status < 0)
+        w->finished(w, status);
+    else
+        volumes_go_on(w, 0);
+}
+
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
 {
     w->finished = then;
-    w->next_volume = 0;
-    volumes_go_on(w, 0);
+    w->checked = on_volumes_checked;
+    if (w->request->verb == RUNTIME_VOLUMES_WRITE)
+        runtime_work_check(w, 0);
+    else
+        on_volumes_checked(w, 0);
 }
 
 /* --- attempts --- */
@@ -543,8 +609,9 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
         mem_free(logs);
     }
     paths[n] = NULL;
+    w->checked = then;
     if (n == 0) {
-        then(w, 0);
+        runtime_work_check(w, 0);
         return;
     }
 
@@ -553,7 +620,7 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
         w->argv[n++] = "--log";
         w->argv[n++] = log;
     }
-    runtime_work_help(w, n, then);
+    runtime_work_help(w, n, runtime_work_check);
 }
 
 int runtime_work_binds(struct runtime_work *w, struct binds *b)
@@ -566,6 +633,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
     b->pod_directory = runtime_work_pod_directory(w, "");
     b->arena = &w->arena;
     b->fetched = w->request->fetched;
+    b->found = w->found;
     b->facts = runtime_work_facts(w);
     b->can_recurse = w->place->features.recursive_read_only;
     if (p->host_ipc)

@@ -16,7 +16,7 @@
 #include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/runtime.h"
 #include "nodeagent/runtime/runtime_counts.h"
-#include "nodeagent/volume/volumes.h"
+#include "nodeagent/volume/volume_check.h"
 
 #define RUNTIME_STOP_TIMEOUT_MS 15000          /* from SIGKILL to the exit of a pod's containers */
 #define RUNTIME_STATE_BYTES_MAX 65536          /* maximum size of a state file */
@@ -63,7 +63,14 @@ struct runtime_work {
     void (*helped)(struct runtime_work *w, int status); /* private from here on */
     void (*finished)(struct runtime_work *w, int status);
     uint64_t helper_began_ns;
+    struct slice output; /* the helper's, during `helped` */
     size_t next_volume;
+    const char *awaited;   /* the path or server that the helper waits for, or NULL */
+    struct timer patience; /* until the next Event about that */
+    struct volume_check check;
+    struct json_doc *found_doc;
+    struct json *found; /* as in struct binds */
+    void (*checked)(struct runtime_work *w, int status);
     struct runtime_counts *counts;
     void (*free_call)(struct runtime_work *w);
     struct deferred completion;
@@ -119,11 +126,12 @@ void runtime_work_pod_remove(struct runtime_work *w,
 int runtime_work_volumes_put(struct runtime_work *w);
 /* The whole of a RUNTIME_VOLUMES_WRITE for a pod that has mounts. It also sets up the volumes with `is_new`. */
 void runtime_work_volumes_refresh(struct runtime_work *w);
-/* After runtime_work_volumes_put: runs the volumes' slow work in helper processes, and exposes them (kubelet_pod.h). */
+/* After runtime_work_volumes_put: checks the volumes' paths and runs their slow work in helper processes, and
+ * exposes them (kubelet_pod.h). */
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
 
 /* Prepares the request's attempt. It removes the remains of a failed start of this attempt, and everything of the
- * attempt before the previous one. */
+ * attempt before the previous one. Then it checks the paths of the container's volumes. */
 void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
 /* Builds the container's mounts. The caller sets `directory`, `image` and `own_users` of `b`. */
 int runtime_work_binds(struct runtime_work *w, struct binds *b);
@@ -139,5 +147,16 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
 int runtime_work_stop_signal(const char *directory);
 /* Records an attempt that failed to start like one that exited, with w->err as the reason. */
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory);
+
+/* --- private to runtime_work.c and runtime_checks.c --- */
+
+struct volumes runtime_work_volumes(struct runtime_work *w);
+/* Runs the whole command in `w->argv` for the volume before `w->next_volume`, with Events while that takes long. Only
+ * a walk over all files has no timeout. */
+void runtime_work_help_volume(struct runtime_work *w, size_t n, const char *path, unsigned timeout_ms,
+                              void (*then)(struct runtime_work *w, int status));
+/* Unless `status` is an error, checks the volumes that are to be set up, or those of the request's container. Then it
+ * calls `w->checked`. */
+void runtime_work_check(struct runtime_work *w, int status);
 
 #endif

@@ -18,6 +18,7 @@
 #include "nodeagent/volume/volume_metrics.h"
 
 #define STATS_TIMEOUT_MS 30000
+#define PUBLICATION_GRACE_MS 5000  /* after a cancellation: its result decides whether to unpublish */
 #define UNSTAGE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
 #define UNSTAGE_RETRY_MAX_MS 120000
 
@@ -312,7 +313,7 @@ static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *s
     t->steps = steps;
     c->impl = t;
     deferred_init(&t->deferred, on_turn);
-    timer_init(&t->timer, csi_poll_again);
+    timer_init(&t->timer, csi_on_timer);
     list_push_back(&s->tasks, &t->link);
     task_wake(t);
 }
@@ -331,6 +332,7 @@ void csi_cancel(struct csi_call *c)
     switch (t->waits_for) {
     case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
     case CSI_FOR_DRIVER: grpc_query_cancel(&t->query); break;
+    case CSI_FOR_PUBLICATION: loop_timer_start(&t->csi->env->loop, &t->timer, PUBLICATION_GRACE_MS); break;
     case CSI_FOR_GROUP: proc_run_kill(&t->csi->env->proc, &t->run); break;
     default: loop_timer_stop(&t->csi->env->loop, &t->timer); end(t, ERR_CANCELED);
     }
@@ -470,7 +472,7 @@ struct csi *csi_new(const struct csi_options *o)
     s->env = o->env;
     s->client = o->client;
     s->node = mem_strdup(o->node);
-    s->self = mem_strdup(o->self);
+    s->root = mem_strdup(o->root);
     s->changed = o->changed;
     s->node_object = o->node_object;
     s->metrics = o->metrics;
@@ -488,7 +490,7 @@ static void on_drivers_closed(void *arg)
     struct csi *s = arg;
     csi_records_release(&s->records);
     mem_free(s->node);
-    mem_free(s->self);
+    mem_free(s->root);
     closing_free(s->close, s);
 }
 

@@ -20,7 +20,7 @@ struct csi_options {
     struct plugin_registry *registry;                           /* is closed before csi_close */
     const char *node;                                           /* its name; all strings are copied */
     const char *directory;                                      /* HOST_KUBELET */
-    const char *self;                                           /* the agent's executable, for helpers (host.h) */
+    const char *root;                                           /* the agent's directory */
     void (*changed)(void *arg);                                 /* csi_in_use has changed; may be NULL */
     struct json *(*node_object)(void *arg, struct json_doc *d); /* as in csi_drivers_options */
     struct metrics *metrics;                                    /* may be NULL */
@@ -33,6 +33,7 @@ struct csi_call {
     const struct pod_data *fetched;                                      /* for csi_mount: the pod's PVCs */
     void (*done)(struct csi_call *c, int status, const struct err *why); /* once, never inside a call */
     void *data;                                                          /* for the caller's use */
+    bool (*warn)(void *data, const char *reason, const struct err *why); /* as in runtime_call */
     bool exceeds_limit; /* after an error: the node can attach no more volumes, and its limit is being corrected */
     void *impl;
 };

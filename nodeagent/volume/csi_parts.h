@@ -12,7 +12,7 @@
 struct csi {
     struct env *env;
     struct kube_client *client;
-    char *node, *self;
+    char *node, *root;
     void (*changed)(void *arg);
     struct json *(*node_object)(void *arg, struct json_doc *d);
     struct metrics *metrics;
@@ -33,7 +33,15 @@ enum csi_object {
     CSI_OBJECT_EXPAND_SECRET,
     CSI_OBJECT_COUNT
 };
-enum csi_waits_for { CSI_FOR_NOTHING, CSI_FOR_VOLUME, CSI_FOR_API, CSI_FOR_DRIVER, CSI_FOR_TIMER, CSI_FOR_GROUP };
+enum csi_waits_for {
+    CSI_FOR_NOTHING,
+    CSI_FOR_VOLUME,
+    CSI_FOR_API,
+    CSI_FOR_DRIVER,
+    CSI_FOR_PUBLICATION,
+    CSI_FOR_TIMER,
+    CSI_FOR_GROUP
+};
 
 struct csi_task {
     struct csi *csi;
@@ -59,7 +67,7 @@ struct csi_task {
     struct kube_call kube;
     struct grpc_query query;
     struct proc_run run;
-    const char *argv[6];
+    const char *argv[9];
     struct timer timer;
     int status;
     struct err why;
@@ -71,7 +79,9 @@ struct csi_step {
 };
 
 extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[], csi_unstage_steps[];
-void csi_poll_again(struct timer *timer); /* the timer of a task that waits for an attachment */
+void csi_on_timer(
+    struct timer
+        *timer); /* the timer of a task that waits for an attachment, for fsGroup, or for a canceled publication */
 bool csi_needs_attachment(const struct csi_task *t);
 bool csi_needs_unstaging(
     const struct csi_task *t); /* the record that is being removed is the last of a staged volume */

@@ -61,6 +61,7 @@ static void keep(struct csi_records *r, const struct csi_record *texts)
     record->attachment = mem_strdup(texts->attachment);
     record->ephemeral = texts->ephemeral;
     record->staged = texts->staged;
+    record->publication = texts->publication;
     list_push_back(&r->all, &record->link);
 }
 
@@ -173,6 +174,7 @@ static bool record_read(struct reading *r, struct json_doc *d, const char *path,
                                 .driver = (char *)driver,
                                 .handle = (char *)handle,
                                 .attachment = (char *)(attachment == NULL ? "" : attachment),
+                                .publication = CSI_PUBLISHED,
                                 .ephemeral = slice_is(json_string_at(o, "volumeLifecycleMode"), "Ephemeral")};
     if (!read || driver == NULL || handle == NULL || strchr(driver, '/') != NULL)
         return false;

@@ -21,6 +21,11 @@ struct csi_record {
     bool staged;      /* not stored: a later agent stages again, which is harmless */
     bool
         released; /* the pod no longer has it, but it is not unstaged yet; not stored: a later agent unpublishes again */
+    enum {
+        CSI_UNCERTAIN, /* no NodePublishVolume has had a final result */
+        CSI_REFUSED,   /* none has succeeded and the last had a final error, so there is nothing to unpublish */
+        CSI_PUBLISHED, /* also assumed for the records of an earlier agent */
+    } publication;
 };
 
 struct csi_records {

@@ -8,7 +8,9 @@
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/claim_resize.h"
+#include "nodeagent/volume/volumes.h"
 
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
 #define ATTACH_POLL_MS 250
@@ -83,10 +85,28 @@ static bool is_attached(const struct csi_task *t)
            json_at(t->objects[CSI_OBJECT_ATTACHMENT], "metadata.deletionTimestamp") == NULL;
 }
 
-void csi_poll_again(struct timer *timer)
+static void warn(const struct csi_task *t, const char *reason, const struct err *why)
+{
+    if (t->call->warn != NULL)
+        (void)t->call->warn(t->call->data, reason, why); /* csi_cancel ends a task */
+}
+
+void csi_on_timer(struct timer *timer)
 {
     struct csi_task *t = container_of(timer, struct csi_task, timer);
-    fetch_attachment(t);
+    if (t->waits_for == CSI_FOR_TIMER) {
+        fetch_attachment(t);
+        return;
+    }
+    if (t->waits_for == CSI_FOR_PUBLICATION) {
+        grpc_query_cancel(&t->query);
+        return;
+    }
+
+    struct err why;
+    (void)err_set(&why, ERR_TIMEOUT, VOLUMES_WALK_MESSAGE, t->volume.volume);
+    warn(t, VOLUMES_WALK_REASON, &why);
+    loop_timer_start(&t->csi->env->loop, timer, VOLUMES_WALK_WARN_MS);
 }
 
 /* Only a driver whose limit may change can keep the scheduler from choosing this node again. */
@@ -222,7 +242,7 @@ static bool is_noted(struct csi_task *t)
     struct err err;
     bool is_new = csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 0;
     int rv = csi_records_add(&t->csi->records, &t->volume, &err);
-    if (rv == 0 && t->v.staging != NULL)
+    if (rv == 0 && t->v.staging != NULL && host_entry_at(t->v.staging) == HOST_ENTRY_ABSENT)
         rv = host_mkdirs(t->v.staging, 0750, &err);
     if (rv < 0)
         csi_step_failed(t, &err);
@@ -235,8 +255,7 @@ static bool is_noted(struct csi_task *t)
 static void on_staged(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
-    struct host_stat st;
-    if (status < 0 && is_final(a->call.code) && host_stat(t->v.target, &st) == ERR_NOT_FOUND)
+    if (status < 0 && is_final(a->call.code) && host_entry_at(t->v.target) == HOST_ENTRY_ABSENT)
         csi_volume_forget(t);
     on_requested(a, status, why);
 }
@@ -248,12 +267,35 @@ static void stage(struct csi_task *t)
         driver_call(t, &csi_stage, csi_stage_request(t->doc, &t->v), on_staged);
 }
 
+/* A final error leaves nothing to unpublish, unless the volume was published before or the driver left a mount. */
+static void on_published(struct grpc_query *a, int status, const struct err *why)
+{
+    struct csi_task *t = a->data;
+    struct csi_record *r = csi_records_find(&t->csi->records, t->volume.uid, t->volume.volume);
+    ASSERT(r != NULL);
+    loop_timer_stop(&t->csi->env->loop, &t->timer);
+
+    if (status == 0 || r->publication == CSI_PUBLISHED)
+        r->publication = CSI_PUBLISHED;
+    else if (is_final(a->call.code) && host_remove_empty(t->v.target, NULL) == 0)
+        r->publication = CSI_REFUSED;
+    else
+        r->publication = CSI_UNCERTAIN;
+
+    if (r->publication == CSI_REFUSED && t->v.staging == NULL)
+        csi_volume_forget(t);
+    on_requested(a, status, why);
+}
+
 static void publish(struct csi_task *t)
 {
     t->v.secrets = secrets_of(t, CSI_OBJECT_PUBLISH_SECRET);
     t->volume.staged = t->v.staging != NULL;
-    if (is_noted(t))
-        driver_ask(t, &csi_publish, csi_publish_request(t->doc, &t->v));
+    if (!is_noted(t))
+        return;
+
+    driver_call(t, &csi_publish, csi_publish_request(t->doc, &t->v), on_published);
+    t->waits_for = CSI_FOR_PUBLICATION;
 }
 
 static void unpublish(struct csi_task *t)
@@ -279,10 +321,26 @@ static bool size_at(const struct json *v, const char *path, struct quantity *ret
     return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
 }
 
-static bool has_grown(const struct csi_task *t)
+static bool is_larger(const struct csi_task *t)
 {
     return csi_driver_can(t->v.driver, CSI_EXPANDS) && claim_resize_is_due(t->claim, t->v.spec);
 }
+
+static bool has_grown(const struct csi_task *t) { return is_larger(t) && !t->v.read_only; }
+static bool has_grown_read_only(const struct csi_task *t) { return is_larger(t) && t->v.read_only; }
+
+/* The pod gets the volume with its old size. */
+static void expansion_skip(struct csi_task *t, const char *cause)
+{
+    struct err why;
+    (void)err_set(&why, ERR_UNAVAILABLE, "MountVolume.NodeExpandVolume failed for volume \"%s\" : %.400s",
+                  t->volume.volume, cause);
+    warn(t, "FileSystemResizeFailed", &why);
+    t->claim = NULL; /* no later step reports the new size */
+    csi_step_done(t);
+}
+
+static void read_only_skip(struct csi_task *t) { expansion_skip(t, "requested read-only file system"); }
 
 static bool is_resize_pending(const struct csi_task *t)
 {
@@ -353,7 +411,9 @@ static void on_expanded(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
     /* FailedPrecondition: the driver expands only volumes that are not in use. */
-    if (status < 0 && !t->canceled && is_final(a->call.code) && a->call.code != GRPC_FAILED_PRECONDITION)
+    if (status < 0 && a->call.code == GRPC_FAILED_PRECONDITION)
+        expansion_skip(t, why->message);
+    else if (status < 0 && !t->canceled && is_final(a->call.code))
         report_failure(t, a->call.code, why);
     else
         on_requested(a, status, why);
@@ -386,6 +446,7 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
     else if (words.size > 0)
         log_warn(t->csi->env->log, "fsGroup was not applied to some files", "uid=%s why=%.*s", t->call->pod->uid,
                  (int)MIN(words.size, (size_t)400), words.data);
+    loop_timer_stop(&t->csi->env->loop, &t->timer);
     buf_release(&run->output);
     buf_release(&run->errors);
     if (rv < 0 || t->canceled)
@@ -397,14 +458,13 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
 static void give_to_group(struct csi_task *t)
 {
     struct slice policy = json_string_at(t->call->pod->tree, "spec.securityContext.fsGroupChangePolicy");
-    const char *argv[] = {t->csi->self,
-                          "own",
-                          arena_printf(&t->arena, "%lld", (long long)t->call->pod->fs_group),
-                          slice_is(policy, "OnRootMismatch") ? "once" : "always",
-                          t->v.target,
-                          NULL};
-    _Static_assert(sizeof argv == sizeof t->argv, "t->argv must hold the arguments");
-    memcpy(t->argv, argv, sizeof argv);
+    const char *argv[] = {"own", arena_printf(&t->arena, "%lld", (long long)t->call->pod->fs_group),
+                          slice_is(policy, "OnRootMismatch") ? "once" : "always", t->v.target, NULL};
+    _Static_assert(HOST_GUARD_ARGUMENTS + ARRAY_LEN(argv) == ARRAY_LEN(t->argv), "t->argv must hold the arguments");
+    const char *key = arena_printf(&t->arena, "%s %s", t->volume.driver, t->volume.handle);
+    memcpy(t->argv + host_guard_arguments(t->csi->root, key, t->argv), argv, sizeof argv);
+
+    loop_timer_start(&t->csi->env->loop, &t->timer, VOLUMES_WALK_WARN_MS);
     t->waits_for = CSI_FOR_GROUP;
     t->run = (struct proc_run){.argv = t->argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_given, .data = t};
     proc_run(&t->csi->env->proc, &t->run);
@@ -440,11 +500,10 @@ static bool has_expand_secret(const struct csi_task *t)
 }
 static bool has_tokens(const struct csi_task *t) { return token_wish(t) != NULL; }
 static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v); }
+static bool may_be_published(const struct csi_task *t) { return t->record->publication != CSI_REFUSED; }
 bool csi_needs_unstaging(const struct csi_task *t)
 {
-    struct host_stat st;
-    return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1 &&
-           host_stat(t->v.staging, &st) == 0;
+    return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1;
 }
 
 static bool is_repeated(const struct csi_task *t)
@@ -464,6 +523,7 @@ const struct csi_step csi_mount_steps[] = {
     {is_first_user, stage},
     {always, publish},
     {has_group, give_to_group},
+    {has_grown_read_only, read_only_skip},
     {has_expand_secret, fetch_expand_secret},
     {is_resize_pending, report_start},
     {has_grown, expand},
@@ -482,5 +542,5 @@ const struct csi_step csi_refresh_steps[] = {
     {has_grown, report_size},
     {NULL, NULL},
 };
-const struct csi_step csi_unmount_steps[] = {{always, unpublish}, {NULL, NULL}};
+const struct csi_step csi_unmount_steps[] = {{may_be_published, unpublish}, {NULL, NULL}};
 const struct csi_step csi_unstage_steps[] = {{csi_needs_unstaging, unstage}, {NULL, NULL}};

@@ -1,73 +1,39 @@
-/* Renames the directories of deleted volumes; see deleted_volumes.h. */
+/* Decides about the directories of deleted volumes; see deleted_volumes.h. */
 #include "common/base.h"
 #include "nodeagent/volume/deleted_volumes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/decimal.h"
 #include "common/mem.h"
-#include "nodeagent/host/host.h"
 
 /* --- one volume --- */
 
-int deleted_volume_keep(struct deleted_volumes *v, const char *name, int64_t keep_s, struct err *reterr)
+static struct json *rename_request(const char *name, int64_t expiry_s, struct json_doc *d)
+{
+    struct json *request = json_new_object(d);
+    char *entry = mem_printf("%lld-%s", (long long)expiry_s, name);
+    json_set_str(d, request, "as", entry);
+    mem_free(entry);
+    return request;
+}
+
+struct json *deleted_volume_keep(struct deleted_volumes *v, const char *name, int64_t keep_s, struct json_doc *d)
 {
     /* While the two clocks differ, either may be the right one. */
     const int64_t steady_ms = steady_clock_ms(&v->steady, v->clock), wall_ms = clock_wall_ms(v->clock);
-    const int64_t expiry_s = MAX(steady_ms, wall_ms) / 1000 + keep_s;
-    const char *volumes = v->volumes;
-    struct arena a = {0};
-    struct host_stat st;
-    const char *from = arena_printf(&a, "%s/%s", volumes, name),
-               *kept = arena_printf(&a, "%s/" DELETED_VOLUMES, volumes);
-    int rv = host_stat(volumes, &st) == 0
-                 ? 0
-                 : err_set(reterr, ERR_NOT_FOUND, "%s is missing: is its disk mounted?", volumes);
-    if (rv == 0 && host_stat(from, &st) != ERR_NOT_FOUND) {
-        rv = host_mkdirs(kept, 0700, reterr);
-        if (rv == 0)
-            rv = host_rename(from, arena_printf(&a, "%s/%lld-%s", kept, (long long)expiry_s, name), reterr);
-    }
-    arena_clear(&a);
-    return rv;
+    struct json *request = rename_request(name, MAX(steady_ms, wall_ms) / 1000 + keep_s, d);
+    json_set_str(d, request, "keep", name);
+    return request;
 }
 
-static const char *entry_path(const struct deleted_volumes *v, const char *entry, struct arena *a)
+struct json *deleted_volume_doom(struct deleted_volumes *v, const char *entry, bool is_wanted, struct json_doc *d)
 {
-    return arena_printf(a, "%s/" DELETED_VOLUMES "/%s", v->volumes, entry);
-}
-
-/* ERR_EXISTS: the volume has other data in its own place, which wins. */
-static int bring_back(const struct deleted_volumes *v, const char *entry, struct arena *a)
-{
-    const char *name = deleted_volume_name(entry), *to = arena_printf(a, "%s/%s", v->volumes, name);
-    struct host_stat st;
-    struct err why;
-    int rv = host_stat(to, &st);
-    if (rv == 0)
-        return ERR_EXISTS;
-
-    rv = rv == ERR_NOT_FOUND ? host_rename(entry_path(v, entry, a), to, &why)
-                             : err_set(&why, rv, "%s: %s", to, err_text(rv));
-    if (rv == 0)
-        log_info(v->log, "a deleted volume has its data again", "volume=%s", name);
-    else
-        log_warn(v->log, "cannot give a deleted volume its data back; retrying later", "volume=%s why=\"%s\"", name,
-                 why.message);
-    return rv;
-}
-
-int deleted_volume_doom(struct deleted_volumes *v, const char *entry, bool is_wanted, struct err *reterr)
-{
-    struct arena a = {0};
-    const char *doomed = arena_printf(&a, "0-%s", deleted_volume_name(entry));
-    const int rv = is_wanted && bring_back(v, entry, &a) != ERR_EXISTS
-                       ? err_set(reterr, ERR_CONFLICT, "its PersistentVolume exists again")
-                       : host_rename(entry_path(v, entry, &a), entry_path(v, doomed, &a), reterr);
+    struct json *request = rename_request(deleted_volume_name(entry), 0, d);
+    json_set_str(d, request, "doom", entry);
+    json_set_bool(d, request, "wanted", is_wanted);
     mem_free(map_remove(&v->sizes, slice_str(entry)));
-    arena_clear(&a);
-    return rv;
+    return request;
 }
 
 /* --- the listing --- */
@@ -79,38 +45,24 @@ struct candidate {
 
 struct sweep {
     struct deleted_volumes *v;
-    struct arena memory;
+    const struct json *survey;
     struct candidate *list;
     size_t count, capacity;
     bool needs_retry;
 };
 
 /* The time that the clock has skipped since the directory was renamed is not a part of its age. */
-static int64_t skipped_s(struct sweep *s, const char *entry)
+static void see_entry(struct sweep *s, const char *entry, int64_t renamed_ms)
 {
-    struct host_stat st = {0};
-    if (s->v->steady.gap_count > 0)
-        (void)host_stat(entry_path(s->v, entry, &s->memory), &st); /* otherwise it is older than every jump */
-    return steady_clock_skipped_ms(&s->v->steady, st.changed_ns / 1000000) / 1000;
-}
-
-static void see_entry(void *arg, const char *entry)
-{
-    struct sweep *s = arg;
-    struct slice name = slice_str(entry);
-    const int64_t expiry_s = decimal_parse(slice_cut(&name, '-'), INT64_MAX / 2);
-    if (expiry_s < 0 || !slice_has_prefix(name, SLICE("pvc-")))
-        return;
-
-    const bool is_wanted = expiry_s > 0 && s->v->is_wanted(s->v->arg, name.data);
-    if ((is_wanted && bring_back(s->v, entry, &s->memory) != ERR_EXISTS) || s->v->has_failed(s->v->arg, entry)) {
+    if (s->v->has_failed(s->v->arg, entry)) {
         s->needs_retry = true;
         return;
     }
 
+    const int64_t expiry_s = strtoll(entry, NULL, 10);
+    const int64_t skipped_s = steady_clock_skipped_ms(&s->v->steady, renamed_ms) / 1000;
     ARRAY_GROW(s->list, s->count, s->capacity, 16);
-    s->list[s->count++] = (struct candidate){arena_strdup(&s->memory, slice_str(entry)),
-                                             expiry_s == 0 ? 0 : expiry_s + skipped_s(s, entry)};
+    s->list[s->count++] = (struct candidate){entry, expiry_s == 0 ? 0 : expiry_s + skipped_s};
 }
 
 static int by_expiry(const void *left, const void *right)
@@ -121,12 +73,8 @@ static int by_expiry(const void *left, const void *right)
 
 static void list_candidates(struct sweep *s)
 {
-    struct err why;
-    const int rv = host_list(entry_path(s->v, "", &s->memory), see_entry, s, &why);
-    if (rv != 0 && rv != ERR_NOT_FOUND) { /* most nodes have none */
-        log_warn(s->v->log, "cannot list the deleted volumes; retrying later", "why=\"%s\"", why.message);
-        s->needs_retry = true;
-    }
+    for (struct json_iterator at = json_iterate(json_get(s->survey, "entries")); json_next(&at);)
+        see_entry(s, json_string_at(at.value, "name").data, json_int_at(at.value, "ms", 0));
     if (s->count > 1)
         qsort(s->list, s->count, sizeof s->list[0], by_expiry);
 }
@@ -143,13 +91,12 @@ static uint64_t missing_of(uint64_t available, uint64_t total)
     return available < high ? high - available : 0;
 }
 
-static struct deleted_size missing_space(const char *volumes)
+static uint64_t amount(const struct json *survey, const char *name) { return (uint64_t)json_int_at(survey, name, 0); }
+
+static struct deleted_size missing_space(const struct json *survey)
 {
-    struct host_usage u;
-    if (host_usage(volumes, &u, NULL) != 0)
-        return (struct deleted_size){0};
-    return (struct deleted_size){missing_of(u.disk_free_bytes, u.disk_total_bytes),
-                                 missing_of(u.inodes_free, u.inodes_total)};
+    return (struct deleted_size){missing_of(amount(survey, "freeBytes"), amount(survey, "bytes")),
+                                 missing_of(amount(survey, "freeInodes"), amount(survey, "inodes"))};
 }
 
 static struct deleted_step step_for(struct deleted_step step, const struct candidate *c)
@@ -185,7 +132,7 @@ static struct deleted_step choose(const struct sweep *s, int64_t now_s)
     if (s->list[0].expiry_s <= now_s)
         return step_for((struct deleted_step){.action = DELETED_EXPIRED}, &s->list[0]);
 
-    const struct deleted_size missing = missing_space(v->volumes);
+    const struct deleted_size missing = missing_space(s->survey);
     const bool is_short = missing.bytes > 0 || missing.inodes > 0;
     const bool has_lasted = shortage_has_lasted(&v->shortage, is_short, clock_monotonic_ms(v->clock));
     if (is_short)
@@ -195,15 +142,14 @@ static struct deleted_step choose(const struct sweep *s, int64_t now_s)
     return (struct deleted_step){.action = DELETED_KEEP};
 }
 
-struct deleted_step deleted_volumes_sweep(struct deleted_volumes *v)
+struct deleted_step deleted_volumes_sweep(struct deleted_volumes *v, const struct json *survey)
 {
     const int64_t now_s = steady_clock_ms(&v->steady, v->clock) / 1000;
-    struct sweep s = {.v = v};
+    struct sweep s = {.v = v, .survey = survey, .needs_retry = json_get(survey, "errors") != NULL};
     list_candidates(&s);
 
     const struct deleted_step step = choose(&s, now_s);
     mem_free(s.list);
-    arena_clear(&s.memory);
     return step;
 }
 

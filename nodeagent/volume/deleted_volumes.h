@@ -1,4 +1,5 @@
 /* Keeps the data of deleted local-path volumes, so that a deletion can be undone. node/volume_reclaim.c calls this.
+ * It only decides. The requests and responses are those of the helper `volumes` (host_volumes.h).
  *
  *   VOLUMES/NAME ──deleted──▶ VOLUMES/.deleted/EXPIRY-NAME ──expired, or the disk stays short──▶ .deleted/0-NAME ──▶ removed
  *        ▲                             │
@@ -9,7 +10,7 @@
 #define NODEAGENT_VOLUME_DELETED_VOLUMES_H
 
 #include "common/base.h"
-#include "common/env/log.h"
+#include "common/encoding/json.h"
 #include "common/env/steady_clock.h"
 #include "common/err.h"
 #include "common/kube/archive_api.h"
@@ -21,10 +22,7 @@
 
 /* The owner sets the first group of members, which are borrowed, and zeroes the rest. */
 struct deleted_volumes {
-    const char *volumes;
-    struct log *log;
     struct clock *clock;
-    bool (*is_wanted)(void *arg, const char *name);   /* its PersistentVolume exists, and is to have its data */
     bool (*has_failed)(void *arg, const char *entry); /* so that another entry is chosen */
     void *arg;
 
@@ -50,13 +48,13 @@ struct deleted_step {
     char entry[256]; /* in DELETED_VOLUMES */
 };
 
-/* A volume without a directory has nothing to keep, which is no error. */
-int deleted_volume_keep(struct deleted_volumes *v, const char *name, int64_t keep_s, struct err *reterr);
-/* Moves back the data of volumes that exist again, and chooses the next step. */
-struct deleted_step deleted_volumes_sweep(struct deleted_volumes *v);
+/* Returns the request that moves the volume's directory. */
+struct json *deleted_volume_keep(struct deleted_volumes *v, const char *name, int64_t keep_s, struct json_doc *d);
+/* Chooses the next step from the response to a survey. */
+struct deleted_step deleted_volumes_sweep(struct deleted_volumes *v, const struct json *survey);
 void deleted_volumes_measured(struct deleted_volumes *v, const char *entry, struct deleted_size size);
-/* Renames the entry to 0-NAME. `is_wanted` comes from a fresh read. ERR_CONFLICT: the volume needs this data. */
-int deleted_volume_doom(struct deleted_volumes *v, const char *entry, bool is_wanted, struct err *reterr);
+/* Returns the request that renames the entry to 0-NAME. `is_wanted` comes from a fresh read. */
+struct json *deleted_volume_doom(struct deleted_volumes *v, const char *entry, bool is_wanted, struct json_doc *d);
 static inline const char *deleted_volume_name(const char *entry) { return strchr(entry, '-') + 1; }
 void deleted_volumes_release(struct deleted_volumes *v);
 

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_expose.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/volume_metrics.h"
 
 #define DIRECTORY_MODE 0750
@@ -121,8 +122,12 @@ static int device_link(const struct volumes *v, const struct pod_volume *real, s
 {
     char *below = arena_printf(v->arena, "volumeDevices/%s", target_of(v, real));
     const char *link = own_path(v, below), *device = volumes_data(v, real);
-    if (host_is_same_file(link, device))
+    struct buf present = {0};
+    const bool is_linked = host_read_link(link, &present) == 0 && slice_is(buf_slice(&present), device);
+    buf_release(&present);
+    if (is_linked)
         return 0;
+
     *strrchr(below, '/') = '\0';
     const int rv = directories_make(v->root, v->pod->uid, below, DIRECTORY_MODE, reterr);
     return rv < 0 ? rv : host_symlink(device, link, reterr);
@@ -135,7 +140,10 @@ static int mount_list(const struct volumes *v, const struct pod_volume *real, st
     const bool is_empty_dir = real->kind == POD_VOLUME_EMPTY_DIR,
                is_own = is_empty_dir || real->kind == POD_VOLUME_FILES;
     const char *source = volumes_data(v, real);
-    if (host_is_same_file(host_path_in_mounts_of(v->sandbox, v->root, source, v->arena), kubelet_pod_volume(v, real)))
+    const char *target = kubelet_pod_volume(v, real);
+    /* A mount that an earlier sandbox has left shows the right files, unless they were that sandbox's own. */
+    if (is_own ? host_is_same_file(host_path_in_mounts_of(v->sandbox, v->root, source, v->arena), target)
+               : host_entry_at(target) == HOST_ENTRY_MOUNT)
         return 0;
     int rv = is_own ? ready_mark(v, real, reterr) : 0;
     /* This also applies fsGroup, which must not change a directory that containers already use. */

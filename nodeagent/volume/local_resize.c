@@ -1,9 +1,10 @@
 /* Resizes local volumes, one after the other; see local_resize.h.
  *
- *   next volume ──▶ GROWING (only a disk with a file system) ──▶ WRITING ──▶ next volume … ──▶ IDLE */
+ *   next volume ──▶ GROWING (not a raw block volume) ──▶ WRITING ──▶ next volume … ──▶ IDLE */
 #include "common/base.h"
 #include "nodeagent/volume/local_resize.h"
 
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/claim_resize.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -92,9 +93,9 @@ static void on_grown(struct proc_run *run, int status, const struct proc_exit *e
 static void grow(struct local_resize *r)
 {
     const char *target = arena_printf(&r->arena, "%s/run/%s/volumes/%s", r->root, r->pod->uid, r->real.name);
-    const char *argv[] = {r->self, "grow", r->real.path, volumes_fs_type(&r->real), r->real.options, target, NULL};
-    _Static_assert(sizeof argv <= sizeof r->argv, "r->argv must hold the arguments");
-    memcpy(r->argv, argv, sizeof argv);
+    const char *argv[] = {"grow", r->real.path, volumes_fs_type(&r->real), r->real.options, target, NULL};
+    _Static_assert(HOST_GUARD_ARGUMENTS + ARRAY_LEN(argv) <= ARRAY_LEN(r->argv), "r->argv must hold the arguments");
+    memcpy(r->argv + host_guard_arguments(r->root, r->real.path, r->argv), argv, sizeof argv);
     r->state = LOCAL_RESIZE_GROWING;
     r->run = (struct proc_run){
         .argv = r->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = GROW_TIMEOUT_MS, .done = on_grown, .data = r};
@@ -107,7 +108,7 @@ static void volume_next(struct local_resize *r)
         arena_clear(&r->arena);
         r->state = LOCAL_RESIZE_IDLE;
         r->done(r);
-    } else if (volumes_is_disk(&r->real)) {
+    } else if (!r->real.is_block) {
         grow(r);
     } else {
         claim_write(r);

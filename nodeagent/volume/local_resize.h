@@ -11,7 +11,7 @@
 struct local_resize {
     struct env *env;
     struct kube_client *client;
-    const char *self, *root; /* the agent's executable and directory */
+    const char *root; /* the agent's directory */
     const struct pod *pod;
     const struct pod_data *fetched;
     void (*resized)(struct local_resize *r, const char *volume,
@@ -22,7 +22,7 @@ struct local_resize {
     size_t index; /* local_resize.c owns the fields from here on */
     struct pod_volume real;
     struct arena arena;
-    const char *argv[8];
+    const char *argv[10];
     struct proc_run run;
     struct kube_call call;
     enum { LOCAL_RESIZE_IDLE, LOCAL_RESIZE_GROWING, LOCAL_RESIZE_WRITING } state;

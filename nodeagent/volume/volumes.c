@@ -10,12 +10,12 @@
 #include "nodeagent/pod/resources.h"
 #include "nodeagent/volume/csi_records.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volume_files.h"
 #include "nodeagent/volume/volume_metrics.h"
 
-/* The directory of a volume that belongs to the pod. */
-static const char *own_directory(const struct volumes *v, const struct pod_volume *volume)
+const char *volumes_own_directory(const struct volumes *v, const struct pod_volume *volume)
 {
     return arena_printf(v->arena, "%s/volumes/%s", v->pod_directory, volume->name);
 }
@@ -49,7 +49,7 @@ static int empty_prepare(const struct volumes *v, const struct pod_volume *volum
 
 static int empty_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
-    *ret = own_directory(v, volume);
+    *ret = volumes_own_directory(v, volume);
     int rv = empty_prepare(v, volume, reterr);
     if (rv == 0)
         rv = host_mkdirs(*ret, 0777, reterr);
@@ -62,7 +62,7 @@ static int empty_source(const struct volumes *v, const struct pod_volume *volume
 
 /* --- hostPath, local --- */
 
-static bool id_read(const char *root, char ret[17])
+bool volumes_id_read(const char *root, char ret[17])
 {
     struct buf text = {0};
     struct err ignored;
@@ -77,7 +77,7 @@ static bool id_read(const char *root, char ret[17])
 void volumes_id_make(const char *root, struct random *random, char ret[17])
 {
     struct err ignored; /* an agent must start on a full disk, too */
-    if (id_read(root, ret))
+    if (volumes_id_read(root, ret))
         return;
     char *directory = mem_printf("%s/" VOLUMES_MADE, root), *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
     (void)snprintf(ret, 17, "%016llx", (unsigned long long)random_u64(random));
@@ -88,103 +88,21 @@ void volumes_id_make(const char *root, struct random *random, char ret[17])
     mem_free(path);
 }
 
-/* True if the volume was provisioned for an earlier installation of this node. */
-static bool is_of_lost_disk(const struct volumes *v, const struct pod_volume *volume)
+bool volumes_is_disk(const struct volumes *v, const struct pod_volume *real)
 {
-    char own[17];
-    return volume->volumes_id != NULL && (!id_read(v->root, own) || strcmp(own, volume->volumes_id) != 0);
-}
-
-/* See VOLUMES_MADE. */
-static int provisioned_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
-{
-    struct host_stat st;
-    const char *directory = arena_printf(v->arena, "%s/" VOLUMES_MADE, v->root), *slash = strrchr(volume->path, '/');
-    const char *mark = arena_printf(v->arena, "%s/%s", directory, slash == NULL ? volume->path : slash + 1);
-    bool was_made = host_stat(mark, &st) == 0;
-    int there = host_stat(volume->path, &st);
-    if (there == ERR_NOT_FOUND && was_made)
-        return err_set(reterr, ERR_UNAVAILABLE, "%s is missing: is its disk mounted?", volume->path);
-    if (there == ERR_NOT_FOUND && is_of_lost_disk(v, volume))
-        return err_set(reterr, ERR_UNAVAILABLE,
-                       "%s is missing, because this node has been set up again: restore that directory, or create it "
-                       "to start with an empty volume",
-                       volume->path);
-    int rv = there == ERR_NOT_FOUND ? host_mkdirs(volume->path, volume->default_mode, reterr) : 0;
-    if (rv == 0 && !was_made)
-        rv = host_mkdirs(directory, 0700, reterr);
-    return rv == 0 && !was_made ? host_write_file(mark, (struct slice){0}, 0600, reterr) : rv;
-}
-
-static const char *type_text(const char *type)
-{
-    static const char *const texts[][2] = {{"Directory", "directory"},
-                                           {"File", "file"},
-                                           {"Socket", "socket file"},
-                                           {"CharDevice", "character device"},
-                                           {"BlockDevice", "block device"}};
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
-        if (strncmp(type, texts[i][0], strlen(texts[i][0])) == 0)
-            return texts[i][1];
-    return type;
-}
-
-/* Checks the hostPath type, and creates the path if the type allows that. */
-static int host_path_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
-{
-    struct host_stat st = {0};
-    const char *path = volume->path, *type = volume->path_type;
-    if (volume->is_provisioned)
-        return provisioned_prepare(v, volume, reterr);
-    int there = host_stat(path, &st);
-    if (strcmp(type, "DirectoryOrCreate") == 0 && there == ERR_NOT_FOUND)
-        return host_mkdirs(path, volume->default_mode, reterr);
-    if (strcmp(type, "FileOrCreate") == 0 && there == ERR_NOT_FOUND)
-        return host_write_file(path, (struct slice){0}, 0644, reterr);
-    if (*type == '\0' && there == ERR_NOT_FOUND)
-        return host_mkdirs(path, volume->default_mode, reterr); /* as runtimes create missing bind sources */
-    bool fits = strncmp(type, "Directory", 9) == 0 ? st.is_folder
-                : strncmp(type, "File", 4) == 0    ? !st.is_folder && !st.is_socket && !st.is_block && !st.is_char
-                : strcmp(type, "Socket") == 0      ? st.is_socket
-                : strcmp(type, "CharDevice") == 0  ? st.is_char
-                : strcmp(type, "BlockDevice") == 0 ? st.is_block
-                                                   : true;
-    if (there < 0 && (there != ERR_NOT_FOUND || volume->kind == POD_VOLUME_LOCAL))
-        return err_set(reterr, there, "%s %s", path, there == ERR_NOT_FOUND ? "does not exist" : "cannot be read");
-    if (there < 0 || !fits)
-        return err_set(reterr, ERR_INVALID, "hostPath type check failed: %s is not a %s", path, type_text(type));
-    return 0;
-}
-
-static int host_path_source(const struct volumes *v, const struct pod_volume *volume, const char **ret,
-                            struct err *reterr)
-{
-    *ret = volume->path;
-    return host_path_prepare(v, volume, reterr);
-}
-
-bool volumes_is_disk(const struct pod_volume *real)
-{
-    struct host_stat st;
-    return real->kind == POD_VOLUME_LOCAL && !real->is_block && host_stat(real->path, &st) == 0 && st.is_block;
+    if (real->kind != POD_VOLUME_LOCAL || real->is_block)
+        return false;
+    const enum host_entry entry = host_entry_at(volumes_own_directory(v, real));
+    return entry == HOST_ENTRY_PLAIN || entry == HOST_ENTRY_MOUNT;
 }
 
 const char *volumes_fs_type(const struct pod_volume *real) { return *real->fs_type == '\0' ? "ext4" : real->fs_type; }
 
-/* The type becomes part of a program's name. */
-static int local_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+static int node_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
-    if (!volumes_is_disk(volume))
-        return host_path_prepare(v, volume, reterr);
-    if (strspn(volume->fs_type, "abcdefghijklmnopqrstuvwxyz0123456789") != strlen(volume->fs_type))
-        return err_set(reterr, ERR_INVALID, "fsType must consist of lowercase letters and digits");
+    (void)reterr;
+    *ret = volumes_is_disk(v, volume) ? volumes_own_directory(v, volume) : volume->path;
     return 0;
-}
-
-static int local_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
-{
-    *ret = volumes_is_disk(volume) ? own_directory(v, volume) : volume->path;
-    return local_prepare(v, volume, reterr);
 }
 
 /* Kubernetes applies fsGroup to local volumes, but not to hostPath. Without a sandbox, a disk gets a trial mount. */
@@ -202,11 +120,11 @@ static size_t local_slow(const struct volumes *v, const struct pod_volume *volum
                           volumes_fs_type(volume),
                           volume->read_only ? "ro" : "rw",
                           volume->options,
-                          own_directory(v, volume),
+                          volumes_own_directory(v, volume),
                           group,
                           when};
     _Static_assert(ARRAY_LEN(disk) == VOLUMES_ARGV_MAX, "VOLUMES_ARGV_MAX must fit the longest command");
-    if (volumes_is_disk(volume)) {
+    if (volumes_is_disk(v, volume)) {
         memcpy(argv, disk, sizeof disk);
         return ARRAY_LEN(disk) - (gets_group ? 0 : 2);
     }
@@ -228,8 +146,8 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
 {
     const char *options = arena_printf(v->arena, "%s,retry=0%s%s", volume->read_only ? "ro" : "rw",
                                        *volume->options == '\0' ? "" : ",", volume->options);
-    const char *mount[] = {
-        "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_directory(v, volume)};
+    const char *mount[] = {"mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path,
+                           options, volumes_own_directory(v, volume)};
     memcpy(argv, mount, sizeof mount);
     return ARRAY_LEN(mount);
 }
@@ -237,7 +155,7 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
 static int nfs_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
-    *ret = own_directory(v, volume);
+    *ret = volumes_own_directory(v, volume);
     return 0;
 }
 
@@ -257,7 +175,7 @@ static int csi_source(const struct volumes *v, const struct pod_volume *volume, 
 static int image_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     (void)reterr;
-    *ret = own_directory(v, volume);
+    *ret = volumes_own_directory(v, volume);
     return 0;
 }
 
@@ -325,8 +243,8 @@ static const struct volume_type {
     int (*source)(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr);
 } types[] = {
     [POD_VOLUME_EMPTY_DIR] = {empty_prepare, NULL, NULL, empty_source},
-    [POD_VOLUME_HOST_PATH] = {host_path_prepare, NULL, NULL, host_path_source},
-    [POD_VOLUME_LOCAL] = {local_prepare, NULL, local_slow, local_source},
+    [POD_VOLUME_HOST_PATH] = {NULL, NULL, NULL, node_source},
+    [POD_VOLUME_LOCAL] = {NULL, NULL, local_slow, node_source},
     [POD_VOLUME_NFS] = {nfs_prepare, NULL, nfs_slow, nfs_source},
     [POD_VOLUME_CSI] = {NULL, NULL, NULL, csi_source}, /* csi.c does the rest */
     [POD_VOLUME_FILES] = {files_prepare, files_mount, NULL, files_source},
@@ -376,14 +294,6 @@ bool volumes_has_claim(const struct volumes *v, const char *namespace, const str
     return false;
 }
 
-int64_t volumes_group(const struct pod_volume *real, const struct pod *user)
-{
-    struct host_stat st;
-    if (host_stat(real->path, &st) == 0 && st.is_folder)
-        return st.gid;
-    return MAX(user->fs_group, 0); /* a disk is mounted only in the pods' namespaces */
-}
-
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr)
 {
     if (real->is_block == as_device)
@@ -392,7 +302,7 @@ int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err
                    as_device ? "Filesystem" : "Block", as_device ? "volumeDevices" : "volumeMounts");
 }
 
-static bool needs_setup(const struct volumes *v, const struct pod_volume *volume)
+bool volumes_needs_setup(const struct volumes *v, const struct pod_volume *volume)
 {
     return v->only_new ? volume->is_new : volumes_is_used(volume);
 }
@@ -402,7 +312,7 @@ static int prepare_all(const struct volumes *v, struct err *reterr)
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
         struct pod_volume real;
-        if (!needs_setup(v, volume))
+        if (!volumes_needs_setup(v, volume))
             continue;
         int rv = volumes_resolve(v, volume, &real, reterr);
         if (rv == 0 && volume->kind == POD_VOLUME_CLAIM)
@@ -469,7 +379,8 @@ size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)
     while (*index < v->pod->volume_count) {
         const struct pod_volume *volume = &v->pod->volumes[(*index)++];
         struct pod_volume real;
-        if (!needs_setup(v, volume) || volumes_resolve(v, volume, &real, NULL) < 0) /* volumes_prepare reports it */
+        if (!volumes_needs_setup(v, volume) ||
+            volumes_resolve(v, volume, &real, NULL) < 0) /* volumes_prepare reports it */
             continue;
         size_t count = types[real.kind].slow == NULL ? 0 : types[real.kind].slow(v, &real, argv);
         if (count > 0)
@@ -485,8 +396,8 @@ int volumes_source(const struct volumes *v, const struct pod_volume *real, const
 
 const char *volumes_data(const struct volumes *v, const struct pod_volume *real)
 {
-    const char *path = own_directory(v, real);
+    const char *path = volumes_own_directory(v, real);
     if (real->kind == POD_VOLUME_FILES || real->kind == POD_VOLUME_CSI)
         (void)volumes_source(v, real, &path, NULL); /* these only compute a path */
-    return real->kind == POD_VOLUME_LOCAL && !volumes_is_disk(real) ? real->path : path;
+    return real->kind == POD_VOLUME_LOCAL && !volumes_is_disk(v, real) ? real->path : path;
 }

@@ -1,10 +1,11 @@
 /* The volumes of a pod; the runtimes call this through runtime_work.c and binds.c. Each type is a row in volumes.c:
  *
- *   prepare  before the sandbox starts: checks that the volume is available; the pod reports errors and waits
+ *   prepare  before the sandbox starts: checks the volume's spec and API objects; the pod reports errors and waits
  *   mount    once the sandbox runs, and again when the volume's contents may be out of date
  *   slow     after either of these: the arguments of a helper process (host.h) for slow work
  *   source   for each container: the source of its bind mount
  *
+ * None of these touches a path that a user can name: volume_check.h leaves that to a helper process.
  * A PVC is first resolved to one of these types. There is no teardown per type: the pod's own volumes are removed
  * with its directory, mounts disappear with its sandbox, and the node's directories stay. kubelet_pod.h shows the
  * volumes where a kubelet has them. */
@@ -41,11 +42,14 @@ int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, st
 
 /* True if a container names it, and it is not withheld. A kubelet also ignores volumes that no container names. */
 bool volumes_is_used(const struct pod_volume *volume);
+bool volumes_needs_setup(const struct volumes *v, const struct pod_volume *volume);
 /* True if the pod uses that PVC. If `wanted` is resolved to a local volume, any PVC with its path counts. */
 bool volumes_has_claim(const struct volumes *v, const char *namespace, const struct pod_volume *wanted);
 /* `real` is the result of volumes_resolve. */
-int64_t volumes_group(const struct pod_volume *real, const struct pod *user); /* `user` has this local volume */
-bool volumes_is_disk(const struct pod_volume *real);        /* a file system on a block device of the node */
+const char *volumes_own_directory(const struct volumes *v, const struct pod_volume *real); /* in the pod's directory */
+/* True for a file system on a block device of the node. Only such a local volume has an own directory, as its mount
+ * point. volume_check_judge creates it. */
+bool volumes_is_disk(const struct volumes *v, const struct pod_volume *real);
 const char *volumes_fs_type(const struct pod_volume *real); /* volumes_is_disk must be true */
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);
 
@@ -70,6 +74,14 @@ int volumes_failed(const struct pod_volume *volume, int code,
 struct random;
 /* Reads the ID, or creates it. `ret` is "" if it cannot be stored. */
 void volumes_id_make(const char *root, struct random *random, char ret[17]);
+bool volumes_id_read(const char *root, char ret[17]);
+
+#define VOLUMES_ETC_FILES {"hosts", "hostname", "resolv.conf"} /* the pod's own, also above a volume at /etc */
+
+/* A pod gets this Event while fsGroup is being applied, first after as long as under a kubelet. */
+#define VOLUMES_WALK_REASON "VolumePermissionChangeInProgress"
+#define VOLUMES_WALK_MESSAGE "fsGroup is still being applied to volume \"%s\": it has many files, or does not respond"
+#define VOLUMES_WALK_WARN_MS 30000
 
 /* `real` is the result of volumes_resolve. */
 int volumes_source(const struct volumes *v, const struct pod_volume *real, const char **ret, struct err *reterr);

@@ -705,6 +705,14 @@ static void failure_tell(struct pod_worker *w, const char *reason, const struct 
     tell(w, NULL, true, reason, "%s", why->message);
 }
 
+static bool on_volume_warning(void *data, const char *reason, const struct err *why)
+{
+    struct pod_worker *w = data;
+    const struct pod *newest = w->next != NULL ? w->next : w->pod;
+    failure_tell(w, reason, why);
+    return !w->closing && !w->gone && !newest->deleting;
+}
+
 /* Pods wait for their volumes; where files only are out of date, what stands is kept and tried again. */
 static void volumes_written(struct pod_worker *w, int status, const struct err *why)
 {
@@ -866,12 +874,7 @@ static void mark_shared_volumes(struct pod_worker *w)
         const bool has_group = real.kind == POD_VOLUME_LOCAL && !real.is_block;
         const struct pod *user = has_group ? w->o->claim_user(w->o->arg, w->pod, &real) : NULL;
         volume->is_shared = user != NULL;
-
-        const int64_t group = user == NULL ? w->pod->fs_group : volumes_group(&real, user);
-        if (group != w->pod->fs_group)
-            tell(w, NULL, true, "AlreadyMountedVolume",
-                 "The requested fsGroup is %lld, but the volume %s has GID %lld. The volume may not be shareable.",
-                 (long long)w->pod->fs_group, real.spec_name, (long long)group);
+        volume->shared_group = user == NULL ? 0 : MAX(user->fs_group, 0);
     }
     arena_clear(&arena);
 }
@@ -891,7 +894,7 @@ static void act(struct pod_worker *w)
     struct pod_observed_container *c = of_container ? &w->observed.containers[w->action.index] : NULL;
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
                                     .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched,
-                                    .edits = w->devices.edits, .metrics = w->o->metrics, .done = on_called, .data = w};
+                                    .edits = w->devices.edits, .metrics = w->o->metrics, .warn = on_volume_warning, .done = on_called, .data = w};
     (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
     w->call.trims_logs = w->observed.is_over_own_limit; /* or each of its successors would leave as much again */
     if (c != NULL)
@@ -965,6 +968,7 @@ static void drivers_ask(struct pod_worker *w)
     w->asking_drivers = true;
     w->csi = (struct csi_call){.pod = w->pod,
                                .fetched = w->fetched,
+                               .warn = on_volume_warning,
                                .done = mounting ? on_drivers_mounted : on_drivers_unmounted,
                                .data = w};
     if (mounting && w->observed.sandbox == POD_SANDBOX_READY)
@@ -1102,7 +1106,7 @@ static void on_volumes_resized(struct local_resize *r)
 static void volumes_resize(struct pod_worker *w)
 {
     w->resize = NEW(struct local_resize);
-    *w->resize = (struct local_resize){.env = w->o->env, .client = w->o->client, .self = w->o->self, .root = w->o->root, .pod = w->pod,
+    *w->resize = (struct local_resize){.env = w->o->env, .client = w->o->client, .root = w->o->root, .pod = w->pod,
                                        .fetched = w->fetched, .resized = on_volume_resized, .done = on_volumes_resized, .data = w};
     local_resize_start(w->resize);
 }

@@ -31,7 +31,7 @@ struct pod_worker_options {
     struct metrics *metrics;       /* as in runtime_call */
     const char *boot_id;
     const char *host_ip;
-    const char *self, *root; /* the agent's executable and directory */
+    const char *root; /* the agent's directory */
     void (*retired)(void *arg, struct pod_worker *w);   /* once: its pod has finished, and keeps only logs and status */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     const struct pod *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* another pod here, or NULL */

@@ -1,6 +1,7 @@
 /* A storage driver for stories: volumes are folders below DATA, staged and published as bind mounts. What it was asked
  * stands in DATA/calls, a line each ("NodeStageVolume a {…}"). A volume whose attribute `fail` names a method is
  * refused there. So is every call of a method while the file DATA/METHOD exists, with the status code in that file.
+ * A volume that is a link to a block device is staged as ext4. Unstaging it fails if the file system stays alive.
  *
  *   csi-driver NAME DATA SOCKET REGISTRATION_SOCKET
  *
@@ -13,10 +14,12 @@
 #include "tests/support/grpc_server.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <unistd.h>
 
 #define INTERNAL "13"
 #define UNIMPLEMENTED "12"
@@ -91,12 +94,29 @@ static int bind_mount(const char *from, const char *to, bool read_only)
     return !read_only || mount(NULL, to, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) == 0 ? 0 : errno;
 }
 
+/* It does not follow the link, which may lead to a mount that hangs. */
+static bool is_disk(const char *path)
+{
+    char target[16] = "";
+    return readlink(path, target, sizeof target - 1) > 0 && slice_has_prefix(slice_str(target), SLICE("/dev/"));
+}
+
+static int disk_check_unused(const char *path)
+{
+    const int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
+    return fd >= 0 && close(fd) == 0 ? 0 : errno;
+}
+
 static int do_stage(const struct json *r, struct buf *answer)
 {
     char *folder = mem_printf("%s/%s", data, json_string_at(r, "volume_id").data);
     (void)answer;
     int rv = mkdir(folder, 0750) == 0 || errno == EEXIST ? 0 : errno;
-    rv = rv == 0 ? bind_mount(folder, json_string_at(r, "path").data, false) : rv;
+    const char *path = json_string_at(r, "path").data;
+    if (is_disk(folder))
+        rv = mount(folder, path, "ext4", 0, NULL) == 0 ? 0 : errno;
+    else if (rv == 0)
+        rv = bind_mount(folder, path, false);
     mem_free(folder);
     return rv;
 }
@@ -129,7 +149,13 @@ static int do_unpublish(const struct json *r, struct buf *answer)
 static int do_unstage(const struct json *r, struct buf *answer)
 {
     (void)answer;
-    return umount(json_string_at(r, "path").data) == 0 || errno == EINVAL || errno == ENOENT ? 0 : errno;
+    if (umount(json_string_at(r, "path").data) != 0 && errno != EINVAL && errno != ENOENT)
+        return errno;
+
+    char *volume = mem_printf("%s/%s", data, json_string_at(r, "volume_id").data);
+    const int rv = is_disk(volume) ? disk_check_unused(volume) : 0;
+    mem_free(volume);
+    return rv;
 }
 
 /* Fixed amounts, so that a test can tell them from those of the filesystem. */

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What follows a CSI driver's final and transient errors of staging, unstaging and expanding. Needs root.
+# What follows a CSI driver's final and transient errors of staging, publishing, unstaging and expanding. Needs root.
 # check-all: kubelet
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/csi.bash
@@ -40,11 +40,42 @@ for code in $final $transient; do
     until_true 30 "it is unstaged in the end" is_forgotten
 done
 
+step "a volume that was never published is not unpublished"
+fails NodePublishVolume "$final"
+fails NodeUnpublishVolume "$final"
+volume refused
+user refused refused
+pod inline "csi: {driver: $driver}" "sleep 1000" # it is not staged
+for name in refused inline; do
+    until_true 20 "the Event" told "FailedMount +pod/$name .*the shelf is empty"
+    remove "$name"
+done
+until_true 20 "nothing is left" is_forgotten
+expect "the calls" "^Stage Publish Unstage$" "$(story refused)"
+works NodeUnpublishVolume
+
+step "after a transient error it is"
+fails NodePublishVolume "$transient"
+volume uncertain
+user uncertain uncertain
+until_true 20 "the Event" told "FailedMount +pod/uncertain .*DeadlineExceeded"
+remove uncertain
+until_output 20 "the calls" "^Stage Publish Unpublish Unstage$" story uncertain
+works NodePublishVolume
+
 step "NodeExpandVolume fails"
 volume grown
 until_true 10 "the claim is bound" phase_is pvc/grown Bound
 kubectl patch pv grown -p '{"spec":{"capacity":{"storage":"2Gi"}}}' >/dev/null || fail "patch"
 claim() { kubectl get pvc grown -o 'jsonpath={.status.capacity.storage} {.status.conditions[*].type}'; }
+fails NodeExpandVolume "$transient"
+pod reader "persistentVolumeClaim: {claimName: grown, readOnly: true}" true
+until_true 20 "a read-only volume is not expanded" phase_is pod/reader Succeeded
+fails NodeExpandVolume 9 # FailedPrecondition
+pod busy "persistentVolumeClaim: {claimName: grown}" true
+until_true 20 "nor is one that is in use" phase_is pod/busy Succeeded
+until_true 20 "the Event" told "FileSystemResizeFailed +pod/busy "
+expect "the size stays" '^1Gi $' "$(claim)"
 fails NodeExpandVolume "$transient"
 user grown grown
 until_true 20 "the Event" told "FailedMount +pod/grown .*DeadlineExceeded"

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 
 #include "tests/sim/cluster/world.h"
 
@@ -46,6 +47,7 @@ static int absent(const char *path, struct err *reterr)
     return err_set(reterr, ERR_NOT_FOUND, "%s: no such file", path);
 }
 
+enum host_entry host_entry_at(const char *path) { return HOST_ENTRY_ABSENT; }
 int host_read_link(const char *path, struct buf *out) { return ERR_NOT_FOUND; }
 int host_list(const char *path, void (*each)(void *arg, const char *name), void *arg, struct err *reterr) { return 0; }
 

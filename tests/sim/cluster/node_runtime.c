@@ -215,6 +215,8 @@ static void run_helper(void *process, struct proc_run *run)
 {
     for (size_t i = 2; strcmp(run->argv[1], "measure") == 0 && run->argv[i] != NULL; i++)
         buf_append_str(&run->output, "0 0\n");
+    if (run->input.size > 0) /* the directory of volumes has no deleted ones */
+        buf_append_str(&run->output, "{}");
     process_later(process, 10 * MS, helper_exited, run);
 }
 

@@ -9,20 +9,34 @@
 #include <unistd.h>
 #include <fcntl.h>
 
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/volume/deleted_volumes.h"
 
 #define KIB ((uint64_t)1024)
 
 static char root[64];
-static struct log quiet = {.level = LOG_ERROR};
+static struct json_doc *doc;
 static struct deleted_volumes kept;
 static const char *wanted;
 static int64_t elapsed_s, offset_s;
 
 static uint64_t monotonic_ns(void *impl UNUSED) { return (uint64_t)elapsed_s * 1000000000; }
 static int64_t wall_ms(void *impl UNUSED) { return (offset_s + elapsed_s) * 1000; }
-static bool is_wanted(void *arg UNUSED, const char *name) { return strcmp(wanted, name) == 0; }
 static bool has_failed(void *arg UNUSED, const char *entry UNUSED) { return false; }
+
+static const struct json *serve(const struct json *request)
+{
+    struct json *response;
+    assert_ok(host_volumes_serve(root, request, doc, &response, NULL));
+    return response;
+}
+
+static const struct json *survey(void)
+{
+    struct json *request = json_new_object(doc);
+    (void)json_ensure_object(doc, json_ensure_object(doc, request, "survey"), wanted);
+    return serve(request);
+}
 
 /* A disk of 1000 KiB with three deleted volumes, which expire after 1000, 2000 and 3000 seconds. */
 static void disk_make(void)
@@ -34,14 +48,15 @@ static void disk_make(void)
     (void)snprintf(root, sizeof root, "/tmp/keelson-volumes-XXXXXX");
     assert_true(mkdtemp(root) != NULL && mount("none", root, "tmpfs", 0, "size=1000k") == 0 && chdir(root) == 0);
 
-    kept = (struct deleted_volumes){root, &quiet, &clock, .is_wanted = is_wanted, .has_failed = has_failed};
+    kept = (struct deleted_volumes){.clock = &clock, .has_failed = has_failed};
+    doc = json_doc_new();
     wanted = "";
     elapsed_s = 0;
     offset_s = time(NULL);
     const char *const names[] = {"pvc-a", "pvc-b", "pvc-c"};
     for (int64_t i = 0; i < 3; i++) {
         assert_ok(mkdir(names[i], 0700));
-        assert_ok(deleted_volume_keep(&kept, names[i], 1000 * (i + 1), NULL));
+        serve(deleted_volume_keep(&kept, names[i], 1000 * (i + 1), doc));
         assert_int_equal(access(names[i], F_OK), -1);
     }
 }
@@ -49,6 +64,7 @@ static void disk_make(void)
 static int teardown(void **state UNUSED)
 {
     deleted_volumes_release(&kept);
+    json_doc_free(doc);
     return root[0] == '\0' || (chdir("/") == 0 && umount(root) == 0 && rmdir(root) == 0) ? 0 : -1;
 }
 
@@ -63,7 +79,7 @@ static struct deleted_step sweep_for(int64_t seconds)
 {
     for (const int64_t end_s = elapsed_s + seconds;; elapsed_s++) {
         struct deleted_step step;
-        while ((step = deleted_volumes_sweep(&kept)).action == DELETED_MEASURE) {
+        while ((step = deleted_volumes_sweep(&kept, survey())).action == DELETED_MEASURE) {
             const bool is_large = strcmp(deleted_volume_name(step.entry), "pvc-b") == 0;
             deleted_volumes_measured(&kept, step.entry, (struct deleted_size){is_large ? 60 * KIB : KIB, 1});
         }
@@ -75,20 +91,20 @@ static struct deleted_step sweep_for(int64_t seconds)
 static void data_is_kept_returned_and_doomed(void **state UNUSED)
 {
     disk_make();
-    assert_ok(deleted_volume_keep(&kept, "pvc-never-used", 100, NULL));
+    serve(deleted_volume_keep(&kept, "pvc-never-used", 100, doc));
     wanted = "pvc-b";
     assert_int_equal(sweep_for(999).action, DELETED_KEEP);
     assert_ok(access("pvc-b", F_OK));
 
     const struct deleted_step step = sweep_for(1);
     assert_int_equal(step.action, DELETED_EXPIRED);
-    assert_ok(deleted_volume_doom(&kept, step.entry, false, NULL));
+    assert_null(json_get(serve(deleted_volume_doom(&kept, step.entry, false, doc)), "needed"));
     wanted = "pvc-a";
     assert_string_equal(sweep_for(0).entry, "0-pvc-a"); /* a part of it may be gone */
     assert_ok(rmdir(DELETED_VOLUMES "/0-pvc-a"));
 
     /* The cache lacks the volume, but a fresh read has it. */
-    assert_int_equal(deleted_volume_doom(&kept, sweep_for(2000).entry, true, NULL), ERR_CONFLICT);
+    assert_non_null(json_get(serve(deleted_volume_doom(&kept, sweep_for(2000).entry, true, doc)), "needed"));
     assert_ok(access("pvc-c", F_OK));
     assert_int_equal(sweep_for(0).action, DELETED_NONE);
 }
