@@ -82,6 +82,8 @@ xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pt
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"
 sources 'tests/e2e/*' | xargs grep -nE '^ *refuse .* "\$\(kubectl [^|]*\)"$' | complain "this passes when kubectl fails: use refuse_output"
+{ tools/loop_files.py 2>&1 || echo "tools/loop_files.py failed"; } |
+    complain "an event loop may touch a file system that a user can name: see tools/loop_files.txt"
 run_tool "a planted fault no longer matches its file" tests/mutants/faults.py <<<check
 
 grep -v '^#' tools/older_files.txt | grep -vxFf <(sources) | complain "tools/older_files.txt names a file that is gone"
