@@ -84,6 +84,15 @@ void references_of_slice(const struct object *o, struct buf *out)
 
 bool storage_has_attributes_class(const struct object *o) { return mentions(o, "AttributesClassName\":"); }
 
+char *volume_disk(const struct object *volume)
+{
+    const struct slice driver = json_unquoted(text_at(volume, "spec.csi.driver"));
+    if (driver.size == 0)
+        return NULL;
+    const struct slice handle = json_unquoted(text_at(volume, "spec.csi.volumeHandle"));
+    return mem_printf("%.*s^%.*s", SLICE_ARGS(driver), SLICE_ARGS(handle));
+}
+
 void references_of_storage(const struct object *o, struct buf *out)
 {
     static const char *const paths[] = {"spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName",
@@ -93,6 +102,11 @@ void references_of_storage(const struct object *o, struct buf *out)
         if (name.size > 0)
             buf_printf(out, "%c%.*s\n", TO_ATTRIBUTES, SLICE_ARGS(name));
     }
+
+    char *disk = volume_disk(o);
+    if (disk != NULL)
+        buf_printf(out, "%c%s\n", TO_DISK, disk);
+    mem_free(disk);
 }
 
 void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,

@@ -1,5 +1,6 @@
-/* The references between pods, ResourceClaims, their templates and ResourceSlices, and those to VolumeAttributesClasses.
- * resource.c has the caches index them, and the controllers of devices and storage follow them. Pure. */
+/* The references between pods, ResourceClaims, their templates and ResourceSlices, and those to disks and
+ * VolumeAttributesClasses. resource.c has the caches index them, and the controllers of devices and storage follow
+ * them. Pure. */
 #ifndef CONTROLLERS_FRAMEWORK_REFERENCES_H
 #define CONTROLLERS_FRAMEWORK_REFERENCES_H
 
@@ -15,6 +16,7 @@
 enum reference {
     TO_ATTRIBUTES = 'a',  /* from a PersistentVolume or its claim, by name */
     TO_CLAIM = 'c',       /* from a pod, by key */
+    TO_DISK = 'd',        /* from a PersistentVolume, by volume_disk */
     TO_TEMPLATE = 't',    /* from a pod, by key */
     TO_CONSUMER = 'u',    /* from a claim, by uid */
     TO_POOL = 'p',        /* from a claim or a slice, by "driver/pool" */
@@ -23,6 +25,8 @@ enum reference {
 
 cache_references_fn references_of_pod, references_of_claim, references_of_slice, references_of_storage;
 bool storage_has_attributes_class(const struct object *o); /* a quick test, which a label can make true */
+/* "driver^handle" of a CSI volume, escaped as in JSON, or NULL. Several volumes may name one disk. The caller frees it. */
+char *volume_disk(const struct object *volume);
 void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,
                     cache_each_fn *each, void *arg);
 

@@ -69,7 +69,7 @@ static void the_first_pod_attaches(void **state)
     add_volume(v, "ReadWriteOnce", SOURCE);
     add_pod(v, "a", "n", "Pending");
     add_pod(v, "b", "n", "Pending");
-    struct plan *p = reconcile(v, "volume/pv");
+    struct plan *p = reconcile(v, "disk/d.e^h");
     assert_int_equal(p->count, 1);
     const struct plan_action *a = fake_plan_find(p, PLAN_CREATE, 0);
     assert_non_null(a);
@@ -87,18 +87,18 @@ static void others_are_not_attached(void **state)
     add_node(v, "n", "", "");
     add_volume(v, "ReadWriteOnce", "\"hostPath\":{\"path\":\"/x\"}");
     add_pod(v, "a", "n", "Running");
-    struct plan *p = reconcile(v, "volume/pv");
+    struct plan *p = reconcile(v, "disk/d.e^h");
     assert_int_equal(p->count, 0);
     plan_free(p);
     add_volume(v, "ReadWriteOnce", SOURCE);
     fake_view_add(v, "csidrivers.storage.k8s.io",
                   "{\"metadata\":{\"name\":\"d.e\",\"uid\":\"u-d\"},\"spec\":{\"attachRequired\":false}}");
-    p = reconcile(v, "volume/pv");
+    p = reconcile(v, "disk/d.e^h");
     assert_int_equal(p->count, 0);
     plan_free(p);
     fake_view_remove(v, "csidrivers.storage.k8s.io", "d.e");
     add_pod(v, "a", "n", "Succeeded");
-    p = reconcile(v, "volume/pv");
+    p = reconcile(v, "disk/d.e^h");
     assert_int_equal(p->count, 0);
     plan_free(p);
 }
@@ -247,7 +247,7 @@ static void the_older_pod_has_the_volume(void **state)
     add_volume(v, "ReadWriteOnce", SOURCE);
     add_pod(v, "b", "m", "Pending");
     add_pod(v, "a", "n", "Pending");
-    struct plan *p = reconcile(v, "volume/pv");
+    struct plan *p = reconcile(v, "disk/d.e^h");
     assert_int_equal(fake_plan_count(p, PLAN_CREATE), 1);
     assert_slice_equal(json_string_at(fake_plan_find(p, PLAN_CREATE, 0)->body, "spec.nodeName"), "n");
     assert_slice_equal(json_string_at(fake_plan_find(p, PLAN_EVENT, 0)->body, "involvedObject.name"), "b");
@@ -267,7 +267,7 @@ static void one_node_at_a_time(void **state)
     add_volume(v, "ReadWriteOnce", SOURCE);
     add_pod(v, "a", "n", "Pending");
     add_attachment(v, "m", "\"attached\":true");
-    struct plan *p = reconcile(v, "volume/pv");
+    struct plan *p = reconcile(v, "disk/d.e^h");
     assert_int_equal(fake_plan_count(p, PLAN_CREATE), 0);
     assert_slice_equal(json_string_at(fake_plan_find(p, PLAN_EVENT, 0)->body, "reason"), "FailedAttachVolume");
     plan_free(p);
@@ -277,14 +277,65 @@ static void one_node_at_a_time(void **state)
     struct object *gone = object_ref(view_get(&v->view, ATTACHMENTS, slice_str(name)));
     fake_view_remove(v, ATTACHMENTS, name);
     fake_view_keys(v, &controller_attach_detach, ATTACHMENTS, gone, &keys);
-    assert_string_equal(keys.data, "m volume/pv ");
+    assert_string_equal(keys.data, "m disk/d.e^h ");
     object_unref(gone);
     buf_release(&keys);
     arena_clear(&arena);
     add_attachment(v, "m", "\"attached\":true");
     add_volume(v, "ReadWriteMany", SOURCE);
-    p = reconcile(v, "volume/pv");
+    p = reconcile(v, "disk/d.e^h");
     assert_int_equal(fake_plan_count(p, PLAN_CREATE), 1);
+    plan_free(p);
+}
+
+static void missing_objects_detach_nothing(void **state)
+{
+    enum { NODE = 1, VOLUME = 2, CLAIM = 4, POD = 8 };
+    static const struct {
+        unsigned missing;
+        const char *status;
+    } rows[] = {
+        {NODE, ""},          {VOLUME, LISTED},   {CLAIM, LISTED},
+        {NODE | VOLUME, ""}, {NODE | CLAIM, ""}, {VOLUME | CLAIM | POD, IN_USE "," LISTED},
+    };
+    struct fake_view *v = *state;
+    add_attachment(v, "n", "\"attached\":true");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        add_node(v, "n", "", rows[i].status);
+        add_volume(v, "ReadWriteOnce", SOURCE);
+        add_pod(v, "a", "n", rows[i].missing & POD ? "Failed" : "Running");
+        if (rows[i].missing & NODE)
+            fake_view_remove(v, "nodes", "n");
+        if (rows[i].missing & VOLUME)
+            fake_view_remove(v, VOLUMES, "pv");
+        if (rows[i].missing & CLAIM)
+            fake_view_remove(v, CLAIMS, "ns/c");
+
+        struct plan *p = reconcile(v, "n");
+        assert_int_equal(fake_plan_count(p, PLAN_DELETE), 0);
+        assert_int_equal(fake_plan_count(p, PLAN_PATCH_STATUS), 0);
+        plan_free(p);
+    }
+}
+
+static void two_volumes_of_one_disk_are_decided_together(void **state)
+{
+    struct fake_view *v = *state;
+    add_node(v, "n", "", "");
+    add_node(v, "m", "", "");
+    add_volume(v, "ReadWriteOnce", SOURCE);
+    add_pod(v, "a", "n", "Pending");
+    fake_view_add(v, CLAIMS, "{\"metadata\":{\"namespace\":\"o\",\"name\":\"c\"},\"spec\":{\"volumeName\":\"twin\"}}");
+    fake_view_add(v, VOLUMES,
+                  "{\"metadata\":{\"name\":\"twin\"},\"spec\":{\"accessModes\":[\"ReadWriteOnce\"]," SOURCE
+                  ",\"claimRef\":{\"namespace\":\"o\",\"name\":\"c\"}}}");
+    fake_view_add(v, "pods",
+                  "{\"metadata\":{\"namespace\":\"o\",\"name\":\"b\",\"uid\":\"u-b\"},\"spec\":{\"nodeName\":\"m\","
+                  "\"volumes\":[{\"name\":\"a\",\"persistentVolumeClaim\":{\"claimName\":\"c\"}}]}}");
+
+    struct plan *p = reconcile(v, "disk/d.e^h");
+    assert_int_equal(fake_plan_count(p, PLAN_CREATE), 1);
+    assert_slice_equal(json_string_at(fake_plan_find(p, PLAN_EVENT, 0)->body, "involvedObject.name"), "b");
     plan_free(p);
 }
 
@@ -303,6 +354,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_that_is_gone_has_nothing, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(the_older_pod_has_the_volume, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(one_node_at_a_time, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(missing_objects_detach_nothing, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(two_volumes_of_one_disk_are_decided_together, fake_view_setup,
+                                        fake_view_teardown),
     };
     return RUN_TESTS(tests);
 }
