@@ -254,7 +254,7 @@ static int exceed(struct api_request *r, const struct json *quota, const struct 
     return code;
 }
 
-/* Adds the charge to status.used. A decrease is never rejected. */
+/* Adds the charge to status.used. A decrease is left to the controller, which sees when it has taken effect. */
 static int charge_quota(struct api_request *r, struct charge *c, struct json *quota, const struct json *bounds,
                         struct buf *out)
 {
@@ -270,12 +270,12 @@ static int charge_quota(struct api_request *r, struct charge *c, struct json *qu
     for (size_t i = 0; i < due->count; i++) {
         struct slice name = due->list[i].name;
         const struct quantity *most = amounts_get(&hard, name), *before = amounts_get(&used, name);
-        if (most == NULL || due->list[i].is.nano == 0)
+        if (most == NULL || due->list[i].is.nano <= 0)
             continue;
         struct quantity was = *before;
         amounts_add(&used, name, due->list[i].is);
         any = true;
-        if (due->list[i].is.nano > 0 && quantity_compare(*amounts_get(&used, name), *most) > 0) {
+        if (quantity_compare(*amounts_get(&used, name), *most) > 0) {
             amounts_set(&over[0], name, due->list[i].is);
             amounts_set(&over[1], name, was);
             amounts_set(&over[2], name, *most);
@@ -301,8 +301,9 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
         struct err why;
         buf_reset(&q->quotas[i].charged);
         if (q->quotas[i].bytes.size == 0)
-            return failure_set(&r->failure, ERR_CORRUPT,
-                               "a ResourceQuota of this namespace is corrupt; run keelson doctor");
+            return failure_set(
+                &r->failure, ERR_CORRUPT,
+                "a ResourceQuota of this namespace is corrupt or cannot be decrypted; run keelson doctor");
         if (json_parse(r->doc, buf_slice(&q->quotas[i].bytes), &trees[i], &why) != 0)
             return failure_from(&r->failure, &why);
         bounds[i] = bounds_of(r, c, json_at(trees[i], "status.hard"));

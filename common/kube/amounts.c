@@ -159,13 +159,13 @@ struct resizing {
 };
 
 /* `status` is that of a container or of the pod. Until the node has applied a resize, both sizes count. */
-static struct amounts effective(struct amounts wanted, const struct json *status, bool infeasible)
+static struct amounts effective(struct amounts wanted, const struct json *status, const char *member, bool infeasible)
 {
     const struct json *allocated = json_get(status, "allocatedResources"), *applied = json_get(status, "resources");
     if (allocated == NULL && applied == NULL)
         return wanted;
-    struct amounts given = amounts_from_json(wanted.memory, allocated);
-    const struct amounts in_force = amounts_from_json(wanted.memory, json_get(applied, "requests"));
+    struct amounts given = amounts_from_json(wanted.memory, strcmp(member, "requests") == 0 ? allocated : NULL);
+    const struct amounts in_force = amounts_from_json(wanted.memory, json_get(applied, member));
     amounts_raise(&given, &in_force);
     if (infeasible)
         return given;
@@ -177,7 +177,8 @@ static struct amounts of_container(struct arena *memory, const struct json *cont
                                    const struct resizing *r)
 {
     const struct amounts own = amounts_from_json(memory, json_get(json_get(container, "resources"), member));
-    return r == NULL ? own : effective(own, map_get(&r->statuses, json_string_at(container, "name")), r->infeasible);
+    return r == NULL ? own
+                     : effective(own, map_get(&r->statuses, json_string_at(container, "name")), member, r->infeasible);
 }
 
 static struct amounts of_containers(struct arena *memory, const struct json *spec, const char *member,
@@ -226,11 +227,9 @@ bool pod_has_own_resources(const struct json *spec)
     return json_size(json_get(own, "requests")) + json_size(json_get(own, "limits")) > 0;
 }
 
-static void take_pod_level(struct amounts *all, const struct json *map, const struct resizing *r)
+/* Takes those amounts of `own` that the pod's `map` of requests or limits names. */
+static void take_pod_level(struct amounts *all, const struct json *map, struct amounts own)
 {
-    struct amounts own = amounts_from_json(all->memory, map);
-    if (r != NULL)
-        own = effective(own, r->status, r->infeasible);
     for (size_t k = 0; k < own.count; k++)
         if (resource_is_pod_level(own.list[k].name) && json_get_slice(map, own.list[k].name) != NULL)
             amounts_set(all, own.list[k].name, own.list[k].is);
@@ -241,8 +240,10 @@ static struct amounts sum_of(struct arena *memory, const struct json *spec, cons
 {
     struct amounts all = of_containers(memory, spec, member, r);
     const struct json *own = json_get(json_get(spec, "resources"), member);
-    if (own != NULL)
-        take_pod_level(&all, own, r);
+    if (own != NULL) {
+        const struct amounts wanted = amounts_from_json(memory, own);
+        take_pod_level(&all, own, r == NULL ? wanted : effective(wanted, r->status, member, r->infeasible));
+    }
     struct amounts more = amounts_from_json(memory, overhead ? json_get(spec, "overhead") : NULL);
     for (size_t k = 0; k < more.count; k++) /* overhead does not create a limit */
         if (strcmp(member, "limits") != 0 || amounts_get(&all, more.list[k].name) != NULL)
@@ -255,20 +256,49 @@ struct amounts pod_amounts(struct arena *memory, const struct json *spec, const 
     return sum_of(memory, spec, member, overhead, NULL);
 }
 
-struct amounts pod_takes(struct arena *memory, const struct json *pod)
+/* False for a pod that has never changed, as most have not: its statuses need not be read. Otherwise the caller
+ * releases ret->statuses. */
+static bool read_resizing(const struct json *pod, struct resizing *ret)
 {
     static const char *const lists[] = {"containerStatuses", "initContainerStatuses"};
-    struct resizing r = {.status = json_get(pod, "status")};
-    const struct json *pending = json_find(json_get(r.status, "conditions"), "type", SLICE("PodResizePending"));
-    const struct slice resize = json_string(json_get(r.status, "resize")); /* older nodes report only this */
-    /* Most pods have never changed, and their statuses need not be read. */
+    const struct json *status = json_get(pod, "status");
+    const struct json *pending = json_find(json_get(status, "conditions"), "type", SLICE("PodResizePending"));
+    const struct slice resize = json_string(json_get(status, "resize")); /* older nodes report only this */
     if (resize.size == 0 && pending == NULL && json_int_at(pod, "metadata.generation", 0) <= 1)
-        return sum_of(memory, json_get(pod, "spec"), "requests", true, NULL);
-    r.infeasible = slice_is(resize, "Infeasible") || slice_is(json_string_at(pending, "reason"), "Infeasible");
+        return false;
+
+    *ret = (struct resizing){.status = status};
+    ret->infeasible = slice_is(resize, "Infeasible") || slice_is(json_string_at(pending, "reason"), "Infeasible");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++)
-        for (struct json_iterator i = json_iterate(json_get(r.status, lists[l])); json_next(&i);)
-            (void)map_put(&r.statuses, json_string_at(i.value, "name"), i.value); /* a name has one status */
+        for (struct json_iterator i = json_iterate(json_get(status, lists[l])); json_next(&i);)
+            (void)map_put(&ret->statuses, json_string_at(i.value, "name"), i.value); /* a name has one status */
+    return true;
+}
+
+struct amounts pod_takes(struct arena *memory, const struct json *pod)
+{
+    struct resizing r;
+    if (!read_resizing(pod, &r))
+        return pod_amounts(memory, json_get(pod, "spec"), "requests", true);
+
     const struct amounts all = sum_of(memory, json_get(pod, "spec"), "requests", true, &r);
     map_release(&r.statuses);
+    return all;
+}
+
+struct amounts pod_may_take(struct arena *memory, const struct json *pod, const char *member)
+{
+    const struct json *spec = json_get(pod, "spec"), *own = json_get(json_get(spec, "resources"), member);
+    struct resizing r;
+    if (!read_resizing(pod, &r))
+        return pod_amounts(memory, spec, member, true);
+
+    struct amounts all = sum_of(memory, spec, member, true, &(struct resizing){.statuses = r.statuses});
+    map_release(&r.statuses);
+
+    /* The pod's own status includes the overhead, so it is compared with the total. */
+    struct amounts held = {.memory = memory};
+    take_pod_level(&held, own, effective((struct amounts){.memory = memory}, r.status, member, false));
+    amounts_raise(&all, &held);
     return all;
 }

@@ -47,4 +47,8 @@ struct amounts pod_amounts(struct arena *memory, const struct json *spec, const 
  * the largest of their requested, allocated and applied amounts. An infeasible resize does not count. */
 struct amounts pod_takes(struct arena *memory, const struct json *pod);
 
+/* The same sum of requests or limits, for quotas. An infeasible resize counts too: the node's verdict may be about an
+ * earlier resize, and the next one would then be free. */
+struct amounts pod_may_take(struct arena *memory, const struct json *pod, const char *member);
+
 #endif

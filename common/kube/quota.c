@@ -130,11 +130,10 @@ static bool pod_uses(const struct quota_object *o)
 
 static void add_pod(struct amounts *a, const struct quota_object *o)
 {
-    const struct json *spec = json_get(o->tree, "spec");
     if (!pod_uses(o))
         return;
-    struct amounts requests = pod_amounts(a->memory, spec, "requests", true);
-    struct amounts limits = pod_amounts(a->memory, spec, "limits", true);
+    struct amounts requests = pod_may_take(a->memory, o->tree, "requests");
+    struct amounts limits = pod_may_take(a->memory, o->tree, "limits");
     amounts_set(a, SLICE("pods"), whole(1));
     add_compute(a, &requests, &limits);
 }

@@ -15,7 +15,7 @@
 #define DEFAULT_TOLERATIONS "[" DEFAULT_TOLERATION(TAINT_NOT_READY) "," DEFAULT_TOLERATION(TAINT_UNREACHABLE) "]"
 #define DEFAULT_MARKER "true"
 
-enum { FAILED = 1, DUAL_STACK = 2, AFFINITY_MATTERS = 4, EPHEMERAL = 8, DATA_MATTERS = 16 };
+enum { FAILED = 1, DUAL_STACK = 2, AFFINITY_MATTERS = 4, EPHEMERAL = 8, DATA_MATTERS = 16, RESIZING = 32 };
 
 static const char *const annotations[] = {"controller.kubernetes.io/pod-deletion-cost",
                                           "batch.kubernetes.io/job-index-failure-count",
@@ -72,7 +72,10 @@ static const struct reduction volume_table = {REDUCE_FIELDS(volume_fields), .tra
 static unsigned condition_traits(const struct reduce_source *s)
 {
     const struct slice type = reduce_value(s, "type");
-    return slice_is(type, "\"Ready\"") ? 0 : slice_is(type, "\"DisruptionTarget\"") ? REDUCE_WHOLE : REDUCE_DROP;
+    if (slice_is(type, "\"Ready\""))
+        return 0;
+    return slice_is(type, "\"DisruptionTarget\"") || slice_is(type, "\"PodResizePending\"") ? REDUCE_WHOLE
+                                                                                            : REDUCE_DROP;
 }
 
 static const struct reduce_field condition_fields[] = {
@@ -82,16 +85,20 @@ static const struct reduce_field condition_fields[] = {
 };
 static const struct reduction condition_table = {REDUCE_FIELDS(condition_fields), .traits = condition_traits};
 
-static unsigned restart_traits(const struct reduce_source *s)
+static unsigned container_status_traits(const struct reduce_source *s)
 {
     const struct slice count = reduce_value(s, "restartCount");
-    return count.size == 0 || slice_is(count, "0") ? REDUCE_DROP : 0;
+    return (count.size == 0 || slice_is(count, "0")) && !reduce_inherits(s, RESIZING) ? REDUCE_DROP : 0;
 }
 
-static const struct reduce_field restart_fields[] = {
+static const struct reduce_field container_status_fields[] = {
     {.path = "restartCount"},
+    {.path = "name", .when = RESIZING},
+    {.path = "allocatedResources", .when = RESIZING},
+    {.path = "resources", .when = RESIZING},
 };
-static const struct reduction restart_table = {REDUCE_FIELDS(restart_fields), .traits = restart_traits};
+static const struct reduction container_status_table = {REDUCE_FIELDS(container_status_fields),
+                                                        .traits = container_status_traits};
 
 static void write_tolerations(const struct reduce_source *s UNUSED, struct slice value, struct buf *out)
 {
@@ -106,13 +113,24 @@ const struct json *reduced_tolerations(const struct json *pod, struct json_doc *
     return list;
 }
 
+/* True for the pods whose status counts towards quotas (pod_may_take). */
+static bool may_be_resizing(const struct reduce_source *s)
+{
+    static const char *const path[] = {"generation"};
+    struct slice generation = {0};
+    (void)json_pick(reduce_value(s, "metadata"), path, 1, &generation, NULL); /* else it is empty */
+    return (generation.size > 0 && !slice_is(generation, "1")) ||
+           json_unquoted(reduce_value(s, "status.resize")).size > 0 ||
+           reduce_contains(s, "status.conditions", "\"PodResizePending\"");
+}
+
 /* Affinity names the node of a pending daemon, and decides a quota's scope. podFailurePolicy reads a failed pod's status. */
 static unsigned pod_traits(const struct reduce_source *s)
 {
     const bool affinity =
         json_unquoted(reduce_value(s, "spec.nodeName")).size == 0 || reduce_contains(s, "spec.affinity", "\"namespace");
     return (affinity ? AFFINITY_MATTERS : 0) | (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0) |
-           (slice_is(reduce_value(s, "status.phase"), "\"Failed\"") ? FAILED : 0);
+           (slice_is(reduce_value(s, "status.phase"), "\"Failed\"") ? FAILED : 0) | (may_be_resizing(s) ? RESIZING : 0);
 }
 
 static const struct reduce_field pod_fields[] = {
@@ -136,9 +154,12 @@ static const struct reduce_field pod_fields[] = {
     {.path = "status.startTime"},
     {.path = "status.resourceClaimStatuses"},
     {.path = "status.extendedResourceClaimStatus"},
+    {.path = "status.resize", .when = RESIZING},
+    {.path = "status.allocatedResources", .when = RESIZING},
+    {.path = "status.resources", .when = RESIZING},
     {.path = "status.conditions", .of = &condition_table, .whole = FAILED},
-    {.path = "status.initContainerStatuses", .of = &restart_table, .whole = FAILED},
-    {.path = "status.containerStatuses", .of = &restart_table, .whole = FAILED},
+    {.path = "status.initContainerStatuses", .of = &container_status_table, .whole = FAILED},
+    {.path = "status.containerStatuses", .of = &container_status_table, .whole = FAILED},
 };
 static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .kind = "Pod", .traits = pod_traits};
 

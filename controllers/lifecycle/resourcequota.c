@@ -33,27 +33,22 @@ static void quotas_of_any(const struct view *v, const char *resource, struct obj
         quotas_of(v, o, add, arg);
 }
 
-/* A deadline moves a pod into the scope Terminating. */
-static bool has_deadline(const struct object *pod)
-{
-    static const char *const paths[] = {"spec.activeDeadlineSeconds"};
-    struct slice seconds;
-    return json_pick(bytes_slice(pod->json), paths, 1, &seconds, NULL) == 0 && seconds.size > 0;
-}
-
-static struct slice own_resources(const struct object *pod)
-{
-    static const char *const paths[] = {"spec.resources"};
-    struct slice text = {0};
-    (void)json_pick(bytes_slice(pod->json), paths, 1, &text, NULL); /* the cache has checked it */
-    return text;
-}
-
+/* A deadline moves a pod into the scope Terminating. The cache has resources in a status only after a change of the spec. */
 static bool counts_differently(const struct object *old, const struct object *new)
 {
-    return old->ended != new->ended || old->deleting != new->deleting ||
-           !slice_equal(old->containers, new->containers) || !slice_equal(own_resources(old), own_resources(new)) ||
-           (has_deadline(new) && !has_deadline(old));
+    static const char *const paths[] = {
+        "spec.activeDeadlineSeconds", "spec.containers",  "spec.initContainers",      "spec.resources",
+        "status.allocatedResources",  "status.resources", "status.containerStatuses", "status.initContainerStatuses"};
+    struct slice was[ARRAY_LEN(paths)], is[ARRAY_LEN(paths)];
+    if (old->ended != new->ended || old->deleting != new->deleting)
+        return true;
+
+    (void)json_pick(bytes_slice(old->json), paths, ARRAY_LEN(paths), was, NULL); /* the cache has checked both */
+    (void)json_pick(bytes_slice(new->json), paths, ARRAY_LEN(paths), is, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        if (!slice_equal(was[i], is[i]))
+            return true;
+    return false;
 }
 
 /* A class's extendedResourceName decides what its claims count as. */

@@ -11,6 +11,7 @@
 struct reduce_source {
     const struct reduction *table;
     const struct slice *values; /* by field */
+    unsigned inherited;         /* traits */
 };
 
 struct slice reduce_value(const struct reduce_source *s, const char *path)
@@ -29,6 +30,8 @@ bool reduce_contains(const struct reduce_source *s, const char *path, const char
     const struct slice value = reduce_value(s, path);
     return value.size > 0 && memmem(value.data, value.size, text, strlen(text)) != NULL;
 }
+
+bool reduce_inherits(const struct reduce_source *s, unsigned trait) { return (s->inherited & trait) != 0; }
 
 /* --- writing: every value is followed by a comma, which the closing bracket replaces --- */
 
@@ -150,7 +153,7 @@ static bool put_object(const struct reduction *d, struct slice json, unsigned tr
     const char *paths[JSON_PICK_MAX] __attribute__((uninitialized));
     struct slice values[JSON_PICK_MAX]
         __attribute__((uninitialized)); /* clearing them costs as much as a small element */
-    const struct reduce_source s = {d, values};
+    const struct reduce_source s = {d, values, traits};
     ASSERT(d->count > 0 && d->count <= JSON_PICK_MAX);
     for (size_t i = 0; i < d->count; i++)
         paths[i] = d->fields[i].path;

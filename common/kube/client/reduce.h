@@ -44,6 +44,7 @@ bool reduce_write(const struct reduction *d, struct slice json, struct buf *out)
 /* The JSON text of a field in the source's table; empty: absent. */
 struct slice reduce_value(const struct reduce_source *s, const char *path);
 bool reduce_contains(const struct reduce_source *s, const char *path, const char *text);
+bool reduce_inherits(const struct reduce_source *s, unsigned trait); /* from an enclosing source */
 
 /* object_new of what `reduce` keeps. If that is NULL, it keeps all but managedFields. `scratch` is overwritten. */
 int reduce_object(void (*reduce)(struct slice json, struct buf *out), struct slice json, struct buf *scratch,

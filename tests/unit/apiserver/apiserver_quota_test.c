@@ -108,7 +108,10 @@ static void objects(void **state)
         {"POST " NS "/services", "{'metadata':{'name':'t'},'spec':{'type':'LoadBalancer','ports':[{'port':1}]}}", 403,
          "exceeded quota: o, requested: services.loadbalancers=1, used: services.loadbalancers=1, limited: "
          "services.loadbalancers=1"},
-        {"PATCH " NS "/services/s", "{'spec':{'type':'ClusterIP'}}", 200, ""}, /* gives it back at once */
+        {"PATCH " NS "/services/s", "{'spec':{'type':'ClusterIP'}}", 200, ""},
+        {"POST " NS "/services", "{'metadata':{'name':'t'},'spec':{'type':'LoadBalancer','ports':[{'port':1}]}}", 403,
+         "used: services.loadbalancers=1"}, /* only the controller releases usage */
+        {"PATCH " NS "/resourcequotas/o/status", "{'status':{'used':{'services.loadbalancers':'0'}}}", 200, ""},
         {"POST " NS "/services", "{'metadata':{'name':'t'},'spec':{'type':'LoadBalancer','ports':[{'port':1}]}}", 201,
          ""},
         {"POST " NS "/persistentvolumeclaims",

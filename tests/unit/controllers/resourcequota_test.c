@@ -187,10 +187,37 @@ static void every_object_leads_to_the_quotas_of_its_namespace(void **state)
     buf_release(&keys);
 }
 
+#define REQUEST(cpu) "\"resources\":{\"requests\":{\"cpu\":\"" cpu "\"}}"
+#define NAMED(list, rest) "\"" list "\":[{\"name\":\"c\"," rest "}]"
+
+static void a_resized_pod_counts_with_its_larger_size(void **state)
+{
+    static const struct {
+        const char *spec, *status;
+    } rows[] = {
+        {NAMED("containers", REQUEST("1")), NAMED("containerStatuses", REQUEST("3"))},
+        {NAMED("containers", REQUEST("1")), NAMED("containerStatuses", "\"allocatedResources\":{\"cpu\":\"3\"}")},
+        {NAMED("containers", REQUEST("3")), NAMED("containerStatuses", REQUEST("1")) ",\"resize\":\"Infeasible\""},
+        {NAMED("initContainers", REQUEST("1") ",\"restartPolicy\":\"Always\""),
+         NAMED("initContainerStatuses", REQUEST("3"))},
+        {REQUEST("1"), REQUEST("3")},
+        {REQUEST("2") ",\"overhead\":{\"cpu\":\"1\"}", REQUEST("3")},
+    };
+    add_quota(*state, "\"hard\":{\"cpu\":\"9\"}", "");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        fake_view_add(*state, "pods",
+                      "{\"metadata\":{\"name\":\"p\",\"namespace\":\"ns\",\"uid\":\"p\",\"generation\":2},"
+                      "\"spec\":{%s},\"status\":{%s}}",
+                      rows[i].spec, rows[i].status);
+        expect_status(*state, "{\"hard\":{\"cpu\":\"9\"},\"used\":{\"cpu\":\"3\"}}");
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(counts_what_is_used, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_resized_pod_counts_with_its_larger_size, setup, teardown),
         cmocka_unit_test_setup_teardown(counts_within_its_scope, setup, teardown),
         cmocka_unit_test_setup_teardown(waits_for_what_was_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(counts_custom_resources, setup, teardown),
