@@ -9,6 +9,7 @@
 #define TYPE "kubernetes.io/service-account-token"
 #define NAME_ANNOTATION "kubernetes.io/service-account.name"
 #define UID_ANNOTATION "kubernetes.io/service-account.uid"
+#define INVALID_LABEL "kubernetes.io/legacy-token-invalid-since"
 #define CLAIM "kubernetes.io/serviceaccount/"
 
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
@@ -67,10 +68,18 @@ int secret_token_check(struct api_request *r, struct slice token, const struct j
                  secret = json_string(json_get(claims, CLAIM "secret.name")),
                  name = json_string(json_get(claims, CLAIM "service-account.name")),
                  uid = json_string(json_get(claims, CLAIM "service-account.uid"));
-    if (!holds(find(r, &kind_secret, namespace, secret), token))
+    const struct json *stored = find(r, &kind_secret, namespace, secret);
+    if (!holds(stored, token))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its Secret no longer contains it");
     if (find_account(r, namespace, name, uid) == NULL)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its serviceaccount no longer exists");
+    if (json_string(json_get(json_at(stored, "metadata.labels"), INVALID_LABEL)).size > 0)
+        return err_set(
+            reterr, ERR_UNAUTHORIZED,
+            "invalid bearer token: it has been marked invalid; use another, or remove the label " INVALID_LABEL
+            " from the Secret %.*s/%.*s",
+            SLICE_ARGS(namespace), SLICE_ARGS(secret));
+
     struct json *own = json_new_object(r->doc), *account = json_ensure_object(r->doc, own, "serviceaccount");
     json_set_string(r->doc, own, "namespace", namespace);
     json_set_string(r->doc, account, "name", name);

@@ -1,5 +1,6 @@
 /* Tokens in Secrets of type kubernetes.io/service-account-token. They do not expire: one is valid while its Secret
- * contains it and its ServiceAccount exists. The write path creates them, and authn.c verifies them. */
+ * contains it and is not labelled as invalid, and its ServiceAccount exists. The write path creates them, and authn.c
+ * verifies them. */
 #ifndef APISERVER_SECRET_TOKEN_H
 #define APISERVER_SECRET_TOKEN_H
 

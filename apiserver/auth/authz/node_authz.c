@@ -100,6 +100,13 @@ static bool names_secret(const struct json *source, struct slice namespace, cons
     return false;
 }
 
+/* Only the volume's claimRef counts, because a claim's author may name any volume. */
+static bool uses_volume(const struct question *q, const struct json *volume)
+{
+    const struct json *claim = json_at(volume, "spec.claimRef");
+    return claim != NULL && uses(q, POD_USES_CLAIM, json_string_at(claim, "namespace"), json_string_at(claim, "name"));
+}
+
 static bool claim_needs_secret(void *arg, struct slice namespace, struct slice name)
 {
     const struct volume_search *s = arg;
@@ -107,8 +114,10 @@ static bool claim_needs_secret(void *arg, struct slice namespace, struct slice n
     buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     struct slice volume = json_string_at(tree_of(s->q, s->doc, s->q->z->claims, buf_slice(&key)), "spec.volumeName");
     buf_release(&key);
-    return volume.size > 0 &&
-           names_secret(json_get(tree_of(s->q, s->doc, s->q->z->volumes, volume), "spec"), namespace, s->q->a);
+
+    const struct json *tree = volume.size == 0 ? NULL : tree_of(s->q, s->doc, s->q->z->volumes, volume);
+    return names_secret(json_get(tree, "spec"), json_string_at(tree, "spec.claimRef.namespace"), s->q->a) &&
+           uses_volume(s->q, tree);
 }
 
 static bool used_secret(const struct question *q, struct buf *why)
@@ -144,9 +153,7 @@ static bool used_volume(const struct question *q, struct buf *why)
     if (is_own_directory(q))
         return true;
     struct json_doc *d = json_doc_new();
-    const struct json *claim = json_at(tree_of(q, d, q->z->volumes, q->a->name), "spec.claimRef");
-    bool found =
-        claim != NULL && uses(q, POD_USES_CLAIM, json_string_at(claim, "namespace"), json_string_at(claim, "name"));
+    const bool found = uses_volume(q, tree_of(q, d, q->z->volumes, q->a->name));
     json_doc_free(d);
     return related(q, found, why);
 }

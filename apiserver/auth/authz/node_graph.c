@@ -77,20 +77,31 @@ static void count_claim(struct counting *c, const struct json *reference)
 }
 
 /* The parts of a pod that name objects. Most pod events change other parts of the status. */
-enum { PART_SPEC, PART_CLAIM_STATUSES, PART_EXTENDED_CLAIM, PARTS };
+enum { PART_SPEC, PART_CLAIM_STATUSES, PART_EXTENDED_CLAIM, PART_MIRROR, PARTS };
 
 struct parts {
     struct bytes *json; /* a reference; NULL: there is no pod, or it has no node */
     struct slice of[PARTS];
 };
 
+/* The JSON text of the mirror annotation; empty: there is none. */
+static struct slice mirror_of(struct slice annotations)
+{
+    struct slice name, value;
+    for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);)
+        if (slice_is(name, "\"kubernetes.io/config.mirror\""))
+            return value;
+    return (struct slice){0};
+}
+
 static struct parts parts_of(const struct cached *pod)
 {
     static const char *const paths[PARTS] = {"spec", "status.resourceClaimStatuses",
-                                             "status.extendedResourceClaimStatus"};
+                                             "status.extendedResourceClaimStatus", "metadata.annotations"};
     struct parts p = {.json = pod == NULL || node_of(pod).size == 0 ? NULL : cached_json(pod)};
     const int code = p.json == NULL ? 0 : json_pick(bytes_slice(p.json), paths, PARTS, p.of, NULL);
     ASSERT(code == 0); /* the cache has validated it */
+    p.of[PART_MIRROR] = mirror_of(p.of[PART_MIRROR]);
     return p;
 }
 
@@ -112,7 +123,8 @@ static struct json *parse_part(struct json_doc *d, struct slice text)
 
 static void count_pod(struct node_graph *g, const struct cached *pod, const struct parts *parts, int by)
 {
-    if (parts->json == NULL)
+    /* A mirror pod grants nothing, because a node can create one in any namespace. */
+    if (parts->json == NULL || parts->of[PART_MIRROR].size > 0)
         return;
     struct json_doc *d = json_doc_new();
     const struct json *spec = parse_part(d, parts->of[PART_SPEC]);
@@ -124,7 +136,7 @@ static void count_pod(struct node_graph *g, const struct cached *pod, const stru
     for (struct json_iterator i = json_iterate(parse_part(d, parts->of[PART_CLAIM_STATUSES])); json_next(&i);)
         count_claim(&c, i.value);
     count_claim(&c, parse_part(d, parts->of[PART_EXTENDED_CLAIM]));
-    if (account.size > 0) /* a mirror pod has none, and a node can create one in any namespace */
+    if (account.size > 0)
         count_use(&c, POD_USES_ACCOUNT, account);
     if (c.node->counts.size == 0) {
         map_release(&c.node->counts);

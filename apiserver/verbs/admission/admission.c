@@ -10,7 +10,7 @@ static const struct admission_plugin plugins[] = {
     {"NamespaceLifecycle", false, NULL, NULL}, /* a condition of every write (write_commit.c) */
     {"LimitPodHardAntiAffinityTopology", true, NULL, admission_topology},
     {"LimitRanger", false, admission_limits_change, admission_limits_validate},
-    {"ServiceAccount", false, admission_service_account, NULL},
+    {"ServiceAccount", false, admission_service_account, admission_account_validate},
     {"NodeRestriction", false, NULL, NULL}, /* depends on the user: write/node_restriction.c */
     {"TaintNodesByCondition", false, admission_taint, NULL},
     {"AlwaysPullImages", true, admission_pull_change, admission_pull_validate},

@@ -70,6 +70,10 @@ bool admission_plugin_runs(uint64_t plugins, const char *name);
  * missing; the caller has already waited for `default`. An apiserver that issues no tokens requires only a
  * ServiceAccount that the pod names. */
 int admission_service_account(const struct admission *a, struct failure *f);
+/* Repeats its checks after webhooks and policies have changed the pod, and applies them to ephemeral containers. */
+int admission_account_validate(const struct admission *a, struct failure *f);
+/* If `account` (may be NULL) enforces its mountable Secrets: checks a new pod, or an old one's ephemeral containers. */
+int admission_mountable_secrets(const struct admission *a, const struct json *account, struct failure *f);
 /* The ServiceAccount of a new pod; "default" if it names none. */
 struct slice admission_account_name(const struct json *pod);
 

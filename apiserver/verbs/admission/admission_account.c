@@ -65,10 +65,10 @@ static void add_volume(const struct verb_facts *v, struct json_doc *d, struct js
     buf_release(&name);
 }
 
-static bool wants_token(const struct verb_facts *v, const struct json *spec)
+static bool wants_token(const struct verb_facts *v, const struct json *account, const struct json *spec)
 {
-    bool of_account = json_bool_at(v->account, "automountServiceAccountToken", true);
-    return v->mounts_tokens && v->account != NULL && json_bool_at(spec, "automountServiceAccountToken", of_account);
+    bool of_account = json_bool_at(account, "automountServiceAccountToken", true);
+    return v->mounts_tokens && account != NULL && json_bool_at(spec, "automountServiceAccountToken", of_account);
 }
 
 static bool tolerates(const struct json *spec, const char *key)
@@ -145,29 +145,56 @@ static int judge_mirror(const struct admission *a, struct failure *f)
                : 0;
 }
 
+static bool is_mirror(const struct json *pod)
+{
+    return json_get(json_at(pod, "metadata.annotations"), MIRROR_ANNOTATION) != NULL;
+}
+
+/* v->account is the one that the request's body names. A webhook or a policy may have chosen another since. */
+static const struct json *account_of(const struct admission *a)
+{
+    const struct verb_facts *v = a->v;
+    const struct slice name = admission_account_name(a->object);
+    if (v->view == NULL || slice_equal(name, json_string_at(v->account, "metadata.name")))
+        return v->account;
+    return v->view->get(v->view, &kind_serviceaccount, v->namespace, name);
+}
+
+static int check_account(const struct admission *a, const struct json *account, struct failure *f)
+{
+    const struct slice name = admission_account_name(a->object);
+    if (account == NULL && (a->v->mounts_tokens || !slice_is(name, "default")))
+        return admission_forbid(a, f, "error looking up service account %.*s/%.*s: serviceaccount \"%.*s\" not found",
+                                SLICE_ARGS(a->v->namespace), SLICE_ARGS(name), SLICE_ARGS(name));
+    return admission_mountable_secrets(a, account, f);
+}
+
 int admission_service_account(const struct admission *a, struct failure *f)
 {
     const struct verb_facts *v = a->v;
     struct json_doc *d = a->d;
-    struct json *pod = a->object;
     if (v->kind != &kind_pod || a->old != NULL)
         return 0;
-    struct json *spec = json_ensure_object(d, pod, "spec");
-    struct slice name = admission_account_name(pod);
-    if (json_get_slice(json_at(pod, "metadata.annotations"), SLICE(MIRROR_ANNOTATION)) != NULL)
+    struct json *spec = json_ensure_object(d, a->object, "spec");
+    if (is_mirror(a->object))
         return judge_mirror(a, f);
-    bool named = json_string_at(spec, "serviceAccountName").size > 0 && !slice_is(name, "default");
-    if (v->account == NULL && (named || v->mounts_tokens)) {
-        return admission_forbid(a, f, "error looking up service account %.*s/%.*s: serviceaccount \"%.*s\" not found",
-                                SLICE_ARGS(v->namespace), SLICE_ARGS(name), SLICE_ARGS(name));
-    }
-    json_set_string(d, spec, "serviceAccountName", name);
+
+    const struct json *account = account_of(a);
+    json_set_string(d, spec, "serviceAccountName", admission_account_name(a->object));
     json_set_string(d, spec, "serviceAccount", json_string_at(spec, "serviceAccountName"));
-    if (json_size(json_get(spec, "imagePullSecrets")) == 0 && json_size(json_get(v->account, "imagePullSecrets")) > 0)
-        json_set(d, spec, "imagePullSecrets", json_copy(d, json_get(v->account, "imagePullSecrets")));
+    if (json_size(json_get(spec, "imagePullSecrets")) == 0 && json_size(json_get(account, "imagePullSecrets")) > 0)
+        json_set(d, spec, "imagePullSecrets", json_copy(d, json_get(account, "imagePullSecrets")));
     size_t lacking = mount_token(d, json_get(spec, "initContainers"), NULL);
     lacking += mount_token(d, json_get(spec, "containers"), NULL);
-    if (lacking > 0 && wants_token(v, spec))
+    if (lacking > 0 && wants_token(v, account, spec))
         add_volume(v, d, spec);
-    return 0;
+    return check_account(a, account, f);
+}
+
+int admission_account_validate(const struct admission *a, struct failure *f)
+{
+    const bool is_ephemeral = a->v->subresource != NULL && strcmp(a->v->subresource, "ephemeralcontainers") == 0;
+    if (a->v->kind != &kind_pod || (a->old != NULL && !is_ephemeral))
+        return 0;
+    return is_mirror(a->object) ? judge_mirror(a, f) : check_account(a, account_of(a), f);
 }

@@ -20,6 +20,7 @@ items:
   metadata: {name: there, namespace: sums}
   spec: {storageClassName: usual, accessModes: [ReadWriteOnce], resources: {requests: {storage: 7Gi}}}
 - {apiVersion: v1, kind: Pod, metadata: {name: there, namespace: plain}, spec: {nodeName: n1, containers: [{name: c, image: "x:1", securityContext: {privileged: true}}]}}
+- {apiVersion: v1, kind: Pod, metadata: {name: limited, namespace: plain}, spec: {serviceAccountName: limited, containers: [{name: c, image: "x:1"}]}}
 - {apiVersion: v1, kind: Pod, metadata: {name: elsewhere, namespace: plain}, spec: {nodeName: n2, containers: [{name: c, image: "x:1"}]}}
 - {apiVersion: v1, kind: Pod, metadata: {name: there, namespace: baseline}, spec: {containers: [{name: c, image: "x:1"}]}}
 - {apiVersion: v1, kind: ConfigMap, metadata: {name: there, namespace: plain}}

@@ -14,6 +14,9 @@ def ingress(x): object("Ingress"; "networking.k8s.io/v1"; {spec: {defaultBackend
 def settings(data): object("ConfigMap"; "v1"; {data: data});
 def labelled(labels): {metadata: {labels: labels}};
 def mirror(spec): pod({nodeName: "n1"} * spec) * {metadata: {annotations: {"kubernetes.io/config.mirror": "x"}, ownerReferences: [{apiVersion: "v1", kind: "Node", name: "n1", uid: "$uid_n1", controller: true}]}};
+def limited(spec): pod({serviceAccountName: "limited"} * spec);
+def secret_env($name): {name: "e", image: "x:1", env: [{name: "A", valueFrom: {secretKeyRef: {name: $name, key: "k"}}}]};
+def secret_env_from($name): {name: "e", image: "x:1", envFrom: [{secretRef: {name: $name}}]};
 def csr($signer; $request): object("CertificateSigningRequest"; "certificates.k8s.io/v1"; {spec: {request: $request, signerName: $signer, usages: ["client auth"]}});
 def condition($type): {status: {conditions: [{type: $type, status: "True", reason: "Asked", message: "asked"}]}};
 def enforce($level): {metadata: {labels: {"pod-security.kubernetes.io/enforce": $level}}};

@@ -110,6 +110,12 @@ items:
 # who
 - {apiVersion: v1, kind: ServiceAccount, metadata: {name: quiet, namespace: plain}, automountServiceAccountToken: false}
 - {apiVersion: v1, kind: ServiceAccount, metadata: {name: puller, namespace: plain}, imagePullSecrets: [{name: registry}]}
+- apiVersion: v1
+  kind: ServiceAccount
+  metadata: {name: limited, namespace: plain, annotations: {kubernetes.io/enforce-mountable-secrets: "True"}}
+  secrets: [{name: listed}]
+  imagePullSecrets: [{name: registry}]
+- {apiVersion: v1, kind: ServiceAccount, metadata: {name: unlimited, namespace: plain, annotations: {kubernetes.io/enforce-mountable-secrets: "yes"}}}
 - apiVersion: rbac.authorization.k8s.io/v1
   kind: ClusterRole
   metadata: {name: approver}

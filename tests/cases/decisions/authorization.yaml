@@ -19,7 +19,39 @@ items:
     nodeName: $ns-node
     serviceAccountName: robot
     containers: [{name: c, image: "x:1", envFrom: [{secretRef: {name: mine}}, {configMapRef: {name: settings}}]}]
-    volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+    volumes:
+    - {name: data, persistentVolumeClaim: {claimName: data}}
+    - {name: own, persistentVolumeClaim: {claimName: own}}
+    - {name: foreign, persistentVolumeClaim: {claimName: foreign}}
+- apiVersion: v1
+  kind: Pod
+  metadata: {name: mirror, namespace: $ns, annotations: {kubernetes.io/config.mirror: x}}
+  spec: {nodeName: $ns-node, containers: [{name: c, image: "x:1", envFrom: [{configMapRef: {name: mirrored}}]}]}
+- apiVersion: v1
+  kind: PersistentVolume
+  metadata: {name: $ns-own}
+  spec:
+    capacity: {storage: 1Gi}
+    accessModes: [ReadWriteOnce]
+    claimRef: {namespace: $ns, name: own}
+    csi: {driver: decisions.example, volumeHandle: own, nodeStageSecretRef: {namespace: $other, name: own-key}}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: own, namespace: $ns}
+  spec: {volumeName: $ns-own, storageClassName: "", accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
+# a claim that names the volume of another namespace
+- apiVersion: v1
+  kind: PersistentVolume
+  metadata: {name: $ns-foreign}
+  spec:
+    capacity: {storage: 1Gi}
+    accessModes: [ReadWriteOnce]
+    claimRef: {namespace: $other, name: foreign}
+    csi: {driver: decisions.example, volumeHandle: foreign, nodeStageSecretRef: {namespace: $other, name: foreign-key}}
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: foreign, namespace: $ns}
+  spec: {volumeName: $ns-foreign, storageClassName: "", accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}
 
 - apiVersion: rbac.authorization.k8s.io/v1
   kind: RoleBinding

@@ -77,6 +77,36 @@ expect "five" 'deployment.apps/d created' "$(deployment d 5)"
 expect "and then six" 'failed expression' "$(kubectl patch deployment d -p '{"spec":{"replicas":6}}' 2>&1)"
 kubectl delete validatingadmissionpolicybinding/admission-replicas validatingadmissionpolicy/admission-replicas deployment/d >/dev/null
 
+step "mountable Secrets of a ServiceAccount that a policy has chosen"
+kubectl create -f - >"$work/out" 2>&1 <<YAML || fail "$(cat "$work/out")"
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: limited, annotations: {kubernetes.io/enforce-mountable-secrets: "true"}}
+secrets: [{name: listed}]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicy
+metadata: {name: admission-account}
+spec:
+  reinvocationPolicy: Never
+  matchConstraints:
+    resourceRules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [pods]}]
+  mutations:
+  - patchType: JSONPatch
+    jsonPatch: {expression: '[JSONPatch{op: "add", path: "/spec/serviceAccountName", value: "limited"}]'}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingAdmissionPolicyBinding
+metadata: {name: admission-account}
+spec:
+  policyName: admission-account
+  matchResources: {namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: $ns}}}
+YAML
+mounts() { pod a --dry-run=server --overrides='{"spec":{"volumes":[{"name":"v","secret":{"secretName":"'"$1"'"}}]}}'; }
+expect "another Secret" 'service account limited does not reference that secret' "$(mounts other)"
+expect "its own" 'pod/a created' "$(mounts listed)"
+kubectl delete mutatingadmissionpolicy{binding,}/admission-account >/dev/null || fail "delete"
+
 step "webhooks"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
 host=${network:+$network.254}

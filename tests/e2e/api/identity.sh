@@ -82,6 +82,28 @@ expect "its namespace" "^$ns\$" "$(value robot namespace)"
 expect "described" '^token: +ey' "$(kubectl describe secret robot)"
 expect "who it is" "system:serviceaccount:$ns:robot" "$(by_token auth whoami)"
 by_token get pods >/dev/null || fail "the account's rights"
+
+step "a user who may only write Secrets gets no token"
+kubectl create role writer --verb=create,update,patch --resource=secrets >/dev/null &&
+    kubectl create rolebinding writer --role=writer --user=writer >/dev/null || fail "the role"
+uid=$(kubectl get serviceaccount robot -o 'jsonpath={.metadata.uid}')
+write_secret() { # name, kubectl's arguments
+    jq -n --arg name "$1" --arg uid "$uid" '{apiVersion: "v1", kind: "Secret", type: "kubernetes.io/service-account-token",
+        metadata: {$name, annotations: {"kubernetes.io/service-account.name": "robot", "kubernetes.io/service-account.uid": $uid}}}' |
+        kubectl --as writer "${@:2}" -f -
+}
+refuse_output "a dry run" '"token"' write_secret written create --dry-run=server -o json
+refuse_output "a create" '"token"' write_secret written create -o json
+refuse_output "an update" '"token"' write_secret written replace --raw "/api/v1/namespaces/$ns/secrets/written"
+refuse_output "an apply" '"token"' write_secret applied apply --server-side -o json
+until_true 10 "the controller adds it" has_token written
+
+step "a token that is marked invalid"
+kubectl label secret robot kubernetes.io/legacy-token-invalid-since=2026-01-01 >/dev/null || fail "label"
+until_output 10 "it is refused" Unauthorized by_token get pods
+token=$(value written token) by_token get pods >/dev/null || fail "the ServiceAccount's other token"
+kubectl label secret robot kubernetes.io/legacy-token-invalid-since- >/dev/null || fail "label"
+until_true 10 "it works again without the label" by_token get pods
 kubectl delete secret robot >/dev/null || fail "delete"
 refused() { [[ $(by_token get pods) == *Unauthorized* ]]; }
 until_true 5 "its end with the secret" refused
