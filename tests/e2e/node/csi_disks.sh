@@ -18,7 +18,8 @@ user() { # pod, claim, node
     echo "---
 {apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: $3, terminationGracePeriodSeconds: 0,
   tolerations: [{operator: Exists}], volumes: [{name: d, persistentVolumeClaim: {claimName: $2}}],
-  containers: [{name: c, image: 'keelson/demo:1', command: [sleep, '1000'], volumeMounts: [{name: d, mountPath: /d}]}]}}"
+  containers: [{name: c, image: 'keelson/demo:1', command: [sleep, '1000'],
+    volumeMounts: [{name: d, mountPath: /d}]}]}}"
 }
 attachment() { echo "volumeattachment/csi-$(printf %s "$1$driver$2" | sha256sum | cut -c -64)"; } # handle, node
 attached() {
