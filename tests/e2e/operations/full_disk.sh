@@ -75,3 +75,13 @@ until_true 60 "writes are accepted" writes
 expect "the bystander" '1/1 +Running +0 ' "$(kubectl get pod bystander)"
 until_true 30 "its container runs" kubectl exec bystander -- true
 kubectl delete pod writer --timeout 60s || fail "delete the writer"
+
+step "the API server and the store restart with no byte free"
+for process in apiserver raftstore; do
+    fallocate -l "$(($(free_mb) - 2))M" "$work/1/ballast-$process" 2>/dev/null # the second time, little is left
+    cat /dev/zero >>"$work/1/ballast-$process" 2>/dev/null
+    read -r pid _ <"$work/1/pids/master.$process" && kill -9 "$pid" || fail "kill the $process"
+    until_true 60 "the $process starts" grep -v "^$pid " "$work/1/pids/master.$process"
+done
+rm "$work/1"/ballast-*
+until_true 90 "writes are accepted" writes

@@ -455,6 +455,18 @@ static void child_fail(int report_fd, const char *what)
     _exit(126);
 }
 
+/* On a full disk it reuses the block of the previous file: the process may be the one that frees space. */
+static bool pid_file_write(const char *path, struct slice text)
+{
+    const int rv = file_write(path, text, 0644, NULL);
+    if (rv != ERR_NO_SPACE)
+        return rv == 0;
+
+    const int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC); /* exec or exit follows */
+    errno = ENOSPC;
+    return fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && ftruncate(fd, (off_t)text.size) == 0;
+}
+
 static void child_main(const struct cluster *c, const struct member *m, const struct process_plan *p, int report_fd)
 {
     char path[128], name[64];
@@ -486,7 +498,7 @@ static void child_main(const struct cluster *c, const struct member *m, const st
         sockets_pass(&c->balancer_socket, 1);
     /* Written here, because the parent may be killed before it could do so. */
     char *pids = pid_file(c, m, p->name), *text = mem_printf("%d %llu\n", (int)getpid(), start_time((int)getpid()));
-    if (file_write(pids, slice_str(text), 0644, NULL) != 0)
+    if (!pid_file_write(pids, slice_str(text)))
         child_fail(report_fd, pids);
     plan_health_address(c, m, p->name, name, sizeof name);
     (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
