@@ -4,9 +4,9 @@
  *   preparing ──▶ serving ──▶ closing
  *   (the machine's settings, one command after the other; a failed one is tried again)
  *
- * The cluster's DNS address is made a local address of every node, so a query never leaves the node, needs no rule, and
- * is answered also while the rules are being replaced. Only where another program has port 53 does a rule lead to a
- * spare port of that address. Under another Service proxy, that rule also keeps the pods' queries on the node.
+ * The cluster's DNS address is a local address of every node, so a query never leaves the node. The server listens on
+ * DNS_ENDPOINT_PORT, which leaves port 53 to the host and to pods. A table of its own redirects the queries before a host
+ * port or another Service proxy can take them.
  *
  * What a disabled part has left on the host is removed while preparing.
  *
@@ -47,7 +47,6 @@
 
 #include <stdio.h>
 
-#define DNS_SPARE_PORT 10253 /* for when a resolver of the host listens on port 53 of all addresses */
 #define TRANSACTION_ELEMENTS 256 /* no more services are added to one that has so many */
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
@@ -93,11 +92,11 @@ struct netproxy {
     char *node_ip, *ipvs_scheduler; /* of the userspace and the ipvs mode; of the latter. NULL elsewhere */
     struct relays *relays; /* NULL: it is not the userspace mode */
     struct dns_process *dns;       /* NULL: none, or it waits to be started again */
-    unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
+    unsigned dns_port;             /* that clients use */
     struct err dns_trouble;
     struct dns_config *dns_config; /* NULL: no DNS */
     struct dns_endpoint *dns_endpoint; /* NULL: this node has not been one */
-    char dns_endpoint_listen[NET_ADDRESS_MAX];
+    char dns_endpoint_address[IP_TEXT_MAX], dns_endpoint_listen[NET_ADDRESS_MAX];
     struct firewall *firewall; /* NULL: the host's firewall is left alone */
     bool opens_firewall;
     struct timer inspect; /* have other programs changed the host's network? */
@@ -148,17 +147,21 @@ static void serve_dns_endpoint(const struct netproxy *n)
 }
 
 static void watch_nodes(struct netproxy *n);
+static int redirect_dns(struct netproxy *n, struct err *reterr);
 
 /* The node goes on responding when it is no longer listed, because proxies learn that later. */
 static void follow_dns_endpoints(struct netproxy *n, const struct json *const *slices, size_t count)
 {
-    char address[IP_TEXT_MAX];
+    char *address = n->dns_endpoint_address;
+    struct err why;
     if (n->dns_endpoint != NULL || !dns_endpoint_find(slices, count, n->node_name, address))
         return;
     ip_host_port(slice_str(address), DNS_ENDPOINT_PORT, n->dns_endpoint_listen, sizeof n->dns_endpoint_listen);
     watch_nodes(n);
     n->dns_endpoint = dns_endpoint_new(informer_objects(n->nodes), dns_client_changed, n);
     serve_dns_endpoint(n);
+    if (!has_part(n, PART_SERVICE_PROXY) && redirect_dns(n, &why) != 0)
+        log_warn(n->env->log, "the host's own DNS queries go through the other Service proxy", "reason=\"%s\"", why.message);
     if (n->is_dns_endpoint != NULL)
         n->is_dns_endpoint(n->arg, address);
 }
@@ -574,8 +577,8 @@ static struct backend *dns_backend(const struct netproxy *n)
 
 static int redirect_dns(struct netproxy *n, struct err *reterr)
 {
-    const bool needed = n->dns_served != n->dns_port || !has_part(n, PART_SERVICE_PROXY);
-    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, needed ? n->dns_served : 0, reterr);
+    loop_timer_start(&n->env->loop, &n->forget, 0);
+    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_endpoint_address, reterr);
 }
 
 static void inspect_rules(struct netproxy *n)
@@ -632,7 +635,7 @@ static void inspect_host(struct netproxy *n)
         host_settings_apply(n->settings);
 
     if (can_probe_dns(n))
-        dns_probe_send(n->dns_probe, n->dns_listen);
+        dns_probe_send(n->dns_probe, n->dns_own);
     if (iptables_unload_if_draining(n->iptables))
         start_update(n);
 }
@@ -650,7 +653,7 @@ static void inspect(struct timer *t)
     if (clock_monotonic_ms(&n->env->clock) - n->inspected_ms >= ROUTES_INSPECT_MS)
         inspect_host(n);
     else if (can_probe_dns(n) && !dns_probe_has_begun(n->dns_probe))
-        dns_probe_send(n->dns_probe, n->dns_listen);
+        dns_probe_send(n->dns_probe, n->dns_own);
     loop_timer_start(&n->env->loop, t, n->inspects_again ? NETPROXY_RETRY_MIN_MS : NETFILTER_POLL_MS);
 }
 
@@ -659,7 +662,7 @@ static void open_firewall(struct netproxy *n)
     struct firewall_needs needs[IP_FAMILIES] = {[IP_V4] = {.cidr = n->cidr}, [IP_V6] = {.cidr = n->cidr6}};
     if (n->dns_address[0] != '\0') {
         needs[family_of(n->dns_address)].dns_address = n->dns_address;
-        needs[family_of(n->dns_address)].dns_port = n->dns_served;
+        needs[family_of(n->dns_address)].dns_port = DNS_ENDPOINT_PORT;
     }
     n->firewall = firewall_new(n->env, backend_kernel(n->stacks[0].backend), needs);
     n->open++;
@@ -743,7 +746,6 @@ static void dns_configured(void *arg)
         dns_process_forward(n->dns, dns_config_data(n->dns_config));
 }
 
-/* Once the DNS port is known, which the firewall must let in. */
 static void start_serving(struct netproxy *n)
 {
     if (n->state != NETPROXY_PREPARING)
@@ -765,26 +767,13 @@ static void start_serving(struct netproxy *n)
         n->has_dns_address(n->arg);
 }
 
-/* A client that keeps its port would go on reaching the pods of the other DNS. */
-static void forget_other_dns(struct netproxy *n)
-{
-    struct rule former = {.protocol = RULE_UDP, .port = (uint16_t)n->dns_port};
-    (void)snprintf(former.address, sizeof former.address, "%s", n->dns_address);
-    backend_note_flows(dns_backend(n), &former, NULL);
-    backend_flows_noted(dns_backend(n));
-}
-
 static void dns_listening(void *arg)
 {
     struct netproxy *n = arg;
     n->dns_trouble = (struct err){0};
-    if (n->dns_served != n->dns_port)
-        log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
     serve_dns_endpoint(n);
-    if ((n->returning & PART_DNS) != 0)
-        forget_other_dns(n);
     update_all(n);
 }
 
@@ -797,20 +786,15 @@ static void dns_failed(struct netproxy *n, const struct err *why)
     start_serving(n);
 }
 
-static void serve_dns(struct netproxy *n, unsigned port);
-
 static void dns_exited(void *arg, const struct err *why)
 {
     struct netproxy *n = arg;
     n->dns = NULL;
     n->open--;
-    if (why->code == ERR_ADDRESS_IN_USE && n->dns_served != DNS_SPARE_PORT)
-        serve_dns(n, DNS_SPARE_PORT);
-    else
-        dns_failed(n, why);
+    dns_failed(n, why);
 }
 
-static void serve_dns(struct netproxy *n, unsigned port)
+static void serve_dns(struct netproxy *n)
 {
     struct dns_process_options o = {.server = {.listen = n->dns_listen, .domain = n->domain},
                                     .own = n->dns_own,
@@ -819,11 +803,10 @@ static void serve_dns(struct netproxy *n, unsigned port)
                                     .exited = dns_exited,
                                     .arg = n};
     struct err why;
-    ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
+    ip_host_port(slice_str(n->dns_address), DNS_ENDPOINT_PORT, n->dns_listen, sizeof n->dns_listen);
     for (size_t i = 0, count = 0; i < n->upstream_count; i++)
         if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
             o.server.upstreams[count++] = n->upstreams[i];
-    n->dns_served = port;
     if (redirect_dns(n, &why) != 0) {
         dns_failed(n, &why);
         return;
@@ -848,7 +831,7 @@ static void settings_applied(void *arg, const struct err *why)
     } else if (why != NULL) {
         try_again(n, why);
     } else if (n->dns_address[0] != '\0') {
-        serve_dns(n, n->dns_port);
+        serve_dns(n);
     } else {
         start_serving(n);
     }
@@ -859,7 +842,7 @@ static int remove_disabled(struct netproxy *n, struct err *reterr)
 {
     int rv = (n->returning & PART_SERVICE_PROXY) != 0 ? 0 : hand_over(n, reterr);
     for (size_t i = 0; rv == 0 && i < n->stack_count && !has_part(n, PART_DNS); i++)
-        rv = backend_redirect_dns(n->stacks[i].backend, "", 0, 0, reterr);
+        rv = backend_remove_dns(n->stacks[i].backend, reterr);
     return rv;
 }
 
@@ -879,7 +862,7 @@ static void prepare_again(struct timer *t)
     if (n->state == NETPROXY_PREPARING)
         prepare(n);
     else
-        serve_dns(n, n->dns_served);
+        serve_dns(n);
 }
 
 /* --- the component --- */
@@ -1124,7 +1107,7 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
     else if (n->dns_trouble.code != 0)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (is_dns_silent(n))
-        buf_printf(out, "the cluster DNS does not answer queries on %s", n->dns_listen);
+        buf_printf(out, "the cluster DNS does not answer queries on %s", n->dns_own);
     else if (n->unsynced > 0)
         buf_append_str(out, "Services and EndpointSlices have not been listed yet");
     else if (n->applied && policy_problem(n) != NULL)

@@ -15,8 +15,9 @@ struct dns_probe {
     struct env *env;
     char source[NET_ADDRESS_MAX];
     struct buf query;
-    struct net_datagram socket;
-    bool is_open, has_worked;
+    struct net_datagram *socket; /* of the last query; may be NULL */
+    unsigned sockets;            /* including those that are closing */
+    bool has_worked;
     unsigned unanswered;
     struct deferred end;
     struct closing close;
@@ -53,14 +54,38 @@ static void end(struct deferred *d)
 static void on_close(struct net_datagram *socket)
 {
     struct dns_probe *p = socket->data;
-    loop_defer(&p->env->loop, &p->end);
+    mem_free(socket);
+    if (--p->sockets == 0 && p->close.begun)
+        loop_defer(&p->env->loop, &p->end);
+}
+
+static void close_socket(struct dns_probe *p)
+{
+    if (p->socket != NULL)
+        net_datagram_close(&p->env->net, p->socket);
+    p->socket = NULL;
+}
+
+/* Queries from one port would keep their conntrack entry alive, and with it the translation of rules that are gone. */
+static void replace_socket(struct dns_probe *p)
+{
+    struct err why; /* the address is missing, so the query counts as lost */
+    struct net_datagram *socket = NEW(struct net_datagram);
+    *socket = (struct net_datagram){.on_receive = on_receive, .on_close = on_close, .data = p};
+    close_socket(p);
+    if (net_datagram_open(&p->env->net, socket, p->source, &why) != 0) {
+        mem_free(socket);
+        return;
+    }
+
+    p->socket = socket;
+    p->sockets++;
 }
 
 struct dns_probe *dns_probe_new(struct env *env, const char *address, const char *domain)
 {
     struct dns_probe *p = NEW(struct dns_probe);
     p->env = env;
-    p->socket = (struct net_datagram){.on_receive = on_receive, .on_close = on_close, .data = p};
     deferred_init(&p->end, end);
 
     ip_host_port(slice_str(address), 0, p->source, sizeof p->source);
@@ -74,11 +99,10 @@ void dns_probe_send(struct dns_probe *p, const char *server)
         log_warn(p->env->log, "the host's own queries do not reach the cluster DNS: check the host's firewall",
                  "server=%s", server);
 
-    struct err why; /* the address is missing, so the query counts as lost */
     p->unanswered++;
-    p->is_open = p->is_open || net_datagram_open(&p->env->net, &p->socket, p->source, &why) == 0;
-    if (p->is_open)
-        net_datagram_send(&p->env->net, &p->socket, server, buf_slice(&p->query));
+    replace_socket(p);
+    if (p->socket != NULL)
+        net_datagram_send(&p->env->net, p->socket, server, buf_slice(&p->query));
 }
 
 bool dns_probe_has_begun(const struct dns_probe *p) { return p->has_worked || p->unanswered > 0; }
@@ -88,8 +112,7 @@ bool dns_probe_fails(const struct dns_probe *p) { return p->has_worked && p->una
 void dns_probe_close(struct dns_probe *p, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&p->close, closed, arg);
-    if (p->is_open)
-        net_datagram_close(&p->env->net, &p->socket);
-    else
-        on_close(&p->socket);
+    if (p->sockets == 0)
+        loop_defer(&p->env->loop, &p->end);
+    close_socket(p);
 }

@@ -17,7 +17,7 @@ struct backend;
 int backend_new(const char *cluster_cidr, struct backend **ret, struct err *reterr);
 /* Before the first commit. Pods speak to what is no pod in the name of their node: others do not know the way back to them. */
 void backend_hide_pods(struct backend *b);
-void backend_beside_other_proxy(struct backend *b); /* backend_redirect_dns leaves the node's own queries to that one */
+void backend_beside_other_proxy(struct backend *b); /* before backend_redirect_dns */
 enum ip_family backend_family(const struct backend *b);
 void backend_free(struct backend *b); /* the rules stay: traffic flows on while the proxy restarts */
 
@@ -55,9 +55,10 @@ void backend_flows_noted(struct backend *b);
  * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). */
 int backend_guard_loopback(struct backend *b, struct err *reterr);
 
-/* Sends what comes to port `from` of a local address to its port `to`, before another proxy can send it elsewhere. 0 removes
- * the redirection. */
-int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr);
+/* Sends what comes to `port` of a local address to its DNS_ENDPOINT_PORT, before other rules can send it elsewhere.
+ * `endpoint` is another address of this node with that server, or empty. Call backend_forget afterwards. */
+int backend_redirect_dns(struct backend *b, const char *address, unsigned port, const char *endpoint, struct err *reterr);
+int backend_remove_dns(struct backend *b, struct err *reterr);
 
 /* Has another program removed or changed rules of a table that this backend has written? */
 enum backend_table { BACKEND_SERVICES, BACKEND_LOOPBACK, BACKEND_DNS, BACKEND_TABLES };

@@ -10,6 +10,7 @@
 
 #include "common/buf.h"
 #include "common/map.h"
+#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/conntrack.h"
@@ -597,20 +598,33 @@ int backend_guard_loopback(struct backend *b, struct err *reterr)
     return rv;
 }
 
-int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr)
+int backend_redirect_dns(struct backend *b, const char *address, unsigned port, const char *endpoint, struct err *reterr)
 {
     struct nft_batch changes = {.family = b->family, .table = REDIRECT};
-    const struct ip ip = address_of(address);
-    if (to == 0 && netfilter_table(b->kernel, b->family, REDIRECT) == 0)
-        return 0;
-    if (to == 0)
-        nft_delete_table(&changes);
-    else
-        nft_tables_dns(&changes, &ip, (uint16_t)from, (uint16_t)to, b->other_proxy);
+    const struct ip ip = address_of(address), node = address_of(endpoint);
+    nft_tables_dns(&changes, &ip, (uint16_t)port, b->other_proxy, node.size == ip.size ? &node : NULL);
     const int rv = backend_send(b, &changes, reterr);
-    if (rv == 0 && to != 0)
-        note_sum(b, BACKEND_DNS);
-    return rv;
+    if (rv != 0)
+        return rv;
+    note_sum(b, BACKEND_DNS);
+
+    /* A client that keeps its socket would stay with what it reached without the redirect. */
+    struct conntrack_changes flows = {0};
+    conntrack_service(&flows, &ip, (uint16_t)port);
+    conntrack_endpoint(&flows, &(struct conntrack_flow){ip, ip, (uint16_t)port, DNS_ENDPOINT_PORT}, true);
+    conntrack_work_add(&b->stale, &flows);
+    conntrack_release(&flows);
+    return 0;
+}
+
+int backend_remove_dns(struct backend *b, struct err *reterr)
+{
+    struct nft_batch changes = {.family = b->family, .table = REDIRECT};
+    if (netfilter_table(b->kernel, b->family, REDIRECT) == 0)
+        return 0;
+
+    nft_delete_table(&changes);
+    return backend_send(b, &changes, reterr);
 }
 
 struct backend_figures backend_figures(const struct backend *b) { return b->figures; }

@@ -174,16 +174,16 @@ static void write_filter(const struct ipvs_rules *r, const struct rule *rule, st
     }
 }
 
-/* Cluster IPs are local addresses, so the host's own servers would respond on them. An external address may be one of
- * the host's. */
-static void write_other_ports(const struct rule_table *b, struct buf *out)
+/* Cluster IPs are local addresses, so the host's own servers and the pods' host ports would respond on them. An external
+ * address may be one of the host's. */
+static void write_cluster_ips(const struct rule_table *b, const char *target, struct buf *out)
 {
     struct map addresses = {0};
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;) {
         const struct rule *rule = e->value;
         if (!rule->external && map_put(&addresses, slice_str(rule->address), &addresses) == NULL)
-            buf_printf(out, "-A KUBE-SERVICES -d %s/32 -j REJECT\n", rule->address);
+            buf_printf(out, "-A KUBE-SERVICES -d %s/32 -j %s\n", rule->address, target);
     }
     map_release(&addresses);
 }
@@ -235,12 +235,13 @@ static void write_tables(const struct ipvs_rules *r, const struct rule_table *b,
     buf_append_str(out, "-A KUBE-SERVICES -m conntrack ! --ctstate NEW -j RETURN\n");
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         write_filter(r, e->value, out);
-    write_other_ports(b, out);
+    write_cluster_ips(b, "REJECT", out);
     buf_append_str(out, "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j "
                         "ACCEPT\nCOMMIT\n*mangle\n:KUBE-PROXY-FIREWALL - [0:0]\n");
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         write_own_filter(r, e->value, out);
-    buf_append_str(out, "COMMIT\n*nat\n:KUBE-POSTROUTING - [0:0]\n");
+    buf_append_str(out, "COMMIT\n*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-POSTROUTING - [0:0]\n");
+    write_cluster_ips(b, "ACCEPT", out);
     write_nat(r, b, out);
     buf_append_str(out, "COMMIT\n");
 }

@@ -1,11 +1,13 @@
 /* Writes the fixed parts of the tables; see nft_tables.h. tests/data/services.nft has the result in nft(8)'s syntax. */
 #include "common/base.h"
 
+#include "common/kube/network_parts.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/nft_tables.h"
 
 #define AFFINITY_CLIENTS_MAX 262144 /* further clients are balanced, but not remembered */
 #define BEFORE_DSTNAT (NFT_AT_DSTNAT - 10)
+#define AFTER_DSTNAT (NFT_AT_DSTNAT + 5)
 #define AFTER_SRCNAT (NFT_AT_SRCNAT + 10) /* kube-proxy resets its packet mark at NFT_AT_SRCNAT */
 
 /* `ct protocol`, because nft 1.0.6 could not load a saved ruleset that has `meta l4proto` in a key of ranges. */
@@ -192,19 +194,40 @@ static void masquerade_own_queries(struct nft_batch *b, const struct ip *address
     nft_then_masquerade(b, true);
 }
 
-/* Only the port changes, so responses have the right source address, also those to the node itself. */
-void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from, uint16_t to, bool other_proxy)
+static void redirect_port(struct nft_batch *b, const char *chain, const struct ip *address, uint16_t port,
+                          const struct ip *to_address, uint16_t to_port)
 {
-    nft_replace_table(b, "queries to the cluster DNS stay on this node");
-    nft_add_chain(b, "redirect-dns");
-    nft_rule(b, "redirect-dns");
+    nft_rule(b, chain);
     nft_if_address(b, NFT_DADDR, &(struct ip_range){*address, *address});
     nft_if_one_of(b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP));
-    nft_if_number(b, NFT_DPORT, NFT_IS, from);
-    nft_then_dnat(b, address, to);
-    add_dnat_hook(b, NFT_PREROUTING, "redirect-dns", BEFORE_DSTNAT);
-    if (other_proxy) /* kube-proxy's nftables mode rejects what the node sends to a cluster IP without its translation */
-        masquerade_own_queries(b, address);
-    else
-        add_dnat_hook(b, NFT_OUTPUT, "redirect-dns", BEFORE_DSTNAT);
+    nft_if_number(b, NFT_DPORT, NFT_IS, port);
+    nft_then_dnat(b, to_address, to_port);
+}
+
+/* kube-proxy's nftables mode rejects what the node sends to a cluster IP, unless the address is translated. So a node
+ * that is no endpoint redirects only the queries that no other rule has taken. */
+static void redirect_own_queries(struct nft_batch *b, const struct ip *address, uint16_t port,
+                                 const struct ip *endpoint)
+{
+    nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, endpoint != NULL ? BEFORE_DSTNAT : AFTER_DSTNAT);
+    redirect_port(b, "nat-output", address, port, endpoint != NULL ? endpoint : address, DNS_ENDPOINT_PORT);
+    masquerade_own_queries(b, address);
+}
+
+/* The rules of host ports match every local address, but a connection is translated only once. */
+void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t port, bool other_proxy,
+                    const struct ip *endpoint)
+{
+    const char *chain = "redirect-dns";
+    nft_replace_table(b, "queries to the cluster DNS stay on this node");
+    nft_add_chain(b, chain);
+    redirect_port(b, chain, address, port, address, DNS_ENDPOINT_PORT);
+    add_dnat_hook(b, NFT_PREROUTING, chain, BEFORE_DSTNAT);
+
+    if (other_proxy) {
+        redirect_own_queries(b, address, port, endpoint);
+    } else {
+        redirect_port(b, chain, address, DNS_ENDPOINT_METRICS_PORT, address, DNS_ENDPOINT_METRICS_PORT);
+        add_dnat_hook(b, NFT_OUTPUT, chain, BEFORE_DSTNAT);
+    }
 }

@@ -1,18 +1,20 @@
 """Sends one query for an A record, and prints the last address of the response.
 
-usage: dns_query.py ADDRESS PORT udp|tcp NAME
+usage: dns_query.py ADDRESS PORT udp|tcp NAME [SOURCE_PORT]
 """
 
 import socket
 import struct
 import sys
 
-address, port, protocol, name = sys.argv[1:]
+address, port, protocol, name, *source_port = sys.argv[1:]
 labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
 query = struct.pack("!6H", 1, 0x100, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, 1, 1)
 prefix = struct.pack("!H", len(query)) if protocol == "tcp" else b""
-with socket.socket(type=socket.SOCK_STREAM if prefix else socket.SOCK_DGRAM) as s:
+family = socket.AF_INET6 if ":" in address else socket.AF_INET
+with socket.socket(family, socket.SOCK_STREAM if prefix else socket.SOCK_DGRAM) as s:
     s.settimeout(1)
+    s.bind(("", int(source_port[0]) if source_port else 0))
     s.connect((address, int(port)))
     try:
         s.send(prefix + query)

@@ -86,6 +86,21 @@ for i in 1 2; do
 done
 until_output 20 "the nodes are endpoints again" "^$network.1 $network.2$" endpoints
 expect "the DNS" '^10.96.0.80$' "$(client_asks 10.96.0.10 53 udp web.default.svc.cluster.local)"
+kubectl create -f - >/dev/null <<'YAML' || fail "a pod with host port 53"
+apiVersion: v1
+kind: Pod
+metadata: {name: resolver}
+spec:
+  nodeName: second
+  terminationGracePeriodSeconds: 0
+  containers:
+    - {name: c, image: 'keelson/demo:1', command: [demo, dns, '0.0.0.0:53'], ports: [{containerPort: 53, hostPort: 53, protocol: UDP}]}
+YAML
+until_output 60 "a host port 53 responds" '^192.0.2.53$' ask "$network.2" 53 udp "$api"
+expect "it gets no query of a pod" '^10.96.0.1$' "$(client_asks 10.96.0.10 53 udp "$api")"
+for protocol in udp tcp; do
+    until_output 10 "and none of the node" '^10.96.0.1$' on 2 python3 tests/support/dns_query.py 10.96.0.10 53 "$protocol" "$api"
+done
 ! in_client curl -sf -m 1 10.96.0.80 || fail "the Service still responds"
 in_client curl -sf -m 2 "$web:8080" >/dev/null || fail "the route between pods"
 python3 -m http.server --directory "$HOME" --bind "$network.254" 8000 >/dev/null 2>&1 &

@@ -277,9 +277,11 @@ static void lose_query(struct timer *t)
     struct fixture *f = container_of(t, struct fixture, delay);
     assert_true(timer_armed(&f->wait));
 
-    dns_probe_send(f->probe, f->silent_address);
-    if (!dns_probe_fails(f->probe)) {
-        loop_timer_start(&f->env->loop, t, 1);
+    for (int i = 0; i < 3; i++)
+        dns_probe_send(f->probe, f->silent_address);
+    if (!dns_probe_fails(f->probe)) { /* no response has arrived before its socket was replaced */
+        dns_probe_send(f->probe, f->listen);
+        loop_timer_start(&f->env->loop, t, 20);
         return;
     }
 
