@@ -29,7 +29,9 @@ struct daemons {
     struct plan *plan;
     const struct json *set;
     int64_t created_us;
-    struct json *spec;       /* its pods' spec */
+    struct json *spec; /* its pods' spec */
+    const struct selector *selector;
+    bool rejects_new_pods;   /* its selector does */
     struct slice hash;       /* revision hash of the current template */
     struct slice generation; /* the current template's generation; may be empty */
     struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
@@ -146,7 +148,7 @@ static bool has_capacity(struct daemons *s) { return plan_has_capacity(s->plan, 
 static void create(struct daemons *s, struct slice node)
 {
     struct json_doc *d = s->plan->doc;
-    if (!has_capacity(s))
+    if (s->rejects_new_pods || !has_capacity(s))
         return;
     struct json *pod = pod_of_template(d, s->set, json_at(s->set, "spec.template"));
     struct json *metadata = json_get(pod, "metadata"), *spec = json_copy(d, s->spec);
@@ -156,12 +158,16 @@ static void create(struct daemons *s, struct slice node)
     json_set_string(d, labels, HASH_LABEL, s->hash);
     if (s->generation.size > 0)
         json_set_string(d, labels, GENERATION_LABEL, s->generation);
+    s->moved = true;
+    s->rejects_new_pods = !claim_would_keep(s->view, s->plan, s->set, s->selector, pod);
+    if (s->rejects_new_pods)
+        return;
+
     daemonset_pin(d, spec, node);
     json_set(d, pod, "spec", spec);
     plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"), pod);
     plan_told(s->plan, &(struct plan_told){s->set, COMPONENT, "SuccessfulCreate", "Created pod: ", true, "FailedCreate",
                                            "Error creating: "});
-    s->moved = true;
 }
 
 /* A pod that is terminating does not hold up an update: its node may never confirm the termination. */
@@ -385,7 +391,8 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
     const struct selector *selector = o == NULL ? NULL : cache_selector(o);
     if (selector == NULL || selector->count == 0 || o->deleting)
         return; /* no selector would match all pods or none; validation refuses it */
-    struct daemons s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc), .created_us = o->created_us};
+    struct daemons s = {
+        .view = v, .plan = plan, .set = object_tree(o, plan->doc), .selector = selector, .created_us = o->created_us};
     struct revisions revisions;
     size_t claims = claim_owned(v, plan, "pods", s.set, selector, add_pod, &s);
     revisions_sync(v, plan, s.set, selector, HASH_LABEL, &revisions);

@@ -48,10 +48,10 @@ static int older(const void *x, const void *y)
     return order != 0 ? order : strcmp(a->object->key, b->object->key);
 }
 
-/* A set's template without the label that only sets carry. */
-static struct json *plain_template(struct json_doc *d, const struct json *set)
+/* A Deployment's own template has the hash label too if its labels were copied from a pod. */
+static struct json *plain_template(struct json_doc *d, const struct json *owner)
 {
-    struct json *template = template_stable(d, json_at(set, "spec.template"));
+    struct json *template = template_stable(d, json_at(owner, "spec.template"));
     json_remove(json_at(template, "metadata.labels"), HASH_LABEL);
     return template;
 }
@@ -59,7 +59,7 @@ static struct json *plain_template(struct json_doc *d, const struct json *set)
 /* The oldest of them, so that all who look choose the same. */
 static void find_current(struct rollout *r)
 {
-    const struct json *template = template_stable(r->plan->doc, json_at(r->deployment, "spec.template"));
+    const struct json *template = plain_template(r->plan->doc, r->deployment);
     for (size_t i = 0; i < r->count && r->current == NULL; i++)
         if (json_equal(plain_template(r->plan->doc, r->sets[i].tree), template))
             r->current = &r->sets[i];
@@ -231,8 +231,10 @@ void rollout_create_set(struct rollout *r)
         return;
     }
     int64_t replicas = rollout_new_size(r, 0, rollout_sum(r, set_held));
-    plan_create(r->plan, "replicasets.apps", json_string_at(r->deployment, "metadata.namespace"),
-                new_set_body(r, name, hash, replicas));
+    struct json *set = new_set_body(r, name, hash, replicas);
+    if (!claim_would_keep(r->view, r->plan, r->deployment, cache_selector(r->object), set))
+        return;
+    plan_create(r->plan, "replicasets.apps", json_string_at(r->deployment, "metadata.namespace"), set);
     const char *scaled = arena_printf(&r->plan->arena, "Scaled up replica set %s from 0 to %lld", name, (long long)replicas);
     const char *failed = arena_printf(&r->plan->arena, "Failed to create new replica set \"%s\": ", name);
     const struct slice why = last_failure(r->view, "POST");

@@ -83,8 +83,8 @@ static struct json *sorted(struct json_doc *d, const struct json *v)
     return copy;
 }
 
-static void create(struct plan *p, const struct json *set, const char *hash_label, const char *hash, const char *name,
-                   struct json *data, int64_t number)
+static struct json *new_revision(struct plan *p, const struct json *set, const char *hash_label, const char *hash,
+                                 const char *name, struct json *data, int64_t number)
 {
     struct json_doc *d = p->doc;
     struct json *revision = json_new_object(d);
@@ -104,12 +104,12 @@ static void create(struct plan *p, const struct json *set, const char *hash_labe
     json_set(d, metadata, "ownerReferences", controller_reference(d, set));
     json_set(d, revision, "data", sorted(d, data));
     json_set_int(d, revision, "revision", number);
-    plan_create(p, "controllerrevisions.apps", json_string_at(set, "metadata.namespace"), revision);
+    return revision;
 }
 
 /* If another template has the name, the collision count is raised, which gives a new name. */
-static void create_next(const struct view *v, struct plan *p, const struct json *set, const char *hash_label,
-                        struct json *data, int64_t number, struct revisions *r)
+static struct json *next_revision(const struct view *v, struct plan *p, const struct json *set, const char *hash_label,
+                                  struct json *data, int64_t number, struct revisions *r)
 {
     struct slice namespace = json_string_at(set, "metadata.namespace"), owner = json_string_at(set, "metadata.name");
     for (;; r->collisions++) {
@@ -118,10 +118,8 @@ static void create_next(const struct view *v, struct plan *p, const struct json 
         template_hash(stable_data(p->doc, data), r->collisions, hash);
         char *name = arena_printf(&p->arena, "%.*s-%s", SLICE_ARGS(owner), hash);
         char *key = arena_printf(&p->arena, "%.*s/%s", SLICE_ARGS(namespace), name);
-        if (view_get(v, "controllerrevisions.apps", slice_str(key)) != NULL)
-            continue;
-        create(p, set, hash_label, hash, name, data, number);
-        return;
+        if (view_get(v, "controllerrevisions.apps", slice_str(key)) == NULL)
+            return new_revision(p, set, hash_label, hash, name, data, number);
     }
 }
 
@@ -145,7 +143,9 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
     if (json_at(set, "metadata.deletionTimestamp") != NULL)
         return;
     if (ret->update == NULL) {
-        create_next(v, p, set, hash_label, data, next, ret);
+        struct json *revision = next_revision(v, p, set, hash_label, data, next, ret);
+        if (claim_would_keep(v, p, set, s, revision))
+            plan_create(p, "controllerrevisions.apps", json_string_at(set, "metadata.namespace"), revision);
     } else if (ret->update->number < newest) { /* an old template is in use again */
         struct json *body = json_copy(p->doc, ret->update->tree);
         json_set_int(p->doc, body, "revision", next);

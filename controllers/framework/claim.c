@@ -91,6 +91,23 @@ size_t claim_active_pods(const struct view *v, struct plan *p, const struct json
     return claim(v, (struct claiming){.plan = p, .resource = "pods", .owner = owner, .selector = s, .active_only = true, .each = each, .arg = arg});
 }
 
+bool claim_would_keep(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                      const struct json *created)
+{
+    const struct json *labels = json_at(created, "metadata.labels");
+    for (size_t i = 0; i < s->count; i++) {
+        if (selector_matches_json(&(struct selector){&s->terms[i], 1}, labels))
+            continue;
+
+        const char *message = arena_printf(
+            &p->arena, "The controller sets the label %s itself: create this object again without that label in its selector",
+            s->terms[i].key);
+        plan_event_once(p, owner, "kube-controller-manager", "Warning", "FailedCreate", message, v->wall_us);
+        return false;
+    }
+    return true;
+}
+
 static void add_if_it_stays(void *arg, struct object *owner)
 {
     struct controller_adder *a = arg;

@@ -22,6 +22,11 @@ size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource
 size_t claim_active_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
                          cache_each_fn *each, void *arg);
 
+/* False, with an Event, if `s` rejects the labels that the controller has given to `created`. The owner would release
+ * that object and create another one, without end. */
+bool claim_would_keep(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                      const struct json *created);
+
 /* The keys of those in `resource` that select `labelled` and are not going: same namespace, selector matching. */
 void claim_keys(const struct view *v, const char *resource, const struct object *labelled, controller_add_fn *add,
                 void *arg);
