@@ -12,6 +12,7 @@
 #include <stdio.h>
 
 #define META "io.k8s.apimachinery.pkg.apis.meta.v1."
+#define EXTENSIONS "io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1."
 
 struct json *openapi_reference_named(struct openapi *o, const char *name)
 {
@@ -38,6 +39,19 @@ static struct json *plain(struct openapi *o, const char *type, const char *forma
     if (format != NULL)
         json_set_str(o->d, s, "format", format);
     return s;
+}
+
+static bool is_defined(const struct openapi *o, const char *name) { return map_get(&o->built_in, slice_str(name)) != NULL; }
+
+/* Two tables of one type need `shown_as`. A CRD's group can spell any name, and never replaces another definition. */
+static void define(struct openapi *o, const char *name, struct json *schema, bool is_custom)
+{
+    if (!is_custom) {
+        ASSERT(!is_defined(o, name));
+        map_put(&o->built_in, slice_str(name), o);
+    }
+    if (!is_custom || !is_defined(o, name))
+        json_set(o->d, o->schemas, name, schema);
 }
 
 /* Scalars with a name of their own. A choice of types cannot be said in 2.0. */
@@ -70,6 +84,45 @@ static struct json *scalar_schema(struct openapi *o, const struct scalar *s)
     return schema;
 }
 
+/* Kubernetes' types for FIELD_RAW, by the field's name. Clients check values against them. */
+static const struct raw_type {
+    const char *field, *name, *doc;
+    bool is_object; /* otherwise it has no type */
+} raw_types[] = {
+    {"default", EXTENSIONS "JSON", "Any JSON value.", false},
+    {"enum", EXTENSIONS "JSON", "Any JSON value.", false},
+    {"example", EXTENSIONS "JSON", "Any JSON value.", false},
+    {"items", EXTENSIONS "JSONSchemaPropsOrArray", "A schema, or a list of schemas.", false},
+    {"additionalItems", EXTENSIONS "JSONSchemaPropsOrBool", "A schema, or a boolean.", false},
+    {"additionalProperties", EXTENSIONS "JSONSchemaPropsOrBool", "A schema, or a boolean.", false},
+    {"dependencies", EXTENSIONS "JSONSchemaPropsOrStringArray", "A schema, or a list of strings.", false},
+    {"status", EXTENSIONS "CustomResourceSubresourceStatus", "An empty object that enables the subresource.", true},
+    {"fieldsV1", META "FieldsV1", "A set of fields, as a tree.", true},
+    {NULL, "io.k8s.apimachinery.pkg.runtime.RawExtension", "An object of any type.", true},
+};
+
+static void set_zero_default(struct openapi *o, const struct field *f, struct json *schema);
+
+static struct json *raw_schema(struct openapi *o, const struct field *f)
+{
+    if (strcmp(f->name, "extra") == 0) { /* a user's attributes */
+        struct json *list = plain(o, "array", NULL), *element = plain(o, "string", NULL);
+        set_zero_default(o, &(struct field){.type = FIELD_STRING}, element);
+        json_set(o->d, list, "items", element);
+        return list;
+    }
+
+    const struct raw_type *t = raw_types;
+    while (t->field != NULL && strcmp(t->field, f->name) != 0)
+        t++;
+    if (!is_defined(o, t->name)) {
+        struct json *schema = t->is_object ? plain(o, "object", NULL) : json_new_object(o->d);
+        json_set_str(o->d, schema, "description", t->doc);
+        define(o, t->name, schema, false);
+    }
+    return openapi_reference_named(o, t->name);
+}
+
 static struct json *base_schema(struct openapi *o, const struct field *f)
 {
     static const struct {
@@ -78,15 +131,16 @@ static struct json *base_schema(struct openapi *o, const struct field *f)
         [FIELD_STRING] = {"string", NULL},     [FIELD_BOOL] = {"boolean", NULL},
         [FIELD_INT32] = {"integer", "int32"},  [FIELD_INT64] = {"integer", "int64"},
         [FIELD_DOUBLE] = {"number", "double"}, [FIELD_BYTES] = {"string", "byte"},
-        [FIELD_RAW] = {"object", NULL},
     };
+    if (f->type == FIELD_RAW)
+        return raw_schema(o, f);
     if (f->type == FIELD_OBJECT)
         return openapi_reference(o, published_find(o->types, f->object));
     for (size_t i = 0; i < ARRAY_LEN(scalars); i++) {
         if (scalars[i].type != f->type)
             continue;
-        if (json_get(o->schemas, scalars[i].name) == NULL)
-            json_set(o->d, o->schemas, scalars[i].name, scalar_schema(o, &scalars[i]));
+        if (!is_defined(o, scalars[i].name))
+            define(o, scalars[i].name, scalar_schema(o, &scalars[i]), false);
         return openapi_reference_named(o, scalars[i].name);
     }
     return plain(o, words[f->type].type, words[f->type].format);
@@ -280,14 +334,18 @@ static struct json *table_schema(struct openapi *o, const struct published *p)
     return schema;
 }
 
+static void set_gvk(struct openapi *o, const struct kind *k, const char *kind, struct json *schema)
+{
+    struct json *list = json_new_array(o->d);
+    json_append(list, openapi_gvk(o, k->group, k->version, kind));
+    json_set(o->d, schema, "x-kubernetes-group-version-kind", list);
+}
+
 static struct json *type_schema(struct openapi *o, const struct published *p)
 {
     struct json *schema = p->type->rules == NULL ? table_schema(o, p) : custom_schema(o, p);
-    if (p->kind != NULL) {
-        struct json *list = json_new_array(o->d);
-        json_append(list, openapi_gvk(o, p->kind->group, p->kind->version, p->kind->name));
-        json_set(o->d, schema, "x-kubernetes-group-version-kind", list);
-    }
+    if (p->kind != NULL)
+        set_gvk(o, p->kind, p->kind->name, schema);
     return schema;
 }
 
@@ -299,9 +357,59 @@ struct json *openapi_reference(struct openapi *o, const struct published *p)
     published_name(p, name);
     if (!o->used[at]) {
         o->used[at] = true; /* before its fields: types may hold themselves */
-        json_set(o->d, o->schemas, name, type_schema(o, p));
+        define(o, name, type_schema(o, p), p->type->rules != NULL);
     }
     return openapi_reference_named(o, name);
+}
+
+static struct json *list_metadata(struct openapi *o)
+{
+    static const struct field fields[] = {
+        {.name = "continue", .type = FIELD_STRING, .doc = "Token that fetches the next page."},
+        {.name = "remainingItemCount", .type = FIELD_INT64, .doc = "Number of objects after this page."},
+        {.name = "resourceVersion", .type = FIELD_STRING, .doc = "Version at which the list was read."},
+        {.name = "selfLink", .type = FIELD_STRING, .doc = "Deprecated, and never set."},
+        {0},
+    };
+    static const struct type type = {.doc = "Metadata of a list.", .fields = fields};
+    if (!is_defined(o, META "ListMeta"))
+        define(o, META "ListMeta", table_schema(o, &(struct published){.type = &type}), false);
+
+    struct json *schema = wrap(o, openapi_reference_named(o, META "ListMeta"));
+    set_zero_default(o, &(struct field){.type = FIELD_OBJECT}, schema);
+    return schema;
+}
+
+static void define_list(struct openapi *o, const struct kind *k, const struct published *item)
+{
+    const struct field fields[] = {
+        {.name = "apiVersion", .type = FIELD_STRING},
+        {.name = "kind", .type = FIELD_STRING},
+        {.name = "items", .type = FIELD_OBJECT, .shape = FIELD_LIST, .object = k->type, .flags = FIELD_REQUIRED},
+        {0},
+    };
+    const struct type type = {.doc = "A list of objects of one kind.", .fields = fields};
+    struct json *schema = table_schema(o, &(struct published){.type = &type});
+    json_set(o->d, json_get(schema, "properties"), "metadata", list_metadata(o));
+
+    char package[OPENAPI_NAME_MAX];
+    published_name(item, package);
+    *strrchr(package, '.') = '\0';
+    char *kind = k->list_name != NULL ? mem_strdup(k->list_name) : mem_printf("%sList", k->name);
+    char *name = mem_printf("%s.%s", package, kind);
+    set_gvk(o, k, kind, schema);
+    define(o, name, schema, k->type->rules != NULL);
+    mem_free(name);
+    mem_free(kind);
+}
+
+static void add_kind(struct openapi *o, const struct kind *k, struct json *paths)
+{
+    const struct published *p = published_find(o->types, k->type);
+    (void)openapi_reference(o, p); /* also of bodies that no path has */
+    if (*k->plural != '\0' && kinds_has_verb(k->verbs, "list"))
+        define_list(o, k, p);
+    openapi_paths(o, k, paths);
 }
 
 static void set_info(struct openapi *o, struct json *document)
@@ -325,8 +433,7 @@ void openapi_document(const struct kind *const *kinds, const char *group, const 
     for (const struct kind *const *k = kinds; *k != NULL; k++) {
         if (strcmp((*k)->group, group) != 0 || strcmp((*k)->version, version) != 0)
             continue;
-        (void)openapi_reference(&o, published_find(types, (*k)->type)); /* also of bodies that no path has */
-        openapi_paths(&o, *k, paths);
+        add_kind(&o, *k, paths);
     }
     json_set(d, document, "paths", paths);
     json_set(d, components, "schemas", o.schemas);
@@ -334,6 +441,7 @@ void openapi_document(const struct kind *const *kinds, const char *group, const 
     json_print(document, out);
     buf_append_char(out, '\n');
     mem_free(o.used);
+    map_release(&o.built_in);
     published_release(types);
     mem_free(types);
     json_doc_free(d);
@@ -348,13 +456,12 @@ struct json *openapi_v2(const struct kind *const *kinds, struct json_doc *d)
     o.used = mem_zalloc(types->count);
     json_set_str(d, document, "swagger", "2.0");
     set_info(&o, document);
-    for (const struct kind *const *k = kinds; *k != NULL; k++) {
-        (void)openapi_reference(&o, published_find(types, (*k)->type)); /* as above */
-        openapi_paths(&o, *k, paths);
-    }
+    for (const struct kind *const *k = kinds; *k != NULL; k++)
+        add_kind(&o, *k, paths);
     json_set(d, document, "paths", paths);
     json_set(d, document, "definitions", o.schemas);
     mem_free(o.used);
+    map_release(&o.built_in);
     published_release(types);
     mem_free(types);
     return document;

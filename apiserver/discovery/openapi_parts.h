@@ -4,6 +4,7 @@
 
 #include "apiserver/discovery/openapi.h"
 #include "apiserver/discovery/openapi_names.h"
+#include "common/map.h"
 
 struct openapi {
     struct json_doc *d;
@@ -11,6 +12,7 @@ struct openapi {
     bool v3; /* else 2.0 */
     bool *used; /* by the types' places */
     struct json *schemas;
+    struct map built_in; /* the names in `schemas` that no CRD has chosen */
 };
 
 /* {"$ref": …} of a type, whose schema and all that it needs is added to `schemas`. */

@@ -235,28 +235,54 @@ async function* breakAll(lines) {
 
 // --- the published schemas ---
 
+/** @type {(server: any, paths: string[]) => Promise<Record<string, any>>} */
+async function definitionsOf(server, paths) {
+  const documents = await Promise.all(paths.map(p => send(server, { verb: 'GET', path: p })));
+  return Object.assign({}, ...documents.map(d => d.object.definitions ?? d.object.components?.schemas));
+}
+
+/** Such as "array of string/byte", or the name of a definition. @type {(schema: any) => string} */
+function typeOf(schema) {
+  if (!schema) return '(absent)';
+  if (schema.$ref) return schema.$ref.split('/').pop();
+  if (schema.allOf || schema.oneOf) return (schema.allOf ?? schema.oneOf).map(typeOf).sort().join(' or ');
+
+  const element = schema.items ?? schema.additionalProperties;
+  return [schema.type ?? 'any', schema.format && `/${schema.format}`, element && ` of ${typeOf(element)}`].join('');
+}
+
+/** A definition of several groups has only its kind. @type {(schema: any) => string} */
+function kindOf(schema) {
+  const [first, ...others] = schema['x-kubernetes-group-version-kind'] ?? [];
+  if (!first) return '(absent)';
+  return others.length > 0 ? first.kind : `${first.group}/${first.version}/${first.kind}`;
+}
+
+/** @type {(field: any) => string} */
+const enumOf = field => JSON.stringify((field.items || field.additionalProperties || field).enum?.slice().sort()) || '(absent)';
+
+/** @type {(where: string, real: any, own: any, hasValues: boolean) => void} */
+function compareSchema(where, real, own, hasValues) {
+  const aspects = { type: typeOf, ...(own && { kind: kindOf }), ...(own && hasValues && { enum: enumOf }) };
+  for (const [field, of] of Object.entries(aspects)) if (of(real) !== of(own)) found.push({ where, field, real: of(real), here: of(own) });
+  if (!own) return;
+
+  if (real.default !== undefined && !isDeepStrictEqual(real.default, own.default))
+    found.push({ where, field: 'default', real: short(real.default), here: short(own.default) });
+  for (const [name, field] of Object.entries(real.properties ?? {})) compareSchema(`${where}.${name}`, field, own.properties?.[name], hasValues);
+}
+
 /**
- * Compares the enum of each field that both servers publish, and each default that Kubernetes publishes.
+ * Compares each definition and field of Kubernetes' two documents: its type and kind, and in version 3 its enum and default.
  * @returns {Promise<void>}
  */
 async function compareSchemas() {
-  const paths = Object.keys((await send(servers[1], { verb: 'GET', path: '/openapi/v3' })).object.paths);
-  const [real, ours] = await Promise.all(
-    servers.map(async s => {
-      const documents = await Promise.all(paths.map(p => send(s, { verb: 'GET', path: `/openapi/v3/${p}` })));
-      return Object.assign({}, ...documents.map(d => d.object.components?.schemas));
-    }),
-  );
-  /** @type {(field: any) => string} */
-  const values = field => JSON.stringify((field.items || field.additionalProperties || field).enum?.slice().sort()) || '(absent)';
-  for (const [type, schema] of Object.entries(real))
-    for (const [name, field] of Object.entries(schema.properties || {})) {
-      const own = ours[type]?.properties?.[name];
-      const where = `SCHEMA ${type.split('.').pop()}.${name}`;
-      if (own && values(field) !== values(own)) found.push({ where, field: 'enum', real: values(field), here: values(own) });
-      if (own && field.default !== undefined && !isDeepStrictEqual(field.default, own.default))
-        found.push({ where, field: 'default', real: short(field.default), here: short(own.default) });
-    }
+  const v3 = Object.keys((await send(servers[1], { verb: 'GET', path: '/openapi/v3' })).object.paths).map(p => `/openapi/v3/${p}`);
+  for (const paths of [['/openapi/v2'], v3]) {
+    const [real, ours] = await Promise.all(servers.map(s => definitionsOf(s, paths)));
+    if (Object.keys(real).length === 0) throw new Error(`kube-apiserver has no definitions in ${paths[0]}`);
+    for (const [name, schema] of Object.entries(real)) compareSchema(`SCHEMA ${name.split('.').pop()}`, schema, ours[name], paths === v3);
+  }
 }
 
 // --- manifests: definitions are made and stay, since others need them; all else is only tried, in the namespace `default` ---

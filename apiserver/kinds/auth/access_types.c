@@ -19,19 +19,6 @@ static const struct type type_field_selector_requirement = {.name = "FieldSelect
                                                             .doc = "One term of a field selector.",
                                                             .fields = fields_field_selector_requirement};
 
-static const struct field fields_label_requirement[] = {
-    {.name = "key", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Key of the label."},
-    {.name = "operator",
-     .type = FIELD_STRING,
-     .proto = 2,
-     .flags = FIELD_ZERO,
-     .doc = "In, NotIn, Exists or DoesNotExist."},
-    {.name = "values", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 3, .doc = "Values, with In and NotIn."},
-    {.name = NULL},
-};
-static const struct type type_label_requirement = {
-    .name = "LabelSelectorRequirement", .definition = META_V1 "LabelSelectorRequirement", .doc = "One term of a label selector.", .fields = fields_label_requirement};
-
 static const struct field fields_field_selector_attributes[] = {
     {.name = "rawSelector",
      .type = FIELD_STRING,
@@ -57,7 +44,7 @@ static const struct field fields_label_selector_attributes[] = {
     {.name = "requirements",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
-     .object = &type_label_requirement,
+     .object = &type_foreign_requirement,
      .proto = 2,
      .doc = "Requirements, all of which must match."},
     {.name = NULL},

@@ -215,7 +215,7 @@ static void fill_template(struct json_doc *d, struct json *v)
 const struct type type_claim_template = {
     .name = "PersistentVolumeClaim",
     .doc = "A PVC to create for each pod.",
-    .definition = "io.k8s.api.core.v1.PersistentVolumeClaim",
+    .shown_as = &type_persistent_volume_claim,
     .fields = fields_persistent_volume_claim,
     .fill = fill_template,
 };

@@ -183,10 +183,10 @@ const struct type type_label_selector = {.name = "LabelSelector",
                                          .atomic = true};
 
 /* Labels of something that is no object: nobody looks at them before they are passed on. */
-static const struct type type_foreign_requirement = {.name = "LabelSelectorRequirement",
-                                                     .doc = "One term of a label selector.",
-                                                     .fields = fields_label_selector_requirement_plain,
-                                                     .shown_as = &type_label_selector_requirement};
+const struct type type_foreign_requirement = {.name = "LabelSelectorRequirement",
+                                              .doc = "One term of a label selector.",
+                                              .fields = fields_label_selector_requirement_plain,
+                                              .shown_as = &type_label_selector_requirement};
 static const struct field fields_foreign_selector[] = {
     {.name = "matchLabels", .type = FIELD_STRING, .shape = FIELD_MAP, .proto = 1, .doc = "Labels with their values."},
     {.name = "matchExpressions",

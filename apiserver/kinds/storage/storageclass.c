@@ -38,6 +38,7 @@ static const struct field fields_topology_selector_label_requirement[] = {
 };
 static const struct type type_topology_selector_label_requirement = {
     .name = "TopologySelectorLabelRequirement",
+    .definition = "io.k8s.api.core.v1.TopologySelectorLabelRequirement",
     .doc = "Values of a node label.",
     .fields = fields_topology_selector_label_requirement,
 };
@@ -53,6 +54,7 @@ static const struct field fields_topology_selector_term[] = {
 };
 static const struct type type_topology_selector_term = {
     .name = "TopologySelectorTerm",
+    .definition = "io.k8s.api.core.v1.TopologySelectorTerm",
     .doc = "Labels of nodes.",
     .atomic = true,
     .fields = fields_topology_selector_term,

@@ -88,6 +88,41 @@ static void test_enums(void **state)
     json_doc_free(d);
 }
 
+static void test_every_kind_is_defined_once(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    const struct json *definitions = json_get(openapi_v2(kinds_all(), d), "definitions");
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
+        unsigned count = 0;
+        for (struct json_iterator i = json_iterate(definitions); json_next(&i);) {
+            const struct json *gvk = json_element(json_get(i.value, "x-kubernetes-group-version-kind"), 0);
+            count += slice_is(json_string_at(gvk, "kind"), (*k)->name) && slice_is(json_string_at(gvk, "group"), (*k)->group) &&
+                     slice_is(json_string_at(gvk, "version"), (*k)->version);
+        }
+        if (count != 1)
+            fail_msg("%s has %u definitions", (*k)->name, count);
+    }
+    json_doc_free(d);
+}
+
+/* A shared type is named after the first kind that uses it, so a kind that is not served can rename it. */
+static void test_names_stay_unique_without_a_kind(void **state)
+{
+    (void)state;
+    for (const struct kind *const *absent = kinds_all(); *absent != NULL; absent++) {
+        const struct kind *kinds[256] = {0};
+        size_t count = 0;
+        for (const struct kind *const *k = kinds_all(); *k != NULL && count + 1 < ARRAY_LEN(kinds); k++)
+            if (k != absent)
+                kinds[count++] = *k;
+
+        struct json_doc *d = json_doc_new();
+        assert_non_null(openapi_v2(kinds, d));
+        json_doc_free(d);
+    }
+}
+
 /* The names of ids are those of methods in generated clients: none may stand twice. */
 static void test_ids_are_unique(void **state)
 {
@@ -214,6 +249,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_v3_is_whole),
         cmocka_unit_test(test_enums),
+        cmocka_unit_test(test_names_stay_unique_without_a_kind),
+        cmocka_unit_test(test_every_kind_is_defined_once),
         cmocka_unit_test(test_what_kubectl_looks_for),
         cmocka_unit_test(test_ids_are_unique),
         cmocka_unit_test(test_v2_protobuf),
