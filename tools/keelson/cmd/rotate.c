@@ -25,6 +25,7 @@
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
 #define WAIT_S 300 /* without progress; a node of an older release polls only once a minute */
+#define KUBELETS_SECTION "see \"Clusters with kubelets\" in docs/security.md"
 #define NAMED_MAX 200
 #define LOOKS 4 /* retries for masters that do not respond */
 
@@ -257,7 +258,14 @@ struct nodes_seen {
     unsigned done, away; /* away: not Ready, and has not completed the step */
     unsigned behind;     /* Ready */
     char names[NAMED_MAX];
+    char kubelets[NAMED_MAX / 2]; /* they take no step, and are not counted */
 };
+
+static void add_name(char *names, size_t size, struct slice name)
+{
+    const size_t used = strlen(names);
+    (void)snprintf(names + used, size - used, "%s%.*s", used > 0 ? ", " : "", SLICE_ARGS(name));
+}
 
 static int look_at_nodes(const struct rotation *e, enum rotation_step step, struct nodes_seen *ret, struct err *reterr)
 {
@@ -269,7 +277,9 @@ static int look_at_nodes(const struct rotation *e, enum rotation_step step, stru
     while (status == 200 && json_next(&i)) {
         struct slice name = json_string_at(i.value, "metadata.name"),
                      note = json_string(json_get(json_at(i.value, "metadata.annotations"), ROTATION_ANNOTATION));
-        if (is_master(e, name))
+        if (node_has_kubelet(i.value))
+            add_name(ret->kubelets, sizeof ret->kubelets, name);
+        if (node_has_kubelet(i.value) || is_master(e, name))
             continue;
         const bool same = slice_equal(slice_cut(&note, ' '), json_string_at(e->data, "id"));
         if (same && rotation_step_of(note) >= step) {
@@ -278,8 +288,7 @@ static int look_at_nodes(const struct rotation *e, enum rotation_step step, stru
         }
         ret->away += !node_is_ready(i.value);
         ret->behind += node_is_ready(i.value);
-        const size_t used = strlen(ret->names);
-        (void)snprintf(ret->names + used, sizeof ret->names - used, "%s%.*s", used > 0 ? ", " : "", SLICE_ARGS(name));
+        add_name(ret->names, sizeof ret->names, name);
     }
     json_doc_free(d);
     return api_result(status, reterr);
@@ -316,6 +325,36 @@ static int nodes_advance(struct rotation *e, enum rotation_step step, struct err
         (void)printf("  without new certificates, and must join again with a command of keelson token: %s\n",
                      now.names);
     return rv;
+}
+
+/* --- kubelets --- */
+
+static bool may_have_issued(const struct rotation *e)
+{
+    for (struct json_iterator i = json_iterate(e->data); json_next(&i);)
+        if (rotation_step_of(json_string(i.value)) >= ROTATION_ISSUE)
+            return true;
+    return false;
+}
+
+/* Once a master has replaced the old CAs' keys, a rotation can only continue. Only its last step locks kubelets out. */
+static int check_kubelets(const struct rotation *e, bool finishes, bool force, struct err *reterr)
+{
+    struct nodes_seen now;
+    if (may_have_issued(e) && (!finishes || force))
+        return 0;
+    const int rv = look_at_nodes(e, ROTATION_NONE, &now, reterr);
+    if (rv != 0 || now.kubelets[0] == '\0')
+        return rv;
+
+    const char *remedy = "Replace the kubelets with keelson's agent first, and delete the Nodes of hosts that are gone";
+    if (may_have_issued(e))
+        remedy =
+            "They work while both CAs are trusted. Give them new certificates, and then add --force: " KUBELETS_SECTION;
+    else if (e->data != NULL)
+        remedy = "The new CAs have signed nothing yet, so abandon this rotation: " KUBELETS_SECTION;
+    return err_set(reterr, ERR_CONFLICT, "a CA rotation would lock out the kubelets of these Nodes: %s. %s",
+                   now.kubelets, remedy);
 }
 
 /* --- steps --- */
@@ -461,6 +500,8 @@ static int rotate(const struct cluster *c, bool finishes, bool force, struct err
     int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
     if (rv == 0)
         rv = read_data(&e, reterr);
+    if (rv == 0)
+        rv = check_kubelets(&e, finishes, force, reterr);
     if (rv == 0 && finishes) {
         rv = finish(&e, force, reterr);
     } else if (rv == 0) {
