@@ -21,7 +21,7 @@ static int64_t count_keys(struct apply *a)
     return keys;
 }
 
-void backup_describe(struct raftstore_backup *b)
+void backup_set_totals(struct raftstore_backup *b)
 {
     const struct mvcc *m = apply_mvcc(b->apply);
     b->revision = mvcc_revision(m);
@@ -36,7 +36,7 @@ static void describe_file(struct raftstore_backup *b, const struct snapfile_info
     b->term = info->term;
     b->hash = info->hash;
     b->file_bytes = info->file_bytes;
-    backup_describe(b);
+    backup_set_totals(b);
 }
 
 int raftstore_backup_take(struct state_import *t, struct raftstore_backup *ret, struct err *reterr)
@@ -49,7 +49,7 @@ int raftstore_backup_take(struct state_import *t, struct raftstore_backup *ret, 
     }
     b.index = MAX(apply_index(b.apply), (uint64_t)2); /* libraft sends a joining member no snapshot of index 1 */
     b.hash = apply_hash(b.apply);
-    backup_describe(&b);
+    backup_set_totals(&b);
     *ret = b;
     return 0;
 }

@@ -4,6 +4,6 @@
 
 #include "raftstore/raftstore.h"
 
-void backup_describe(struct raftstore_backup *b); /* revisions and keys, from its state */
+void backup_set_totals(struct raftstore_backup *b); /* revisions and keys, from its state */
 
 #endif

@@ -195,7 +195,7 @@ int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, struct 
                        (unsigned long long)f.member_id);
     }
     memcpy(f.state.cluster_id, f.cluster_id, STORE_ID_BYTES);
-    backup_describe(&f.state);
+    backup_set_totals(&f.state);
     *ret = f;
     return 0;
 }

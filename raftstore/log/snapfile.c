@@ -83,6 +83,13 @@ static int parse_header(const char at[HEADER_BYTES], struct snapfile_info *ret, 
     return configuration_decode(slice_of(at + CONFIGURATION_AT + 4, size), &ret->configuration, reterr);
 }
 
+int snapfile_parse_header(struct slice start, struct snapfile_info *ret, struct err *reterr)
+{
+    if (start.size < HEADER_BYTES)
+        return err_set(reterr, ERR_CORRUPT, "its header is truncated");
+    return parse_header(start.data, ret, reterr);
+}
+
 /* Writing */
 
 void snapfile_maker_begin(struct snapfile_maker *m, struct env *env, struct machine machine, const struct snapfile_info *info)

@@ -32,6 +32,9 @@ struct snapfile_info {
 void snapfile_name(uint64_t index, uint64_t term, char name[SNAPFILE_NAME_MAX]);
 bool snapfile_parse_name(const char *name, uint64_t *ret_index, uint64_t *ret_term);
 
+/* Reads the header from the first bytes of a file. ERR_CORRUPT, ERR_FORMAT. */
+int snapfile_parse_header(struct slice start, struct snapfile_info *ret, struct err *reterr);
+
 /* The bytes of a file, piece by piece, for whoever wants them: the writer below, and clients that save a snapshot. */
 struct snapfile_maker {
     struct machine machine;

@@ -68,6 +68,7 @@ static int put_handover(const struct cluster *c, struct sealed_file *a, struct e
     struct buf text = {0};
     int rv = handover_print(c, d, all, reterr);
     add_masters(c, d, all);
+    json_set_int(d, all, "taken", time(NULL));
     json_print(all, &text);
     if (rv == 0 && text.size > BACKUP_BLOCK_BYTES)
         rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", BACKUP_BLOCK_BYTES);
@@ -96,8 +97,8 @@ static int put_store(struct sealed_file *a, const char *path, struct err *reterr
     return rv;
 }
 
-/* The file is synced, so without its cached pages the bytes come from the disk. */
-static int read_back(const uint8_t key[SEALED_KEY_SIZE], const char *path, struct err *reterr)
+/* Without its cached pages, the bytes of a synced file come from the disk. */
+int backup_read_through(const uint8_t key[SEALED_KEY_SIZE], const char *path, struct err *reterr)
 {
     struct sealed_file f = {.format = &backup_format};
     struct buf block = {0};
@@ -129,7 +130,7 @@ int backup_save(const struct cluster *c, const char *path, struct err *reterr)
     if (rv == 0)
         rv = put_store(&a, store, reterr);
     if (rv == 0)
-        rv = read_back(a.key, part, reterr);
+        rv = backup_read_through(a.key, part, reterr);
     sealed_file_close(&a);
     if (rv == 0)
         rv = file_rename(part, path, reterr);

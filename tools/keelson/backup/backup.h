@@ -30,6 +30,8 @@ extern const struct sealed_format backup_format;
 /* Runs the backup command for a file, unless the cluster is a restore whose original may be alive. */
 int backup_command_run(const struct cluster *c, const char *path, struct err *reterr);
 
+/* Checks that every block decrypts. */
+int backup_read_through(const uint8_t key[SEALED_KEY_SIZE], const char *path, struct err *reterr);
 int backup_save(const struct cluster *c, const char *path, struct err *reterr);
 /* Saves it in this host's directory of backups, as TIME`suffix`.backup. The caller releases `ret_path` in any case. */
 int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr);
@@ -47,6 +49,7 @@ void backup_describe(const struct cluster *c, const struct json *record, const s
 /* backup_files.c */
 #define BACKUP_STAMP_SIZE 32
 void backup_stamp(time_t at_s, char ret[BACKUP_STAMP_SIZE]); /* the beginning of a file's name */
+int64_t backup_stamp_read(const char *path);                 /* in Unix seconds; 0: the name has none */
 /* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds.
  * It omits those that it cannot list. */
 struct json *backups_here(const struct cluster *c, struct json_doc *d);

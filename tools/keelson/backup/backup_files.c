@@ -23,14 +23,13 @@ void backup_stamp(time_t at_s, char ret[BACKUP_STAMP_SIZE])
     (void)strftime(ret, BACKUP_STAMP_SIZE, STAMP_FORMAT, gmtime_r(&at_s, &parts));
 }
 
-static bool has_future_name(const char *path)
+int64_t backup_stamp_read(const char *path)
 {
-    char limit[BACKUP_STAMP_SIZE];
-    const char *name = strrchr(path, '/') + 1;
-    struct tm unused;
-    backup_stamp(time(NULL) + CLOCKS_APART_S, limit);
-    return strptime(name, STAMP_FORMAT, &unused) != NULL && strcmp(name, limit) > 0;
+    struct tm parts = {0};
+    return strptime(strrchr(path, '/') + 1, STAMP_FORMAT, &parts) != NULL ? timegm(&parts) : 0;
 }
+
+static bool has_future_name(const char *path) { return backup_stamp_read(path) >= time(NULL) + CLOCKS_APART_S; }
 
 static void list_files(const glob_t *found, bool future, struct json_doc *d, struct json *list)
 {

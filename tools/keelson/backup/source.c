@@ -3,7 +3,6 @@
 #include "tools/keelson/backup/source.h"
 
 #include <errno.h>
-#include <glob.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -15,6 +14,7 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/foreign.h"
 #include "tools/keelson/backup/handover.h"
+#include "tools/keelson/backup/newest.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -36,24 +36,16 @@ static bool is_directory(const char *path)
     return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
 }
 
-/* The names of backups sort by time. */
-static int find_backup(const char *given, char **ret, struct err *reterr)
+static int find_backup(const struct source_options *o, struct source *s, struct err *reterr)
 {
-    struct buf pattern = {0};
-    glob_t found;
-    if (!is_directory(given))
-        return make_absolute(given, ret, reterr);
-    for (const char *c = given; *c != '\0'; c++)
-        buf_printf(&pattern, "%s%c", strchr("*?[\\", *c) != NULL ? "\\" : "", *c);
-    buf_append_str(&pattern, "/*.backup");
-    int rv =
-        glob(pattern.data, 0, NULL, &found) == 0 ? 0 : err_set(reterr, ERR_NOT_FOUND, "%s has no file *.backup", given);
-    buf_release(&pattern);
-    if (rv != 0)
-        return rv;
-    rv = make_absolute(found.gl_pathv[found.gl_pathc - 1], ret, reterr);
-    (void)printf("the newest backup is %s\n", found.gl_pathv[found.gl_pathc - 1]);
-    globfree(&found);
+    if (!is_directory(o->backup))
+        return make_absolute(o->backup, &s->path, reterr);
+
+    char *path = NULL;
+    int rv = newest_backup_find(o->backup, o->key != NULL ? s->file.key : NULL, &path, &s->skips_newer, reterr);
+    if (rv == 0)
+        rv = make_absolute(path, &s->path, reterr);
+    mem_free(path);
     return rv;
 }
 
@@ -356,12 +348,9 @@ static int open_backup(const struct source_options *o, struct source *s, struct 
         return err_set(reterr, ERR_BAD_REQUEST, "--encryption-config is for etcd snapshots, and %s is none", s->path);
     if (o->key == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "%s is no etcd snapshot: give the backup key with --key", s->path);
-    int rv = sealed_key_read(o->key, s->file.key, reterr);
-    if (rv != 0)
-        return err_wrap(reterr, rv, "--key");
 
     struct buf text = {0};
-    rv = sealed_file_open(&s->file, s->path, reterr);
+    int rv = sealed_file_open(&s->file, s->path, reterr);
     if (rv == 0)
         rv = sealed_file_take(&s->file, &text, reterr);
     if (rv == 0)
@@ -385,7 +374,11 @@ int source_open(const struct source_options *o, struct source *ret, struct err *
     if (o->archive != NULL && o->at == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--archive has no effect without --at; --at latest uses all of it");
 
-    int rv = find_backup(o->backup, &ret->path, reterr);
+    int rv = o->key == NULL ? 0 : sealed_key_read(o->key, ret->file.key, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "--key");
+
+    rv = find_backup(o, ret, reterr);
     if (rv == 0)
         rv = foreign_recognize(ret, reterr);
     if (rv != 0)

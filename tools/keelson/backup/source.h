@@ -28,6 +28,7 @@ struct source {
     int64_t revision;                   /* likewise 0 */
     char cluster[ARCHIVE_CLUSTER_TEXT]; /* the timeline that has the revision */
     struct sealed_file file;            /* after its first block */
+    bool skips_newer;                   /* its directory has a later backup that cannot be read */
     struct json_doc *doc;
     struct json *handover; /* with the encryption keys that the moment needs */
 

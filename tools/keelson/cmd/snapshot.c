@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/backup/handover.h"
+#include "tools/keelson/backup/role.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
@@ -35,12 +36,43 @@
 
 struct restoring {
     enum trial_wish wish;
+    bool declines_pods; /* --pods=false */
     struct install_options install;
     struct source_options given;
     struct source source;
     struct cluster *c;
     char *store, *half; /* the data directory, and its temporary name during the restore */
 };
+
+/* --- the role --- */
+
+/* A trial would run the original's workloads a second time, so it needs --pods. */
+static int take_role(struct restoring *r, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    bool runs_pods = false;
+    if (c->nodes > 0 || r->declines_pods || r->source.foreign)
+        return 0;
+    int rv = role_runs_pods(r->half, c->host, json_get(r->source.handover, "masters"), &runs_pods, reterr);
+    if (rv == 0 && (!runs_pods || trial_is_possible(c, r->source.handover, r->wish)))
+        return 0;
+
+    if (rv == 0)
+        rv = install_add_node(c, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "take this host's role from the backup (--pods=false skips that)");
+    (void)printf("this master runs pods, as in the backup\n");
+    rv = certificates_issue(c, reterr);
+    return rv == 0 ? files_make(c, reterr) : rv;
+}
+
+static bool has_pods_value(struct keelson_args a)
+{
+    for (int i = 0; i < a.argc; i++)
+        if (slice_has_prefix(slice_str(a.argv[i]), SLICE("--pods=")))
+            return true;
+    return false;
+}
 
 /* --- the store --- */
 
@@ -51,6 +83,8 @@ static int restore_store(struct restoring *r, struct err *reterr)
     int rv = directory_make(data, 0755, reterr);
     if (rv == 0)
         rv = source_restore(&r->source, r->c, r->half, reterr);
+    if (rv == 0)
+        rv = take_role(r, reterr);
     mem_free(data);
     return rv == 0 ? file_rename(r->half, r->store, reterr) : rv;
 }
@@ -75,6 +109,8 @@ static int record_command(const struct restoring *r, struct err *reterr)
         buf_printf(&arguments, " --at %lld --archive", (long long)r->source.revision);
         unfinished_append(&arguments, r->source.archive);
     }
+    if (r->declines_pods)
+        buf_append_str(&arguments, " --pods=false");
     if (r->wish != TRIAL_IF_ALIVE)
         unfinished_append(&arguments, r->wish == TRIAL_ALWAYS ? "--trial" : "--take-over");
     int rv = r->source.foreign ? 0 : backup_key_keep(r->c, key, reterr);
@@ -190,6 +226,9 @@ static int run_restore(struct restoring *r, struct err *reterr)
     if (rv != 0)
         return rv;
     unfinished_end(r->c);
+    if (r->c->nodes == 0 && !r->declines_pods)
+        (void)printf("note: this master runs no pods. If it should, run keelson down --break-quorum, and restore again "
+                     "with --pods\n");
     trial_print(r->c);
     return 0;
 }
@@ -216,6 +255,9 @@ static int run_verify(struct restoring *r, struct err *reterr)
     int rv = source_open(&r->given, &r->source, reterr);
     if (rv == 0)
         rv = source_verify(&r->source, &status, reterr);
+    if (rv == 0 && r->source.skips_newer)
+        rv = err_set(reterr, ERR_CORRUPT, "the newest backup in %s cannot be read: copy it again, or a restore uses %s",
+                     r->given.backup, r->source.path);
     if (rv == 0)
         (void)printf("%s is intact: %lld keys at revision %lld\n", r->given.backup,
                      (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
@@ -332,7 +374,10 @@ int keelson_snapshot(struct keelson_args a)
          .type = FLAG_TEXT,
          .target = &r.install.host,
          .help = "restore: name of this host's Node; default: the hostname"},
-        {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: also run pods on this master"},
+        {.name = "pods",
+         .type = FLAG_BOOL,
+         .target = &r.install.node,
+         .help = "restore: also run pods on this master; default: as in the backup, except in a trial"},
         {.name = "trial",
          .type = FLAG_BOOL,
          .target = &trial,
@@ -360,6 +405,7 @@ int keelson_snapshot(struct keelson_args a)
     if ((r.given.at != NULL || r.given.archive != NULL || r.given.encryption != NULL) &&
         (count != 2 || strcmp(verb, "save") == 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    r.declines_pods = !r.install.node && has_pods_value(a);
     r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
     int rv;
     if (strcmp(verb, "save") == 0 && count == 2 && key == NULL)

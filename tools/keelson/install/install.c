@@ -240,6 +240,20 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
     return rv == 0 && !o->inherits_ports ? ports_check(c, c->members[0].address, reterr) : rv;
 }
 
+int install_add_node(struct cluster *c, struct err *reterr)
+{
+    ASSERT(c->masters > 0 && c->nodes == 0);
+    const struct member master = c->members[0];
+    const unsigned certificate_s = c->certificate_s, backup_s = c->backup_s;
+    plan_host(c, true, true, master.address, 0);
+    c->members[0] = master;
+    c->certificate_s = certificate_s;
+    c->backup_s = backup_s;
+
+    const int rv = images_find(c, reterr);
+    return rv == 0 ? ports_check(c, master.address, reterr) : rv;
+}
+
 bool install_is_founder(const struct cluster *c) { return c->masters > 0 && c->stores[0] == '\0'; }
 
 int install_refuse_change(const char *flag, const char *given, const char *has, struct err *reterr)

@@ -20,6 +20,8 @@ struct install_options {
 /* Locks the directory and plans the host. Returns 1 if an earlier command started or finished the installation; `c`
  * is then its plan, and install_check_same has accepted `o`. */
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr);
+/* Makes a planned master run pods, before any of its processes has started. The caller then writes its files. */
+int install_add_node(struct cluster *c, struct err *reterr);
 /* ERR_CONFLICT names the first option that is set and differs from the installed host `c`. */
 int install_check_same(const struct install_options *o, const struct cluster *c, struct err *reterr);
 /* Returns the ERR_CONFLICT for a flag whose value an installed host cannot take. `has` is the installed value. */

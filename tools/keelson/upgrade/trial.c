@@ -61,6 +61,19 @@ static int check_original_gone(const struct cluster *c, const struct json *backu
     return rv == ERR_ADDRESS_IN_USE ? ERR_CONFLICT : 0;
 }
 
+bool trial_is_possible(const struct cluster *c, const struct json *backup, enum trial_wish wish)
+{
+    struct store_addresses masters;
+    struct err why;
+    if (wish != TRIAL_IF_ALIVE)
+        return wish == TRIAL_ALWAYS;
+    if (json_size(json_get(backup, "masters")) == 0)
+        return true;
+
+    return (!read_masters(c, backup, &masters) && obsolete_masters_probe(c, &masters, false, &why) != 0) ||
+           check_original_gone(c, backup, &why) != 0;
+}
+
 /* The controllers do this too, but a node with the name of an old one may start before they lead. */
 static int withdraw_load_balancers(struct api *a, const struct cluster *c, struct json_doc *d, struct err *reterr)
 {

@@ -14,6 +14,8 @@ enum trial_wish { TRIAL_IF_ALIVE, TRIAL_ALWAYS, TRIAL_NEVER };
 
 /* Before the store starts. Refuses an address at which a running original expects a master, because it would find a newer store there and stop. `backup` is the backup's first block. */
 int trial_check_address(const struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr);
+/* Before the store starts: could trial_decide make this restore a trial? */
+bool trial_is_possible(const struct cluster *c, const struct json *backup, enum trial_wish wish);
 /* Once the API serves, and before this host's node starts. */
 int trial_decide(struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr);
 /* Ends the trial on all masters. The caller holds the lock. */
