@@ -29,17 +29,6 @@
 
 bool apiserver_ready(const struct apiserver *a) { return health_ready(a); }
 
-bool apiserver_loads_missed(struct apiserver *a)
-{
-    LIST_FOR_EACH(node, registry_entries(a->registry))
-    {
-        const struct registry_entry *e = container_of(node, struct registry_entry, link);
-        if (e->cache != NULL && watch_cache_loads(e->cache) && vault_misses(a->vault, kinds_stored(e->kind)->storage_prefix))
-            return true;
-    }
-    return false;
-}
-
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca)
 {
     a->client_ca = client_ca;

@@ -78,8 +78,6 @@ void api_front_limit(struct apiserver *a, enum http_server_limit which); /* met 
 
 /* All caches are whole, the system namespaces exist and the store has answered lately. */
 bool apiserver_ready(const struct apiserver *a);
-/* A cache is loading a kind of which some objects could not be decrypted. */
-bool apiserver_loads_missed(struct apiserver *a);
 /* Extension servers are told of these from now on, as of apiserver_options; borrowed. */
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca);
 void apiserver_wake(struct apiserver *a); /* a sibling has woken this process */

@@ -289,7 +289,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_BOOL,
          .target = &o->isolated,
          .environment = "KEELSON_APISERVER_ISOLATED",
-         .help = "connect to nothing but the store and look up no names, for a copy of a cluster"},
+         .help = "connect to nothing but the store and KMS plugins, and look up no names, for a copy of a cluster"},
         {.name = "advertise",
          .type = FLAG_TEXT,
          .target = &o->advertise,

@@ -9,7 +9,6 @@
 #include "apiserver/core.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/discovery/discovery.h"
-#include "apiserver/encryption/vault.h"
 #include "apiserver/explain/archive.h"
 #include "apiserver/explain/decision.h"
 #include "apiserver/explain/explain.h"
@@ -115,14 +114,6 @@ static bool shape_fits(const struct route *r)
     return true;
 }
 
-/* A list that leaves out what cannot be decrypted would say that it is gone. */
-static bool lacks_some(const struct api_request *r)
-{
-    bool many = r->route.verb == ROUTE_LIST || r->route.verb == ROUTE_WATCH ||
-                r->route.verb == ROUTE_DELETECOLLECTION;
-    return many && vault_misses(r->api->vault, kinds_stored(r->route.kind)->storage_prefix);
-}
-
 /* Kinds whose requests are not reads and writes of what is stored, nor reviews. */
 void api_set_begins(struct registry *registry)
 {
@@ -183,11 +174,6 @@ static void resource_request(struct api_request *r)
          route->verb != ROUTE_WATCH)) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
-        return;
-    }
-    if (lacks_some(r)) {
-        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: cannot decrypt some stored %s: their key is not in the encryption configuration%s", route->kind->plural,
-                          vault_has_kms(r->api->vault) ? ", or its KMS plugin has failed" : "");
         return;
     }
     bool reads = route_reads(route);

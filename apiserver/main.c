@@ -231,16 +231,6 @@ static void trust_anew(void *arg)
     buf_release(&proxy_ca);
 }
 
-/* A cache that is still loading has no watch to stop, and would keep its gaps. */
-static bool list_again(void *arg)
-{
-    struct process *p = arg;
-    if (p->stopping || (p->api != NULL && apiserver_loads_missed(p->api)))
-        return false;
-    store_watches_stop(p->store);
-    return true;
-}
-
 static void resume_reading(void *arg) { store_client_resume(((struct process *)arg)->store); }
 
 /* What becomes of requests and of what they store. */
@@ -320,7 +310,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
         .endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = p->store_tls, .codec = vault_codec(p->vault),
         .own_address = o->advertise};
     p->store = store_client_new(env, &store);
-    vault_on_keys(p->vault, &(struct vault_readers){list_again, resume_reading, p});
+    vault_on_keys(p->vault, resume_reading, p);
     struct apiserver_options api = {.store = p->store,
                                     .siblings = p->siblings.shared,
                                     .store_tls = p->store_tls,

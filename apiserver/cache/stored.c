@@ -6,8 +6,11 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/stored_text.h"
+#include "raftstore/api/client.h"
 
 #define KEY_TEXT_BYTES_MAX 512
+#define ENCRYPTED_MARK "k8s:enc:"
+#define ENCRYPTED_HEAD_MAX 100
 
 static int check_identity(const struct kind *k, struct slice key, const struct json *object, struct err *reterr)
 {
@@ -92,6 +95,34 @@ int stored_normalize(const struct kind *k, struct slice key, struct slice value,
     }
     json_doc_free(d);
     return code == 0 ? 0 : ERR_CORRUPT;
+}
+
+bool stored_is_encrypted(struct slice value) { return slice_has_prefix(value, SLICE(ENCRYPTED_MARK)); }
+
+const struct kv *stored_find_encrypted(const struct kv *kvs, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (stored_is_encrypted(kvs[i].value))
+            return &kvs[i];
+    return NULL;
+}
+
+void stored_explain_encrypted(const struct kind *k, struct slice value, struct err *ret)
+{
+    size_t printable = 0;
+    ASSERT(stored_is_encrypted(value));
+    while (printable < value.size && printable < ENCRYPTED_HEAD_MAX && value.data[printable] >= ' ' &&
+           value.data[printable] <= '~')
+        printable++;
+
+    struct slice rest = slice_from(slice_of(value.data, printable), strlen(ENCRYPTED_MARK));
+    const bool is_kms = slice_is(slice_cut(&rest, ':'), "kms");
+    (void)slice_cut(&rest, ':'); /* the version */
+    const struct slice name = slice_cut(&rest, ':');
+
+    (void)err_set(ret, ERR_INTERNAL,
+                  "cannot decrypt some stored %s: the %s %.*s %s, or is not in the encryption configuration", k->plural,
+                  is_kms ? "KMS provider" : "key", SLICE_ARGS(name), is_kms ? "fails" : "does not fit");
 }
 
 struct slice stored_short_key(const struct kind *k, struct slice full)

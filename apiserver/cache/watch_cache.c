@@ -2,6 +2,8 @@
  *
  *   dormant ──somebody waits──▶ loading        live ──unused for DORMANT_AFTER_MS──▶ dormant      (kind.cached_on_demand)
  *
+ *   live or loading ──a value cannot be decrypted──▶ paused ──its key is readable or gone──▶ live or loading again
+ *
  * Loading lists the prefix page by page at one revision; live follows the store's watch from the next one. Events go into a ring; `sequence` numbers them, so a watcher is one number.
  *
  * A new list is collected beside the objects, and replaces them in one step.
@@ -24,6 +26,7 @@
 #include "common/encoding/compressor.h"
 #include "common/mem.h"
 #include "common/siblings.h"
+#include "common/transition.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -33,17 +36,27 @@
 #define RING_EVENTS_KEPT 100 /* however old they are, as in Kubernetes */
 #define DORMANT_AFTER_MS 600000 /* far longer than a request reads a cache that it has waited for */
 #define PACK_SOON_MS 10 /* while the object is still in the CPU's cache */
+#define PAUSE_PATIENCE_MS 5000 /* enough for a call of a KMS plugin with the default timeout, and a second one */
 #define SHRINK_OBJECTS 8192
 #define TAGGED_OBJECTS_USUAL ((size_t)128) /* a node has up to 110 pods by default */
 #define PLAIN_BYTES (32 * 1024) /* the first objects stay as they are: a compressor takes more, and most resources have few */
 _Static_assert((RING_EVENTS_MAX & (RING_EVENTS_MAX - 1)) == 0 && RING_EVENTS_MAX >= RING_BEGIN, "it doubles up to there");
+
+enum fetch_type { FETCH_PAGE, FETCH_FRESH, FETCH_PAUSED_KEY };
+
+enum pause_state {
+    PAUSE_NONE,
+    PAUSE_OF_WATCH,  /* the watch will continue after `revision` */
+    PAUSE_OF_LIST,   /* it will list again */
+    PAUSE_RELISTING, /* that list has met no such value yet */
+};
 
 struct fetch {
     struct store_call call;
     struct watch_cache *cache;
     struct list link;
     struct deferred over; /* the library still owns the call's arena when done runs */
-    bool is_fresh;        /* a freshness read, else a page of the initial list */
+    enum fetch_type type;
 };
 
 #define FOREIGN_BYTES_MAX (32 * 1024 * 1024) /* of events that wait for the conversion webhook; with more the cache is filled anew */
@@ -87,6 +100,8 @@ struct watch_cache {
     struct opened *opened; /* for callers who have their `json` until they return */
     struct cache_feed *feed; /* of a foreign kind: everything comes through it; NULL: straight */
     struct err trouble;      /* code 0: none */
+    enum pause_state paused;
+    struct cache_pause pause; /* the present or last one */
     bool overrun;            /* too much waits there: the watch ends */
     bool on_demand, dormant; /* dormant: it holds nothing, and its watch has ended or is about to */
     struct timer unused;
@@ -102,6 +117,7 @@ struct opened {
 };
 
 static void load(struct watch_cache *c);
+static void lose_watchers(struct watch_cache *c);
 static void ask_fresh(struct watch_cache *c);
 
 bool watch_cache_asks(const struct watch_cache *c) { return c->fresh_in_flight; }
@@ -115,7 +131,6 @@ size_t watch_cache_count(const struct watch_cache *c) { return c->objects.count;
 struct fanout **watch_cache_fanout(struct watch_cache *c) { return &c->fanout; }
 
 bool watch_cache_on_demand(const struct watch_cache *c) { return c->on_demand; }
-bool watch_cache_loads(const struct watch_cache *c) { return !c->live && !c->dormant; }
 size_t watch_cache_stored(const struct watch_cache *c) { return c->live || !c->on_demand ? c->objects.count : c->counted; }
 void watch_cache_counted(struct watch_cache *c, size_t stored) { c->counted = stored; }
 
@@ -462,9 +477,78 @@ static void take_events(struct watch_cache *c, int64_t revision, const struct kv
     moved(c);
 }
 
+/* --- values that cannot be decrypted --- */
+
+const struct cache_pause *watch_cache_paused(const struct watch_cache *c) { return c->paused == PAUSE_NONE ? NULL : &c->pause; }
+
+static bool pause_is_long(const struct watch_cache *c)
+{
+    return c->paused != PAUSE_NONE && clock_monotonic_ms(&c->env->clock) - c->pause.since_ms >= PAUSE_PATIENCE_MS;
+}
+
+/* Called only at each retry, because some callers wait again at once. */
+static void fail_paused_waits(struct watch_cache *c)
+{
+    while (pause_is_long(c) && !list_empty(&c->waiting))
+        wait_finish(LIST_FIRST(&c->waiting, struct cache_wait, link), ERR_INTERNAL);
+}
+
+static void pause_begin(struct watch_cache *c, const struct kv *kv, enum pause_state state)
+{
+    c->paused = state;
+    if (kv->mod_revision == c->pause.revision && slice_equal(kv->key, buf_slice(&c->pause.key)))
+        return;
+
+    c->pause.revision = kv->mod_revision;
+    c->pause.since_ms = clock_monotonic_ms(&c->env->clock);
+    buf_reset(&c->pause.key);
+    buf_append_slice(&c->pause.key, kv->key);
+    stored_explain_encrypted(c->kind, kv->value, &c->pause.why);
+
+    char *text = stored_key_text(c->kind, key_of(c, kv->key));
+    log_error(c->env->log, "a cache waits until a stored value can be decrypted", "key=%s why=\"%s\"", text, c->pause.why.message);
+    mem_free(text);
+}
+
+void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted)
+{
+    if (!c->live || c->overrun || c->close.begun)
+        return;
+
+    pause_begin(c, encrypted, PAUSE_OF_WATCH);
+    c->live = false;
+    store_watch_stop(c->store, &c->watch);
+    if (c->feed != NULL)
+        feed_clear(c->feed);
+}
+
+/* True if the list in progress is void. */
+static bool pauses_list(struct watch_cache *c, const struct kv *kvs, size_t n)
+{
+    const struct kv *encrypted = c->paused == PAUSE_OF_LIST ? NULL : stored_find_encrypted(kvs, n);
+    if (encrypted != NULL)
+        pause_begin(c, encrypted, PAUSE_OF_LIST);
+    return c->paused == PAUSE_OF_LIST;
+}
+
+static void paused_watch_closed(struct watch_cache *c)
+{
+    /* It has continued in vain: the object was replaced or deleted, and only a list gets past its old version. */
+    if (pause_is_long(c)) {
+        TRANSITION(c->paused, FROM(PAUSE_OF_WATCH), PAUSE_OF_LIST);
+        lose_watchers(c);
+    }
+    loop_timer_start(&c->env->loop, &c->retry, CACHE_RETRY_MS);
+}
+
+/* --- the watch and the list --- */
+
 static void on_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct watch_cache *c = w->data;
+    for (size_t i = 0; i < n; i++)
+        if (!events[i].is_delete && stored_is_encrypted(events[i].kv.value))
+            watch_cache_pause(c, &events[i].kv);
     if (c->close.begun || c->overrun || !c->live)
         return;
     if (c->feed == NULL) {
@@ -543,6 +627,7 @@ static void finish_close(struct watch_cache *c)
     mem_free(c->prefix);
     mem_free(c->prefix_end);
     buf_release(&c->page_key);
+    buf_release(&c->pause.key);
     closing_free(c->close, c);
 }
 
@@ -554,6 +639,10 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
     c->live = false;
     if (c->close.begun) {
         finish_close(c);
+        return;
+    }
+    if (c->paused == PAUSE_OF_WATCH) {
+        paused_watch_closed(c);
         return;
     }
     if (!was_live) { /* it was stopped for lack of use */
@@ -570,29 +659,49 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
     load(c);
 }
 
-static void start_watch(struct watch_cache *c)
+static void follow_store(struct watch_cache *c)
 {
     c->watch =
         (struct store_watch){.on_events = on_events, .on_progress = on_progress, .on_closed = on_closed, .data = c};
     struct store_watch_options o = {
         .span = c->span,
-        .start_revision = c->page_revision + 1,
+        .start_revision = c->revision + 1,
         .progress_ms = STORE_PROGRESS_MS,
     };
-    clear(c);
-    c->objects = c->listed;
-    c->damaged = c->listed_damaged;
-    c->listed = (struct ordered){0};
-    c->listed_damaged = (struct map){0};
     c->watching = true;
     c->live = true;
-    c->revision = c->floor = c->changed = c->damaged_changed = c->page_revision;
+    c->paused = PAUSE_NONE;
+    c->asked_for = 0;
     store_watch_start(c->store, &c->watch, &o);
     log_info(c->env->log, "cache synced", "resource=%s objects=%zu revision=%" PRId64, c->kind->plural, c->objects.count,
              c->revision);
     moved(c);
     if (!list_empty(&c->waiting))
         store_watch_progress(c->store, &c->watch);
+}
+
+static void start_watch(struct watch_cache *c)
+{
+    clear(c);
+    c->objects = c->listed;
+    c->damaged = c->listed_damaged;
+    c->listed = (struct ordered){0};
+    c->listed_damaged = (struct map){0};
+    c->revision = c->floor = c->changed = c->damaged_changed = c->page_revision;
+    follow_store(c);
+}
+
+static void paused_key_read(struct watch_cache *c, const struct store_call *call, int status)
+{
+    if (status != 0 || stored_find_encrypted(call->range.kvs, call->range.kv_count) != NULL) {
+        fail_paused_waits(c);
+        loop_timer_start(&c->env->loop, &c->retry, CACHE_RETRY_MS);
+    } else if (c->paused == PAUSE_OF_WATCH) {
+        follow_store(c);
+    } else {
+        TRANSITION(c->paused, FROM(PAUSE_OF_LIST), PAUSE_RELISTING);
+        load(c);
+    }
 }
 
 static void fetch_over(struct deferred *d)
@@ -659,6 +768,11 @@ static void page_done(struct watch_cache *c, struct store_call *call, int status
         loop_timer_start(&c->env->loop, &c->retry, CACHE_RETRY_MS);
         return;
     }
+    if (pauses_list(c, call->range.kvs, call->range.kv_count)) {
+        clear_listed(c);
+        loop_timer_start(&c->env->loop, &c->retry, CACHE_RETRY_MS);
+        return;
+    }
     if (c->page_revision == 0)
         c->page_revision = call->header.revision;
     if (c->feed != NULL) {
@@ -706,7 +820,7 @@ const struct err *watch_cache_trouble(const struct watch_cache *c) { return c->t
 static void page_part(struct store_call *call, const struct kv *kvs, size_t n)
 {
     struct watch_cache *c = container_of(call, struct fetch, call)->cache;
-    if (!c->close.begun)
+    if (!c->close.begun && !pauses_list(c, kvs, n))
         take(c, kvs, n);
 }
 
@@ -738,17 +852,19 @@ static void fetch_done(struct store_call *call, int status, const struct err *wh
     loop_defer(&c->env->loop, &f->over);
     if (c->close.begun)
         return;
-    if (f->is_fresh)
+    if (f->type == FETCH_FRESH)
         fresh_done(c, call, status);
+    else if (f->type == FETCH_PAUSED_KEY)
+        paused_key_read(c, call, status);
     else
         page_done(c, call, status, why);
 }
 
-static struct fetch *fetch_new(struct watch_cache *c, bool is_fresh)
+static struct fetch *fetch_new(struct watch_cache *c, enum fetch_type type)
 {
     struct fetch *f = NEW(struct fetch);
     f->cache = c;
-    f->is_fresh = is_fresh;
+    f->type = type;
     f->call.done = fetch_done;
     deferred_init(&f->over, fetch_over);
     list_push_back(&c->fetching, &f->link);
@@ -763,7 +879,7 @@ static void fetch_page(struct watch_cache *c)
         .limit = c->feed != NULL ? CONVERSION_OBJECTS_MAX : CACHE_PAGE_OBJECTS,
         .revision = c->page_revision,
     };
-    struct fetch *f = fetch_new(c, false);
+    struct fetch *f = fetch_new(c, FETCH_PAGE);
     f->call.part = c->feed != NULL ? NULL : page_part; /* read in while the store sends the next ones */
     store_range(c->store, &f->call, &range, CACHE_LOAD_MS);
 }
@@ -812,7 +928,15 @@ static void unused_fire(struct timer *t)
         clear(c);
 }
 
-static void retry_fire(struct timer *t) { load(container_of(t, struct watch_cache, retry)); }
+static void retry_fire(struct timer *t)
+{
+    struct watch_cache *c = container_of(t, struct watch_cache, retry);
+    const struct kv_range paused_key = {.span = {.key = buf_slice(&c->pause.key)}};
+    if (c->paused == PAUSE_OF_WATCH || c->paused == PAUSE_OF_LIST)
+        store_range(c->store, &fetch_new(c, FETCH_PAUSED_KEY)->call, &paused_key, STORE_TIMEOUT_MS);
+    else
+        load(c);
+}
 
 struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client *store, const struct kind *k,
                                             const struct converter *by)
@@ -869,7 +993,11 @@ void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *a
     finish_close(c);
 }
 
-static void wait_timeout(struct timer *t) { wait_finish(container_of(t, struct cache_wait, timer), ERR_TIMEOUT); }
+static void wait_timeout(struct timer *t)
+{
+    struct cache_wait *w = container_of(t, struct cache_wait, timer);
+    wait_finish(w, w->cache->paused != PAUSE_NONE ? ERR_INTERNAL : ERR_TIMEOUT);
+}
 
 static void wait_now(struct deferred *d)
 {
@@ -902,7 +1030,7 @@ static void ask_fresh(struct watch_cache *c)
     struct kv_range range = {.span = {slice_str(c->prefix), {NULL, 0}}, .count_only = true};
     list_splice(&c->reading, &c->wanting);
     c->fresh_in_flight = true;
-    store_range(c->store, &fetch_new(c, true)->call, &range, STORE_TIMEOUT_MS);
+    store_range(c->store, &fetch_new(c, FETCH_FRESH)->call, &range, STORE_TIMEOUT_MS);
 }
 
 /* One read serves all who came before it was sent; who comes later waits for the next. */
@@ -1031,7 +1159,7 @@ void cache_page_release(struct cache_page *page)
 int watch_cache_join(struct watch_cache *c, struct cache_watcher *w, int64_t revision, struct err *reterr)
 {
     list_init(&w->link);
-    if (!c->live || revision < c->floor)
+    if ((!c->live && c->paused != PAUSE_OF_WATCH) || revision < c->floor)
         return err_set(reterr, ERR_EXPIRED, "too old resource version: %" PRId64 " (%" PRId64 ")", revision, c->floor);
     uint64_t low = c->tail, high = c->head;
     while (low < high) {

@@ -129,6 +129,17 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
                                             const struct converter *by);
 /* Why nothing new gets in, since the last try; NULL: all is well. */
 const struct err *watch_cache_trouble(const struct watch_cache *c);
+
+/* A value that cannot be decrypted pauses its cache, which is then not synced, but keeps its objects and watchers. Waits
+ * fail with ERR_INTERNAL when they time out, or once the pause has lasted some seconds. */
+struct cache_pause {
+    struct err why;
+    struct buf key; /* of that value in the store */
+    int64_t revision;
+    uint64_t since_ms;
+};
+const struct cache_pause *watch_cache_paused(const struct watch_cache *c); /* NULL: it is not */
+void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted); /* does nothing unless it is synced */
 void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *arg);
 void watch_cache_cut(struct watch_cache *c); /* all who watch have to list again */
 /* Is it being asked how fresh the cache is? Who waits now is served together with others. */
@@ -147,7 +158,6 @@ uint64_t watch_cache_changes(const struct watch_cache *c); /* grows whenever an 
 /* Events are a third of all writes, and are rarely read. Their cache is therefore filled when somebody waits for it, and
  * emptied after some minutes without that and without watchers. Meanwhile it is not synced. */
 bool watch_cache_on_demand(const struct watch_cache *c);
-bool watch_cache_loads(const struct watch_cache *c); /* it is being filled */
 /* As a wait does. If it is empty, it is filled as of `revision` (0: the newest), so that a watcher can join there. */
 void watch_cache_demand(struct watch_cache *c, int64_t revision);
 /* The objects in the store. Of an empty cache on demand it is the number that watch_cache_counted was last given. */

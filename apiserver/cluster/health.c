@@ -12,9 +12,10 @@
 
 static bool store_responds(const struct apiserver *a) { return a->store_revision > 0 && !a->store_lost; }
 
+/* A paused cache concerns only its own kind, and usually all API servers alike. */
 static bool is_missing(const struct watch_cache *c)
 {
-    return c != NULL && !watch_cache_on_demand(c) && !watch_cache_synced(c);
+    return c != NULL && !watch_cache_on_demand(c) && !watch_cache_synced(c) && watch_cache_paused(c) == NULL;
 }
 
 static bool caches_synced(const struct apiserver *a)

@@ -26,7 +26,6 @@ struct seed {
     struct buf question; /* until it is known */
     struct buf secret;   /* empty: it is not known */
     bool is_late;        /* nothing waits for it any more */
-    bool was_missed;     /* a value was passed on without it */
 };
 
 struct call {
@@ -42,7 +41,7 @@ struct kms {
     struct env *env;
     char *name, *address, *refusal;
     unsigned timeout_ms;
-    void (*changed)(void *arg, bool recovered), (*closed)(void *arg); /* the second is set while it closes */
+    void (*changed)(void *arg), (*closed)(void *arg); /* the second is set while it closes */
     void *arg;
     struct list calls;
     struct deferred finish;
@@ -62,7 +61,7 @@ struct kms {
     struct list queued, failed;
     size_t decrypts;
     struct timer patience;
-    bool is_silent, has_recovered;
+    bool is_silent;
 };
 
 static void wipe(struct buf *b)
@@ -170,7 +169,6 @@ static void decrypted(struct call *c, const struct err *why)
     if (why == NULL && secret.size > 0 && secret.size <= SECRET_BYTES_MAX) {
         buf_append_slice(&s->secret, secret);
         buf_release(&s->question);
-        k->has_recovered |= s->was_missed;
         k->is_silent = false;
         loop_timer_stop(&k->env->loop, &k->patience);
     } else {
@@ -182,19 +180,16 @@ static void decrypted(struct call *c, const struct err *why)
         list_push_back(&k->failed, &s->link);
     }
     decrypt_more(k);
-    const bool recovered = k->decrypts == 0 && k->has_recovered; /* once for all, because every cache lists again */
-    if (k->decrypts == 0) {
-        k->has_recovered = false;
+    if (k->decrypts == 0)
         loop_timer_stop(&k->env->loop, &k->patience);
-    }
-    k->changed(k->arg, recovered);
+    k->changed(k->arg);
 }
 
 static void lose_patience(struct timer *t)
 {
     struct kms *k = container_of(t, struct kms, patience);
     k->is_silent = true;
-    k->changed(k->arg, false);
+    k->changed(k->arg);
 }
 
 bool kms_ready(struct kms *k, struct slice sealed)
@@ -212,8 +207,6 @@ int kms_open(struct kms *k, struct slice key, struct slice sealed, struct buf *o
         return ERR_CORRUPT;
     struct seed *s = seed_of(k, &e, false);
     decrypt_more(k);
-    if (s != NULL && s->secret.size == 0)
-        s->was_missed = true;
     if (s == NULL || s->secret.size == 0)
         return ERR_UNAVAILABLE;
     const int code = envelope_open(&e, buf_slice(&s->secret), key, out);
@@ -230,7 +223,7 @@ static void poll_over(struct kms *k, const struct err *why)
         log_error(k->env->log, "the KMS plugin is not healthy", "provider=%s socket=%s why=\"%s\"", k->name, k->address,
                   why->message);
     k->healthy = why == NULL;
-    const bool is_settled = k->healthy && list_empty(&k->failed);
+    const bool is_settled = k->healthy && list_empty(&k->failed) && k->decrypts == 0;
     loop_timer_start(&k->env->loop, &k->poll, is_settled ? KMS_POLL_MS : k->retry_ms);
     k->retry_ms = is_settled ? RETRY_FIRST_MS : MIN(k->retry_ms * 2, k->healthy ? KMS_POLL_MS : RETRY_MAX_MS);
     if (k->healthy) {
@@ -354,8 +347,7 @@ static void finish(struct deferred *d)
     closed(arg);
 }
 
-struct kms *kms_new(struct env *env, const struct kms_settings *s, void (*changed)(void *arg, bool recovered),
-                    void *arg)
+struct kms *kms_new(struct env *env, const struct kms_settings *s, void (*changed)(void *arg), void *arg)
 {
     struct kms *k = NEW(struct kms);
     *k = (struct kms){.env = env,

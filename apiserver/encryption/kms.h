@@ -20,10 +20,8 @@ struct kms_settings {
     unsigned timeout_ms;
 };
 
-/* Copies the settings. `changed` is called when kms_ready may have become true. With `recovered`, values can now be
- * decrypted for which kms_open has failed. */
-struct kms *kms_new(struct env *env, const struct kms_settings *s, void (*changed)(void *arg, bool recovered),
-                    void *arg);
+/* Copies the settings. `changed` is called when kms_ready may have become true. */
+struct kms *kms_new(struct env *env, const struct kms_settings *s, void (*changed)(void *arg), void *arg);
 void kms_close(struct kms *k, void (*closed)(void *arg)); /* with the `arg` of kms_new */
 /* If `s` is for the same plugin, takes its timeout, asks for the plugin's status at once, and returns true. */
 bool kms_reconfigure(struct kms *k, const struct kms_settings *s);

@@ -201,13 +201,6 @@ static const struct kind *kind_of_key(struct slice key, struct slice *ret_prefix
     return NULL;
 }
 
-struct slice providers_prefix(struct slice key)
-{
-    struct slice prefix;
-    (void)kind_of_key(key, &prefix); /* only the prefix is needed */
-    return prefix;
-}
-
 /* A misspelled resource would silently encrypt nothing. Other groups are not checked, because they may have custom
  * resources. */
 static int check_resource(struct slice name, struct err *reterr)

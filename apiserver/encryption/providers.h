@@ -39,8 +39,4 @@ enum opened {
 enum opened providers_open(const struct providers *p, struct slice key, struct slice stored, struct buf *out,
                            bool *ret_outdated);
 
-/* The part of a store key after /registry/ that names the resource: "secrets", "services/specs" or "GROUP/PLURAL".
- * Empty for other keys. */
-struct slice providers_prefix(struct slice key);
-
 #endif

@@ -9,9 +9,6 @@
 #include "common/mem.h"
 #include "common/process/config_watch.h"
 
-#define RECOVERY_AGAIN_MS 200
-#define QUIET_MS 10000 /* minimum interval between log lines about undecryptable values */
-
 /* A plugin outlives reloads, and keeps its seeds. */
 struct plugin {
     struct list link;
@@ -26,11 +23,8 @@ struct vault {
     struct store_codec codec;
     struct list plugins;
     size_t plugins_closing;
-    uint64_t quiet_until_ms;
-    char *missed[VAULT_MISSED_MAX]; /* prefixes in the registry */
-    size_t missed_count;
-    struct vault_readers readers; /* its functions may be NULL */
-    struct timer recovery;
+    void (*resume)(void *arg); /* may be NULL */
+    void *resume_arg;
     struct closing close;
 };
 
@@ -48,29 +42,6 @@ static struct slice seal(void *data, struct slice key, struct slice value, struc
     uint8_t nonce[PROVIDERS_NONCE_SIZE];
     random_fill(&v->env->random, nonce, sizeof nonce);
     return providers_seal(v->providers, key, value, nonce, &out) ? in_arena(&out, arena) : value;
-}
-
-bool vault_misses(const struct vault *v, const char *prefix)
-{
-    bool found = v != NULL && v->missed_count == VAULT_MISSED_MAX;
-    for (size_t i = 0; v != NULL && i < v->missed_count && !found; i++)
-        found = strcmp(v->missed[i], prefix) == 0;
-    return found;
-}
-
-static void miss(struct vault *v, struct slice key)
-{
-    char *prefix = mem_slice_dup(providers_prefix(key));
-    if (vault_misses(v, prefix))
-        mem_free(prefix);
-    else
-        v->missed[v->missed_count++] = prefix;
-}
-
-static void forget_missed(struct vault *v)
-{
-    while (v->missed_count > 0)
-        mem_free(v->missed[--v->missed_count]);
 }
 
 /* kube-apiserver stores protobuf, or JSON with a final newline. An import cannot convert what is encrypted. */
@@ -92,22 +63,11 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
 {
     struct vault *v = data;
     struct buf out = {0};
-    uint64_t now = clock_monotonic_ms(&v->env->clock);
-    enum opened opened = providers_open(v->providers, key, stored, &out, ret_outdated);
-    if (opened == OPENED) {
+    if (providers_open(v->providers, key, stored, &out, ret_outdated) == OPENED) {
         convert_foreign(key, &out, ret_outdated);
         return in_arena(&out, arena);
     }
     buf_release(&out);
-    if (opened == OPENED_NOT)
-        miss(v, key);
-    if (opened == OPENED_NOT && now >= v->quiet_until_ms) {
-        v->quiet_until_ms = now + QUIET_MS;
-        log_error(
-            v->env->log,
-            "cannot decrypt a stored value: add its key to the encryption configuration, or repair its KMS plugin",
-            "key=\"%.*s\" file=%s", SLICE_ARGS(key), v->file.file);
-    }
     return stored;
 }
 
@@ -155,22 +115,11 @@ static bool is_ready(void *data, struct slice key, struct slice stored)
     return providers_ready(((const struct vault *)data)->providers, key, stored);
 }
 
-static void recover(struct timer *t)
-{
-    struct vault *v = container_of(t, struct vault, recovery);
-    if (v->missed_count == 0 || v->readers.list_again == NULL || v->readers.list_again(v->readers.arg))
-        forget_missed(v);
-    else
-        loop_timer_start(&v->env->loop, t, RECOVERY_AGAIN_MS);
-}
-
-static void keys_changed(void *arg, bool may_recover)
+static void keys_changed(void *arg)
 {
     struct vault *v = arg;
-    if (may_recover)
-        recover(&v->recovery);
-    if (v->readers.resume != NULL)
-        v->readers.resume(v->readers.arg);
+    if (v->resume != NULL)
+        v->resume(v->resume_arg);
 }
 
 /* --- plugins --- */
@@ -196,7 +145,6 @@ static void finish_close(struct vault *v)
 {
     if (!v->close.begun || v->plugins_closing > 0)
         return;
-    forget_missed(v);
     providers_free(v->providers);
     closing_free(v->close, v);
 }
@@ -270,7 +218,7 @@ static int load(struct config_watch *w, struct err *reterr)
     v->providers = fresh;
     v->codec.refusal = list_empty(&v->plugins) ? NULL : refusal;
     v->codec.ready = list_empty(&v->plugins) ? NULL : is_ready;
-    keys_changed(v, true);
+    keys_changed(v);
     return 0;
 }
 
@@ -281,7 +229,6 @@ int vault_new(struct env *env, const char *file, bool reloads, struct vault **re
                         .file = {.file = file, .topic = "encryption", .stamp = file_stamp(file), .reload = load},
                         .codec = {.seal = seal, .open = open_value, .data = v}};
     list_init(&v->plugins);
-    timer_init(&v->recovery, recover);
     const int code = load(&v->file, reterr);
     if (code != 0) {
         mem_free(v);
@@ -293,10 +240,12 @@ int vault_new(struct env *env, const char *file, bool reloads, struct vault **re
     return 0;
 }
 
-void vault_on_keys(struct vault *v, const struct vault_readers *readers)
+void vault_on_keys(struct vault *v, void (*resume)(void *arg), void *arg)
 {
-    if (v != NULL)
-        v->readers = *readers;
+    if (v == NULL)
+        return;
+    v->resume = resume;
+    v->resume_arg = arg;
 }
 
 void vault_metrics(struct vault *v, struct metrics *m)
@@ -315,7 +264,6 @@ void vault_close(struct vault *v, void (*closed)(void *arg), void *arg)
     }
     closing_begin(&v->close, closed, arg);
     config_watch_stop(&v->file);
-    loop_timer_stop(&v->env->loop, &v->recovery);
     plugins_settle(v, true); /* none is wanted */
     finish_close(v);
 }

@@ -13,7 +13,6 @@
 
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/cluster/cluster.h"
-#include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
@@ -268,8 +267,7 @@ static void filled(struct api_request *r, int status)
     const struct selection everything = {.namespace = {NULL, 0}};
     struct cache_page page;
     s->waits = NULL;
-    /* Omitting undecryptable objects would look like their deletion. */
-    if (status != 0 || !watch_cache_synced(c) || vault_misses(r->api->vault, k->entry->kind->storage_prefix)) {
+    if (status != 0 || !watch_cache_synced(c)) {
         restart(k); /* after the others */
         loop_timer_start(&r->api->env->loop, &s->look, CACHE_RETRY_MS);
         return;

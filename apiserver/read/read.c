@@ -5,13 +5,14 @@
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/cache/earlier_page.h"
 #include "apiserver/cluster/cluster.h"
-#include "apiserver/encryption/vault.h"
+#include "apiserver/cache/stored.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/list_stream.h"
 #include "apiserver/read/read.h"
 #include "apiserver/read/view.h"
 #include "apiserver/request/damaged.h"
+#include "apiserver/request/encrypted.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/subresource.h"
 #include "common/mem.h"
@@ -91,8 +92,6 @@ void read_get(struct api_request *r)
     buf_release(&text);
     if (asked && request_query_revision(r, false, &revision) != 0)
         request_fail(r);
-    else if (vault_misses(r->api->vault, kinds_stored(r->route.kind)->storage_prefix))
-        get_from_store(r); /* the cache does not have all of them */
     else if (asked && r->route.sub == NULL)
         request_wait(r, request_cache(r), revision, FUTURE_WAIT_MS, get_cached);
     else if (r->route.sub == NULL && watch_cache_synced(request_cache(r)) &&
@@ -217,8 +216,13 @@ static void page_ready(struct api_request *r, const struct kv *objects, size_t c
 static void page_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     struct list_stream *l = r->list;
-    if (status != 0 && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
+    const struct kv *encrypted = status == 0 ? stored_find_encrypted(call->range.kvs, call->range.kv_count) : NULL;
+    if ((status != 0 || encrypted != NULL) && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
         request_end_stream(r, false);
+        return;
+    }
+    if (encrypted != NULL) {
+        encrypted_fail(r, r->route.kind, encrypted->value);
         return;
     }
     if (status == ERR_COMPACTED) {

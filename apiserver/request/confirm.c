@@ -28,7 +28,7 @@ bool request_refuse_if_lost(struct api_request *r)
     return r->api->store_lost;
 }
 
-static void restart(struct api_request *r, int status)
+void request_restart(struct api_request *r, int status)
 {
     (void)status; /* the new start has its own confirmation */
     if (r->ops > 0 || ++r->restarts > RESTARTS_MAX)
@@ -41,7 +41,9 @@ static void caught_up(struct api_request *r, int status)
 {
     if (status == ERR_TIMEOUT)
         limit_hit(&r->api->count.limits, LIMIT_FRESH_WAIT);
-    if (status != 0)
+    if (status == ERR_INTERNAL)
+        fail_unconfirmed(r, "cannot decrypt some stored objects that this request needs");
+    else if (status != 0)
         fail_unconfirmed(r, "cannot confirm that its caches are current");
     else
         request_confirm(r, r->after_confirm);
@@ -66,7 +68,7 @@ void request_confirm(struct api_request *r, void (*next)(struct api_request *r))
     case BASIS_CHANGED:
         basis_count_losses(&r->basis);
         metric_add(r->api->count.restarts, 1);
-        request_wait(r, c, 0, FRESH_WAIT_MS, restart); /* the callers still use what a restart frees */
+        request_wait(r, c, 0, FRESH_WAIT_MS, request_restart); /* the callers still use what a restart frees */
         break;
     case BASIS_UNAVAILABLE: fail_unconfirmed(r, "is still indexing the pods"); break;
     }

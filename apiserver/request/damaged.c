@@ -19,6 +19,10 @@ int damaged_check(struct api_request *r, struct slice key, int64_t revision, str
     const struct watch_cache *cache = r->entry->stored->cache;
     struct buf normal = {0};
     struct err why;
+    if (stored_is_encrypted(*value)) {
+        stored_explain_encrypted(k, *value, &why);
+        return failure_from(&r->failure, &why);
+    }
     key = stored_short_key(k, key);
     if ((cache != NULL && watch_cache_has_checked(cache, key, revision)) || stored_is_normal(k, key, *value))
         return 0;

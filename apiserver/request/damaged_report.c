@@ -68,11 +68,36 @@ static void add_key(struct api_request *r, struct json *keys, const struct kind 
     mem_free(text);
 }
 
+static struct json *paused_caches(struct api_request *r)
+{
+    struct json *all = json_new_array(r->doc);
+    LIST_FOR_EACH(node, registry_entries(r->api->registry))
+    {
+        const struct registry_entry *e = container_of(node, struct registry_entry, link);
+        const struct cache_pause *pause = is_stored(e) && e->cache != NULL ? watch_cache_paused(e->cache) : NULL;
+        if (pause == NULL)
+            continue;
+
+        struct json *one = json_new_object(r->doc);
+        char *key = stored_key_text(e->kind, stored_short_key(e->kind, buf_slice(&pause->key)));
+        json_set_str(r->doc, one, "key", key);
+        json_set_str(r->doc, one, "message", pause->why.message);
+        json_append(all, one);
+        mem_free(key);
+    }
+    return all;
+}
+
 static void respond(struct api_request *r, const struct json *keys, size_t count, struct slice next)
 {
     struct buf out = {0};
     buf_append_str(&out, "{\"keys\":");
     json_print(keys, &out);
+    const struct json *paused = paused_caches(r);
+    if (json_size(paused) > 0) {
+        buf_append_str(&out, ",\"undecryptable\":");
+        json_print(paused, &out);
+    }
     buf_printf(&out, ",\"count\":%zu,\"continue\":\"", count);
     if (next.size > 0)
         continue_token_make(CONTINUE_LATEST, next, &out);
@@ -88,7 +113,8 @@ static void respond_page(struct api_request *r, const struct kind *k, const stru
     for (size_t i = 0; i < page->kv_count; i++) {
         const struct slice key = stored_short_key(k, page->kvs[i].key), value = page->kvs[i].value;
         buf_reset(&normal);
-        if (!stored_is_normal(k, key, value) && stored_normalize(k, key, value, &normal, NULL) != 0)
+        if (!stored_is_encrypted(value) && !stored_is_normal(k, key, value) &&
+            stored_normalize(k, key, value, &normal, NULL) != 0)
             add_key(r, keys, k, key);
     }
     buf_release(&normal);

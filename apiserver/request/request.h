@@ -161,6 +161,7 @@ void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*aft
 /* confirm.c. Calls `next`, perhaps at once, if the request's basis is current. Otherwise the request starts again, or
  * fails with 503. */
 void request_confirm(struct api_request *r, void (*next)(struct api_request *r));
+void request_restart(struct api_request *r, int status); /* a callback for request_wait */
 bool request_is_confirmed(struct api_request *r); /* true: request_confirm would continue at once */
 bool request_refuse_if_lost(struct api_request *r); /* true: the store is lost, and it has told the client to try again */
 

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/damaged.h"
+#include "apiserver/request/encrypted.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/gzip.h"
@@ -396,6 +397,8 @@ bool request_found(struct api_request *r, const struct store_call *call, int sta
         return false;
     }
     struct kv *kv = &call->range.kvs[0];
+    if (encrypted_defers(r, kv))
+        return false;
     if (damaged_check(r, kv->key, kv->mod_revision, &kv->value) == 0)
         return true;
     request_fail(r);
@@ -405,6 +408,10 @@ bool request_found(struct api_request *r, const struct store_call *call, int sta
 void request_fail_wait(struct api_request *r, int status)
 {
     const struct err *why = r->entry == NULL || r->entry->cache == NULL ? NULL : watch_cache_trouble(r->entry->cache);
+    if (status == ERR_INTERNAL) {
+        encrypted_fail_wait(r);
+        return;
+    }
     if (why != NULL) {
         request_fail_with(r, ERR_UNEXPLAINED, "%s", why->message);
         return;

@@ -20,6 +20,7 @@
 #include "apiserver/explain/explain.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/request/damaged.h"
+#include "apiserver/request/encrypted.h"
 #include "apiserver/verbs/admission/object_warnings.h"
 #include "apiserver/verbs/admission/unsupported_fields.h"
 #include "apiserver/write/device_rights.h"
@@ -804,6 +805,9 @@ void write_decide(struct api_request *r, struct slice old, int64_t revision)
     struct write *w = r->write;
     if (w->stage > 0)
         write_attempt_renew(r);
+    if (!w->ignores_read_error &&
+        encrypted_defers(r, &(struct kv){.key = buf_slice(&w->key), .value = old, .mod_revision = revision}))
+        return;
     if (revision != 0 && !w->from_cache && damaged_check(r, buf_slice(&w->key), revision, &old) != 0) {
         write_damaged_target(r, revision);
         return;

@@ -661,7 +661,7 @@ static void net_connect_(void *impl, struct net_conn *c, const struct net_connec
     c->write_bytes_pending = 0;
     memset(&c->peer, 0, sizeof c->peer);
     u->connecting.data = u;
-    if (!is_allowed(net, o->address)) {
+    if (!is_local && !is_allowed(net, o->address)) {
         close_now(u, &(struct err){ERR_CONNECT, "this cluster is an isolated copy"});
         return;
     }

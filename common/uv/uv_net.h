@@ -31,7 +31,8 @@ struct uv_net_gateways {
     void *arg;
 };
 void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g);
-/* From now on, only these addresses can be connected to, and no name is looked up. They are borrowed for good. */
+/* From now on, only these addresses and Unix sockets can be connected to, and no name is looked up. The addresses are
+ * borrowed for good. */
 void uv_net_isolate(struct uv_net *n, const char *const *addresses, size_t count);
 bool uv_net_is_isolated(const struct uv_net *n);
 

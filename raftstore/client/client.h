@@ -230,8 +230,6 @@ struct store_watch {
 
 void store_watch_start(struct store_client *c, struct store_watch *w, const struct store_watch_options *o);
 void store_watch_stop(struct store_client *c, struct store_watch *w); /* on_closed follows with ERR_CANCELED */
-/* Stops all watches, so that their owners list everything again. */
-void store_watches_stop(struct store_client *c);
 /* Requests one call of on_progress, with a revision not older than any state acknowledged before this call. */
 void store_watch_progress(struct store_client *c, struct store_watch *w);
 /* A revision up to which all events have been delivered, or 0. In `done` of a range it is usually that range's revision,

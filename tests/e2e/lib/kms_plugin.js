@@ -1,5 +1,6 @@
 // A KMS v2 plugin on a Unix socket. The first word of the file STATE is its current key ID. A second word makes it fail: with
-// "hang" Decrypt never responds, and with "sick" Status reports a fault. Each call is printed as a line.
+// "hang" Decrypt never responds, with "slow" it takes 1.5 s, and with "sick" Status reports a fault.
+// Each call is printed as a line.
 //   node kms_plugin.js SOCKET STATE
 'use strict';
 const crypto = require('crypto');
@@ -52,7 +53,8 @@ http2
       const message = Buffer.concat(result);
       response.setHeader('Content-Type', 'application/grpc');
       response.addTrailers({ 'grpc-status': '0' });
-      response.end(Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]));
+      const delay = fault === 'slow' && method === 'Decrypt' ? 1500 : 0;
+      setTimeout(() => response.end(Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message])), delay);
     });
   })
   .listen(socket);

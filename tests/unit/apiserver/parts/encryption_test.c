@@ -232,9 +232,6 @@ static void test_envelope(void **state)
     buf_release(&out);
 }
 
-/* The caches are not ready for the first call. */
-static bool count(void *arg) { return ++*(int *)arg > 1; }
-
 static void write_file(const char *name, const char *text)
 {
     char fresh[80];
@@ -277,17 +274,12 @@ static void test_file_changes(void **state)
     }
     /* A key that is missed, and comes back. */
     bool outdated = false;
-    int times = 0;
-    vault_on_keys(v, &(struct vault_readers){.list_again = count, .arg = &times});
     write_file(name, SECRETS(GCM(KEY2)));
     direct_run_ms(&d, CONFIG_WATCH_MS + 2);
-    assert_false(vault_misses(v, "secrets"));
     assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), first));
-    assert_true(vault_misses(v, "secrets") && !vault_misses(v, "pods") && times == 0);
     write_file(name, SECRETS(GCM(KEY2 ", " KEY1)));
     direct_run_ms(&d, CONFIG_WATCH_MS + 2);
-    direct_run_ms(&d, 1000);
-    assert_true(!vault_misses(v, "secrets") && times == 2);
+    assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), value));
     assert_int_equal(unlink(name), 0);
     vault_close(v, NULL, NULL);
     arena_clear(&arena);

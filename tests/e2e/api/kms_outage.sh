@@ -1,0 +1,77 @@
+#!/usr/bin/env bash
+# A Secret that cannot be decrypted now is neither deleted nor corrupt, and other kinds keep working.
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/configured.bash
+export RSCTL_ENDPOINTS
+RSCTL_ENDPOINTS=$(at 2)
+secrets=/api/v1/namespaces/default/secrets maps=/api/v1/namespaces/default/configmaps writer=https://$(at 6)
+cat >"$work/encryption.yaml" <<YAML
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources:
+- resources: [secrets]
+  providers: [{kms: {apiVersion: v2, name: mock, endpoint: "unix://$work/kms.sock"}}]
+YAML
+plugin_has() { echo "$*" >"$work/state.new" && mv "$work/state.new" "$work/state"; }
+start_ours() { # number of the port, flags…
+    background "apiserver-$1" "${ours[@]}" --listen "$(at "$1")" \
+        --encryption-provider-config "$work/encryption.yaml" "${@:2}"
+    api=https://$(at "$1") until_ready
+}
+has_seeds() { [ "$(grep -c 'with a new seed' "$work/apiserver-6.log")" = "$1" ]; }
+write_with_seed() { # its number, the plugin's fault
+    plugin_has "key-$1 $2"
+    touch "$work/encryption.yaml"
+    until_true 60 "seed $1" has_seeds "$1"
+    expect "an update" ' 200$' \
+        "$(api=$writer as admin "$secrets/a" "{\"metadata\":{\"name\":\"a\",\"labels\":{\"n\":\"$1\"}}}" -X PUT)"
+}
+create() { expect "create $2" ' 201$' "$(as admin "$1" "{\"metadata\":{\"name\":\"$2\"}}")"; }
+events() { jq -j '"\(.type):\(.object.metadata.name // .object.code) "' "$work/$1.log"; }
+both='"name": ?"a".*"name": ?"b".* 200$' refused='cannot decrypt some stored secrets: the KMS provider mock.* 500$'
+
+plugin_has key-1
+background kms node tests/e2e/lib/kms_plugin.js "$work/kms.sock" "$work/state"
+start_store
+start_ours 5
+start_ours 6
+create "$secrets" a && create "$secrets" b && create "$maps" before
+for path in "$secrets" "$maps"; do
+    background "${path##*/}" curl -sSN --noproxy '*' --cacert "$work/server.crt" -H 'Authorization: Bearer admin' \
+        "$api$path?watch=1"
+    until_output 30 "a watch" ADDED events "${path##*/}"
+done
+
+step "a slow plugin only delays"
+write_with_seed 2 slow
+background get as admin "$secrets/a"
+expect "a list" "$both" "$(as admin "$secrets")"
+until_output 30 "a get" '"n": ?"2".* 200$' cat "$work/get.log"
+until_output 30 "the watch" '^ADDED:a ADDED:b MODIFIED:a $' events secrets
+
+step "an outage fails the requests that need the plugin"
+write_with_seed 3 hang
+revision=$(api=$writer as admin "$secrets/a" | sed 's/ 200$//' | jq -r .metadata.resourceVersion)
+for query in '' /a '?resourceVersion=0' '?watch=1' "?resourceVersion=$revision&resourceVersionMatch=Exact"; do
+    expect "GET secrets$query" "$refused" "$(as admin "$secrets$query")"
+done
+expect "a deletion" "$refused" "$(as admin "$secrets/a" '' -X DELETE)"
+expect "another Secret" ' 200$' "$(as admin "$secrets/b")"
+expect "the report" '"undecryptable".*/secrets/default/a.*"count": ?0' "$(as admin /debug/damaged-objects)"
+create "$maps" during && create "$secrets" c
+start_ours 7 --isolated # which allows the plugin's socket
+expect "a new server's list" "$refused" "$(api=https://$(at 7) as admin "$secrets")"
+
+step "the watches continue afterwards"
+plugin_has key-3
+touch "$work/encryption.yaml"
+until_output 60 "the watch" '^ADDED:a ADDED:b MODIFIED:a MODIFIED:a ADDED:c $' events secrets
+api=https://$(at 7) until_output 60 "the new server's list" "$both" as admin "$secrets"
+
+step "an object whose key is destroyed can be deleted"
+rsctl put /registry/secrets/default/lost k8s:enc:aesgcm:v1:gone:x >/dev/null || fail "rsctl put"
+expect "a list" 'the key gone .* 500$' "$(as admin "$secrets")"
+rsctl del /registry/secrets/default/lost >/dev/null || fail "rsctl del"
+until_output 30 "the list" "$both" as admin "$secrets"
+create "$maps" after
+until_output 30 "the other kind's watch" '^ADDED:before ADDED:during ADDED:after $' events configmaps
