@@ -205,7 +205,7 @@ static bool knows_dependents(const struct ending *e)
     plan->again_ms = (uint64_t)MIN(MAX(waited_ms / 4, (int64_t)CATCH_UP_MS), (int64_t)DELAYED_RETRY_MS);
     if (waited_ms >= DELAYED_MS)
         plan_event_once(plan, plan_about(plan, e->kind->name, e->owner), COMPONENT, "Warning", "OrphaningDelayed",
-                        arena_printf(&plan->arena, "cannot read %s, which may have dependents; if it has none, remove the finalizer orphan", resource),
+                        arena_printf(&plan->arena, "cannot read %s, which may have dependents; the deletion continues once that resource is repaired", resource),
                         v->wall_us);
     return false;
 }

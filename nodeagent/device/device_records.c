@@ -35,7 +35,7 @@ static void on_file(void *arg, const char *name)
     struct record *one = record_new();
     char *path = mem_printf("%s/%s", r->directory, name);
     if (host_json_read(path, FILE_BYTES_MAX, one->doc, &one->tree, &err) < 0 || json_type(one->tree) != JSON_OBJECT) {
-        log_error(r->log, "cannot read the record of a pod's devices; delete the pod if it still runs",
+        log_error(r->log, "cannot read the record of a pod's devices; repair the file, and restart the node agent",
                   "file=%s why=%s", path, err.message);
         one->tree = json_new_object(one->doc); /* so that the file goes with its pod */
     }

@@ -270,7 +270,7 @@ static int claim_add(struct builder *b, const struct json *record, const struct 
     const struct json *devices =
         json_get(json_find(json_get(record, "claims"), "name", json_string_at(use, "claim")), "devices");
     if (devices == NULL)
-        return err_set(reterr, ERR_INVALID, "ResourceClaim %s is not prepared on this node: re-create the pod",
+        return err_set(reterr, ERR_INVALID, "ResourceClaim %s is not prepared on this node: see the agent's log",
                        device_text(use, "claim"));
     for (struct json_iterator device = json_iterate(devices); json_next(&device);) {
         if (!device_serves_request(device.value, device_text(use, "request")))

@@ -284,12 +284,15 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
 }
 
 /* After one rotation, the cross certificate shows it too, which is all that older releases offer. */
-static bool has_same_origin(struct joining *j, const struct buf *own_ca)
+static int check_origin(struct joining *j, const struct buf *own_ca, struct err *reterr)
 {
     char first[PKI_HASH_TEXT];
-    struct err why;
     lineage_read(j->c, first);
-    return (first[0] != '\0' && strcmp(first, j->first_ca) == 0) || fetch_cas(j, own_ca->data, &why) == 0;
+    if (first[0] != '\0' && strcmp(first, j->first_ca) == 0)
+        return 0;
+
+    const int rv = fetch_cas(j, own_ca->data, reterr);
+    return rv == ERR_TLS ? ERR_IDENTITY : rv; /* a timeout says nothing about the cluster */
 }
 
 /* Sets j->ca and j->is_revoked. */
@@ -301,7 +304,9 @@ static int same_cluster(struct joining *j, struct err *reterr)
     const bool knows_ca = rv == 0 && find_hashed(j, &own, &unused);
     if (rv == 0)
         rv = knows_ca ? fetch_cas(j, own.data, reterr) : find_ca(j, reterr);
-    if (!knows_ca && (rv == ERR_IDENTITY || (rv == 0 && !has_same_origin(j, &own))))
+    if (!knows_ca && rv == 0)
+        rv = check_origin(j, &own, reterr);
+    if (!knows_ca && rv == ERR_IDENTITY)
         rv = err_set(reterr, ERR_EXISTS,
                      "this host belongs to another cluster: keelson down removes it from there and deletes its data");
     j->is_revoked = rv == 0 && lineage_is_revoked(j->c, buf_slice(&j->ca));

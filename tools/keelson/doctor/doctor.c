@@ -419,9 +419,12 @@ static bool damaged_page(struct doctor *d, struct buf *path)
     const struct json *report = ask(d, doc, path->data), *keys = json_get(report, "keys");
     const int64_t more = json_int_at(report, "count", 0) - (int64_t)json_size(keys);
     struct json_iterator i = json_iterate(keys);
-    while (json_next(&i))
-        doctor_report(d, "rsctl history KEY shows earlier versions; restore one with rsctl put, or use rsctl del",
-                      "the stored object %.*s is corrupt, so lists omit it", SLICE_ARGS(json_string(i.value)));
+    while (json_next(&i)) /* up to release 1.1.0, an API server also lists what it cannot decrypt */
+        doctor_report(
+            d,
+            "rsctl get KEY shows its value; keep one that begins with k8s:enc:, which only needs its key or KMS\n"
+            "otherwise rsctl history KEY shows earlier versions; restore one with rsctl put, or use rsctl del",
+            "the stored object %.*s is corrupt, so lists omit it", SLICE_ARGS(json_string(i.value)));
     if (more > 0)
         (void)printf("and %lld more objects\n", (long long)more);
     const struct slice next = json_string_at(report, "continue");

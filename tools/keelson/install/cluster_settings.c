@@ -36,7 +36,7 @@ static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc
         rv = err_set(reterr, ERR_CORRUPT,
                      "cannot decrypt the ConfigMap kube-system/" CLUSTER_SETTINGS_NAME
                      " with %s/backup.key: copy that file "
-                     "from another master, or delete the ConfigMap if it was edited",
+                     "from another master, or undo an edit of the ConfigMap",
                      c->directory);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), ret, reterr);

@@ -108,7 +108,7 @@ int keys_remove_provisional(const struct cluster *c, struct err *reterr)
 {
     int rv = 0;
     if (!is_new_host(c))
-        return err_set(reterr, ERR_IO, "cannot read %s/cluster.json: repair or remove it", c->directory);
+        return err_set(reterr, ERR_IO, "cannot read %s/cluster.json: check its permissions and content", c->directory);
 
     if (!lacks(c, "ca.crt", MARK)) { /* these two describe that CA */
         state_remove(c, "pki/ca.first");
