@@ -62,7 +62,8 @@ struct responses {
     struct tls *tls;
     struct api *api; /* NULL: the API does not respond (see `facts`), or this host is not a master */
     struct health_probe facts;
-    struct json *problems; /* objects with "problem" and "remedy"; NULL: this host does not judge the cluster */
+    struct json *problems; /* objects with "problem" and "remedy" */
+    bool judges_all;       /* this host judges the whole cluster */
 };
 
 static void add_problem(void *arg, const char *remedy, const char *problem)
@@ -106,9 +107,12 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
         api_close(all->api);
         all->api = NULL;
     }
-    if (!c->installed || (c->masters == 0 && !c->witness))
-        return;
     all->problems = json_new_array(all->facts.d);
+    all->judges_all = c->installed && (c->masters > 0 || c->witness);
+    if (!all->judges_all) { /* the members of a local cluster are often stopped on purpose */
+        verdict_on_work(&all->facts, &v);
+        return;
+    }
     struct buf arguments = {0};
     if (unfinished_read(c, &arguments))
         add_unfinished(all, arguments.data);
@@ -213,10 +217,10 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
             json_set_int(d, made, "pid", rows[i].pid);
         json_set_int(d, made, "restarts", rows[i].restarts);
     }
-    if (api->problems != NULL) {
+    if (api->judges_all || json_size(api->problems) > 0)
         json_set(d, all, "problems", api->problems);
+    if (api->judges_all)
         add_masters(&api->facts, d, all);
-    }
     if (c->installed && c->masters > 0) {
         struct listing nodes = list_in(d, all, "nodes");
         struct json_iterator i = json_iterate(api->facts.nodes);
@@ -301,7 +305,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         (void)printf("%-12s %-*s %-12s %-8s %-8s %u\n", r->member->name, (int)width, r->member->address, r->name,
                      states[r->state], number, r->restarts);
     }
-    if (api->problems != NULL && api->facts.store.code == 0)
+    if (api->judges_all && api->facts.store.code == 0)
         members_print(&api->facts.masters);
     if (c->installed)
         print_nodes(api->facts.nodes);
@@ -334,7 +338,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     trial_print(c);
     removed_early_print(c, &api->facts);
     slow_responses_print(c, &api->facts);
-    if (api->problems != NULL)
+    if (api->judges_all || json_size(api->problems) > 0)
         print_verdict(api->problems);
 }
 
@@ -364,7 +368,7 @@ int keelson_status(struct keelson_args a)
         died |= rows[i].state == PROCESS_DIED;
     struct responses api;
     ask_cluster(&c, &api);
-    for (size_t i = 0; api.problems != NULL && i < count; i++)
+    for (size_t i = 0; api.judges_all && i < count; i++)
         if (rows[i].state == PROCESS_DIED)
             add_died(&api, &rows[i]);
     if (json)

@@ -2,12 +2,15 @@
 #include "common/base.h"
 #include "tools/keelson/health/verdict.h"
 
+#include <stdio.h>
 #include <time.h>
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/backup/backup.h"
+#include "tools/keelson/health/encryption.h"
+#include "tools/keelson/health/pod_starts.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/pki/rotation.h"
@@ -84,6 +87,26 @@ static void wait_longer(void *api, const char *remedy UNUSED, const char *proble
     api_lengthen_timeout(api, SLOW_LINK_REQUEST_MS);
 }
 
+size_t health_probe_api_servers(const struct cluster *c, const struct health_probe *f,
+                                struct api_server ret[STORE_MEMBERS_MAX])
+{
+    _Static_assert(KEELSON_MASTERS_MAX <= STORE_MEMBERS_MAX, "each master has a member");
+    size_t count = 0;
+    for (; !c->installed && count < c->masters; count++) {
+        ret[count].master = c->members[count].name;
+        plan_api_address(&c->members[count], ret[count].address, sizeof ret->address);
+    }
+
+    for (const struct member_state *m = f->masters.list; c->installed && m < f->masters.list + f->masters.count; m++) {
+        const char *port = strrchr(m->address, ':');
+        if (!m->responds || m->witness || port == NULL)
+            continue;
+        ret[count].master = m->name;
+        (void)snprintf(ret[count++].address, sizeof ret->address, "%.*s:6443", (int)(port - m->address), m->address);
+    }
+    return count;
+}
+
 void health_probe_collect(const struct cluster *c, struct api *a, struct health_probe *ret)
 {
     int64_t created_us;
@@ -113,6 +136,10 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
             ret->rotation = json_new_object(ret->d); /* it was interrupted between its two objects */
     }
     ret->now_s = time(NULL);
+    if (c->masters > 0 && ret->store.code == 0)
+        encryption_collect(c, ret);
+    if (c->masters > 0 && ret->api.code == 0 && json_size(ret->nodes) > 0)
+        pod_starts_collect(a, ret);
 }
 
 void health_probe_release(struct health_probe *f) { json_doc_free(f->d); }

@@ -87,19 +87,10 @@ static void add_nodes(const struct health_probe *f, struct json *list)
 static void append_metrics_of_masters(const struct cluster *c, const struct health_probe *f, struct buf *out)
 {
     struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
-    const size_t count = c->installed ? f->masters.count : c->masters;
-    for (size_t i = 0; tls != NULL && i < count; i++) {
-        const struct member_state *m = &f->masters.list[i];
-        const char *port = strrchr(m->address, ':');
-        char address[80];
-        if (!c->installed)
-            plan_api_address(&c->members[i], address, sizeof address);
-        else if (m->responds && !m->witness && port != NULL)
-            (void)snprintf(address, sizeof address, "%.*s:6443", (int)(port - m->address), m->address);
-        else
-            continue;
-        append_metrics(address, tls, out);
-    }
+    struct api_server servers[STORE_MEMBERS_MAX];
+    const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
+    for (size_t i = 0; i < count; i++)
+        append_metrics(servers[i].address, tls, out);
     tls_unref(tls);
 }
 
@@ -138,6 +129,8 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
     if (f->link_is_slow)
         add_link(f, slice_str(f->host), list);
     add_nodes(f, list);
+    if (f->pods.code != 0)
+        add(f, mem_printf("not all pending pods were checked: %s", f->pods.message), list);
     if (c->masters > 0 && f->api.code == 0)
         add_webhooks(c, f, list);
     return list;

@@ -8,6 +8,8 @@
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/health/encryption.h"
+#include "tools/keelson/health/pod_starts.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/membership/clocks.h"
 #include "tools/keelson/pki/certificates.h"
@@ -240,9 +242,9 @@ void verdict_on_report(const char *host, const struct json *host_report, int64_t
                           "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
                           host));
     for (i = json_iterate(json_at(host_report, "manifests.problems")); json_next(&i);)
-        report(
-            v, mem_printf("a manifest of %s is not applied: %.*s", host, SLICE_ARGS(json_string(i.value))),
-            mem_strdup("correct or remove the file; the other manifests are applied, but nothing is pruned meanwhile"));
+        report(v, mem_printf("a manifest of %s is not applied: %.*s", host, SLICE_ARGS(json_string(i.value))),
+               mem_strdup(
+                   "correct the file or the cause; the other manifests are applied, but nothing is pruned meanwhile"));
     (void)judge_certificate(host, json_get(host_report, "certificate"), now_s, v);
     (void)judge_newest(host, json_get(host_report, "newest"), now_s, v);
 }
@@ -325,9 +327,16 @@ static void judge_rotation(const struct health_probe *f, const struct verdict *v
                           f->host, f->host));
 }
 
+void verdict_on_work(const struct health_probe *f, const struct verdict *v)
+{
+    encryption_judge(f, v);
+    pod_starts_judge(f, v);
+}
+
 void verdict_give(const struct health_probe *f, const struct verdict *v)
 {
     const bool store_works = judge_store(f, v);
+    verdict_on_work(f, v);
     if (f->api.code != 0) {
         if (store_works) /* otherwise it is only a consequence */
             report(v, mem_printf("the API does not respond: %s", f->api.message),

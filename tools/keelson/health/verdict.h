@@ -32,6 +32,10 @@ struct health_probe {
     struct json_doc *d;       /* holds the following, each NULL if it is absent or unknown */
     const struct json *nodes; /* the items of the list */
     const struct json *reports, *backups, *rotation; /* the data of their ConfigMaps */
+    struct json *encryption;                         /* by master; encryption.h */
+    struct json *late_pods, *sandbox_events;         /* pod_starts.h */
+    struct json *accounts;                           /* whether the ServiceAccounts of some late pods exist, by path */
+    struct err pods;                                 /* why these three are incomplete; code 0: they are complete */
 };
 
 /* `a` is NULL on a witness. Sends no further request to the API after one has failed. Call health_probe_release afterwards. */
@@ -41,6 +45,14 @@ const struct json *health_probe_report(const struct health_probe *f,
                                        const struct member_state *m); /* NULL: it has published none */
 const struct json *health_probe_node_report(const struct health_probe *f, const struct json *node); /* the same */
 
+struct api_server {
+    const char *master;
+    char address[80];
+};
+/* Returns their number. It omits installed masters whose store does not respond. */
+size_t health_probe_api_servers(const struct cluster *c, const struct health_probe *f,
+                                struct api_server ret[STORE_MEMBERS_MAX]);
+
 struct verdict {
     void (*report)(void *arg, const char *remedy, const char *problem);
     void *arg;
@@ -48,6 +60,8 @@ struct verdict {
 
 /* Calls `report` for each problem of the cluster. */
 void verdict_give(const struct health_probe *f, const struct verdict *v);
+/* The part of verdict_give about processes that run and look ready, but cannot do their work. */
+void verdict_on_work(const struct health_probe *f, const struct verdict *v);
 /* Judges only the nodes, or only the report of this host (report.h), which may not be published yet. */
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v);
 void verdict_on_report(const char *host, const struct json *report, int64_t now_s, const struct verdict *v);
