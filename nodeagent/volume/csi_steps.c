@@ -503,7 +503,8 @@ static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v);
 static bool may_be_published(const struct csi_task *t) { return t->record->publication != CSI_REFUSED; }
 bool csi_needs_unstaging(const struct csi_task *t)
 {
-    return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1;
+    return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1 &&
+           host_entry_at(t->v.staging) != HOST_ENTRY_ABSENT;
 }
 
 static bool is_repeated(const struct csi_task *t)

@@ -73,7 +73,8 @@ manifest() { # group, type; the container exits if $work/signs has the pod's nam
     block) mount='' device="{name: data, devicePath: /dev/data}" ;;
     empty) source="emptyDir: {sizeLimit: 1Mi}" ;;
     link)
-        init="{name: link, image: 'keelson/demo:1', command: [ln, -s, $nas/none, /data/hosts], volumeMounts: [$mount]}"
+        init="cd /data && ln -s $nas/none hosts && touch hostname resolv.conf" # containerd always mounts these
+        init="{name: link, image: 'keelson/demo:1', command: [sh, -c, '$init'], volumeMounts: [$mount]}"
         source="emptyDir: {}" mount="{name: data, mountPath: /etc, readOnly: true}"
         ;;
     esac
