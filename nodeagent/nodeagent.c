@@ -136,7 +136,7 @@ static void on_changed(void *arg, struct object *old, struct object *new)
     /* Also if it looks like a mirror: an older apiserver lets users add that annotation to a running pod. A real mirror
      * has another UID than its static pod. */
     if (old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0)) {
-        struct pod_worker *w = agent_worker(a, old->uid);
+        struct pod_worker *w = agent_worker_of(a, old);
         if (w != NULL && new == NULL && !old->deleting)
             absent_pods_add(a->absent, old->uid);
         else if (w != NULL)
@@ -207,7 +207,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_user = claim_user, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
-    a->worker_options.retired = agent_worker_retired;
+    a->worker_options.retire = agent_worker_retire;
     a->worker_options.seccomp_default = o->seccomp_default;
     a->objects.client = a->client;
     a->worker_options.objects = &a->objects;
@@ -285,7 +285,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 static void agent_free(struct nodeagent *a)
 {
     MAP_RELEASE_WITH(&a->workers, pod_worker_free);
-    MAP_RELEASE_WITH(&a->retired, pod_worker_free);
+    map_release(&a->retired);
     MAP_RELEASE_WITH(&a->services, mem_free);
     netproxy_monitor_free(a->netproxy);
     cgroup_node_free(a->cgroups);
@@ -406,10 +406,10 @@ static void close_next(void *arg)
     case CLOSE_RECLAIM: volume_reclaim_close(a->reclaim, close_next, a); break;
     case CLOSE_REPORT: agent_runtime_report_close(a, close_next); break;
     case CLOSE_WORKERS: {
-        struct pod_worker *w;
-        a->closes_pending += a->workers.size + a->retired.size;
-        for (struct agent_cursor at = {0}; (w = agent_worker_next(a, &at)) != NULL;)
-            pod_worker_close(w, close_next, a);
+        struct map_entry *e;
+        a->closes_pending += a->workers.size;
+        for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+            pod_worker_close(e->value, close_next, a);
         close_next(a);
         break;
     }

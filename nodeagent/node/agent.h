@@ -64,7 +64,7 @@ struct nodeagent {
     const char *version_argv[3];
     struct pod_worker_options worker_options;
     struct map workers; /* uid → struct pod_worker; admission limits them */
-    struct map retired; /* the same for finished pods, which may be thousands: no periodic work visits them */
+    struct map retired; /* the UIDs of finished pods that have logs here, but no worker; there may be thousands */
     struct shared_objects objects;
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */

@@ -8,23 +8,25 @@
 #include "nodeagent/volume/kubelet_pod.h"
 #include "nodeagent/worker/pod_status.h"
 
-struct pod_worker *agent_worker(struct nodeagent *a, const char *uid)
+struct pod_worker *agent_worker(struct nodeagent *a, const char *uid) { return map_get(&a->workers, slice_str(uid)); }
+
+bool agent_is_retired(const struct nodeagent *a, const char *uid)
 {
-    struct pod_worker *w = map_get(&a->workers, slice_str(uid));
-    return w != NULL ? w : map_get(&a->retired, slice_str(uid));
+    return map_get(&a->retired, slice_str(uid)) != NULL;
 }
 
-struct pod_worker *agent_worker_next(const struct nodeagent *a, struct agent_cursor *at)
+static const struct object *object_named(const struct nodeagent *a, struct slice namespace, struct slice name)
 {
-    const struct map_entry *e = map_next(&a->workers, &at->active);
-    if (e == NULL)
-        e = map_next(&a->retired, &at->retired);
-    return e == NULL ? NULL : e->value;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    const struct object *o = a->close.begun ? NULL : informer_get(a->pods, slice_str(key));
+    mem_free(key);
+    return o;
 }
 
 static struct pod_worker *worker_add(struct nodeagent *a, const char *uid)
 {
     struct pod_worker *w = pod_worker_new(&a->worker_options, uid);
+    (void)map_remove(&a->retired, slice_str(uid));
     (void)map_put(&a->workers, slice_str(uid), w);
     return w;
 }
@@ -40,30 +42,34 @@ static bool has_pods(const struct nodeagent *a, const char *namespace)
     return false;
 }
 
-static void remove_active(struct nodeagent *a, const struct pod_worker *w)
+static void worker_remove(struct nodeagent *a, struct pod_worker *w)
 {
     const struct pod *p = pod_worker_pod(w);
     (void)map_remove(&a->workers, slice_str(pod_worker_uid(w)));
 
     if (p != NULL && map_get(&a->services, slice_str(p->namespace)) != NULL && !has_pods(a, p->namespace))
         mem_free(map_remove(&a->services, slice_str(p->namespace)));
+    pod_worker_free(w);
 }
 
-void agent_worker_retired(void *arg, struct pod_worker *w)
+bool agent_worker_retire(void *arg, struct pod_worker *w)
 {
     struct nodeagent *a = arg;
-    remove_active(a, w);
-    (void)map_put(&a->retired, slice_str(pod_worker_uid(w)), w);
+    const struct pod *p = pod_worker_pod(w);
+    const struct object *o = object_named(a, slice_str(p->namespace), slice_str(p->name));
+    if (o == NULL || strcmp(o->uid, p->uid) != 0) /* its deletion is being confirmed */
+        return false;
+
+    (void)map_put(&a->retired, slice_str(p->uid), a);
+    worker_remove(a, w);
+    return true;
 }
 
 void agent_worker_forgotten(void *arg, struct pod_worker *w)
 {
     struct nodeagent *a = arg;
     char *uid = mem_strdup(pod_worker_uid(w));
-    if (map_remove(&a->retired, slice_str(uid)) == NULL)
-        remove_active(a, w);
-
-    pod_worker_free(w);
+    worker_remove(a, w);
     cgroup_node_changed(a->cgroups);
     static_pods_ended(a->static_pods, uid);
     mem_free(uid);
@@ -140,13 +146,23 @@ void agent_pods_known(struct nodeagent *a)
              a->workers.size + a->retired.size - orphans, orphans);
 }
 
+struct pod_worker *agent_worker_of(struct nodeagent *a, const struct object *o)
+{
+    struct pod *p;
+    if (agent_is_retired(a, o->uid) && pod_parse(bytes_slice(o->json), &p, NULL) == 0)
+        agent_run(a, o->uid, p);
+    return agent_worker(a, o->uid);
+}
+
 struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)
 {
-    struct pod_worker *w;
-    for (struct agent_cursor at = {0}; (w = agent_worker_next(a, &at)) != NULL;) {
-        const struct pod *p = pod_worker_pod(w);
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const struct pod *p = pod_worker_pod(e->value);
         if (p != NULL && slice_is(namespace, p->namespace) && slice_is(name, p->name))
-            return w;
+            return e->value;
     }
-    return NULL;
+
+    const struct object *o = object_named(a, namespace, name);
+    return o != NULL && agent_is_retired(a, o->uid) ? agent_worker_of(a, o) : NULL;
 }

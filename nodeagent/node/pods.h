@@ -1,5 +1,6 @@
 /* The pod table: one worker for each pod UID. Admission and static pods add pods, the runtime adds those that it finds
- * at startup, and the server looks them up. */
+ * at startup, and the server looks them up. A finished pod is retired: it has a worker only while it is needed for
+ * its logs or its deletion. */
 #ifndef NODEAGENT_NODE_PODS_H
 #define NODEAGENT_NODE_PODS_H
 
@@ -7,16 +8,13 @@
 #include "nodeagent/worker/pod_worker.h"
 
 struct nodeagent;
+struct object;
 
-/* Both return NULL if the node has no such pod. */
-struct pod_worker *agent_worker(struct nodeagent *a, const char *uid);
+struct pod_worker *agent_worker(struct nodeagent *a, const char *uid); /* NULL: the pod is unknown or retired */
+bool agent_is_retired(const struct nodeagent *a, const char *uid);
+/* These give a retired pod a worker again. NULL: the node has no such pod. */
+struct pod_worker *agent_worker_of(struct nodeagent *a, const struct object *o);
 struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name);
-
-/* Visits all workers, also those of finished pods. `at` is zero at first. Returns NULL at the end. */
-struct agent_cursor {
-    size_t active, retired;
-};
-struct pod_worker *agent_worker_next(const struct nodeagent *a, struct agent_cursor *at);
 
 /* Starts or updates a pod. Takes `p`. */
 void agent_run(struct nodeagent *a, const char *uid, struct pod *p);
@@ -29,7 +27,7 @@ void agent_pods_known(struct nodeagent *a);
 
 /* Callbacks for runtime_recover and pod_worker_options. `arg` is the agent. */
 void agent_pod_found(void *arg, const struct runtime_found *f);
-void agent_worker_retired(void *arg, struct pod_worker *w);
+bool agent_worker_retire(void *arg, struct pod_worker *w);
 void agent_worker_forgotten(void *arg, struct pod_worker *w);
 
 #endif

@@ -192,17 +192,25 @@ static bool has_running_container(const struct pod_worker *w, const struct pod *
 static void serve_pods(struct nodeagent *a, struct http_exchange *x, bool only_running)
 {
     struct buf out = {0};
-    const struct pod_worker *w;
+    struct map_entry *e;
     bool first = true;
     struct http_header type = {SLICE("Content-Type"), SLICE("application/json")};
     buf_append_str(&out, "{\"kind\":\"PodList\",\"apiVersion\":\"v1\",\"metadata\":{},\"items\":[");
-    for (struct agent_cursor at = {0}; (w = agent_worker_next(a, &at)) != NULL;) {
-        const struct pod *p = pod_worker_pod(w);
-        if (p == NULL || (only_running && !has_running_container(w, p)))
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const struct pod *p = pod_worker_pod(e->value);
+        if (p == NULL || (only_running && !has_running_container(e->value, p)))
             continue;
         buf_append_str(&out, first ? "" : ",");
         first = false;
         json_print(p->tree, &out);
+    }
+    for (size_t i = 0; !only_running && !a->close.begun && (e = map_next(informer_objects(a->pods), &i)) != NULL;) {
+        const struct object *o = e->value;
+        if (!agent_is_retired(a, o->uid))
+            continue;
+        buf_append_str(&out, first ? "" : ",");
+        first = false;
+        buf_append_slice(&out, bytes_slice(o->json));
     }
     buf_append_str(&out, "]}");
     http_respond(x, 200, &type, 1, buf_slice(&out), NULL);

@@ -37,6 +37,7 @@
 #define REPLACEMENT_MS 5000 /* after this, the status shows that a replaced container has no successor yet */
 #define LAST_STATUS_TRIES 10 /* then a pod is deleted without its final status */
 #define HOOK_MS_MAX (24 * 24 * 3600 * 1000) /* a kubelet has no limit; this one fits a timer */
+#define RETIRE_MS 1000
 #define SPACE_RETURN_MS 5000 /* containerd and some file systems free space in the background */
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
 #define RESIZE_RETRY_MS 5000  /* others may have made room, or the kernel takes it now */
@@ -75,7 +76,6 @@ struct pod_worker {
     struct pod *pod, *next; /* `next` replaces `pod` between two actions */
     bool gone, closing, told_unsupported;
     bool has_final_record; /* its outcome is on disk with its status */
-    bool is_retired;
     uint64_t freeing_since_ms, freed_at_ms; /* of its memory and files, once it is over; the former is POD_NEVER before */
     struct pod_observed observed;
     struct found *found; /* grows to FOUND_MAX */
@@ -378,21 +378,17 @@ static void freeing_observe(struct pod_worker *w)
         w->freeing_since_ms = MIN(w->freeing_since_ms, now_ms(w));
 }
 
-/* Returns the time until it is due, or POD_NEVER. */
-static uint64_t retire_if_due(struct pod_worker *w)
+static bool has_nothing_left_to_do(const struct pod_worker *w)
 {
-    const uint64_t now = now_ms(w);
-    if (w->is_retired || !w->observed.cleaned || w->observed.volumes_held || w->observed.devices_held)
-        return POD_NEVER;
-    if (now < w->freed_at_ms)
-        return w->freed_at_ms - now;
+    const struct pod_observed *o = &w->observed;
+    return o->cleaned && !o->volumes_held && !o->devices_held && !w->gone && !w->pod->deleting && !w->pod->is_static &&
+           pod_status_is_final(w->pod->tree);
+}
 
-    w->is_retired = true;
-    loop_timer_stop(&w->o->env->loop, &w->refresh_timer);
-    pod_data_free(w->fetched);
-    w->fetched = NULL;
-    w->o->retired(w->o->arg, w);
-    return POD_NEVER;
+static bool may_retire(struct pod_worker *w)
+{
+    const bool is_idle = w->state == WORKER_IDLE && w->next == NULL && !w->writing && !timer_armed(&w->write_timer);
+    return is_idle && handlers_idle(w) && has_nothing_left_to_do(w) && now_ms(w) >= w->freed_at_ms;
 }
 
 /* --- probes --- */
@@ -1421,8 +1417,8 @@ static void step(struct pod_worker *w)
     probes_sync(w->probes, w->pod, &w->observed);
     w->action = pod_sync(w->pod, w->gone, &w->observed, now_ms(w));
     freeing_observe(w);
-    const uint64_t retires_ms = retire_if_due(w);
-    expires_ms = MIN(expires_ms, retires_ms);
+    if (has_nothing_left_to_do(w))
+        expires_ms = RETIRE_MS;
     uint64_t shown_ms = MIN(expires_ms, pod_worker_is_over(w) || w->observed.halted ? POD_NEVER : show_backoff(w));
     status_write(w);
     switch (w->action.kind) {
@@ -1502,7 +1498,12 @@ static void step(struct pod_worker *w)
     }
 }
 
-static void on_timer(struct timer *t) { step(container_of(t, struct pod_worker, timer)); }
+static void on_timer(struct timer *t)
+{
+    struct pod_worker *w = container_of(t, struct pod_worker, timer);
+    if (!may_retire(w) || !w->o->retire(w->o->arg, w))
+        step(w);
+}
 
 static void on_wake(struct deferred *d)
 {
@@ -2005,7 +2006,10 @@ bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const 
     /* Of two pods that start together, the first decides the group. If they agree, each applies it before it starts. */
     const bool is_preparing = w->action.kind == POD_WRITE_VOLUMES && w->call.impl != NULL;
     const bool decides_group = is_preparing && w->pod->fs_group >= 0 && w->pod->fs_group != other->fs_group;
-    if (w->observed.sandbox == POD_SANDBOX_NONE && !w->observed.volumes_written && !decides_group)
+    /* An exclusive claim is taken from claims_check on, because mounting it takes time. */
+    const bool has_passed_check = w->state == WORKER_ACTING && w->action.kind == POD_WRITE_VOLUMES && !w->fetching;
+    const bool takes_claim = has_passed_check && volume_claim_is_exclusive(w->fetched, volume->claim);
+    if (w->observed.sandbox == POD_SANDBOX_NONE && !w->observed.volumes_written && !decides_group && !takes_claim)
         return false;
 
     struct arena arena = {0};

@@ -32,7 +32,8 @@ struct pod_worker_options {
     const char *boot_id;
     const char *host_ip;
     const char *root; /* the agent's directory */
-    void (*retired)(void *arg, struct pod_worker *w);   /* once: its pod has finished, and keeps only logs and status */
+    /* Its pod keeps only logs, and the API has its final status. True: this call has freed the worker. */
+    bool (*retire)(void *arg, struct pod_worker *w);
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     const struct pod *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* another pod here, or NULL */
     enum pod_resize (*resize_judge)(void *arg, const struct pod_resize_rival *own, char *why); /* as pod_resize_decide */

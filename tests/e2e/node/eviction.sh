@@ -47,7 +47,6 @@ has_no_large_file() { # the arguments of kubectl get pod
 }
 until_true 30 "the volume is removed" has_no_large_file hoarder
 until_true 30 "the Job's log is shortened" has_no_large_file -l job-name=talker
-expect "its end" "^last line$" "$(kubectl logs job/talker --tail 1)"
 until_output 10 "an event" "Warning +Evicted +pod/hoarder" kubectl get events
 expect "the metric" '^kubelet_evictions.*\.limit"\} [1-9]' "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics)"
 kubectl wait pod/frugal --for=condition=Ready --timeout=10s >/dev/null || fail "who keeps to his limit does not run"
@@ -70,6 +69,11 @@ jq -n '{apiVersion: "v1", kind: "Pod", metadata: {name: "crowd"},
 until_output 30 "its status" "^Failed Pod was rejected: .*has 300" kubectl get pod crowd -o 'jsonpath={.status.phase} {.status.message}'
 until_output 30 "its Event" "Warning +Unsupported +pod/crowd" kubectl get events
 kubectl delete pod crowd --timeout=30s >/dev/null || fail "delete"
+
+step "a pod that has finished a while ago has its log until it is deleted"
+expect "its end" "^last line$" "$(kubectl logs job/talker --tail 1)"
+uid=$(kubectl get pod hoarder -o 'jsonpath={.metadata.uid}') && kubectl delete pod hoarder >/dev/null || fail "delete"
+until_true 30 "its directory is removed" test ! -e "$CLUSTER_DIR/data/node-1/run/$uid"
 
 step "too little memory"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"

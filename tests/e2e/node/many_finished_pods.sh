@@ -31,9 +31,16 @@ has_one_sandbox() { [ "$(find "$CLUSTER_DIR/data/node-1/run" -maxdepth 2 -name s
 until_true 60 "the files are removed" has_one_sandbox
 echo "  descriptors: $descriptors_before, then $(descriptors); KiB of memory: $memory_before, then $(memory_kib)"
 
+oldest=$(kubectl get pod -l job-name=many --sort-by .metadata.creationTimestamp -o name | sed -n 1p)
+expect "the oldest log" "^done$" "$(kubectl logs "$oldest" 2>&1)"
+expect "the node's list" "^$((count + 1))$" "$(kubectl get --raw /api/v1/nodes/node-1/proxy/pods |
+    jq '[.items[] | select(.metadata.namespace == "default")] | length')"
+
 step "a restart of the agent"
 kill_agent
 start_pod next
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+echo "  KiB of memory: $(memory_kib)"
 expect "no sandbox is stopped again" '^kubelet_runtime_operations_total.*"stop_podsandbox"\} 0$' \
     "$(kubectl get --raw /api/v1/nodes/node-1/proxy/metrics | grep _total)"
 expect "a log" "^done$" "$(kubectl logs job/many 2>&1)"

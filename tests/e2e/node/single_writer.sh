@@ -53,14 +53,15 @@ kubectl patch "$expired" -p '{"spec": {"activeDeadlineSeconds": 1}}' >/dev/null 
 kubectl rollout restart deployment/rollout >/dev/null || fail "restart"
 until_true 60 "all have got SIGTERM" ls "$work"/signals/{rollout,deadline,completion}
 
-step "the node also holds back a pod that bypasses the scheduler"
+step "the node also holds back pods that bypass the scheduler, two for each claim"
 kill_agent
-kubectl create -f - >/dev/null <<YAML || fail "create"
----
-{apiVersion: v1, kind: Pod, metadata: {name: rival, labels: {late: "yes"}},
- spec: {nodeName: node-1, $(volumes completion), containers: [{$(writer completion)}]}}
-YAML
-until_output 60 "the node's decision" "(FailedMount|Started) +pod/rival" kubectl get events
+for name in {completion,deadline}-{a,b}; do
+    echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: rival-$name, labels: {late: 'yes'}},
+ spec: {nodeName: node-1, $(volumes "${name%-?}"), containers: [{$(writer "${name%-?}")}]}}"
+done | kubectl create -f - >/dev/null || fail "create"
+decisions() { kubectl get events | awk '/(FailedMount|Started) +pod.rival/ {print $4}' | sort -u | wc -l; }
+until_output 60 "the node's decisions" "^4$" decisions
 expect "the writers" "^1 1 1$" "$(all_turns)"
 expect "the phases" "^Running Running Running$" "$(kubectl get pod -l '!late' -o 'jsonpath={.items[*].status.phase}')"
 
@@ -71,3 +72,4 @@ expect "the outcomes, and no restart of a sidecar" "^Failed Succeeded DeadlineEx
     kubectl get "$expired" pod/completion \
         -o "jsonpath={.items[*].status.phase} {.items[0].status.reason} {..initContainerStatuses[*].restartCount}"
 )"
+expect "still one writer each" "^2 2 2$" "$(all_turns)"
