@@ -15,7 +15,7 @@ struct dns_probe {
     struct env *env;
     char source[NET_ADDRESS_MAX];
     struct buf query;
-    struct net_datagram *socket; /* of the last query; may be NULL */
+    struct net_datagram *socket; /* the last query's; may be NULL */
     unsigned sockets;            /* including those that are closing */
     bool has_worked;
     unsigned unanswered;

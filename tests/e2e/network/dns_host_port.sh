@@ -24,8 +24,8 @@ pid_of() { # pod
 }
 # The cluster DNS resolves this name to 10.1.2.3, and the pods' servers to 192.0.2.53.
 name=10-1-2-3.default.pod.cluster.local
-ask() { nsenter -n -t "$1" python3 tests/support/dns_query.py "$2" 53 "$3" "$name" "${@:4}"; } # PID, server, protocol
-check() {                                                                                      # the protocols of the pod's server
+ask() { nsenter -n -t "$1" python3 tests/support/dns_query.py "$2" 53 "$3" "$name" "${@:4}"; }
+check() { # the protocols of the pod's server
     local from protocol
     for protocol in "$@"; do
         until_output 30 "the node's port over $protocol" '^192.0.2.53$' ask "$client" "$address" "$protocol"
@@ -66,9 +66,9 @@ until_output 30 "that flow returns to the cluster DNS" '^10.1.2.3$' ask "$client
 check udp tcp
 
 step "each probe has a new socket"
-probe() { nsenter -n -t "$node" ss -Huanp | awk "/pid=$netproxy,/"' { print $4 }' | grep -vxF "${1:-none}"; }
-until_true 30 "one probe" probe
-until_true 30 "the next one" probe "$(probe)"
+probe() { nsenter -n -t "$node" ss -Huanp | awk "/pid=$netproxy,/"' { print $4 }' | grep -vxF "$1"; }
+until_true 30 "one probe" probe none
+until_true 30 "the next one" probe "$(probe none)"
 
 step "a pod in the host's network binds port 53 of all addresses"
 kubectl delete pod resolver >/dev/null || fail "delete"

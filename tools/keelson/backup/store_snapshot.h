@@ -9,7 +9,7 @@
 
 struct store_snapshot_position {
     uint8_t cluster_id[16];
-    uint64_t index; /* of the last Raft entry */
+    uint64_t index; /* the last Raft entry that it contains */
 };
 
 /* `start` has the first bytes of a snapshot. */
