@@ -54,7 +54,8 @@ step "pods that do not start"
 pod local bad-image node-1 '' keelson/absent:1
 pod local no-map node-1 '"volumes":[{"name":"v","configMap":{"name":"absent"}}],
     "containers":[{"name":"c","image":"keelson/demo:1","volumeMounts":[{"name":"v","mountPath":"/v"}]}]'
-pod local no-env node-1 '"containers":[{"name":"c","image":"keelson/demo:1","envFrom":[{"secretRef":{"name":"absent"}}]}]'
+pod local no-env node-1 \
+    '"containers":[{"name":"c","image":"keelson/demo:1","envFrom":[{"secretRef":{"name":"absent"}}]}]'
 pod local bad-sysctl node-1 '"securityContext":{"sysctls":[{"name":"net.ipv4.ip_local_port_range","value":"x"}]}'
 read -r agent _ <"$CLUSTER_DIR/pids/node-2.nodeagent"
 renew_lease node-2 &
