@@ -285,11 +285,13 @@ void view_prefetch(struct api_request *r)
     const struct kind *k = r->route.kind;
     const struct slice node = json_string_at(w->body, w->kind == WRITE_BIND ? "target.name" : "spec.nodeName");
     if (k->namespaced)
-        (void)look_up(r, &kind_namespace, false, SLICE(""), r->route.namespace); /* all three are only kept */
+        (void)look_up(r, &kind_namespace, false, SLICE(""), r->route.namespace); /* the results are only kept */
     if (k == &kind_pod || k == &kind_persistentvolumeclaim)
         (void)look_up(r, &kind_limitrange, true, r->route.namespace, SLICE(""));
     if (k == &kind_pod && node.size > 0 && (w->creating || w->kind == WRITE_BIND))
         (void)look_up(r, &kind_node, false, SLICE(""), node);
+    if (k == &kind_pod && w->creating)
+        (void)look_up(r, &kind_serviceaccount, false, r->route.namespace, admission_account_name(w->body));
 }
 
 static void lookup_release(struct lookup *l)
