@@ -184,6 +184,8 @@ static void a_deadline_ends_the_pod(void **state)
     pod_observe_end(&c, &end, 1100);
     assert_int_equal(pod_sync(p, false, &o, 1100).kind, POD_STOP_SANDBOX);
     o.sandbox = POD_SANDBOX_NONE;
+    assert_int_equal(pod_sync(p, false, &o, 1100).kind, POD_CLEAN);
+    o.cleaned = true;
     assert_int_equal(pod_sync(p, false, &o, 1100).wait_ms, POD_NEVER);
     pod_observed_release(&c);
     pod_free(p);
