@@ -55,7 +55,7 @@ struct evictor {
     bool pressed[EVICTION_RESOURCES];
     bool images_gone; /* unused images were already removed for this disk pressure */
     uint64_t images_gone_ms;
-    uint64_t evicted_ms;  /* of the last eviction */
+    uint64_t evicted_ms;  /* the time of the last eviction */
     uint64_t deferred_ms; /* since when an eviction for files has waited for other pods; 0: none waits */
     const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
     struct eviction_reading readings[EVICTION_RESOURCES];

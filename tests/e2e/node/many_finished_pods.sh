@@ -21,7 +21,8 @@ step "a Job with $count completions"
 kubectl create -f - >/dev/null <<YAML || fail "create"
 ---
 {apiVersion: batch/v1, kind: Job, metadata: {name: many}, spec: {completions: $count, parallelism: 12, template: {spec:
- {restartPolicy: Never, hostNetwork: true, containers: [{name: main, image: 'keelson/demo:1', command: [echo, done]}]}}}}
+ {restartPolicy: Never, hostNetwork: true,
+  containers: [{name: main, image: 'keelson/demo:1', command: [echo, done]}]}}}}
 YAML
 kubectl wait job/many --for=condition=Complete --timeout="$((count * patience))s" >/dev/null ||
     fail "the Job has stopped: $(kubectl get job many)"
