@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
+#define NAMES_BYTES_MAX ((size_t)64 << 20) /* size of index.json, which grows with every tag that a node pulls */
 #define NAME_KEY "org.opencontainers.image.ref.name"
 #define SOURCE_KEY "io.keelson.image.source-digest"
 #define ADDED_KEY "io.keelson.image.added-ms"
@@ -29,11 +30,11 @@ static bool has_sha256(struct slice content, const char *hex)
     return memcmp(actual, hex, IMAGE_DIGEST_HEX) == 0;
 }
 
-/* `hex` NULL: the file has no digest. */
+/* `hex` NULL: the file is the layout's index, which has no digest. */
 static int file_read(const char *path, const char *hex, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct buf text = {0};
-    int rv = host_read_file(path, 0, IMAGE_JSON_BYTES_MAX, &text, reterr);
+    int rv = host_read_file(path, 0, hex == NULL ? NAMES_BYTES_MAX : IMAGE_JSON_BYTES_MAX, &text, reterr);
     if (rv == 0 && hex != NULL && !has_sha256(buf_slice(&text), hex))
         rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: its digest did not match", path);
     if (rv == 0 && (rv = json_parse(d, buf_slice(&text), ret, reterr)) < 0)

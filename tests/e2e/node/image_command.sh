@@ -47,6 +47,15 @@ refuse_output "--node" node-1 image list --node node-2
 is_reported() { kubectl get node node-1 -o 'jsonpath={.status.images}' | grep docker.io/library/shop:2; }
 on_containerd || until_true 20 "the Node lists it" is_reported
 
+if ! on_containerd; then
+    step "a node with 20 000 names finds its images"
+    index=$(grep -l team/shop "$CLUSTER_DIR"/data/node-1/*/index.json) && cp "$index" few.json || fail "the index"
+    jq -c '.manifests += [range(20000) as $n | .manifests[0] | .annotations |= map_values(sub("shop"; "old\($n)"))]' \
+        few.json >many.json && mv many.json "$index" || fail "more names"
+    runs crowded node-1 shop:1 1
+    mv few.json "$index" && kubectl delete pod crowded >/dev/null || fail "the former names"
+fi
+
 step "compressed, from a pipe, under another name; the last import wins"
 gzip -1 <1.tar >1.tar.gz
 imports docker.io/library/moving:latest 1.tar.gz --name moving --node node-1
