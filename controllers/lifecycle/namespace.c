@@ -14,6 +14,7 @@
 #define HOLD "kubernetes" /* the entry of spec.finalizers that is ours */
 
 #define LOOK_MIN_MS 500 /* between two looks at a namespace that still has content; the longer it takes, the rarer */
+#define UNCACHED_PAGE_OBJECTS 50000 /* Events: no cache says that more are left, so the next page waits for the next look */
 #define LOOK_MAX_MS 60000
 #define LOOK_AT_ONCE_MS 1 /* when nothing is left but the last step */
 
@@ -225,10 +226,10 @@ static void delete_content(const struct view *v, struct plan *plan, const struct
 {
     struct counting c = {0};
     view_in(v, r->name, namespace, count, &c);
-    const bool has_content = v->cache(v, r->name) == NULL || c.staying > 0; /* what no cache shows may always be there */
-    if (!has_content || (!is_pods(r) && has_pods(v, namespace)))
+    const bool is_cached = v->cache(v, r->name) != NULL; /* what no cache shows may always be there */
+    if ((is_cached && c.staying == 0) || (!is_pods(r) && has_pods(v, namespace)))
         return;
-    plan_delete_collection(plan, r->name, namespace, c.n - c.staying + DELETION_PAGE_OBJECTS);
+    plan_delete_collection(plan, r->name, namespace, is_cached ? c.n - c.staying + DELETION_PAGE_OBJECTS : UNCACHED_PAGE_OBJECTS);
     plan_always(plan); /* what cannot be deleted holds up nothing else */
     if (c.staying > DELETION_PAGE_OBJECTS)
         plan->again_ms = LOOK_MIN_MS;

@@ -456,7 +456,7 @@ static void a_namespace_that_is_held_is_left_alone(void **state)
                                        "\"spec\":{\"finalizers\":[\"kubernetes\"]},\"status\":{\"phase\":\"Terminating\"}}", cases[i].since);
         struct plan *p = fake_view_reconcile(v, &controller_namespace, "x");
         for (size_t k = 0; k < fake_plan_count(p, PLAN_DELETE_COLLECTION); k++)
-            assert_string_equal(fake_plan_find(p, PLAN_DELETE_COLLECTION, k)->path, "/api/v1/namespaces/x/events?limit=5000"); /* of which no cache knows */
+            assert_string_equal(fake_plan_find(p, PLAN_DELETE_COLLECTION, k)->path, "/api/v1/namespaces/x/events?limit=50000"); /* of which no cache knows */
         assert_int_equal(p->again_ms, cases[i].again_ms);
         plan_free(p);
     }
