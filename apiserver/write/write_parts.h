@@ -115,7 +115,7 @@ struct write {
     bool outdated;     /* the stored value needs a rewrite, such as with the current encryption key */
     bool evicting;     /* the deletion that an Eviction asks for */
     bool explained;    /* the blockers of a deletion that left its object in place have been reported */
-    uint64_t began_ms; /* of the request, or of this object of a deletecollection */
+    uint64_t began_ms; /* the start of the request, or of this object of a deletecollection */
     int conflicts, names_taken, leases_lost;
     uint64_t account_deadline_ms; /* end of a new pod's wait for its ServiceAccount; 0: it has not waited */
     int64_t revision;             /* mod revision of the old object */

@@ -148,7 +148,7 @@ struct store_call {
      * rest, or everything if there was no part. After the first part, a lost connection gives ERR_UNAVAILABLE
      * instead of a retry. NULL: the parts are collected for `done`. */
     void (*part)(struct store_call *call, const struct kv *kvs, size_t n);
-    enum store_purpose purpose; /* of a write */
+    enum store_purpose purpose; /* only writes have one */
 
     bool sent;     /* valid in done; false: the request never left this client, so a failed write did not happen */
     bool outdated; /* valid in done: the codec would now store a value of the response differently */

@@ -11,6 +11,8 @@
 
 static bool is_stuck(const struct driver *d)
 {
+    if (d->witness.needed != 0) /* no member can commit, and the status names the cause */
+        return false;
     return d->progress.state != PROGRESS_CURRENT && consensus_commit_index(d->consensus) == d->progress.commit_index;
 }
 

@@ -365,7 +365,8 @@ static void spare_done(struct disk_job *job, int status, const struct err *why)
     struct wal *w = container_of(job, struct wal, spare.job);
     w->jobs--;
     w->spare.busy = false;
-    if (status == ERR_NO_SPACE && !spare_is_lacking(w)) {
+    const bool is_new_log = w->spare.number <= 2; /* its first whole segment must fit: the disk is too small otherwise */
+    if (status == ERR_NO_SPACE && !is_new_log && !spare_is_lacking(w)) {
         spare_postpone(w, why);
     } else if (status != 0) {
         fail(w, why, w->spare.name);
