@@ -8,6 +8,7 @@ paths, and finds its calls of libc, libuv, common and nodeagent/host that can ta
 import re
 import sys
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 LIST = "tools/loop_files.txt"
@@ -25,15 +26,16 @@ DEFINITION = re.compile(r"^\w[^(\n]*?(\w+)\(", re.M)
 COMMENT_OR_LITERAL = re.compile(r"""/\*.*?\*/|("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')""", re.S)
 
 
-def first_argument(text):
+def first_argument(text: str) -> str:
     depth = 0
     for at, character in enumerate(text):
         if depth == 0 and character in ",)":
             return " ".join(text[:at].split())
         depth += (character == "(") - (character == ")")
+    raise ValueError("a call has no closing parenthesis")
 
 
-def calls(name, source):
+def calls(name: str, source: str) -> Iterator[str]:
     if name.startswith("nodeagent/host/host_linux") or not HAS_PATHS.search(source):
         return
     source = COMMENT_OR_LITERAL.sub(lambda found: found[1] or "", source)
@@ -44,7 +46,7 @@ def calls(name, source):
             yield f"{name} {caller}: {call[1]}({first_argument(source[call.end() :])})"
 
 
-def main():
+def main() -> None:
     planted = "void f(struct pod_volume *v)\n{\n    host_stat(v->path, &st);\n}"
     assert list(calls("a.c", planted)) == ["a.c f: host_stat(v->path)"]
 

@@ -24,12 +24,12 @@ mount_point = sys.argv[1]
 nodes = {(ROOT, b"block"): BLOCK}
 
 
-def attributes(node):
+def attributes(node: int) -> bytes:
     mode = stat.S_IFBLK | 0o600 if node == BLOCK else stat.S_IFDIR | 0o777
     return struct.pack("Q52xIIIIIII", node, mode, 2, 0, 0, os.makedev(7, 0), 4096, 0)
 
 
-def result(operation, node, body):
+def result(operation: int, node: int, body: bytes) -> bytes | int:
     """Returns the response, or an errno."""
     if operation == MKDIR:
         operation, body = LOOKUP, body[8:]
@@ -53,7 +53,7 @@ def result(operation, node, body):
     }.get(operation, errno.ENOSYS)
 
 
-def note_caller(thread):
+def note_caller(thread: int) -> None:
     try:
         pid = re.search(r"Tgid:\t(\d+)", Path(f"/proc/{thread}/status").read_text())[1]
         command = Path(f"/proc/{thread}/cmdline").read_text().replace("\0", " ")
@@ -63,21 +63,21 @@ def note_caller(thread):
         print(pid, command, file=callers)
 
 
-def respond(device, request):
+def respond(device: int, request: bytes) -> None:
     _, operation, unique, node, *_ = HEADER.unpack_from(request)
     response = result(operation, node, request[HEADER.size :])
     error, body = (response, b"") if isinstance(response, int) else (0, response)
     os.write(device, struct.pack("IiQ", 16 + len(body), -error, unique) + body)
 
 
-def is_held(request):
+def is_held(request: bytes) -> bool:
     try:
         return Path(mount_point + ".hang").read_bytes() in request
     except FileNotFoundError:
         return False
 
 
-def main():
+def main() -> None:
     device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK)
     options = f"fd={device},rootmode=40000,user_id=0,group_id=0,allow_other"
     if ctypes.CDLL(None).mount(b"server", mount_point.encode(), b"fuse", 0, options.encode()) != 0:
