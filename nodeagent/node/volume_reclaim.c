@@ -690,10 +690,7 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     r->volumes_id = mem_strdup(o->volumes_id);
     r->node = mem_strdup(o->node);
     r->removals = mem_printf("%s/" EARLY_REMOVALS_OF_NODE, o->root);
-    r->kept = (struct deleted_volumes){.clock = &r->env->clock,
-
-                                       .has_failed = has_failed,
-                                       .arg = r};
+    r->kept = (struct deleted_volumes){.clock = &r->env->clock, .has_failed = has_failed, .arg = r};
     timer_init(&r->timer, on_timer);
     timer_init(&r->sweep, on_sweep);
     loop_timer_start(&r->env->loop, &r->sweep, SWEEP_MS);

@@ -79,9 +79,8 @@ struct csi_step {
 };
 
 extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[], csi_unstage_steps[];
-void csi_on_timer(
-    struct timer
-        *timer); /* the timer of a task that waits for an attachment, for fsGroup, or for a canceled publication */
+/* The timer of a task that waits for an attachment, for fsGroup, or for a canceled publication. */
+void csi_on_timer(struct timer *timer);
 bool csi_needs_attachment(const struct csi_task *t);
 bool csi_needs_unstaging(
     const struct csi_task *t); /* the record that is being removed is the last of a staged volume */

@@ -461,8 +461,7 @@ static void give_to_group(struct csi_task *t)
     const char *argv[] = {"own", arena_printf(&t->arena, "%lld", (long long)t->call->pod->fs_group),
                           slice_is(policy, "OnRootMismatch") ? "once" : "always", t->v.target, NULL};
     _Static_assert(HOST_GUARD_ARGUMENTS + ARRAY_LEN(argv) == ARRAY_LEN(t->argv), "t->argv must hold the arguments");
-    const char *key = arena_printf(&t->arena, "%s %s", t->volume.driver, t->volume.handle);
-    memcpy(t->argv + host_guard_arguments(t->csi->root, key, t->argv), argv, sizeof argv);
+    memcpy(t->argv + host_guard_arguments(t->csi->root, t->v.target, t->argv), argv, sizeof argv);
 
     loop_timer_start(&t->csi->env->loop, &t->timer, VOLUMES_WALK_WARN_MS);
     t->waits_for = CSI_FOR_GROUP;

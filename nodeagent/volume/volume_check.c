@@ -70,15 +70,15 @@ size_t volume_check_arguments(const struct volumes *v, struct volume_check *c, c
         return 0;
     c->path = of_node ? c->real.path : volumes_data(v, &c->real);
 
-    /* Each pod may get a new provisioned volume, so those of one directory share their key. */
-    const char *slash = of_node && c->real.is_provisioned ? strrchr(c->path, '/') : NULL;
+    /* Each pod may get a new provisioned volume, so the creations in one directory share their key. */
+    const char *creation = of_node ? creation_of(v, &c->real) : "nothing";
+    const char *slash = strcmp(creation, "volume") == 0 ? strrchr(c->path, '/') : NULL;
     const char *key = slash == NULL ? c->path : arena_strdup(v->arena, slice_of(c->path, (size_t)(slash - c->path)));
-    size_t n = host_guard_arguments(
-        v->root, c->real.kind == POD_VOLUME_CSI && c->real.claim != NULL ? c->real.spec_name : key, argv);
+    size_t n = host_guard_arguments(v->root, key, argv);
     argv[n++] = "inspect";
     argv[n++] = arena_printf(v->arena, "%d", in_sandbox ? v->sandbox : 0);
     argv[n++] = c->path;
-    argv[n++] = of_node ? creation_of(v, &c->real) : "nothing";
+    argv[n++] = creation;
     argv[n++] = arena_printf(v->arena, "%o", c->real.default_mode);
 
     static const char *const names[] = VOLUMES_ETC_FILES;

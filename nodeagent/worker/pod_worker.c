@@ -706,7 +706,7 @@ static bool on_volume_warning(void *data, const char *reason, const struct err *
     struct pod_worker *w = data;
     const struct pod *newest = w->next != NULL ? w->next : w->pod;
     failure_tell(w, reason, why);
-    return !w->closing && !w->gone && !newest->deleting;
+    return !w->closing && !w->gone && !newest->deleting && !is_stopped_by_node(w);
 }
 
 /* Pods wait for their volumes; where files only are out of date, what stands is kept and tried again. */

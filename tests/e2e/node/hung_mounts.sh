@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Each type of volume on a file server that hangs, and then dies: only its pods wait, and no component itself touches
 # it. tests/support/file_server.py is the server, and a stand-in for mount.nfs binds it. Needs root.
-# STEPS=unmount, hung or dead runs one part.
+# STEPS=unmount, neighbour, replaced, hung or dead runs one part.
 own_mounts=1
 . tests/e2e/lib/lib.sh
 [ -c /dev/fuse ] || { echo "skipped: this kernel has no FUSE" && exit 77; }
@@ -34,7 +34,7 @@ read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 on_node() { nsenter -t "$agent" -m "$@"; }
 rmdir "$root/volumes" && ln -s "$nas/volumes" "$root/volumes" || fail "move the local-path volumes"
 on_node mount --mkdir --bind "$nas/csi" /var/lib/kubelet/plugins/nas || fail "give the driver the server"
-for name in csi csi2; do ln -s /var/lib/kubelet/plugins/nas "$work/data/handle-$name"; done
+for name in csi csi2 csi3; do ln -s /var/lib/kubelet/plugins/nas "$work/data/handle-$name"; done
 echo 14 >"$work/data/NodeGetVolumeStats" # the driver has only one thread
 
 claim() { # name, further members of its spec
@@ -86,7 +86,10 @@ metadata: {name: $1-$2, labels: {group: $1}}
 spec:
   terminationGracePeriodSeconds: 1
   hostNetwork: true
-  volumes: [{name: data, $source}, {name: signs, hostPath: {path: $work/signs}}]
+  volumes:
+  - {name: data, $source}
+  - {name: signs, hostPath: {path: $work/signs}}
+  - {name: spare, emptyDir: {sizeLimit: 1Mi}}
   initContainers: [$init]
   containers:
   - name: main
@@ -108,6 +111,7 @@ renewal() { kubectl get lease -n kube-node-lease node-1 -o 'jsonpath={.spec.rene
 is_renewed() { [[ $(renewal) > $1 ]]; }
 # A guard's child has its arguments, but does not lead the process group.
 blocked() { ps -eww -o pid,pgid,args | awk -v path="$1" '$1 != $2 && $4 == "guard" && $6 == path { print $1 }'; }
+is_checking() { pgrep -f " inspect 0 $1 " >/dev/null; } # path
 
 all_told() { # message, pods…
     local events pod
@@ -143,6 +147,46 @@ unmount() {
     expect "attempts to unstage" '^1$' "$(grep -c '^NodeUnstageVolume handle-disk' "$work/data/calls")"
     rm "$nas.hang"
     remove -l group=waiting
+}
+
+neighbour() {
+    step "one local-path volume hangs, and another does not"
+    create early path
+    until_true 60 "the first is created" running group=early 1
+    kubectl get pvc path -o 'jsonpath={.spec.volumeName}' >"$work/name" && mv "$work/name" "$nas.hang" || fail "hang"
+    create stuck path
+    until_true 60 "its check waits" is_checking "$root/volumes/$(cat "$nas.hang")"
+
+    create free doomed
+    until_true 60 "a pod with the other starts" running group=free 1
+    rm "$nas.hang"
+    remove -l group
+}
+
+replaced() {
+    local uid target
+    step "a pod is evicted while a container's restart waits for its CSI volume"
+    volume csi3
+    create evicted csi3
+    until_true 60 "it runs" running group=evicted 1
+    uid=$(kubectl get pod evicted-csi3 -o 'jsonpath={.metadata.uid}')
+    target=/var/lib/kubelet/pods/$uid/volumes/kubernetes.io~csi/csi3/mount
+    touch "$nas.hang" "$work/signs/evicted-csi3"
+    until_true 60 "its check waits" is_checking "$target"
+    head -c 2M /dev/zero | install -D /dev/stdin "$root/run/$uid/volumes/spare/file" || fail "fill its emptyDir"
+    until_output 90 "it ends before the check's timeout" '^Evicted$' \
+        kubectl get pod evicted-csi3 -o 'jsonpath={.status.reason}'
+
+    step "that volume is detached by force, and mounted from a server that works"
+    rm "$work/data/handle-csi3"
+    on_node umount -lc "$target" || fail "detach"
+    remove evicted-csi3
+    until_true 60 "it is unstaged" is_unstaged
+    create successor csi3
+    until_true 60 "the next pod runs" running group=successor 1
+    is_checking "$target" || fail "the old check is no longer blocked"
+    rm "$nas.hang"
+    remove successor-csi3
 }
 
 hung() {
@@ -219,7 +263,7 @@ dead() {
 volume csi
 volume csi2
 note_components
-for part in ${STEPS:-unmount hung dead}; do "$part"; done
+for part in ${STEPS:-unmount neighbour replaced hung dead}; do "$part"; done
 
 refuse_output "the Node's Events" NodeNotReady kubectl get events -A
 expect "the Node" " Ready " "$(kubectl get node node-1)"
