@@ -339,6 +339,22 @@ bool providers_seal(const struct providers *p, struct slice key, struct slice va
     return true;
 }
 
+/* CBC has no tag, and a wrong key yields valid padding for one value in 256. That intact value must not look corrupt. */
+static int open_cbc(struct slice secret, const uint8_t *nonce, struct slice sealed, struct buf *out)
+{
+    struct buf plain = {0};
+    const int code = cipher_cbc_open(secret, nonce, sealed, &plain);
+    const struct slice text = buf_slice(&plain);
+    const bool is_json = slice_has_prefix(text, SLICE("{")) &&
+                         (slice_has_suffix(text, SLICE("}")) || slice_has_suffix(text, SLICE("}\n")));
+    const bool fits = code == 0 && (is_json || slice_has_prefix(text, SLICE("k8s\0")));
+
+    if (fits)
+        buf_append_slice(out, text);
+    buf_release(&plain);
+    return fits ? 0 : ERR_CORRUPT;
+}
+
 static int open_with(const struct providers *p, const struct secret_key *k, struct slice key, struct slice sealed,
                      struct buf *out)
 {
@@ -352,7 +368,7 @@ static int open_with(const struct providers *p, const struct secret_key *k, stru
     if (k->method == METHOD_SECRETBOX)
         return secretbox_open(&p->box, buf_slice(&k->secret), nonce, sealed, out);
     return k->method == METHOD_GCM ? cipher_gcm_open(buf_slice(&k->secret), nonce, key, sealed, out)
-                                   : cipher_cbc_open(buf_slice(&k->secret), nonce, sealed, out);
+                                   : open_cbc(buf_slice(&k->secret), nonce, sealed, out);
 }
 
 enum opened providers_open(const struct providers *p, struct slice key, struct slice stored, struct buf *out,

@@ -154,6 +154,27 @@ static void test_rotation(void **state)
     }
 }
 
+static void test_wrong_cbc_key(void **state UNUSED)
+{
+    const struct slice key = SLICE("/registry/secrets/default/a");
+    struct providers *right = parse(SECRETS(CBC(KEY1)));
+    struct providers *wrong = parse(SECRETS(CBC("{name: one, secret: MDEyMzQ1Njc4OWFiY2RlZg==}")));
+
+    for (int i = 0; i < 4096; i++) {
+        struct buf value = {0}, stored = {0};
+        bool outdated = false;
+        buf_printf(&value, "{\"kind\":\"Secret\",\"n\":%d}", i);
+        assert_true(providers_seal(right, key, buf_slice(&value), nonce, &stored));
+        buf_reset(&value);
+        assert_int_equal(providers_open(wrong, key, buf_slice(&stored), &value, &outdated), OPENED_NOT);
+        buf_release(&value);
+        buf_release(&stored);
+    }
+
+    providers_free(right);
+    providers_free(wrong);
+}
+
 /* A value that was moved to another key of the store, cut, or changed in one bit does not open. */
 static void test_tampering(void **state)
 {
@@ -290,7 +311,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration), cmocka_unit_test(test_which),
                                        cmocka_unit_test(test_rotation),      cmocka_unit_test(test_tampering),
-                                       cmocka_unit_test(test_known_answers), cmocka_unit_test(test_file_changes),
-                                       cmocka_unit_test(test_envelope)};
+                                       cmocka_unit_test(test_wrong_cbc_key), cmocka_unit_test(test_known_answers),
+                                       cmocka_unit_test(test_file_changes),  cmocka_unit_test(test_envelope)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
