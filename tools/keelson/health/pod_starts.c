@@ -144,13 +144,21 @@ void pod_starts_collect(struct api *a, struct health_probe *f)
 
 /* --- the verdict --- */
 
+/* Tenants can write Events, and must not control the administrator's terminal. */
+static struct slice printable_start(struct slice text)
+{
+    size_t size = 0;
+    while (size < text.size && text.data[size] >= ' ' && text.data[size] <= '~')
+        size++;
+    return slice_of(text.data, size);
+}
+
 /* Empty if nothing shows that the node is at fault. `event` is NULL if the pod has no failed sandbox. */
 static struct slice cause_of(const struct health_probe *f, const struct json *pod, const struct json *node,
                              const struct json *event)
 {
-    struct slice message = json_string_at(event, "message");
     if (event != NULL)
-        return slice_cut(&message, '\n');
+        return printable_start(json_string_at(event, "message"));
     if (!is_reported(pod))
         return SLICE("the node has not reported its status");
     if (node_has_kubelet(node) || !waits_only_for_node(pod)) /* a kubelet may report the sandbox only after the pull */

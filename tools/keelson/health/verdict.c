@@ -329,6 +329,11 @@ static void judge_rotation(const struct health_probe *f, const struct verdict *v
 
 void verdict_on_work(const struct health_probe *f, const struct verdict *v)
 {
+    for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
+        if (m->is_stuck)
+            report(v, mem_printf("the store of the master %s responds, but makes no progress", m->name),
+                   mem_printf("check the disk and the network of %s", m->name));
+
     encryption_judge(f, v);
     pod_starts_judge(f, v);
 }

@@ -13,6 +13,7 @@ struct member_state {
     uint64_t id;
     char name[64], address[64]; /* address: for clients */
     bool responds, leads, is_learner;
+    bool is_stuck;         /* it responds, but is stalled, or its disk hangs */
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* in log entries; lag: behind the most advanced member */
     uint64_t last;         /* the last entry in its log */
