@@ -294,7 +294,7 @@ static bool accepts_old_state(const struct api_request *r)
                      o->about == ABOUT_NOTHING && r->x->request.query.size > 0 &&
                      request_query(r, "resourceVersion", &version) && strcmp(version.data, "0") == 0;
     buf_release(&version);
-    return any;
+    return any && !basis_has_paused(&r->basis); /* that cache misses revocations, although the store accepts them */
 }
 
 /* True if the handler has no effect before its transaction or its response, which both confirm the basis. */

@@ -19,6 +19,8 @@ void basis_release(struct basis *b)
 {
     for (struct basis_kept *k = b->kept; k != NULL; k = k->next)
         registry_unref(k->entry);
+    for (struct basis_direct *d = b->direct; d != NULL; d = d->next)
+        cached_unref(d->object);
     arena_clear(&b->memory);
     *b = (struct basis){.count = 0};
 }
@@ -78,8 +80,46 @@ void basis_range(struct basis *b, struct watch_cache *c, struct slice namespace,
     record(b, (struct basis_read){.cache = c, .key = namespace, .type = type});
 }
 
+static bool is_of_key(const struct basis_read *read) { return read->type == BASIS_OBJECT || read->type == BASIS_MISS; }
+
+static int64_t revision_of(const struct cached *o) { return o == NULL ? 0 : o->revision; }
+
+/* NULL unless it is current. */
+static const struct basis_direct *find_direct(const struct basis *b, const struct watch_cache *c, struct slice key)
+{
+    for (const struct basis_direct *d = b->direct; d != NULL; d = d->next)
+        if (d->read.cache == c && slice_equal(d->read.key, key) && d->as_of > 0 && d->as_of >= b->floor)
+            return d;
+    return NULL;
+}
+
+bool basis_add_direct(struct basis *b, const struct watch_cache *c)
+{
+    for (size_t i = 0; i < b->count; i++) {
+        const struct basis_read *read = &b->reads[i];
+        if (read->cache != c || !is_of_key(read) || basis_is_confirmed(b, read) || find_direct(b, c, read->key) != NULL)
+            continue;
+
+        b->direct = arena_dup(&b->memory, &(struct basis_direct){.read = *read, .next = b->direct}, sizeof *b->direct);
+        return true;
+    }
+    return false;
+}
+
+bool basis_direct_confirms(const struct basis_direct *d, const struct basis_read *read)
+{
+    return is_of_key(read) && read->as_of > 0 && read->revision == revision_of(d->object);
+}
+
 struct cached *basis_get(struct basis *b, struct watch_cache *c, struct slice key)
 {
+    const struct basis_direct *d = find_direct(b, c, key);
+    if (d != NULL && d->as_of > watch_cache_revision(c)) {
+        const enum basis_type type = d->object == NULL ? BASIS_MISS : BASIS_OBJECT;
+        basis_add(b, (struct basis_read){c, key, d->as_of, revision_of(d->object), type});
+        return d->object;
+    }
+
     struct cached *o;
     if (watch_cache_get(c, key, &o) == CACHE_FOUND)
         basis_object(b, c, o);
@@ -106,6 +146,14 @@ bool basis_has_unknown(const struct basis *b)
     return false;
 }
 
+bool basis_has_paused(const struct basis *b)
+{
+    for (size_t i = 0; i < b->count; i++)
+        if (b->reads[i].type != BASIS_INCOMPLETE && watch_cache_paused(b->reads[i].cache) != NULL)
+            return true;
+    return false;
+}
+
 static struct basis_loss *loss_of(const struct basis *b, const struct watch_cache *c)
 {
     struct basis_loss *l = b->lost;
@@ -122,7 +170,7 @@ bool basis_is_contested(const struct basis *b, const struct watch_cache *c)
 
 static bool has_changed(const struct basis_read *read)
 {
-    if (read->type == BASIS_OBJECT || read->type == BASIS_MISS)
+    if (is_of_key(read))
         return watch_cache_key_changed(read->cache, read->key, read->revision, read->as_of);
     return watch_cache_range_changed(read->cache, read->key, read->as_of);
 }
@@ -134,6 +182,10 @@ enum basis_state basis_check(struct basis *b, struct watch_cache **ret_cache)
         struct basis_read *read = &b->reads[i];
         if (read->type == BASIS_INCOMPLETE)
             return BASIS_UNAVAILABLE;
+
+        const struct basis_direct *d = find_direct(b, read->cache, read->key);
+        if (d != NULL && basis_direct_confirms(d, read))
+            read->as_of = MAX(read->as_of, d->as_of);
         if (basis_is_confirmed(b, read))
             continue;
         if (b->floor == 0 || !watch_cache_reach(read->cache, b->floor))

@@ -29,6 +29,14 @@ struct basis_read {
     enum basis_type type;
 };
 
+/* A key of a paused cache, as read from the store. It outlasts the request's restarts. */
+struct basis_direct {
+    struct basis_read read; /* what the cache had said */
+    int64_t as_of;          /* 0: the store's value is unknown */
+    struct cached *object;  /* a reference; NULL: absent */
+    struct basis_direct *next;
+};
+
 /* Zero-initialized is empty. Lowering `count` forgets the latest reads. */
 struct basis {
     struct basis_read *reads;
@@ -36,6 +44,7 @@ struct basis {
     int64_t floor;           /* a revision of the store since the request arrived; 0: none is known */
     struct basis_loss *lost; /* how often each cache has invalidated the decision */
     struct basis_kept *kept;
+    struct basis_direct *direct; /* the newest first */
     struct arena memory;
 };
 
@@ -57,6 +66,7 @@ static inline bool basis_is_confirmed(const struct basis *b, const struct basis_
     return b->floor > 0 && read->as_of >= b->floor;
 }
 bool basis_has_unknown(const struct basis *b);
+bool basis_has_paused(const struct basis *b);
 bool basis_is_contested(const struct basis *b, const struct watch_cache *c); /* see BASIS_LOSSES_MAX */
 
 enum basis_state {
@@ -69,5 +79,9 @@ enum basis_state {
 enum basis_state basis_check(struct basis *b, struct watch_cache **ret_cache);
 /* After BASIS_CHANGED: counts a loss for each cache that has changed. */
 void basis_count_losses(struct basis *b);
+
+/* Adds an unconfirmed key of `c` as b->direct, for the caller to read. False: no such key is left. */
+bool basis_add_direct(struct basis *b, const struct watch_cache *c);
+bool basis_direct_confirms(const struct basis_direct *d, const struct basis_read *read);
 
 #endif

@@ -481,6 +481,17 @@ static void take_events(struct watch_cache *c, int64_t revision, const struct kv
 
 const struct cache_pause *watch_cache_paused(const struct watch_cache *c) { return c->paused == PAUSE_NONE ? NULL : &c->pause; }
 
+bool watch_cache_decode(const struct watch_cache *c, const struct kv *kv, struct cached **ret)
+{
+    struct err why;
+    if (c->feed != NULL || stored_is_encrypted(kv->value))
+        return false;
+
+    if (cached_new(c->kind, key_of(c, kv->key), kv->value, kv->mod_revision, false, ret, &why) != 0)
+        *ret = NULL;
+    return true;
+}
+
 static bool pause_is_long(const struct watch_cache *c)
 {
     return c->paused != PAUSE_NONE && clock_monotonic_ms(&c->env->clock) - c->pause.since_ms >= PAUSE_PATIENCE_MS;

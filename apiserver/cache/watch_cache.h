@@ -140,6 +140,8 @@ struct cache_pause {
 };
 const struct cache_pause *watch_cache_paused(const struct watch_cache *c); /* NULL: it is not */
 void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted); /* does nothing unless it is synced */
+/* The object as the cache would hold it: a reference, or NULL if it is damaged. False: it needs a key or a webhook. */
+bool watch_cache_decode(const struct watch_cache *c, const struct kv *kv, struct cached **ret);
 void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *arg);
 void watch_cache_cut(struct watch_cache *c); /* all who watch have to list again */
 /* Is it being asked how fresh the cache is? Who waits now is served together with others. */

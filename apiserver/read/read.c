@@ -92,7 +92,7 @@ void read_get(struct api_request *r)
     buf_release(&text);
     if (asked && request_query_revision(r, false, &revision) != 0)
         request_fail(r);
-    else if (asked && r->route.sub == NULL)
+    else if (asked && r->route.sub == NULL && watch_cache_paused(request_cache(r)) == NULL)
         request_wait(r, request_cache(r), revision, FUTURE_WAIT_MS, get_cached);
     else if (r->route.sub == NULL && watch_cache_synced(request_cache(r)) &&
              (r->api->ops_open >= GETS_TOGETHER || watch_cache_asks(request_cache(r))))

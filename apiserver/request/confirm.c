@@ -49,6 +49,39 @@ static void caught_up(struct api_request *r, int status)
         request_confirm(r, r->after_confirm);
 }
 
+static void direct_done(struct api_request *r, struct store_call *call, int status, const struct err *why UNUSED)
+{
+    struct basis_direct *d = r->basis.direct;
+    watch_cache_wait_cancel(&r->wait); /* a response may have been held meanwhile */
+    if (status != 0 || (call->range.kv_count > 0 && !watch_cache_decode(d->read.cache, call->range.kvs, &d->object))) {
+        request_wait_fresh(r, d->read.cache, caught_up);
+        return;
+    }
+
+    d->as_of = call->header.revision;
+    if (basis_direct_confirms(d, &d->read))
+        request_confirm(r, r->after_confirm);
+    else
+        request_restart(r, 0);
+}
+
+/* One object pauses its cache, and must not stop the requests that consult only others. */
+static bool reads_directly(struct api_request *r, const struct watch_cache *c)
+{
+    if (watch_cache_paused(c) == NULL || r->ops > 0 || r->api->closing || !basis_add_direct(&r->basis, c))
+        return false;
+
+    struct buf key = {0};
+    buf_append_slice(&key, watch_cache_span(c).key);
+    buf_append_slice(&key, r->basis.direct->read.key);
+
+    struct store_op *op = request_op(r, direct_done);
+    op->is_current = true;
+    store_range(r->api->store, &op->call, &(struct kv_range){.span = {.key = buf_slice(&key)}}, STORE_TIMEOUT_MS);
+    buf_release(&key);
+    return true;
+}
+
 bool request_is_confirmed(struct api_request *r)
 {
     struct watch_cache *c;
@@ -62,7 +95,7 @@ void request_confirm(struct api_request *r, void (*next)(struct api_request *r))
     switch (basis_check(&r->basis, &c)) {
     case BASIS_HOLDS: next(r); break;
     case BASIS_BEHIND:
-        if (!request_refuse_if_lost(r))
+        if (!request_refuse_if_lost(r) && !reads_directly(r, c))
             request_wait_fresh(r, c, caught_up);
         break;
     case BASIS_CHANGED:

@@ -9,12 +9,12 @@ cat >"$work/encryption.yaml" <<YAML
 apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:
-- resources: [secrets]
+- resources: [secrets, rolebindings.rbac.authorization.k8s.io]
   providers: [{kms: {apiVersion: v2, name: mock, endpoint: "unix://$work/kms.sock"}}]
 YAML
 plugin_has() { echo "$*" >"$work/state.new" && mv "$work/state.new" "$work/state"; }
 start_ours() { # number of the port, flags…
-    background "apiserver-$1" "${ours[@]}" --listen "$(at "$1")" \
+    background "apiserver-$1" "${ours[@]}" --listen "$(at "$1")" --enable-bootstrap-token-auth \
         --encryption-provider-config "$work/encryption.yaml" "${@:2}"
     api=https://$(at "$1") until_ready
 }
@@ -75,3 +75,37 @@ rsctl del /registry/secrets/default/lost >/dev/null || fail "rsctl del"
 until_output 30 "the list" "$both" as admin "$secrets"
 create "$maps" after
 until_output 30 "the other kind's watch" '^ADDED:before ADDED:during ADDED:after $' events configmaps
+
+step "tokens and rights follow the store while their caches are paused"
+tokens=/api/v1/namespaces/kube-system/secrets rbac=/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings
+password=0123456789abcdef
+add_token() {
+    expect "the token $1" ' 201$' "$(as admin "$tokens" '{"metadata":{"name":"bootstrap-token-'"$1"'"},
+        "type":"bootstrap.kubernetes.io/token","stringData":{"token-id":"'"$1"'","token-secret":"'$password'",
+        "usage-bootstrap-authentication":"true"}}')"
+}
+lose() { rsctl put "/registry/$1/other/lost" k8s:enc:aesgcm:v1:gone:x >/dev/null || fail "rsctl put"; }
+add_token before && add_token leaked
+expect "a binding" ' 201$' "$(as admin "$rbac" '{"metadata":{"name":"b"},
+    "roleRef":{"kind":"ClusterRole","name":"cluster-admin"},
+    "subjects":[{"kind":"Group","name":"system:bootstrappers"}]}')"
+expect "a valid token" ' 200$' "$(as leaked.$password "$maps")"
+lose secrets
+until_output 30 "the pause" other/lost as admin /debug/damaged-objects
+expect "a revocation" ' 200$' "$(as admin "$tokens/bootstrap-token-leaked" '' -X DELETE)"
+add_token during
+start_ours 8
+for server in "$api" "https://$(at 8)"; do
+    for query in '?resourceVersion=0' ''; do
+        expect "the revoked token$query" ' 401$' "$(api=$server as leaked.$password "$maps$query")"
+    done
+    for id in before during; do
+        expect "a read by $id" ' 200$' "$(api=$server as $id.$password "$maps")"
+        expect "a write by $id" ' 201$' "$(api=$server as $id.$password "$maps" '{"metadata":{"generateName":"m"}}')"
+    done
+done
+lose rolebindings
+until_output 30 "the pause" rolebindings/other/lost as admin /debug/damaged-objects
+expect "an intact binding" ' 200$' "$(as before.$password "$maps")"
+expect "its deletion" ' 200$' "$(as admin "$rbac/b" '' -X DELETE)"
+expect "the deleted binding" ' 503$' "$(as before.$password "$maps?resourceVersion=0")"
