@@ -4,9 +4,9 @@
  *   preparing ──▶ serving ──▶ closing
  *   (the machine's settings, one command after the other; a failed one is tried again)
  *
- * The cluster's DNS address is a local address of every node, so a query never leaves the node. The server listens on
- * DNS_ENDPOINT_PORT, which leaves port 53 to the host and to pods. A table of its own redirects the queries before a host
- * port or another Service proxy can take them.
+ * The cluster's DNS address is a local address of every node, so a query never leaves the node. A table of its own
+ * translates the queries before a host port or another Service proxy can take them. Their port changes only if another
+ * program has port 53, because firewalls and other network plugins' policies see the translated port.
  *
  * What a disabled part has left on the host is removed while preparing.
  *
@@ -92,7 +92,7 @@ struct netproxy {
     char *node_ip, *ipvs_scheduler; /* of the userspace and the ipvs mode; of the latter. NULL elsewhere */
     struct relays *relays; /* NULL: it is not the userspace mode */
     struct dns_process *dns;       /* NULL: none, or it waits to be started again */
-    unsigned dns_port;             /* that clients use */
+    unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
     struct err dns_trouble;
     struct dns_config *dns_config; /* NULL: no DNS */
     struct dns_endpoint *dns_endpoint; /* NULL: this node has not been one */
@@ -578,7 +578,8 @@ static struct backend *dns_backend(const struct netproxy *n)
 static int redirect_dns(struct netproxy *n, struct err *reterr)
 {
     loop_timer_start(&n->env->loop, &n->forget, 0);
-    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_endpoint_address, reterr);
+    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_served, n->dns_endpoint_address,
+                                reterr);
 }
 
 static void inspect_rules(struct netproxy *n)
@@ -662,7 +663,7 @@ static void open_firewall(struct netproxy *n)
     struct firewall_needs needs[IP_FAMILIES] = {[IP_V4] = {.cidr = n->cidr}, [IP_V6] = {.cidr = n->cidr6}};
     if (n->dns_address[0] != '\0') {
         needs[family_of(n->dns_address)].dns_address = n->dns_address;
-        needs[family_of(n->dns_address)].dns_port = DNS_ENDPOINT_PORT;
+        needs[family_of(n->dns_address)].dns_port = n->dns_served;
     }
     n->firewall = firewall_new(n->env, backend_kernel(n->stacks[0].backend), needs);
     n->open++;
@@ -746,6 +747,7 @@ static void dns_configured(void *arg)
         dns_process_forward(n->dns, dns_config_data(n->dns_config));
 }
 
+/* Once the DNS port is known, which the firewall must let in. */
 static void start_serving(struct netproxy *n)
 {
     if (n->state != NETPROXY_PREPARING)
@@ -771,6 +773,8 @@ static void dns_listening(void *arg)
 {
     struct netproxy *n = arg;
     n->dns_trouble = (struct err){0};
+    if (n->dns_served != n->dns_port)
+        log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
     serve_dns_endpoint(n);
@@ -786,15 +790,20 @@ static void dns_failed(struct netproxy *n, const struct err *why)
     start_serving(n);
 }
 
+static void serve_dns(struct netproxy *n, unsigned port);
+
 static void dns_exited(void *arg, const struct err *why)
 {
     struct netproxy *n = arg;
     n->dns = NULL;
     n->open--;
-    dns_failed(n, why);
+    if (why->code == ERR_ADDRESS_IN_USE && n->dns_served != DNS_ENDPOINT_PORT)
+        serve_dns(n, DNS_ENDPOINT_PORT);
+    else
+        dns_failed(n, why);
 }
 
-static void serve_dns(struct netproxy *n)
+static void serve_dns(struct netproxy *n, unsigned port)
 {
     struct dns_process_options o = {.server = {.listen = n->dns_listen, .domain = n->domain},
                                     .own = n->dns_own,
@@ -803,10 +812,11 @@ static void serve_dns(struct netproxy *n)
                                     .exited = dns_exited,
                                     .arg = n};
     struct err why;
-    ip_host_port(slice_str(n->dns_address), DNS_ENDPOINT_PORT, n->dns_listen, sizeof n->dns_listen);
+    ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
     for (size_t i = 0, count = 0; i < n->upstream_count; i++)
         if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
             o.server.upstreams[count++] = n->upstreams[i];
+    n->dns_served = port;
     if (redirect_dns(n, &why) != 0) {
         dns_failed(n, &why);
         return;
@@ -831,7 +841,7 @@ static void settings_applied(void *arg, const struct err *why)
     } else if (why != NULL) {
         try_again(n, why);
     } else if (n->dns_address[0] != '\0') {
-        serve_dns(n);
+        serve_dns(n, n->dns_port);
     } else {
         start_serving(n);
     }
@@ -862,7 +872,7 @@ static void prepare_again(struct timer *t)
     if (n->state == NETPROXY_PREPARING)
         prepare(n);
     else
-        serve_dns(n);
+        serve_dns(n, n->dns_served);
 }
 
 /* --- the component --- */

@@ -55,9 +55,10 @@ void backend_flows_noted(struct backend *b);
  * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). */
 int backend_guard_loopback(struct backend *b, struct err *reterr);
 
-/* Sends what comes to `port` of a local address to its DNS_ENDPOINT_PORT, before other rules can send it elsewhere.
- * `endpoint` is another address of this node with that server, or empty. Call backend_forget afterwards. */
-int backend_redirect_dns(struct backend *b, const char *address, unsigned port, const char *endpoint, struct err *reterr);
+/* Sends what comes to `port` of a local address to its port `served`, before other rules can send it elsewhere.
+ * `endpoint` is where this node serves DNS_ENDPOINT_PORT, or empty. Call backend_forget afterwards. */
+int backend_redirect_dns(struct backend *b, const char *address, unsigned port, unsigned served, const char *endpoint,
+                         struct err *reterr);
 int backend_remove_dns(struct backend *b, struct err *reterr);
 
 /* Has another program removed or changed rules of a table that this backend has written? */

@@ -10,7 +10,6 @@
 
 #include "common/buf.h"
 #include "common/map.h"
-#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/conntrack.h"
@@ -598,11 +597,12 @@ int backend_guard_loopback(struct backend *b, struct err *reterr)
     return rv;
 }
 
-int backend_redirect_dns(struct backend *b, const char *address, unsigned port, const char *endpoint, struct err *reterr)
+int backend_redirect_dns(struct backend *b, const char *address, unsigned port, unsigned served, const char *endpoint,
+                         struct err *reterr)
 {
     struct nft_batch changes = {.family = b->family, .table = REDIRECT};
     const struct ip ip = address_of(address), node = address_of(endpoint);
-    nft_tables_dns(&changes, &ip, (uint16_t)port, b->other_proxy, node.size == ip.size ? &node : NULL);
+    nft_tables_dns(&changes, &ip, (uint16_t)port, (uint16_t)served, b->other_proxy, node.size == ip.size ? &node : NULL);
     const int rv = backend_send(b, &changes, reterr);
     if (rv != 0)
         return rv;
@@ -611,7 +611,8 @@ int backend_redirect_dns(struct backend *b, const char *address, unsigned port, 
     /* A client that keeps its socket would stay with what it reached without the redirect. */
     struct conntrack_changes flows = {0};
     conntrack_service(&flows, &ip, (uint16_t)port);
-    conntrack_endpoint(&flows, &(struct conntrack_flow){ip, ip, (uint16_t)port, DNS_ENDPOINT_PORT}, true);
+    conntrack_endpoint(&flows, &(struct conntrack_flow){ip, ip, (uint16_t)port, (uint16_t)port}, served == port);
+    conntrack_endpoint(&flows, &(struct conntrack_flow){ip, ip, (uint16_t)port, (uint16_t)served}, true);
     conntrack_work_add(&b->stale, &flows);
     conntrack_release(&flows);
     return 0;

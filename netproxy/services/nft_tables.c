@@ -206,26 +206,29 @@ static void redirect_port(struct nft_batch *b, const char *chain, const struct i
 
 /* kube-proxy's nftables mode rejects what the node sends to a cluster IP, unless the address is translated. So a node
  * that is no endpoint redirects only the queries that no other rule has taken. */
-static void redirect_own_queries(struct nft_batch *b, const struct ip *address, uint16_t port,
+static void redirect_own_queries(struct nft_batch *b, const struct ip *address, uint16_t port, uint16_t served,
                                  const struct ip *endpoint)
 {
     nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, endpoint != NULL ? BEFORE_DSTNAT : AFTER_DSTNAT);
-    redirect_port(b, "nat-output", address, port, endpoint != NULL ? endpoint : address, DNS_ENDPOINT_PORT);
+    if (endpoint != NULL)
+        redirect_port(b, "nat-output", address, port, endpoint, DNS_ENDPOINT_PORT);
+    else
+        redirect_port(b, "nat-output", address, port, address, served);
     masquerade_own_queries(b, address);
 }
 
-/* The rules of host ports match every local address, but a connection is translated only once. */
-void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t port, bool other_proxy,
+/* The rules of host ports match every local address, but a connection is translated only once, even to itself. */
+void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t port, uint16_t served, bool other_proxy,
                     const struct ip *endpoint)
 {
     const char *chain = "redirect-dns";
     nft_replace_table(b, "queries to the cluster DNS stay on this node");
     nft_add_chain(b, chain);
-    redirect_port(b, chain, address, port, address, DNS_ENDPOINT_PORT);
+    redirect_port(b, chain, address, port, address, served);
     add_dnat_hook(b, NFT_PREROUTING, chain, BEFORE_DSTNAT);
 
     if (other_proxy) {
-        redirect_own_queries(b, address, port, endpoint);
+        redirect_own_queries(b, address, port, served, endpoint);
     } else {
         redirect_port(b, chain, address, DNS_ENDPOINT_METRICS_PORT, address, DNS_ENDPOINT_METRICS_PORT);
         add_dnat_hook(b, NFT_OUTPUT, chain, BEFORE_DSTNAT);

@@ -18,7 +18,7 @@ extern const struct service_maps service_maps_by_ip, service_maps_by_port;
 /* These replace the batch's table. `masqueraded_pods`: their CIDR, or NULL. */
 void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods);
 /* The arguments are those of backend_redirect_dns. `endpoint` may be NULL. */
-void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t port, bool other_proxy,
+void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t port, uint16_t served, bool other_proxy,
                     const struct ip *endpoint);
 /* Adds a chain that only masquerades the pods' traffic to other networks. */
 void nft_tables_masquerade(struct nft_batch *b, const char *pods);

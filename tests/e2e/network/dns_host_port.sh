@@ -13,9 +13,9 @@ read -r node _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 dns=$(kubectl get service -n kube-system kube-dns -o 'jsonpath={.spec.clusterIP}')
 address=$(kubectl get node node-1 -o 'jsonpath={.status.addresses[?(@.type=="InternalIP")].address}')
 
-pod() { # name, fields of the container, fields of the pod
+pod() { # name, fields of the container
     kubectl create -f - >/dev/null <<<"---
-{apiVersion: v1, kind: Pod, metadata: {name: $1, labels: {run: $1}}, spec: {${3:-} terminationGracePeriodSeconds: 1,
+{apiVersion: v1, kind: Pod, metadata: {name: $1, labels: {run: $1}}, spec: {terminationGracePeriodSeconds: 1,
     containers: [{${2:-} name: c, image: 'keelson/demo:1'}]}}" || fail "pod $1"
     until_true 60 "$1 runs" running "run=$1" 1
 }
@@ -43,7 +43,8 @@ pod client
 pod resolver 'ports: [{containerPort: 53, hostPort: 53, protocol: UDP}, {containerPort: 53, hostPort: 53},
     {containerPort: 8080, hostPort: 9153}],'
 client=$(pid_of client)
-nsenter -n -t "$(pid_of resolver)" dnsmasq -k -C /dev/null --no-resolv --no-hosts --pid-file= -A '/#/192.0.2.53' &
+resolver=(dnsmasq -k -C /dev/null --no-resolv --no-hosts --pid-file= -A '/#/192.0.2.53')
+nsenter -n -t "$(pid_of resolver)" "${resolver[@]}" &
 helpers+=("$!")
 read -r netproxy _ <"$CLUSTER_DIR/pids/node-1.netproxy"
 if [ -n "${OLD:-}" ]; then
@@ -56,6 +57,12 @@ fi
 check udp tcp
 [[ $dns == *:* ]] && metrics="[$dns]:9153/metrics" || metrics=$dns:9153/metrics
 expect "the metrics" keelson_dns "$(nsenter -n -t "$client" curl -gsS -m 20 "$metrics" 2>&1)"
+
+step "a firewall admits DNS queries only on port 53"
+nsenter -n -t "$node" nft 'add table inet host; add chain inet host input { type filter hook input priority 0; }
+    add rule inet host input iif != lo ct state new meta l4proto { tcp, udp } th dport != { 53, 10250 } drop' ||
+    fail "nft"
+check
 
 step "after a flush, the host port returns before the redirect"
 kill -STOP "$netproxy" && nsenter -n -t "$node" nft flush ruleset || fail "flush"
@@ -70,9 +77,15 @@ probe() { nsenter -n -t "$node" ss -Huanp | awk "/pid=$netproxy,/"' { print $4 }
 until_true 30 "one probe" probe none
 until_true 30 "the next one" probe "$(probe none)"
 
-step "a pod in the host's network binds port 53 of all addresses"
+step "a resolver of the host has port 53 of all addresses before the cluster DNS"
 kubectl delete pod resolver >/dev/null || fail "delete"
-pod host "command: [demo, dns, '0.0.0.0:53']," 'hostNetwork: true,'
-until_output 30 "it responds" '^192.0.2.53$' ask "$node" 127.0.0.1 udp
+child=$(nsenter -n -t "$node" ss -Hltnp 'sport = :53' | grep -oP 'pid=\K[0-9]+')
+kill -STOP "$netproxy" && kill -9 "$child" || fail "end the DNS process"
+is_free() { [ -z "$(nsenter -n -t "$node" ss -Hltun 'sport = :53')" ]; }
+until_true 30 "the port is free" is_free
+nsenter -n -t "$node" "${resolver[@]}" &
+helpers+=("$!")
+until_output 30 "it responds" '^192.0.2.53$' ask "$node" 127.0.0.1 tcp
+kill -CONT "$netproxy"
 check
 until_output 30 "the Node" ' Ready ' kubectl get node node-1

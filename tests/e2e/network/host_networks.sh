@@ -187,7 +187,7 @@ on 2 nft "add table inet filter; add chain inet filter input { type filter hook 
 client "${get[@]}" "$far:8080" && fail "the firewall has no effect"
 said=$(host 2 doctor)
 expect "doctor" "^the nftables table inet filter drops forwarded packets" "$said"
-expect "doctor" "^the nftables table inet filter blocks port 10253 from pods" "$said"
+expect "doctor" "^the nftables table inet filter blocks port 53 from pods" "$said"
 refuse "doctor" 10250 "$said"
 IFS="'" read -r _ from_pods _ to_pods _ <<<"$(grep -m 1 "add 'ip saddr 10" <<<"$said")"
 on 2 nft "add rule inet filter input $from_pods; add rule inet filter forward $from_pods; add rule inet filter forward $to_pods" || fail "the remedy"
@@ -208,7 +208,7 @@ firewalld=$!
 until_true 60 "it runs" firewall_cmd --state
 client "${get[@]}" "$far:8080" && fail "firewalld has no effect"
 said=$(host 2 doctor)
-for problem in "blocks 10250/tcp" "drops forwarded packets" "blocks port 10253 from pods"; do expect "doctor" "^firewalld $problem" "$said"; done
+for problem in "blocks 10250/tcp" "drops forwarded packets" "blocks port 53 from pods"; do expect "doctor" "^firewalld $problem" "$said"; done
 while read -ra remedy; do
     firewall_cmd "${remedy[@]:1}" >/dev/null || fail "${remedy[*]}"
 done < <(grep -oE 'firewall-cmd [^;(]*' <<<"${said//HOSTS/$network.0/24}")

@@ -43,7 +43,7 @@ until_true 15 "the Service responds under its name again" reaches
 expect "the Node after the repair" "^$before$" "$(ready)"
 
 step "a firewall drops DNS queries"
-"${on_node[@]}" iptables -w -t mangle -A INPUT -p udp --dport 10253 -j DROP || fail "iptables"
+"${on_node[@]}" iptables -w -t mangle -A INPUT -p udp --dport 53 -j DROP || fail "iptables"
 until_output 60 "the Node shows it" '^False .*the cluster DNS does not answer queries' ready
 "${on_node[@]}" iptables -w -t mangle -F INPUT || fail "iptables"
 until_output 30 "the Node recovers" '^True' ready

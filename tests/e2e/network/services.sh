@@ -319,7 +319,7 @@ if [ "$mode" = nftables ]; then # DNS is the same in every mode
     until_output 5 "the Event" "InvalidDNSConfig.*hosts, line 1: 'nas' is not an IP address" kubectl describe configmap -n kube-system kube-dns
 
     step "queries are parsed by a process without capabilities, which netproxy starts again"
-    dns_pids() { on_node ss -Hlntup 'sport = :10253' | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u; }
+    dns_pids() { on_node ss -Hlntup 'sport = :53' | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u; }
     pid=$(dns_pids)
     expect "one process has the DNS sockets" '^[0-9]+$' "${pid//$'\n'/ }"
     expect "its privileges" '^Uid: 65534 CapInh: 0+ CapPrm: 0+ CapEff: 0+ CapAmb: 0+ NoNewPrivs: 1 $' \

@@ -133,7 +133,7 @@ grep -qE "ArchivedChangeList.*($spellings)" "$work/allowed" || fail "the search 
 grep -q '"EventList"' "$seen/responses" || fail "the user reads no Events"
 
 for address in $(on 1 ss -Hltn | awk '{ sub(/^(\*|0\.0\.0\.0)/, "127.0.0.1", $4); print $4 }' |
-    grep -vx 10.96.0.10:10253); do
+    grep -v ':53$'); do
     on 1 curl -sk -m 2 --cert "$work/1/pki/admin.crt" --key "$work/1/pki/admin.key" http{,s}"://$address/metrics"
 done >"$seen/metrics"
 for component in apiserver controllers scheduler raftstore; do

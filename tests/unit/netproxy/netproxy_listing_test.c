@@ -253,7 +253,7 @@ static void write_all_tables(const char *pods, const char *service, const char *
     assert_ok(backend_commit(b, NULL));
     assert_true(backend_is_there(b));
     assert_ok(backend_guard_loopback(b, NULL));
-    assert_ok(backend_redirect_dns(b, service, 53, "", NULL));
+    assert_ok(backend_redirect_dns(b, service, 53, 10253, "", NULL));
     assert_ok(policy_nft_clear(&policies, NULL));
     assert_ok(policy_nft_begin(&policies, NULL));
     assert_ok(policy_nft_send(&policies, true, NULL));

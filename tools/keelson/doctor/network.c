@@ -11,11 +11,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
+#define DNS_SPARE_PORT 10253 /* netproxy's port where another program has port 53 */
 #define DNS_SLICES "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=k8s-app%3Dkube-dns"
 
 enum firewall_kind { FIREWALL_IPTABLES, FIREWALL_UFW, FIREWALL_FIREWALLD, FIREWALL_NFTABLES };
@@ -89,7 +89,8 @@ static void check_pods(struct doctor *d, const struct firewall *f)
 {
     const char *ip = strchr(f->pods, ':') == NULL ? "ip" : "ip6";
     char dns[IP_TEXT_MAX];
-    const bool no_dns = firewall_blocks_port(f->listing, f->pods, "udp", DNS_ENDPOINT_PORT, true) &&
+    const bool no_dns = firewall_blocks_port(f->listing, f->pods, "udp", 53, true) &&
+                        firewall_blocks_port(f->listing, f->pods, "udp", DNS_SPARE_PORT, true) &&
                         mtu_of("to", plan_service_address(d->c, SERVICE_DNS, dns)) > 0; /* otherwise it is disabled */
     const bool no_api = d->c->masters > 0 && firewall_blocks_port(f->listing, f->pods, "tcp", 6443, true);
     const bool no_forwarding = firewall_blocks_forwarding(f->listing, f->pods);
@@ -111,7 +112,7 @@ static void check_pods(struct doctor *d, const struct firewall *f)
         doctor_report(d, remedy.data, "%s drops forwarded packets: pods cannot reach each other or external hosts",
                       f->name);
     if (no_dns)
-        doctor_report(d, remedy.data, "%s blocks port %d from pods: they have no DNS", f->name, DNS_ENDPOINT_PORT);
+        doctor_report(d, remedy.data, "%s blocks port 53 from pods: they have no DNS", f->name);
     if (no_api && (f->kind == FIREWALL_UFW || f->kind == FIREWALL_IPTABLES)) {
         buf_reset(&remedy);
         if (f->kind == FIREWALL_UFW)
