@@ -20,7 +20,9 @@ pod() { # name, fields of the container
     until_true 60 "$1 runs" running "run=$1" 1
 }
 pid_of() { # pod
-    lsns -t net -n -r -o NS,PID | sed -n "s/^$(kubectl exec "$1" -- readlink /proc/self/ns/net | tr -dc 0-9) //p"
+    local namespace
+    namespace=$(kubectl exec "$1" -- readlink /proc/self/ns/net | tr -dc 0-9)
+    find /proc/[0-9]*/ns/net -lname "net:?$namespace?" 2>/dev/null | cut -d/ -f3 | sort -n | head -n 1
 }
 # The cluster DNS resolves this name to 10.1.2.3, and the pods' servers to 192.0.2.53.
 name=10-1-2-3.default.pod.cluster.local
