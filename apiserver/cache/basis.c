@@ -149,7 +149,7 @@ bool basis_has_unknown(const struct basis *b)
 bool basis_has_paused(const struct basis *b)
 {
     for (size_t i = 0; i < b->count; i++)
-        if (b->reads[i].type != BASIS_INCOMPLETE && watch_cache_paused(b->reads[i].cache) != NULL)
+        if (b->reads[i].type != BASIS_INCOMPLETE && watch_cache_has_backlog(b->reads[i].cache))
             return true;
     return false;
 }

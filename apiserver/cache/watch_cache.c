@@ -102,6 +102,7 @@ struct watch_cache {
     struct err trouble;      /* code 0: none */
     enum pause_state paused;
     struct cache_pause pause; /* the present or last one */
+    int64_t resumed_at;       /* the store's revision when its watch last continued after a pause */
     bool overrun;            /* too much waits there: the watch ends */
     bool on_demand, dormant; /* dormant: it holds nothing, and its watch has ended or is about to */
     struct timer unused;
@@ -481,6 +482,8 @@ static void take_events(struct watch_cache *c, int64_t revision, const struct kv
 
 const struct cache_pause *watch_cache_paused(const struct watch_cache *c) { return c->paused == PAUSE_NONE ? NULL : &c->pause; }
 
+bool watch_cache_has_backlog(const struct watch_cache *c) { return c->paused != PAUSE_NONE || c->revision < c->resumed_at; }
+
 bool watch_cache_decode(const struct watch_cache *c, const struct kv *kv, struct cached **ret)
 {
     struct err why;
@@ -687,7 +690,7 @@ static void follow_store(struct watch_cache *c)
     log_info(c->env->log, "cache synced", "resource=%s objects=%zu revision=%" PRId64, c->kind->plural, c->objects.count,
              c->revision);
     moved(c);
-    if (!list_empty(&c->waiting))
+    if (!list_empty(&c->waiting) || watch_cache_has_backlog(c))
         store_watch_progress(c->store, &c->watch);
 }
 
@@ -708,6 +711,7 @@ static void paused_key_read(struct watch_cache *c, const struct store_call *call
         fail_paused_waits(c);
         loop_timer_start(&c->env->loop, &c->retry, CACHE_RETRY_MS);
     } else if (c->paused == PAUSE_OF_WATCH) {
+        c->resumed_at = call->header.revision;
         follow_store(c);
     } else {
         TRANSITION(c->paused, FROM(PAUSE_OF_LIST), PAUSE_RELISTING);

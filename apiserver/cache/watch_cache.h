@@ -139,6 +139,7 @@ struct cache_pause {
     uint64_t since_ms;
 };
 const struct cache_pause *watch_cache_paused(const struct watch_cache *c); /* NULL: it is not */
+bool watch_cache_has_backlog(const struct watch_cache *c); /* it is paused, or has not caught up since */
 void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted); /* does nothing unless it is synced */
 /* The object as the cache would hold it: a reference, or NULL if it is damaged. False: it needs a key or a webhook. */
 bool watch_cache_decode(const struct watch_cache *c, const struct kv *kv, struct cached **ret);

@@ -62,7 +62,7 @@ bool watch_rights_hold(struct watch_rights *w)
 {
     for (; w != NULL; w = w->next) {
         struct cached *o;
-        if (watch_cache_paused(w->cache) != NULL) /* it would miss a revocation */
+        if (watch_cache_has_backlog(w->cache)) /* it would miss a revocation */
             return false;
         if (w->granted == NULL || watch_cache_get(w->cache, cached_key(w->granted), &o) != CACHE_FOUND)
             return false;

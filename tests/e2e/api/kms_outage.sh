@@ -76,8 +76,29 @@ until_output 30 "the list" "$both" as admin "$secrets"
 create "$maps" after
 until_output 30 "the other kind's watch" '^ADDED:before ADDED:during ADDED:after $' events configmaps
 
+step "a watch that is revoked during an outage gets no later Secret"
+rbac=/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings
+grant() {
+    expect "a binding for $1" ' 201$' "$(as admin "$rbac" '{"metadata":{"name":"'"$1"'"},
+        "roleRef":{"kind":"ClusterRole","name":"cluster-admin"},"subjects":[{"kind":"User","name":"'"$1"'"}]}')"
+}
+api=$writer until_output 30 "the writer's list" "$both" as admin "$secrets"
+grant ann
+background ann curl -sSN --noproxy '*' --cacert "$work/server.crt" -H 'Authorization: Bearer ann' "$api$secrets?watch=1"
+until_output 30 "her watch" ADDED:c events ann
+write_with_seed 4 hang
+api=$writer grant bob
+expect "a revocation" ' 200$' "$(api=$writer as admin "$rbac/ann" '' -X DELETE)"
+api=$writer create "$secrets" later
+until_output 30 "the pause" rolebindings/default/bob as admin /debug/damaged-objects
+plugin_has key-4
+touch "$work/encryption.yaml"
+until_output 60 "another user's watch" '"later"' as bob "$secrets?watch=1&timeoutSeconds=1"
+refuse_output "her watch" later events ann
+until_true 30 "its end" test ! -e "/proc/$started"
+
 step "tokens and rights follow the store while their caches are paused"
-tokens=/api/v1/namespaces/kube-system/secrets rbac=/apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings
+tokens=/api/v1/namespaces/kube-system/secrets
 password=0123456789abcdef
 add_token() {
     expect "the token $1" ' 201$' "$(as admin "$tokens" '{"metadata":{"name":"bootstrap-token-'"$1"'"},
