@@ -31,11 +31,16 @@ static const struct controller_watch node_lifecycle_watches[] = {
 
 static int64_t grace_ms(const struct view *v) { return v->node_grace_ms > 0 ? v->node_grace_ms : NODE_GRACE_MS; }
 
+static const struct object *lease_of(const struct view *v, const struct object *node, struct plan *plan)
+{
+    return view_get(v, "leases.coordination.k8s.io",
+                    slice_str(arena_printf(&plan->arena, LEASES "/%.*s", SLICE_ARGS(node->name))));
+}
+
 /* How long until the node counts as silent, in ms; 0: it does. */
 static uint64_t time_left(const struct view *v, const struct object *o, struct plan *plan)
 {
-    struct object *lease = view_get(v, "leases.coordination.k8s.io",
-                                  slice_str(arena_printf(&plan->arena, LEASES "/%.*s", SLICE_ARGS(o->name))));
+    const struct object *lease = lease_of(v, o, plan);
     int64_t since = 0, grace_us = grace_ms(v) * 1000;
     if (lease != NULL) {
         /* A status that says Ready is news from the agent as well: one that comes back writes it before its Lease. */
@@ -191,6 +196,9 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     /* A node that says itself that it is not ready also reports on its pods. */
     bool silent = slice_is(json_string_at(condition_find(status, "Ready"), "status"), "Unknown");
     if (!json_equal(status, json_get(node, "status"))) { /* the taints follow when the cache shows the conditions */
+        const struct object *lease = lease_of(v, o, plan);
+        if (lease != NULL) /* a stalled watch of Leases makes every node look silent */
+            plan_premise(plan, "leases.coordination.k8s.io", lease, "metadata.resourceVersion");
         plan_status(plan, "nodes", node, status);
         char *message = arena_printf(&plan->arena, "Node %.*s status is now: NodeNotReady", SLICE_ARGS(o->name));
         plan_told(plan, &(struct plan_told){node, COMPONENT, "NodeNotReady", message, false, NULL, NULL});
