@@ -170,6 +170,7 @@ int host_clean_main(int argc, char **argv)
     char *pod SCOPED_TEXT = mem_printf("%s/run/%s", c.root, argv[2]);
     char *outcome SCOPED_TEXT = mem_printf("%s/" HOST_OUTCOME, pod);
     char *message_links SCOPED_TEXT = mem_printf("%s/kubelet/pods/%s/containers", c.root, argv[2]);
+    char *hosts_link SCOPED_TEXT = mem_printf("%s/kubelet/pods/%s/etc-hosts", c.root, argv[2]);
 
     /* After a power cut, the pod must not run again with a part of its files. A full disk can refuse the sync, and
      * needs the clean-up all the more. */
@@ -179,6 +180,7 @@ int host_clean_main(int argc, char **argv)
     check(&c, host_unmount_below(pod, &c.err));
     visit_all(&c, pod, clean_pod_entry);
     visit_all(&c, message_links, remove_entry);
+    check(&c, host_remove_empty(hosts_link, &c.err)); /* containers can write to that file too */
     if (argc == 4)
         visit_all(&c, argv[3], trim_container);
 

@@ -9,7 +9,7 @@ step "up"
 small_disk_up
 {
     waiting_pod bystander true
-    waiting_pod job 'head -c 40000000 /dev/zero | tee /scratch/f >/f; echo result >/dev/termination-log
+    waiting_pod job 'head -c 40000000 /dev/zero | tee /scratch/f /etc/hosts >/f; echo result >/dev/termination-log
       touch /signals/job.done; exit 0' OnFailure
     waiting_pod writer 'head -c 50000000 /dev/zero >/f
       for i in $(seq 300); do dd if=/dev/zero bs=4k >>/scratch/f 2>&-; touch /signals/writer.done; sleep 1; done'
