@@ -525,6 +525,7 @@ static void sandbox_stopped(struct pod_worker *w, int status, const struct err *
 {
     if (status < 0) {
         log_warn(w->o->env->log, "cannot stop a pod sandbox; retrying later", "uid=%s why=%s", w->uid, why->message);
+        tell(w, NULL, true, "FailedKillPod", "Cannot stop the pod's sandbox: %s", why->message);
         pod_backoff_failed(&w->observed.sandbox_backoff, now_ms(w), false);
         return;
     }
