@@ -40,9 +40,8 @@ struct store_codec {
 struct store_client_options {
     const char *const *endpoints; /* numeric "host:port"; tried in order, starting at a random one unless `pinned` */
     size_t endpoint_count;
-    const char *own_address; /* the caller's "host:port", or NULL; it starts at an endpoint on that host */
-    bool pinned;             /* stay with the first one (rsctl endpoint status, tests) */
-    bool quiet; /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
+    bool pinned; /* stay with the first one (rsctl endpoint status, tests) */
+    bool quiet;  /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
     struct tls *tls; /* a reference is taken; NULL: plain TCP (tests) */
     unsigned
         formats; /* generation that the caller reads (raftstore/api/formats.h); 0: FORMATS_READ. Tests use later ones */
@@ -51,6 +50,7 @@ struct store_client_options {
     /* The user to log in as if authentication is enabled (docs/etcd.md). NULL: the user in the certificate. */
     const char *user, *password;
     unsigned connect_timeout_ms; /* duration of each attempt; 0: 800, doubled after each round without a connection */
+    const char *own_address;     /* the caller's "host:port", or NULL; it starts at an endpoint on that host */
 };
 
 /* `env` must outlive it. */
@@ -230,6 +230,8 @@ struct store_watch {
 
 void store_watch_start(struct store_client *c, struct store_watch *w, const struct store_watch_options *o);
 void store_watch_stop(struct store_client *c, struct store_watch *w); /* on_closed follows with ERR_CANCELED */
+/* Stops all watches, so that their owners list everything again. */
+void store_watches_stop(struct store_client *c);
 /* Requests one call of on_progress, with a revision not older than any state acknowledged before this call. */
 void store_watch_progress(struct store_client *c, struct store_watch *w);
 /* A revision up to which all events have been delivered, or 0. In `done` of a range it is usually that range's revision,

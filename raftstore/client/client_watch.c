@@ -124,6 +124,12 @@ void store_watch_stop(struct store_client *c, struct store_watch *watch)
     end_later(w);
 }
 
+void store_watches_stop(struct store_client *c)
+{
+    LIST_FOR_EACH(node, &c->watches)
+        store_watch_stop(c, container_of(node, struct client_watch, link)->watch);
+}
+
 void store_watch_progress(struct store_client *c, struct store_watch *watch)
 {
     struct client_watch *w = watch->impl;
