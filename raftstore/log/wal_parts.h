@@ -104,6 +104,7 @@ int wal_recover_end(struct wal_recovery *r, uint64_t snapshot_index, uint64_t sn
 void wal_slot_push(struct wal *w, struct wal_slot slot); /* takes the reference to its data */
 void wal_slots_truncate(struct wal *w, uint64_t index);  /* entries from `index` on go */
 void wal_cache_trim(struct wal *w);
+bool wal_spare_adopt(struct wal *w, uint64_t number, uint64_t size); /* a blank segment of the last run; false: not used */
 void wal_segment_push(struct wal *w, uint64_t number, uint64_t first_index);
 
 static inline struct wal_slot *wal_slot_at(const struct wal *w, uint64_t index)

@@ -365,12 +365,13 @@ int wal_recover_end(struct wal_recovery *r, uint64_t snapshot_index, uint64_t sn
     struct wal *w = r->wal;
     disk_join(&w->env->disk, &r->aside);
     int rv = r->rv == 0 ? reconcile(w, snapshot_index, snapshot_term, reterr) : err_set(reterr, r->rv, "%s", r->err.message);
-    for (size_t i = r->begun; rv == 0 && w->writer != WAL_CLOSED && i < r->count; i++)
-        remove_blank(w, r->found[i].number);
     if (rv == 0 && r->begun > 0) {
         w->next_number = r->found[r->begun - 1].number + 1;
         w->trim_previous = true;
     }
+    for (size_t i = r->begun; rv == 0 && w->writer != WAL_CLOSED && i < r->count; i++)
+        if (r->found[i].kind != 0 || !wal_spare_adopt(w, r->found[i].number, r->found[i].size))
+            remove_blank(w, r->found[i].number);
     *ret_tail_cut = r->tail_cut;
     mem_free(r->found);
     mem_free(r);

@@ -188,7 +188,8 @@ do_overflow() {
     do_full 160 # below the store's floor, but enough to finish one log segment of 64 MiB and allocate the next
     until_output 120 "its archive fails" "the supervisor of h$picked fails" problems_of "$at"
     leave_free "$picked" 32
-    until_true 60 "the store has no room for its next log segment" stops_under_writes "$picked"
+    # Three tries for each second, of 0.9 MiB each: they must fill two segments and the free space.
+    until_true 90 "the store has no room for its next log segment" stops_under_writes "$picked"
     expect "doctor" "only [0-9]+ MiB are free" "$(problems_of "$picked")"
     for h in $(those is_master); do until_true 30 "status on h$h names the full disk" sees_full_disk "$picked" "$h"; done
 }

@@ -68,6 +68,11 @@ rm "$work/1/ballast"
 until_true 30 "writes are accepted" writes
 
 step "a pod fills the disk"
+# For the later steps: a node under pressure admits no pod.
+for writer in restart reboot; do
+    pod "$writer" '' 'until [ -e /tmp/go ]; do sleep 1; done; while :; do cat /dev/zero >>/tmp/fill; sleep 0.1; done'
+done | kubectl create -f - >/dev/null || fail "create the later writers"
+kubectl wait --for condition=Ready pod/restart pod/reboot --timeout 90s >/dev/null || fail "the later writers"
 pod writer '' 'cat /dev/zero >/tmp/fill; sleep 9999' | kubectl create -f - >/dev/null || fail "create the writer"
 until_output 120 "it is evicted" Evicted kubectl get pod writer -o 'jsonpath={.status.reason}'
 until_true 60 "its space returns" has_space
@@ -85,3 +90,30 @@ for process in apiserver raftstore; do
 done
 rm "$work/1"/ballast-*
 until_true 90 "writes are accepted" writes
+
+has_spare() { (($(stat -c %s "$work"/1/data/master/store/log-* | tail -1) == 64 << 20)); }
+is_full() { (($(free_mb) <= 1)); }
+pids_of() { for process; do cut -d ' ' -f 1 "$work"/1/pids/*."$process"; done; }
+fill_unnoticed() { # pod
+    until_true 60 "the store has its next segment" has_spare
+    until_true 120 "the writer starts" kubectl exec "$1" -- sh -c ': >/tmp/go'
+    kill -STOP "$(pids_of nodeagent)"
+    until_true 90 "the disk is full" is_full
+}
+recovers() { # pod
+    until_output 120 "it is evicted" Evicted kubectl get pod "$1" -o 'jsonpath={.status.reason}'
+    until_true 60 "its space returns" has_space
+    until_true 60 "writes are accepted" writes
+    until_true 120 "the bystander runs" kubectl exec bystander -- true
+}
+
+step "the store, the API server and the agent restart while a pod takes every free byte"
+fill_unnoticed restart
+pids_of raftstore apiserver nodeagent | xargs kill -9
+recovers restart
+
+step "the host reboots with no byte free"
+fill_unnoticed reboot
+for member in balance master node; do host 1 kill "$member" >/dev/null || fail "kill $member"; done
+for member in master balance node; do host 1 start "$member" || fail "start $member"; done
+recovers reboot
