@@ -73,6 +73,7 @@ struct checkpoint {
 struct member_report {
     uint64_t member;
     bool low, agrees;
+    bool has_reserve;     /* while it is low: its space_has_reserve. Earlier releases report none */
     struct checkpoint at; /* compared with our own there */
     unsigned formats;     /* that its clients read */
 };
@@ -232,6 +233,7 @@ void server_clock_follow(struct server *s, uint64_t index); /* the entry was app
 
 /* server_space.c */
 void space_tick(struct server *s);
+bool space_has_reserve(struct server *s); /* this member's log has space for more than deletions */
 bool space_over_quota(struct server *s);
 int space_admit(struct server *s, const struct store_command *c, struct err *reterr); /* leader; ERR_NO_SPACE */
 
@@ -247,6 +249,8 @@ void reports_restored(struct server *s);
 void reports_tick(struct server *s);
 /* Leader: voters whose disk is low; *ret_silent: others that are not there to take anything. */
 size_t reports_low(struct server *s, size_t *ret_silent, size_t *ret_voters);
+void report_reserve(struct server *s, uint64_t member, bool has_reserve);
+bool reports_majority_has_reserve(struct server *s); /* with the leader, which must have one */
 void scrub_tick(struct server *s);
 
 /* server_member.c */

@@ -54,6 +54,27 @@ size_t reports_low(struct server *s, size_t *ret_silent, size_t *ret_voters)
     return low;
 }
 
+static bool told_reserve(const struct server *s, uint64_t member)
+{
+    for (size_t i = 0; i < s->report_count; i++)
+        if (s->reports[i].member == member)
+            return !s->reports[i].low || s->reports[i].has_reserve;
+    return true;
+}
+
+bool reports_majority_has_reserve(struct server *s)
+{
+    const struct server_consensus *consensus = &s->options.consensus;
+    const struct configuration *c = server_configuration(s, false);
+    const bool settled = consensus->settled != NULL && consensus->settled(consensus->impl);
+    size_t n = 1;
+
+    for (const struct member *m = c->members; m < c->members + c->count; m++)
+        if (m->voter && m->id != s->options.member_id && told_reserve(s, m->id))
+            n += !settled || consensus->live(consensus->impl, m->id);
+    return space_has_reserve(s) && n > configuration_voters(c) / 2;
+}
+
 /* --- quarantine --- */
 
 /* Another leader's clock of leases and bookkeeping of sessions is to be trusted; this one's is not. */
@@ -139,6 +160,8 @@ static bool judge(struct server *s, const struct member_report *r)
     return false;
 }
 
+void report_reserve(struct server *s, uint64_t member, bool has_reserve) { report_of(s, member)->has_reserve = has_reserve; }
+
 bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, uint64_t hash, unsigned formats)
 {
     uint64_t own;
@@ -190,6 +213,18 @@ static bool leader_is_told_formats(struct server *s)
     return consensus->formats != NULL && consensus->formats(consensus->impl, server_status(s).leader) != 0;
 }
 
+/* In a report of its own, because earlier releases discard one with a fifth value. */
+static void send_reserve(struct server *s)
+{
+    struct buf values = {0};
+    pack_bool(&values, true);
+    for (int i = 0; i < 3; i++) /* index, hash and formats */
+        pack_uint(&values, 0);
+    pack_bool(&values, space_has_reserve(s));
+    (void)link_request(s, STORE_REPORT, buf_slice(&values)); /* else the next one */
+    buf_release(&values);
+}
+
 void reports_tick(struct server *s)
 {
     uint64_t now = server_now_ms(s), index = apply_index(s->options.apply), hash = 0;
@@ -201,6 +236,8 @@ void reports_tick(struct server *s)
     if (server_leads(s))
         return;
     s->report_count = 0; /* what it knew as a leader is old */
+    if (s->space.low)
+        send_reserve(s);
     if (!checkpoint_at(s, index, &hash))
         index = 0;
     struct buf values = {0};

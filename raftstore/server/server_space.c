@@ -11,7 +11,7 @@
 
 #include "raftstore/server/server_internal.h"
 
-#define DELETIONS_SHARE 32 /* of the floor: by default 8 MiB, or a thousand small entries */
+#define DELETIONS_SHARE 32 /* of the floor: at most 8 MiB, or a thousand small entries */
 
 /* The floor is what must be left when the next snapshot, as large as the state at most, stands beside the last one. Free
  * again only when there is clearly more, so that it does not flap. */
@@ -84,11 +84,16 @@ static bool command_grows(const struct store_command *asked, struct arena *arena
            (ops_grow(txn.success, txn.success_count) || ops_grow(txn.failure, txn.failure_count));
 }
 
+bool space_has_reserve(struct server *s)
+{
+    const uint64_t left_bytes = s->space.free_bytes + server_status(s).log_prepared_bytes;
+    return left_bytes >= MIN(s->options.space_floor_bytes, SPACE_FLOOR_BYTES) / DELETIONS_SHARE;
+}
+
 /* Upkeep never ends, so it leaves the log's last space to deletions. */
 static bool may_use_reserve(struct server *s, enum store_purpose purpose)
 {
-    const uint64_t left_bytes = s->space.free_bytes + server_status(s).log_prepared_bytes;
-    return purpose == STORE_FOR_DELETION || (purpose == STORE_FOR_UPKEEP && left_bytes >= s->options.space_floor_bytes / DELETIONS_SHARE);
+    return purpose == STORE_FOR_DELETION || (purpose == STORE_FOR_UPKEEP && reports_majority_has_reserve(s));
 }
 
 bool space_over_quota(struct server *s)
