@@ -249,7 +249,7 @@ void reports_restored(struct server *s);
 void reports_tick(struct server *s);
 /* Leader: voters whose disk is low; *ret_silent: others that are not there to take anything. */
 size_t reports_low(struct server *s, size_t *ret_silent, size_t *ret_voters);
-void report_reserve(struct server *s, uint64_t member, bool has_reserve);
+void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve);
 bool reports_majority_has_reserve(struct server *s); /* with the leader, which must have one */
 void scrub_tick(struct server *s);
 

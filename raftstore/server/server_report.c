@@ -160,7 +160,7 @@ static bool judge(struct server *s, const struct member_report *r)
     return false;
 }
 
-void report_reserve(struct server *s, uint64_t member, bool has_reserve) { report_of(s, member)->has_reserve = has_reserve; }
+void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve) { report_of(s, member)->has_reserve = has_reserve; }
 
 bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, uint64_t hash, unsigned formats)
 {
