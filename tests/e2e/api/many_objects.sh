@@ -11,7 +11,8 @@ api() { # path, curl's options…
     curl -sS --noproxy '*' --unix-socket "$work/api" -H Content-Type:application/json "${@:2}" "http://localhost$1"
 }
 create() { jq -n "$1" | kubectl create --validate=false -f - >/dev/null || fail "create $1"; } # jq expression
-crds() {                                                                                       # jq expression for their names
+
+crds() { # jq expression for their names
     create "$1"' | {apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition",
         metadata: {name: "\(.)s.example.com"}, spec: {group: "example.com", scope: "Namespaced",
         names: {plural: "\(.)s", kind: ascii_upcase},
@@ -21,7 +22,8 @@ crds() {                                                                        
 resources() {
     step "a node with 100 former and 100 present extended resources gets pods, and no more than fit"
     create '([range(100) | {"a.example/r\(.)": 0, "b.example/r\(.)": 1}] + [{cpu: 1, memory: "1Gi", pods: 9}] | add)
-        as $all | {apiVersion: "v1", kind: "Node", metadata: {name: "old"}, status: {capacity: $all, allocatable: $all}}'
+        as $all | {apiVersion: "v1", kind: "Node", metadata: {name: "old"},
+        status: {capacity: $all, allocatable: $all}}'
     create '({name: "plain", limits: {memory: "1Mi"}}, {name: ("device-1", "device-2"), limits: {"b.example/r99": 1}})
         | {apiVersion: "v1", kind: "Pod", metadata: {name}, spec: {tolerations: [{operator: "Exists"}],
         containers: [{name: "c", image: "i:1", resources: {limits}}]}}'
