@@ -1,10 +1,12 @@
 # Shared by the end-to-end stories: one cluster in a temporary folder, kubectl with a home of its own, assertions that
 # say what they saw. Sourced from the root of the repository; cleans up on any exit.
 set -uo pipefail
+. tests/support/permissions.bash
 # The test starts again in a network namespace without a way out. One that downloads packages sets `online` first.
-[ -n "${KEELSON_ISOLATED:-}${online:-}" ] || [ "$(id -u)" != 0 ] || exec tests/isolated bash "$0" "$@"
+[ -n "${KEELSON_ISOLATED:-}${online:-}" ] || exec tests/isolated bash "$0" "$@"
 # A test that covers files of the machine, such as /etc/hosts, sets `own_mounts` first. Its named network namespaces would look broken to others.
 if [ -n "${own_mounts:-}" ]; then
+    needs mounts
     [ -n "${KEELSON_OWN_MOUNTS:-}" ] || KEELSON_OWN_MOUNTS=1 exec unshare --mount --propagation slave bash "$0" "$@"
     mkdir -p /run/netns && mount -t tmpfs netns /run/netns || exit
 fi
