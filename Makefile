@@ -76,10 +76,12 @@ FAULTS := $(addprefix $(B)/faults/,disk.so clock.so powercut packets)
 JEPSEN_MAINS := $(wildcard jepsen/*_main.c)
 JEPSEN_LIB := $(B)/libjepsen.a
 JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
+RUNNABLE := $(BINARIES) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
 UNIT_SOURCES := $(call find,tests/unit,*_test.c)
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
 .PHONY: help deps deps-run deps-arm64 deps-arm64-machine all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
+.PHONY: runnable busybox-images
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -103,7 +105,10 @@ all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
 	@$(if $(KEELSON_CROSS),,ln -sfn release/bin build/bin)
 
-build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(B)/bench_nodes $(FAULTS)
+build: $(RUNNABLE) $(TOOLS) $(MANUAL) $(ENVTEST) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(B)/bench_nodes
+
+runnable: busybox-images $(RUNNABLE) ## build only what a local cluster, rsctl and keelson chaos run
+	@ln -sfn release/bin build/bin
 
 test: ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
 	@tools/deps.sh packages
@@ -116,15 +121,17 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 	@build/san/sim --seed $(SEED)
 
 up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
-	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) demo-images
+	@tools/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) runnable
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
 	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
 down: ## delete that cluster
-	@[ -x build/bin/keelson ] || [ ! -e $(or $(CLUSTER_DIR),.cluster) ] || $(MAKE) --no-print-directory all
+	@[ -x build/bin/keelson ] || [ ! -e $(or $(CLUSTER_DIR),.cluster) ] || $(MAKE) --no-print-directory runnable
 	@[ ! -x build/bin/keelson ] || build/bin/keelson down --dir $(or $(CLUSTER_DIR),.cluster)
 
-demo-images: all # of busybox: what a cluster needs without a registry
+demo-images: all busybox-images
+
+busybox-images: # what a cluster needs without a registry
 	@tools/images.sh build/images
 
 envtest: $(ENVTEST) $(BINARIES) $(B)/bin/keelson ## build/envtest, for KUBEBUILDER_ASSETS: docs/envtest.md
