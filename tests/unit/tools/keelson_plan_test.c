@@ -76,6 +76,7 @@ static void command_lines(void **state)
                          "0000000000000001=172.30.7.11:2380,0000000000000002=172.30.7.12:2380,0000000000000003=172.30.7.13:2380"));
     assert_true(has_pair(&plans[0], "--member-id", "0000000000000002"));
     assert_true(has_pair(&plans[1], "--listen", "172.30.7.12:6443"));
+    assert_true(has_pair(&plans[1], "--store", "172.30.7.12:2379"));
     assert_true(has_pair(&plans[2], "--apiservers", "https://172.30.7.11:6443,https://172.30.7.12:6443,https://172.30.7.13:6443"));
     for (size_t i = 0; i < count; i++)
         plan_release(&plans[i]);

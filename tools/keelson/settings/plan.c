@@ -470,7 +470,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     char file[64];
     flag_address(p, "listen", m->address, port_of(m, PORT_API));
     flag_address(p, "advertise", m->address, port_of(m, PORT_API));
-    flag_list(p, "store", c, PORT_CLIENT, false, "");
+    flag_address(p, "store", m->address, port_of(m, PORT_CLIENT));
     flag_file(p, "store-ca", c, "store-ca.crt");
     flag_file(p, "store-cert", c, "store-client.crt");
     flag_file(p, "store-key", c, "store-client.key");
