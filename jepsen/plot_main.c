@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 struct settings {
-    const char *history, *faults, *events, *began, *svg, *report, *verdict, *result, *title;
+    const char *history, *faults, *events, *probes, *began, *svg, *report, *verdict, *result, *title;
 };
 
 static int write_file(const char *name, struct buf *text, struct err *reterr) /* releases the text */
@@ -42,11 +42,11 @@ static int write_report(const struct plot *p, const struct settings *s, struct e
 
 static int run(const struct settings *s, struct err *reterr)
 {
-    struct buf text = {0}, fault_text = {0}, event_text = {0}, out = {0}, svg = {0};
+    struct buf text = {0}, fault_text = {0}, event_text = {0}, probe_text = {0}, out = {0}, svg = {0};
     struct history h = {0};
     struct plot p = {0};
     const double began_s = strtod(s->began, NULL);
-    int rv = file_read(s->history, &text, reterr);
+    int rv = s->history == NULL ? 0 : file_read(s->history, &text, reterr);
     if (rv == 0)
         rv = history_read(&h, buf_slice(&text), reterr);
     if (rv == 0)
@@ -59,10 +59,16 @@ static int run(const struct settings *s, struct err *reterr)
         rv = file_read(s->events, &event_text, reterr);
     if (rv == 0)
         rv = events_read(buf_slice(&event_text), began_s, &p.events, reterr);
-    if (rv == 0) {
+    if (rv == 0 && s->probes != NULL)
+        rv = file_read(s->probes, &probe_text, reterr);
+    if (rv == 0)
+        rv = write_probes_read(&p.probes, buf_slice(&probe_text), began_s, reterr);
+    if (rv == 0 && s->history == NULL)
+        plot_probe_figures(&p, &out);
+    else if (rv == 0)
         plot_figures(&p, &out);
+    if (out.size > 0)
         fwrite(out.data, 1, out.size, stdout);
-    }
     if (rv == 0 && s->svg != NULL) {
         plot_svg(&p, &svg);
         rv = write_file(s->svg, &svg, reterr);
@@ -72,6 +78,8 @@ static int run(const struct settings *s, struct err *reterr)
     mem_free(p.attempts);
     mem_free(p.faults);
     mem_free(p.events.list);
+    write_probes_release(&p.probes);
+    buf_release(&probe_text);
     history_release(&h);
     buf_release(&text);
     buf_release(&fault_text);
@@ -89,6 +97,7 @@ int main(int argc, char **argv)
         {"began", FLAG_TEXT, &s.began, "time 0 of the history, in seconds since 1970", 0, NULL},
         {"plot", FLAG_TEXT, &s.svg, "SVG file to write", 0, NULL},
         {"events", FLAG_TEXT, &s.events, "file with the hosts, their roles over time, and the links that were cut", 0, NULL},
+        {"probes", FLAG_TEXT, &s.probes, "output of jepsen-probe; without --history, only its outages are printed", 0, NULL},
         {"report", FLAG_TEXT, &s.report, "HTML file to write", 0, NULL},
         {"verdict", FLAG_TEXT, &s.verdict, "report: file with the checker's output", 0, NULL},
         {"result", FLAG_TEXT, &s.result, "report: valid, invalid or unknown", 0, NULL},
@@ -102,7 +111,7 @@ int main(int argc, char **argv)
         return 2;
     }
     int code = 0;
-    if (parsed.help || s.history == NULL) {
+    if (parsed.help || (s.history == NULL && s.probes == NULL)) {
         struct buf text = {0};
         flags_help(flags, "Usage: jepsen-plot --history FILE [flags]", &text);
         fwrite(text.data, 1, text.size, parsed.help ? stdout : stderr);

@@ -27,7 +27,7 @@ lib=$root/lib/keelson units=$root/lib/systemd/system man=$root/share/man complet
 zsh=$root/share/zsh/$([ "$prefix" = /usr ] && echo vendor-completions || echo site-functions)
 install -d "$root/bin" "$lib/images" "$lib/envtest" "$units/keelson-.service.d" "$man/man1" "$man/man8" "$completions" "$zsh"
 
-for program in keelson rsctl $components jepsen-{load,check,merge,plot,leaders}; do
+for program in keelson rsctl $components jepsen-{load,check,merge,plot,leaders,probe,hashes}; do
     install ${STRIP:+-s --strip-program="${toolchain}strip"} "$bin/$program" "$lib/$program.new"
     mv -f "$lib/$program.new" "$lib/$program" # a running program cannot be overwritten, but it can be replaced
 done
@@ -50,7 +50,7 @@ install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 
 (cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
-install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{disk.so,clock.so,powercut,packets}
+install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{*.so,powercut,packets}
 chmod -R a+rX,go-w "$lib/jepsen"
 install -D -t "$lib/tools" "$here/stop_pods"
 

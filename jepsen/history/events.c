@@ -8,7 +8,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-static const char *const kinds[] = {"state", "did", "cut", "skipped", NULL};
+static const char *const kinds[] = {"state", "did", "cut", "skipped", "target", NULL};
 static const char *const states[] = {"leader", "follower", "candidate", "silent", NULL};
 
 static int index_of(const char *const *names, struct slice word)
@@ -19,7 +19,7 @@ static int index_of(const char *const *names, struct slice word)
     return -1;
 }
 
-static bool take_number(struct slice *line, double *ret)
+bool events_take_number(struct slice *line, double *ret)
 {
     const struct slice word = slice_cut(line, ' ');
     char text[32] = {0}, *end;
@@ -30,9 +30,8 @@ static bool take_number(struct slice *line, double *ret)
     return *end == '\0' && isfinite(*ret);
 }
 
-static size_t take_host(const struct run_events *e, struct slice *line)
+size_t events_host(const struct run_events *e, struct slice name)
 {
-    const struct slice name = slice_cut(line, ' ');
     size_t i = 0;
     while (i < e->host_count && !slice_equal(e->hosts[i].name, name))
         i++;
@@ -49,9 +48,13 @@ static bool read_line(struct run_events *e, struct slice line, double began_s)
         }
         return true;
     }
+    if (slice_is(word, "observer")) {
+        e->observer = line;
+        return true;
+    }
     const int kind = index_of(kinds, word);
     struct run_event v = {0};
-    if (kind < 0 || !take_number(&line, &v.at))
+    if (kind < 0 || !events_take_number(&line, &v.at))
         return false;
     v.kind = (enum event_kind)kind;
     v.at -= began_s;
@@ -59,19 +62,19 @@ static bool read_line(struct run_events *e, struct slice line, double began_s)
         v.what = slice_cut(&line, '\t');
         v.detail = line;
     } else {
-        v.host = take_host(e, &line);
-        v.receiver = v.kind == EVENT_CUT ? take_host(e, &line) : 0;
+        v.host = events_host(e, slice_cut(&line, ' '));
+        v.receiver = v.kind == EVENT_CUT ? events_host(e, slice_cut(&line, ' ')) : 0;
         if (v.host == e->host_count || v.receiver == e->host_count)
             return true;
     }
     if (v.kind == EVENT_CUT) {
-        if (!take_number(&line, &v.since))
+        if (!events_take_number(&line, &v.since))
             return false;
         v.since -= began_s;
     }
     if (v.kind == EVENT_STATE) {
         const int state = index_of(states, slice_cut(&line, ' '));
-        if (state < 0 || !take_number(&line, &v.term))
+        if (state < 0 || !events_take_number(&line, &v.term))
             return false;
         v.state = (enum host_state)state;
     }
@@ -136,6 +139,8 @@ void events_effect(const struct run_events *e, double from, struct fault_effect 
             ret->cuts = ret->cut[v->host][v->receiver] = true;
             ret->cut_since = v->since;
         }
+        if (v->kind == EVENT_TARGET)
+            ret->target[v->host] = true;
         if (v->kind == EVENT_DID) {
             ret->what = v->what;
             ret->detail = v->detail;

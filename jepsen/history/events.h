@@ -2,9 +2,11 @@
  * time, and what each fault did. Pure. One event in each line, with times in seconds since 1970:
  *
  *   host NAME ROLE                     ROLE is that of the inventory
+ *   observer NAME                      the clients run on this host
  *   state TIME NAME STATE TERM         from then on; STATE is leader, follower, candidate or silent
  *   did TIME WHAT<tab>DETAIL           TIME is when the fault's window begins (windows.h)
  *   cut TIME SENDER RECEIVER SINCE     that fault dropped the packets of this direction, from the time SINCE on
+ *   target TIME NAME                   that fault acted on this host
  *   skipped TIME WHAT<tab>WHY          a fault that was not run
  *
  * Events that name an unlisted host are ignored. */
@@ -17,7 +19,7 @@
 #define EVENTS_HOSTS_MAX 16
 #define EVENTS_MAX 1000000
 
-enum event_kind { EVENT_STATE, EVENT_DID, EVENT_CUT, EVENT_SKIPPED };
+enum event_kind { EVENT_STATE, EVENT_DID, EVENT_CUT, EVENT_SKIPPED, EVENT_TARGET };
 enum host_state { HOST_LEADER, HOST_FOLLOWER, HOST_CANDIDATE, HOST_SILENT };
 
 struct run_event {
@@ -34,14 +36,17 @@ struct run_events {
         struct slice name, role;
     } hosts[EVENTS_HOSTS_MAX];
     size_t host_count;
+    struct slice observer;  /* may be empty */
     struct run_event *list; /* in the order of the lines; freed with mem_free */
     size_t count;
 };
 
 /* `ret` refers to `text`. ERR_BAD_REQUEST names the line; ERR_TOO_LARGE. */
 int events_read(struct slice text, double began_s, struct run_events *ret, struct err *reterr);
+bool events_take_number(struct slice *line, double *ret); /* up to the next space */
 
-bool events_is_member(const struct run_events *e, size_t host); /* it runs a store */
+size_t events_host(const struct run_events *e, struct slice name); /* its index, or host_count */
+bool events_is_member(const struct run_events *e, size_t host);    /* it runs a store */
 /* The member that claimed to lead in the highest term at that time, or -1. */
 int events_leader_at(const struct run_events *e, double at);
 size_t events_leader_changes(const struct run_events *e);
@@ -49,6 +54,7 @@ size_t events_leader_changes(const struct run_events *e);
 struct fault_effect {
     struct slice what, detail;                    /* empty if the run recorded none */
     bool cut[EVENTS_HOSTS_MAX][EVENTS_HOSTS_MAX]; /* by sender and receiver */
+    bool target[EVENTS_HOSTS_MAX];
     bool cuts;
     double cut_since;
 };

@@ -1,4 +1,4 @@
-/* The report of a run: one HTML file without scripts or external resources. From the top: the verdict, four figures,
+/* The report of a run: one HTML file without scripts or external resources. From the top: the verdict, the figures,
  * the picture, a row for each fault, the errors that clients saw, and the checker's output. */
 #include "common/base.h"
 
@@ -20,7 +20,7 @@ static const char style[] =
     ".unknown{background:#8a5a00}header pre{background:none;padding:0;margin:6px 0}"
     "small,.note{color:#5b6573;font-size:13px}header small{color:#fff}"
     ".figures{display:flex;flex-wrap:wrap;gap:12px;margin:14px 0}"
-    ".figures div{flex:1 1 200px;border:1px solid #d5dae1;border-radius:8px;padding:8px 14px}"
+    ".figures div{flex:1 1 170px;border:1px solid #d5dae1;border-radius:8px;padding:8px 14px}"
     ".figures b{display:block;font-size:24px}svg{max-width:100%;height:auto}"
     "table{border-collapse:collapse;width:100%}th,td{text-align:left;padding:5px 10px;border-bottom:1px solid #e1e5ea}"
     "th{font-size:13px;color:#5b6573}.n{text-align:right;white-space:nowrap}.bad{color:#b3202a;font-weight:bold}"
@@ -81,25 +81,39 @@ static size_t count_skipped(const struct run_events *e)
     return count;
 }
 
+static void put_outage(const struct plot *p, const char *title, struct outage o, struct buf *out)
+{
+    const size_t during = fault_during(p, o.from, o.from + o.seconds);
+    buf_printf(out, "<div>%s<b>%.2f s</b><small>no write succeeded", title, o.seconds);
+    if (o.probe != NULL) {
+        buf_append_str(out, " through ");
+        plot_escape(out, o.probe->name);
+    }
+
+    buf_printf(out, " from %.1f s on, ", o.from);
+    if (during != 0)
+        buf_printf(out, "in fault %zu", during);
+    else
+        buf_append_str(out, "outside any fault");
+    buf_append_str(out, "</small></div>");
+}
+
 static void put_figures(const struct plot *p, struct buf *out)
 {
-    const struct outage o = plot_outage(p, 0, plot_writes_end_s(p));
+    const struct outage worst = plot_worst_outage(p, 0, INFINITY);
     const struct latency l = plot_latency(p);
-    const size_t during = fault_during(p, o.from, o.from + o.seconds), skipped = count_skipped(&p->events);
+    const size_t skipped = count_skipped(&p->events);
     size_t run = 0, errors = 0;
     for (size_t i = 0; i < p->fault_count; i++)
         run += window_was_run(&p->faults[i]);
     for (size_t i = 0; i < p->count; i++)
         errors += plot_result(&p->attempts[i]) >= RESULT_FAILED;
-    buf_printf(out, "<div class=\"figures\"><div>Longest outage<b>%.2f s</b><small>no write succeeded from %.1f s on, ",
-               o.seconds, o.from);
-    if (during != 0)
-        buf_printf(out, "in fault %zu", during);
-    else
-        buf_append_str(out, "outside any fault");
-    buf_printf(out, "</small></div><div>Faults<b>%zu run%s</b><small>%zu not run; changes of leader: %zu</small></div>",
-               run, skipped > 0 ? ", <span class=\"bad\">not all</span>" : "", skipped,
-               events_leader_changes(&p->events));
+    buf_append_str(out, "<div class=\"figures\">");
+    if (worst.probe != NULL)
+        put_outage(p, "Worst healthy client", worst, out);
+    put_outage(p, "Longest outage", plot_outage(p, 0, plot_writes_end_s(p)), out);
+    buf_printf(out, "<div>Faults<b>%zu run%s</b><small>%zu not run; changes of leader: %zu</small></div>", run,
+               skipped > 0 ? ", <span class=\"bad\">not all</span>" : "", skipped, events_leader_changes(&p->events));
     buf_printf(out, "<div>Errors<b>%.1f %%</b><small>%zu of %zu operations</small></div>",
                100.0 * (double)errors / (double)MAX(p->count, (size_t)1), errors, p->count);
     buf_printf(
@@ -180,7 +194,16 @@ static void put_fault(const struct plot *p, size_t index, size_t number, struct 
     put_leader(e, w->from, out);
     buf_append_str(out, "<td>");
     put_leader(e, w->to, out);
-    buf_printf(out, "<td class=\"n%s\">%.2f s\n", o.seconds >= 2 ? " bad" : "", o.seconds);
+    buf_printf(out, "<td class=\"n%s\">%.2f s", o.seconds >= 2 ? " bad" : "", o.seconds);
+
+    const struct outage worst = plot_worst_outage(p, w->from, plot_aftermath_end_s(p, index));
+    if (worst.probe == NULL) {
+        buf_append_str(out, "<td class=\"n\">not measured\n");
+        return;
+    }
+    buf_printf(out, "<td class=\"n%s\">%.2f s<br><small>", worst.seconds >= 2 ? " bad" : "", worst.seconds);
+    plot_escape(out, worst.probe->name);
+    buf_append_str(out, "</small>\n");
 }
 
 static void put_faults(const struct plot *p, struct buf *out)
@@ -188,14 +211,14 @@ static void put_faults(const struct plot *p, struct buf *out)
     buf_append_str(out, "<h2>Faults</h2><p class=\"note\">In the diagrams, a dashed red link was cut and a green one "
                         "worked. A red host could not reach a quorum. Without a quorum, an outage is expected.</p>"
                         "<table><tr><th><th class=\"n\">time<th>fault<th>links<th>leader before<th>leader during"
-                        "<th class=\"n\">longest outage\n");
+                        "<th class=\"n\">longest outage<th class=\"n\">worst healthy client\n");
     for (size_t i = 0, number = 0; i < p->fault_count; i++)
         if (window_was_run(&p->faults[i]))
             put_fault(p, i, ++number, out);
     for (const struct run_event *v = p->events.list; v < p->events.list + p->events.count; v++) {
         if (v->kind != EVENT_SKIPPED)
             continue;
-        buf_printf(out, "<tr><td class=\"n bad\">not run<td class=\"n\">%.0f s<td colspan=\"5\">", v->at);
+        buf_printf(out, "<tr><td class=\"n bad\">not run<td class=\"n\">%.0f s<td colspan=\"6\">", v->at);
         plot_escape(out, v->what);
         buf_append_str(out, "<br><small>");
         plot_escape(out, v->detail);

@@ -3,6 +3,7 @@
  *   faults        numbered as in the report's table
  *   one per host  the role of its store, hatched while it is cut off
  *   writes        whether any write was acknowledged
+ *   one per probe the same for the clients of one master or shared address, while no fault excuses it
  *   latency       a point for each operation
  *   throughput    operations per second, stacked by result
  *
@@ -32,7 +33,7 @@
 #define OUTAGE_S 0.5  /* shorter gaps between writes are not drawn, except for the longest */
 #define OUTAGE_GAPS 8 /* nor, at a low rate, those below this multiple of the average */
 #define CHARACTER 6.3
-#define NAME_MAX_SHOWN 14
+#define NAME_MAX_SHOWN 15
 
 struct swatch {
     const char *fill, *label;
@@ -49,8 +50,10 @@ static const struct swatch roles[] = {
     [HOST_CANDIDATE] = {"#f2c94c", "candidate"}, [HOST_SILENT] = {"#666", "no response"},
     {"url(#cut)", "cut off from the quorum"},
 };
-static const struct swatch availability[] = {
-    {"#a8d5b0", "acknowledged"}, {"#c92a2a", "outage"}, {"#e6e6e6", "final reads only"}};
+static const struct swatch availability[] = {{"#a8d5b0", "acknowledged"},
+                                             {"#c92a2a", "outage"},
+                                             {"#e6e6e6", "no writes sent"},
+                                             {"#f0d9a8", "excused outage: target of the fault, or without a majority"}};
 
 struct canvas {
     const struct plot *plot;
@@ -163,31 +166,68 @@ static void draw_host(struct canvas *c, size_t host)
     c->y += LANE;
 }
 
+static void draw_gaps(const struct canvas *c, const double *at, size_t count, struct period within, double gap_min_s,
+                      const char *fill)
+{
+    double before = within.from;
+    for (size_t i = 0; i <= count && before < within.to; i++) {
+        const double next = i == count ? within.to : fmin(at[i], within.to);
+        if (next - before >= gap_min_s)
+            span(c, before, next, fill);
+        before = fmax(before, next);
+    }
+}
+
+static void label_longest(const struct canvas *c, struct outage o)
+{
+    const double left = x_of(c, o.from), right = x_of(c, o.from + o.seconds);
+    char text[48];
+    (void)snprintf(text, sizeof text, "longest: %.2f s", o.seconds);
+
+    if (right - left > 140)
+        text_at(c, left + 5, c->y + 15, "font-weight=\"bold\" fill=\"white\"", slice_str(text));
+    else if (right < WIDTH - 140)
+        text_at(c, right + 5, c->y + 15, "font-weight=\"bold\"", slice_str(text));
+    else
+        text_at(c, left - 5, c->y + 15, "font-weight=\"bold\" text-anchor=\"end\"", slice_str(text));
+}
+
 static void draw_writes(struct canvas *c)
 {
     size_t count;
-    double *at = plot_writes(c->plot, &count), before = 0;
+    double *at = plot_writes(c->plot, &count);
     const double until = plot_writes_end_s(c->plot);
+    const double gap_min_s = fmax(OUTAGE_S, OUTAGE_GAPS * until / (double)MAX(count, (size_t)OUTAGE_GAPS));
     const struct outage longest = plot_outage(c->plot, 0, until);
-    char text[48];
+
     heading(c, "Availability", availability, ARRAY_LEN(availability));
     label(c, c->y + LANE / 2, "writes of any client");
     span(c, 0, until, availability[0].fill);
     span(c, until, c->end, availability[2].fill);
-    for (size_t i = 0; i <= count; i++) {
-        const double next = i == count ? until : at[i];
-        if (next - before >= fmax(OUTAGE_S, OUTAGE_GAPS * until / (double)MAX(count, (size_t)OUTAGE_GAPS)))
-            span(c, before, next, availability[1].fill);
-        before = next;
-    }
+    draw_gaps(c, at, count, (struct period){0, until}, gap_min_s, availability[1].fill);
     span(c, longest.from, longest.from + longest.seconds, availability[1].fill);
-    (void)snprintf(text, sizeof text, "longest: %.2f s", longest.seconds);
-    const double right = x_of(c, longest.from + longest.seconds);
-    const bool fits = right < WIDTH - 140;
-    text_at(c, fits ? right + 5 : x_of(c, longest.from) - 5, c->y + 15,
-            fits ? "font-weight=\"bold\"" : "font-weight=\"bold\" text-anchor=\"end\"", slice_str(text));
+    label_longest(c, longest);
     c->y += LANE;
     mem_free(at);
+}
+
+static void draw_probe(struct canvas *c, const struct write_probe *probe)
+{
+    const struct period all = {c->plot->probes.from, c->plot->probes.to};
+    const struct outage longest = plot_probe_outage(c->plot, probe, 0, INFINITY);
+    char text[64];
+    (void)snprintf(text, sizeof text, "via %.*s%s", (int)MIN(probe->name.size, (size_t)NAME_MAX_SHOWN),
+                   probe->name.data, probe->name.size > NAME_MAX_SHOWN ? "…" : "");
+
+    label(c, c->y + LANE / 2, text);
+    span(c, 0, c->end, availability[2].fill);
+    span(c, all.from, all.to, availability[0].fill);
+    draw_gaps(c, probe->writes, probe->count, all, OUTAGE_S, availability[3].fill);
+    for (struct period healthy = {0}; plot_next_healthy(c->plot, probe, INFINITY, &healthy);)
+        draw_gaps(c, probe->writes, probe->count, healthy, OUTAGE_S, availability[1].fill);
+    if (longest.probe != NULL)
+        label_longest(c, longest);
+    c->y += LANE;
 }
 
 static void rule(const struct canvas *c, double y, const char *text)
@@ -277,8 +317,8 @@ void plot_svg(const struct plot *p, struct buf *out)
 {
     struct canvas c = {.plot = p, .out = out, .end = plot_end_s(p)};
     const double lanes = p->events.host_count == 0 ? 0 : HEADING + LANE * (double)p->events.host_count;
-    const double bottom =
-        FAULTS_HEIGHT + lanes + HEADING + LANE + 3 * (HEADING + 8) + LATENCY_HEIGHT + 1.5 * RATE_HEIGHT;
+    const double bottom = FAULTS_HEIGHT + lanes + HEADING + LANE * (double)(1 + p->probes.count) + 3 * (HEADING + 8) +
+                          LATENCY_HEIGHT + 1.5 * RATE_HEIGHT;
     buf_printf(out,
                "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%.0f\" height=\"%.0f\" viewBox=\"0 0 %.0f %.0f\" "
                "font-family=\"sans-serif\" font-size=\"12\">\n"
@@ -292,6 +332,8 @@ void plot_svg(const struct plot *p, struct buf *out)
     for (size_t i = 0; i < p->events.host_count; i++)
         draw_host(&c, i);
     draw_writes(&c);
+    for (size_t i = 0; i < p->probes.count; i++)
+        draw_probe(&c, &p->probes.list[i]);
     draw_latency(&c);
     draw_rates(&c, "Responses / s", RESULT_OK, RATE_HEIGHT);
     draw_rates(&c, "Errors / s", RESULT_FAILED, RATE_HEIGHT / 2);

@@ -66,7 +66,7 @@ double *plot_writes(const struct plot *p, size_t *ret_count)
     return at;
 }
 
-static double longest_gap(const double *at, size_t n, double from, double to, double *ret_when)
+double plot_longest_gap(const double *at, size_t n, double from, double to, double *ret_when)
 {
     double longest = 0, before = from;
     *ret_when = from;
@@ -89,8 +89,8 @@ struct outage plot_outage(const struct plot *p, double from, double to)
 {
     size_t count;
     double *writes = plot_writes(p, &count);
-    struct outage o;
-    o.seconds = longest_gap(writes, count, from, to, &o.from);
+    struct outage o = {0};
+    o.seconds = plot_longest_gap(writes, count, from, to, &o.from);
     mem_free(writes);
     return o;
 }
@@ -117,14 +117,19 @@ static void print_delay(struct buf *out, double s)
 
 static void fault_figures(const struct plot *p, struct buf *out)
 {
-    buf_append_str(out, "| fault | from s | to s | longest time without an acknowledged write s | first acknowledged write after healing began s |\n|---|---|---|---|---|\n");
+    buf_append_str(out, "| fault | from s | to s | longest time without an acknowledged write s | first acknowledged write after healing began s |"
+                        " worst outage of a healthy master or shared address s |\n|---|---|---|---|---|---|\n");
     for (size_t i = 0; i < p->fault_count; i++) {
         const struct window *f = &p->faults[i];
         double to = fmin(plot_aftermath_end_s(p, i), plot_writes_end_s(p));
         buf_printf(out, "| %.*s | %.1f | %.1f | %.3f |", SLICE_ARGS(f->name), f->from, f->to,
                    plot_outage(p, f->from, to).seconds);
         print_delay(out, first_success(p, f->to));
-        buf_append_char(out, '\n');
+        const struct outage worst = plot_worst_outage(p, f->from, plot_aftermath_end_s(p, i));
+        if (worst.probe == NULL)
+            buf_append_str(out, " not measured |\n");
+        else
+            buf_printf(out, " %.3f (%.*s) |\n", worst.seconds, SLICE_ARGS(worst.probe->name));
     }
 }
 
@@ -149,6 +154,7 @@ void plot_figures(const struct plot *p, struct buf *out)
         buf_printf(out, "latency of what was acknowledged: p50 %.2f ms, p99 %.2f ms, max %.1f ms; %zu in %.1f s\n\n", l.p50_ms, l.p99_ms,
                    l.max_ms, l.count, plot_end_s(p));
     buf_printf(out, "availability: longest time without an acknowledged write %.3f s, from %.1f s on\n\n", o.seconds, o.from);
+    plot_probe_figures(p, out);
     if (p->fault_count != 0)
         fault_figures(p, out);
 }
