@@ -508,9 +508,13 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     proxy_variables(p, c);
     /* These are no flags, because an older release would not start with them after a rollback. */
     ASSERT(p->variable_count + 10 <= KEELSON_VARIABLES_MAX);
+    char of_host[64] = "";
+    if (c->installed)
+        (void)snprintf(of_host, sizeof of_host, ",balance=127.0.0.1:%d,keeper=127.0.0.1:%d", PORT_BALANCE_HEALTH,
+                       PORT_KEEPER_HEALTH);
     p->variables[p->variable_count++] =
-        mem_printf("KEELSON_COMPONENT_METRICS=store=127.0.0.1:%u,controllers=127.0.0.1:%u,scheduler=127.0.0.1:%u",
-                   port_of(m, PORT_STORE_HTTP), port_of(m, PORT_CONTROLLERS), port_of(m, PORT_SCHEDULER));
+        mem_printf("KEELSON_COMPONENT_METRICS=store=127.0.0.1:%u,controllers=127.0.0.1:%u,scheduler=127.0.0.1:%u%s",
+                   port_of(m, PORT_STORE_HTTP), port_of(m, PORT_CONTROLLERS), port_of(m, PORT_SCHEDULER), of_host);
     if (plan_tunnels_to_pods(c))
         p->variables[p->variable_count++] = mem_strdup("KEELSON_TUNNEL_TO_PODS=true");
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
