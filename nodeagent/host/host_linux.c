@@ -37,6 +37,7 @@
 #define CGROUP2_MAGIC 0x63677270
 #define HUGE_PAGES "/sys/kernel/mm/hugepages"
 #define TREE_FDS_MAX 32
+#define VACATE_ROUNDS_MAX 8 /* processes may fork while they are moved */
 #define PROCESSES_BYTES_MAX (1024 * 1024)
 #define ARGUMENTS_BYTES_MAX 65536
 #define CGROUP_FILE_BYTES_MAX 16384
@@ -525,10 +526,29 @@ static int write_plain(const char *path, const char *value, struct err *reterr)
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "write %s to %s", value, path);
 }
 
+/* Only the machine's root cgroup may have both processes and controllers for its children. A container's root, which
+ * differs from it by the file cgroup.type, needs a leaf for its processes. False: none was found. */
+static bool nested_root_vacate(void)
+{
+    struct buf text = {0};
+    const bool found = access(CGROUP_ROOT "/cgroup.type", F_OK) == 0 &&
+                       host_read_file(CGROUP_ROOT "/cgroup.procs", 0, PROCESSES_BYTES_MAX, &text, NULL) == 0 &&
+                       text.size > 0 && host_mkdirs(CGROUP_ROOT "/init", 0755, NULL) == 0;
+    for (struct slice rest = buf_slice(&text); found && rest.size > 0;) {
+        char *pid SCOPED_TEXT = mem_slice_dup(slice_cut(&rest, '\n'));
+        if (strcmp(pid, "0") != 0) /* a process of another PID namespace; writing 0 would move the agent */
+            (void)write_plain(CGROUP_ROOT "/init/cgroup.procs", pid, NULL); /* it may have exited */
+    }
+    buf_release(&text);
+    return found;
+}
+
 /* Version 2 hands controllers down level by level. */
 static int enable_controllers(const char *path, const char *names, struct err *reterr)
 {
     char *copy SCOPED_TEXT = mem_strdup(path);
+    for (int round = 0; round < VACATE_ROUNDS_MAX && nested_root_vacate(); round++)
+        ;
     int root = write_plain(CGROUP_ROOT "/cgroup.subtree_control", names, reterr);
     if (root < 0)
         return root;

@@ -21,6 +21,7 @@
 #include "common/mem.h"
 #include "common/process/oom_score.h"
 #include "nodeagent/host/host_volumes.h"
+#include "nodeagent/host/backing_disk.h"
 
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define HOLDER "mounts-of" /* the holder's first argument, which identifies it */
@@ -229,6 +230,8 @@ int host_mounts_enter(const char *root, struct err *reterr)
         rv = has_machine() ? private_mounts_on_machine(root, reterr) : private_mounts_beside_others(root, reterr);
     if (rv == 0) /* also in an older agent's namespace, to which the host's mounts may not propagate */
         rv = host_directories_logs(root, has_machine(), reterr);
+    if (rv == 0 && pid == 0)
+        rv = host_backing_disk_mount(root, reterr);
     if (rv == 0 && pid == 0)
         rv = holder_start(file, root, reterr);
     mem_free(file);
