@@ -27,9 +27,9 @@ libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libisal-dev libxxhash-dev 
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
-util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
+util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git e2fsprogs xz-utils zsh \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry valgrind strace \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
@@ -41,7 +41,7 @@ esac
 peer="iperf3 wrk"
 want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
-[ -z "$machine" ] || want="$want qemu-system-arm cpio e2fsprogs"
+[ -z "$machine" ] || want="$want qemu-system-arm cpio"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
@@ -88,8 +88,10 @@ if [ -z "$missing" ] && clients 2>/dev/null; then
 fi
 
 sudo=""
-if [ "$(id -u)" != 0 ]; then
-    command -v sudo >/dev/null || die "root or sudo is needed to install:$missing"
+if [ ! -w /var/lib/dpkg ]; then
+    # With a terminal, sudo may ask for a password.
+    sudo -n true 2>/dev/null || sudo -v 2>/dev/null ||
+        die "root or sudo is needed to install packages; ask an administrator to run: $here/deps_apt.sh$missing"
     sudo=sudo
 fi
 # shellcheck disable=SC2086

@@ -28,9 +28,9 @@ trap 'rm -rf "$work"' EXIT
 layout=$work/layout
 umoci init --layout "$layout"
 
-begin() { # tag: a writable copy of the image in $work/b
+begin() { # tag: a writable copy of the image in $work/b, in which the caller's files count as root's
     rm -rf "$work/b"
-    umoci unpack --image "$layout:$1" "$work/b" 2>/dev/null
+    umoci unpack --rootless --image "$layout:$1" "$work/b" 2>/dev/null
     root=$work/b/rootfs
 }
 # With SOURCE_DATE_EPOCH, the same files give the same images.

@@ -8,12 +8,14 @@
 #include <ftw.h>
 #include <glob.h>
 #include <linux/close_range.h>
+#include <net/if.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -105,6 +107,21 @@ int random_bytes(void *ret, size_t size, struct err *reterr)
 }
 
 /* --- network --- */
+
+void loopback_raise(void)
+{
+    struct ifreq request = {.ifr_name = "lo"};
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return;
+
+    if (ioctl(fd, SIOCGIFFLAGS, &request) == 0 && (request.ifr_flags & IFF_UP) == 0) {
+        request.ifr_flags |= IFF_UP;
+        if (ioctl(fd, SIOCSIFFLAGS, &request) != 0)
+            (void)fprintf(stderr, "keelson: warning: cannot bring up the loopback interface: %s\n", strerror(errno));
+    }
+    (void)close(fd);
+}
 
 /* Neighbours need not be asked whether somebody has such an address already. */
 static int netns_add_ipv6(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
@@ -264,11 +281,13 @@ static bool unified(void)
     return statfs("/sys/fs/cgroup", &fs) == 0 && (unsigned long)fs.f_type == CGROUP2_MAGIC;
 }
 
+const char *cgroups_hierarchy(void) { return unified() ? "/sys/fs/cgroup" : "/sys/fs/cgroup/pids"; }
+
 static char *cgroup_directory(const struct cluster *c, const struct member *m)
 {
     char name[64];
     plan_cgroup(c, m, name, sizeof name);
-    return mem_printf("/sys/fs/cgroup/%s%s", unified() ? "" : "pids/", name);
+    return mem_printf("%s/%s", cgroups_hierarchy(), name);
 }
 
 static int rmdir_one(const char *path, const struct stat *st, int kind, struct FTW *at)
@@ -814,9 +833,10 @@ void leftovers(const struct cluster *c, struct buf *out)
             buf_printf(out, "cgroup %s\n", found.gl_pathv[i]);
         globfree(&found);
     }
-    if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 &&
-        memmem(mounts.data, mounts.size, c->directory, strlen(c->directory)) != NULL)
+    char *below = mem_printf("%s/", c->directory); /* the directory itself may be a container's volume */
+    if (text_file_read("/proc/self/mountinfo", &mounts, NULL) == 0 && strstr(mounts.data, below) != NULL)
         buf_printf(out, "mounts under %s\n", c->directory);
+    mem_free(below);
     buf_release(&mounts);
 }
 

@@ -16,8 +16,10 @@ int host_output(struct buf *out, struct err *reterr, const char *program, ...);
 int host_run_argv(struct buf *out, struct err *reterr, char *const *argv); /* `out` may be NULL */
 int random_bytes(void *ret, size_t size, struct err *reterr);
 
+void loopback_raise(void); /* the interface is down in a new network namespace */
 int network_make(const struct cluster *c, struct err *reterr);
 void network_remove(const struct cluster *c);
+const char *cgroups_hierarchy(void); /* the directory in which a cluster's cgroup is created */
 void cgroups_remove(const struct cluster *c);
 /* Appends one line for each process, device, cgroup or mount of the cluster that still exists. */
 void leftovers(const struct cluster *c, struct buf *out);

@@ -175,9 +175,7 @@ int static_possible(const struct cluster *c, struct err *reterr)
 {
     struct buf index = {0};
     char *path = mem_printf("%s/index.json", c->images);
-    int rv = c->networked ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--static-masters needs root");
-    if (rv == 0)
-        rv = text_file_read(path, &index, reterr);
+    int rv = text_file_read(path, &index, reterr);
     if (rv == 0 && (index.size == 0 || memmem(index.data, index.size, "\"" IMAGE "\"", strlen(IMAGE) + 2) == NULL))
         rv = err_set(reterr, ERR_NOT_FOUND,
                      "--static-masters: " IMAGE

@@ -27,6 +27,7 @@
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/removed_early.h"
+#include "tools/keelson/cluster/privileges.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
 
@@ -37,7 +38,7 @@
 #define NODE_STATE                                                                                                     \
     "@(run|runtime|cni|devices|ingress|kubelet|kubelet-self-bound|machine-kubelet|manifests|manifests-mount|sent|"     \
     "mounts.pid|cgroup-slice|netproxy-down|removed-early.*|user-lookup-since|image-store.json|..*.new)"
-#define NODE_CACHES "@(images|image-access|imported|layers|pinned|sweep-images|logs)"
+#define NODE_CACHES "@(images|image-access|imported|layers|pinned|sweep-images|logs|containers.ext4?(.part|.mount))"
 
 struct kept_volumes {
     size_t live, deleted;
@@ -303,12 +304,7 @@ int keelson_down(struct keelson_args a)
     int rv = is_done ? 0 : cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
-    if (c.networked && geteuid() != 0) {
-        (void)fprintf(stderr, "keelson: the cluster in %s was started by root: run keelson down as root\n",
-                      c.directory);
-        return 1;
-    }
-    if (retirement_lock(c.directory, &err) < 0)
+    if (privileges_require(&c, &err) < 0 || retirement_lock(c.directory, &err) < 0)
         return complain(&err);
     if (c.installed && leave_cluster(&c, break_quorum, delete_volumes ? "down --delete-volumes" : "down", &err) != 0)
         return complain(&err);
@@ -352,11 +348,7 @@ static int with_member(struct keelson_args a, const char *usage, struct cluster 
             (void)fprintf(stderr, " %s%s", c->members[i].name, i + 1 < c->member_count ? "," : "\n");
         return 1;
     }
-    if (c->networked && geteuid() != 0) {
-        (void)fprintf(stderr, "keelson: the cluster was started by root: run this as root\n");
-        return 1;
-    }
-    return cluster_lock(c->directory, &err) < 0 ? complain(&err) : -1;
+    return privileges_require(c, &err) < 0 || cluster_lock(c->directory, &err) < 0 ? complain(&err) : -1;
 }
 
 int keelson_start(struct keelson_args a)

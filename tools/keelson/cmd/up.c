@@ -25,6 +25,8 @@
 #include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/cluster/privileges.h"
+#include "common/plural.h"
 
 #define PORT_BASE_FIRST 16400
 #define PORTS_PER_MEMBER 10
@@ -79,31 +81,60 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
                          install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
 }
 
-static int ipv6_possible(const struct cluster *c, struct err *reterr)
+/* A flag that has no effect on loopback, or NULL. */
+static const char *privileged_flag(const struct cluster *c)
 {
-    if (c->dual_stack)
+    const struct {
+        bool is_given;
+        const char *name;
+    } flags[] = {{c->ipv6, "--ipv6"},
+                 {c->static_masters, "--static-masters"},
+                 {c->ingress_nginx, "--nginx"},
+                 {c->gateway_api, "--gateway-api"},
+                 {c->ingress, "--ingress"}};
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        if (flags[i].is_given)
+            return flags[i].name;
+    return NULL;
+}
+
+/* Chooses between network namespaces and loopback. */
+static int network_choose(struct cluster *c, unsigned nodes, struct err *reterr)
+{
+    struct err why;
+    if (c->ipv6 && c->dual_stack)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--ipv6 cannot be combined with --dual-stack: a cluster is either IPv6-only or dual-stack");
-    return c->networked
-               ? 0
-               : err_set(reterr, ERR_BAD_REQUEST,
-                         "--ipv6 needs root: without root, the masters listen on 127.0.0.1 and there are no nodes");
+
+    const int rv = privileges_probe(&why);
+    c->networked = rv == 0;
+    if (rv != ERR_PERMISSION)
+        return rv == 0 ? 0 : err_set(reterr, rv, "%s", why.message);
+    if (privileged_flag(c) != NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s needs privileges (%s): omit it, or run this " PRIVILEGES_REMEDY,
+                       privileged_flag(c), why.message);
+
+    if (c->balances)
+        (void)fprintf(stderr, "keelson: warning: --load-balancer has no effect without privileges\n");
+    if (c->dual_stack && nodes > 0)
+        (void)fprintf(stderr, "keelson: warning: without privileges, --dual-stack applies only to Services\n");
+    if (nodes > 0)
+        (void)printf("starting only masters, on loopback (%s)\n", why.message);
+    return 0;
 }
 
 static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr)
 {
     uint64_t ids[KEELSON_MASTERS_MAX + 2];
     struct buf routes = {0};
-    c->networked = geteuid() == 0;
-    if (c->ipv6 && ipv6_possible(c, reterr) != 0)
-        return ERR_BAD_REQUEST;
-    if (!c->networked && nodes > 0)
-        (void)printf("not running as root: starting only masters, on loopback ports\n");
+    int rv = network_choose(c, nodes, reterr);
+    if (rv != 0)
+        return rv;
     if (!c->networked)
         nodes = 0;
     c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
     plan_tag(c->directory, c->tag);
-    int rv = random_bytes(ids, sizeof ids, reterr);
+    rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
     rv = programs_find(c, reterr);
@@ -156,7 +187,8 @@ static int add_ingress_objects(const struct cluster *c, struct err *reterr)
 
 static int start_all(const struct cluster *c, struct err *reterr)
 {
-    (void)printf("starting %u masters and %u nodes\n", c->masters, c->nodes);
+    (void)printf("starting %u master%s and %u node%s\n", c->masters, plural_s(c->masters), c->nodes,
+                 plural_s(c->nodes));
     int rv = network_make(c, reterr);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         rv = member_start(c, &c->members[i], reterr);
@@ -182,7 +214,10 @@ static void take_down(const struct cluster *c)
 
 static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, struct err *reterr)
 {
-    int rv = 0;
+    int rv = known ? privileges_require(c, reterr) : 0;
+    if (rv < 0)
+        return rv;
+
     if (!known) {
         rv = plan_make(c, masters, nodes, reterr);
         if (rv == 0)
@@ -353,6 +388,7 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.store_roles, sizeof c.store_roles, "%s", roles);
     (void)snprintf(c.store_arguments, sizeof c.store_arguments, "%s", arguments);
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
+    loopback_raise();
     if (ephemeral) {
         const struct ephemeral_options o = {.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL};
         const int code = ephemeral_up(&c, &o, &err);
@@ -365,7 +401,7 @@ int keelson_up(struct keelson_args a)
         return complain(&err);
     rv = cluster_load(c.directory, &old, &err);
     if (rv == 0 && anything_runs(&old)) {
-        if (old.networked)
+        if (old.networked && privileges_require(&old, NULL) == 0)
             uplink_open(&old); /* a firewall may have been flushed or installed since */
         (void)printf(
             "the cluster in %s is running: nothing changed (keelson status shows it, keelson down deletes it)\n",

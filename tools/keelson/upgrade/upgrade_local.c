@@ -21,6 +21,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/wait.h"
+#include "tools/keelson/cluster/privileges.h"
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_MS 50
@@ -201,9 +202,9 @@ static unsigned count_all(const struct cluster *c, bool back)
 int upgrade_local(struct cluster *c, const char *to, struct err *reterr)
 {
     const bool back = to != NULL; /* this release's load balancer works with any masters, so it stays */
-    if (c->networked && geteuid() != 0)
-        return err_set(reterr, ERR_PERMISSION, "the cluster was started by root: run this as root");
-    int rv = resume_drained(c, reterr);
+    int rv = privileges_require(c, reterr);
+    if (rv == 0)
+        rv = resume_drained(c, reterr);
     if (rv == 0)
         rv = find_programs(c, to, reterr);
     if (rv == 0 && count_all(c, back) == 0) {
