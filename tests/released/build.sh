@@ -12,7 +12,8 @@ full=$(git rev-parse -q --verify "$commit^{commit}" 2>/dev/null) || {
     exit 1
 }
 [[ $full == eeaf75a* ]] || programs+=(ingress)
-cache=${XDG_CACHE_HOME:-$HOME/.cache}/keelson old=$cache/released-$full
+cache=$(tools/deps_clients.sh folder)
+old=$cache/released-$full
 mkdir -p "$cache" && exec 8>"$old.lock" && flock 8 || exit 1 # another one may be at it
 missing=()
 for program in "${programs[@]}"; do [ -x "$old/$program" ] || missing+=("$program"); done

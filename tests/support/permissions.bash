@@ -1,4 +1,5 @@
 # What this machine permits a test, found by trying. Sourced by tests/e2e/lib/lib.sh and by the runner.
+[[ :$PATH: == *:/usr/sbin:* ]] || PATH+=:/usr/sbin # Debian leaves it out for ordinary users
 
 describe_permission() { # name
     case $1 in
@@ -52,4 +53,24 @@ needs() { # names…
     [ -n "$denied" ] || return 0
     echo "this machine does not permit ${denied#, }"
     exit 77
+}
+
+# For one check of a test that goes on without it. The runner counts this line.
+can_check() { # what, name
+    permits "$2" || { echo "skipped: $1: this machine does not permit $(describe_permission "$2")" && false; }
+}
+
+# Tests without network namespaces share one loopback. There, this moves a test's first port to a range of 50 that is
+# locked until all its processes have exited.
+own_ports() { # name of the variable
+    local first lock locks=${TMPDIR:-/tmp}/keelson-test-ports-$UID
+    [ "${KEELSON_ISOLATED:-}" = denied ] || return 0
+    mkdir -p "$locks"
+    for ((first = 28000; first < 32700; first += 50)); do
+        exec {lock}>>"$locks/$first" || break
+        flock -n "$lock" && printf -v "$1" %s "$first" && return
+        exec {lock}>&-
+    done
+    echo "FAILED: cannot lock a range of ports in $locks"
+    exit 1
 }

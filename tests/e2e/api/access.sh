@@ -3,7 +3,7 @@
 # audit log, and Secrets encrypted under keys that change while the cluster runs. The servers that it asks are the story's own.
 . tests/e2e/lib/lib.sh
 policy=$work/policy.yaml config=$work/encryption.yaml port=8443
-[ "$(id -u)" = 0 ] || port=$((20000 + $$ % 10000)) # without root its loopback is everybody's
+own_ports port
 mkdir "$work/audit"
 
 step "files"
@@ -56,7 +56,7 @@ out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "$(tr -s '\n ' '  '
 # shellcheck disable=SC1091 # written by keelson up
 . "$CLUSTER_DIR/rsctl.env"
 inside=()
-[ "$(id -u)" != 0 ] || inside=(ip netns exec "$(tag)-master-1")
+! permits namespaces || inside=(ip netns exec "$(tag)-master-1")
 "${inside[@]}" node tests/e2e/lib/access_server.js "$port" "$work/server.crt" "$work/server.key" "$work/asked" &
 helpers+=($!)
 owner() { "${inside[@]}" curl -sS --cacert "$work/server.crt" "https://127.0.0.1:$port$1"; }

@@ -2,10 +2,7 @@
 # An aggregated API server by kubectl: an HTTPS server of the story's own behind a Service, which believes only whom the ConfigMap
 # extension-apiserver-authentication names. It is found, used, ended, missed where it has to be, and comes back.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || {
-    echo "FAILED: without root no endpoint has an address that a proxy may ask"
-    exit 1
-}
+needs namespaces # the API refuses endpoints on loopback
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 host=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).254

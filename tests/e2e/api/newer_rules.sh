@@ -4,7 +4,7 @@
 # check-all: security
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/decisions.bash
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 its_server

@@ -2,7 +2,7 @@
 # The page at /ui in a real browser: signing in, a pod that appears, its log, why one waits, a telephone, a restarted apiserver.
 # Needs root, for a node.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 command -v chromium >/dev/null && command -v chromedriver >/dev/null || fail "chromium or chromedriver is missing: run make deps"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 

@@ -10,12 +10,12 @@ mkdir "$work/audit"
 out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "--processes 3 --token-auth-file $work/tokens.csv --shutdown-delay-duration $((3 * patience))s \
     --audit-policy-file $work/policy.yaml --audit-log-path $work/audit/audit.log --audit-log-maxsize 1 \
     --audit-webhook-config-file $work/webhook.yaml --audit-webhook-truncate-enabled --audit-webhook-truncate-max-event-size 4000" 2>&1) || fail "keelson up: $out"
-address=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json")
-client() { node tests/e2e/lib/processes_client.js "$1" "https://$address:6443" "$CLUSTER_DIR/pki" "$first" || fail "$1"; }
+address=$(api_address 1)
+client() { node tests/e2e/lib/processes_client.js "$1" "https://$address" "$CLUSTER_DIR/pki" "$first" || fail "$1"; }
 find_processes() {
     read -r first _ <"$CLUSTER_DIR/pids/master-1.apiserver"
     read -ra others <"/proc/$first/task/$first/children"
-    [ "${#others[@]}" = 2 ] && [ "$(nsenter -t "$first" -n ss -Hltn 'sport = 6443' | wc -l)" = 3 ]
+    [ "${#others[@]}" = 2 ] && [ "$(exec_beside "$first" ss -Hltn "sport = ${address#*:}" | wc -l)" = 3 ]
 }
 have_ended() { ! grep -qsE '^State:.[RSD]' "/proc/$first/status" "/proc/${others[0]}/status" "/proc/${others[1]}/status"; }
 start_again() { # limit of open files, or nothing
@@ -23,9 +23,9 @@ start_again() { # limit of open files, or nothing
     until_true 30 "three listeners" find_processes
 }
 until_true 30 "three listeners" find_processes
-nsenter -t "$first" -n node tests/e2e/lib/processes_client.js webhooks >"$work/batches" &
+exec_beside "$first" node tests/e2e/lib/processes_client.js webhooks >"$work/batches" &
 helpers+=($!)
-webhooks_listen() { nsenter -t "$first" -n ss -Hltn 'sport = 9443' | grep -q .; }
+webhooks_listen() { exec_beside "$first" ss -Hltn 'sport = 9443' | grep -q .; }
 until_true 20 "the webhooks" webhooks_listen
 
 step "each process serves the metrics of all, also while one is stopped"
@@ -77,11 +77,11 @@ authentication() { echo "{apiVersion: apiserver.config.k8s.io/v1, kind: $1, jwt:
 authentication AuthenticationConfiguration
 out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "--processes 2 --processes-on-demand --worker-threshold 1000000000 \
     --authentication-config $work/authentication.yaml" 2>&1) || fail "keelson up: $out"
-address=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json")
+address=$(api_address 1)
 serving() {
     read -r first _ <"$CLUSTER_DIR/pids/master-1.apiserver"
     read -ra others <"/proc/$first/task/$first/children"
-    [ "$(nsenter -t "$first" -n ss -Hltn 'sport = 6443' | wc -l)" = "$1" ] &&
+    [ "$(exec_beside "$first" ss -Hltn "sport = ${address#*:}" | wc -l)" = "$1" ] &&
         [ "$(kubectl get --raw /metrics | awk '/^apiserver_(unresponsive_)?processes/ { printf "%s ", $2 }')" = "$1 0 " ]
 }
 serving 1 || fail "an idle server has more than one process that serves"

@@ -2,7 +2,7 @@
 # Proxies of pods, services and nodes: methods, content both ways, streams, pages and redirects, upgrades, refusals, rights; the issuer's
 # documents; port-forward up to the node.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

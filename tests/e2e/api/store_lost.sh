@@ -4,7 +4,7 @@
 # member keeps them. The unit tests check the five seconds; this test prints the times and allows for a busy machine.
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "needs root: network namespaces"
+needs namespaces
 out=$(keelson up --masters 3 --nodes 0 --apiserver-arguments "--shutdown-delay-duration 6s" 2>&1) || fail "keelson up: $out"
 . "$CLUSTER_DIR/rsctl.env"
 pki=$CLUSTER_DIR/pki maps=/api/v1/namespaces/default/configmaps

@@ -4,7 +4,7 @@
 # come from a registry of the story's own, and are made of this machine's programs. What answers otherwise than tutorials say stands in
 # docs/internals/testing.md, with the reason. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 answers() { # expected extended regular expression, command…
     local wanted=$1 said

@@ -5,7 +5,7 @@
 # release build: it types the manual's commands, which name that build
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 
 step "every documented command has a row"
 mapfile -t pages < <(printf '%s\n' README.md SECURITY.md docs/*.md docs/reference/other-settings.md |

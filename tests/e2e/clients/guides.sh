@@ -23,7 +23,7 @@ programs=$(tools/deps_kube.sh folder) # before the home becomes another
     echo "Helm is missing: make deps loads it where micromamba is"
     exit 1
 }
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
+needs namespaces
 table=$PWD/tests/cases/guides
 helm() { timeout 120 "$programs/helm-4.2.0" "$@" 2>&1; }
 

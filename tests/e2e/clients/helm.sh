@@ -5,7 +5,7 @@
 programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . tests/e2e/lib/lib.sh
 [ -x "$programs/helm-3.17.3" ] && [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 1; }
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "up"

@@ -3,7 +3,7 @@
 # The second story: services, rollouts, identity and housekeeping, as a first hour with kubectl touches them; once with all masters
 # and once without the leader's, which is killed in between, by kubectl 1.33, or by three versions with FULL=1. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up 2>&1) || fail "keelson up: $out"

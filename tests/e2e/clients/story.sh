@@ -2,7 +2,7 @@
 # The first story: an unmodified kubectl runs pods on a cluster of three masters and two nodes, and a killed master costs
 # nothing. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "kubectl is $("$kubectl_program" version --client 2>/dev/null | head -n 1)"

@@ -1,7 +1,8 @@
 # For the tests of the API server's configuration files: a store and an API server on loopback, and config_server.js at $mock.
 # With E2E_APISERVER=real the API server is kube-apiserver 1.34, which must meet the same expectations. Sourced after lib.sh.
 # shellcheck shell=bash disable=SC2154 # lib.sh sets $work and $bin
-base=${E2E_PORT:-22000} # the test has a network namespace of its own, unless it runs without root
+base=${E2E_PORT:-22000}
+own_ports base
 at() { echo "127.0.0.1:$((base + $1))"; }
 mock=https://$(at 0) api=https://$(at 5)
 is_real() { [ "${E2E_APISERVER:-}" = real ]; }

@@ -1,6 +1,6 @@
 # A cluster with the driver of tests/csi/driver.c, and functions that create its volumes and their pods. Sourced after lib.sh.
 # shellcheck shell=bash disable=SC2154 # lib.sh sets the variables
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

@@ -7,10 +7,10 @@ if on_kubelet; then
     export KUBELET
     [ -x "$KUBELET" ] || { echo "FAILED: $KUBELET is missing: tools/deps.sh long loads it" && exit 1; }
 fi
-[ "$(id -u)" = 0 ] || { echo "FAILED: this test needs root (network namespaces, containers)" && exit 1; }
 driver_program=${KEELSON_BIN:-$PWD/build/release/bin}/../device-driver
 own_mounts=1
 . tests/e2e/lib/lib.sh
+needs containers loop-devices
 mount -t tmpfs run /run && mkdir /run/cdi || fail "a private /run/cdi"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 if on_kubelet; then

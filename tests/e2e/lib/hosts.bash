@@ -1,6 +1,6 @@
 # Hosts that share nothing, for stories about installed clusters: each has a network namespace and a folder of its own, $work/N. Sourced
 # after lib.sh by a story that has set `hosts`, their number; needs root.
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 need_space_for_nodes
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
@@ -30,7 +30,7 @@ on() { # host, command: in its network, and with the files of the machine as the
 }
 host() { on "$1" "$bin/keelson" "${@:2}" --dir "$work/$1"; }
 at=1 # the host where kubectl runs
-kubectl() { on "$at" "$kubectl_program" "$@"; }
+kubectl() { quickly on "$at" "$kubectl_program" "$@"; }
 # A request as kubectl's, of who $KUBECONFIG names as it is now, for a tenth of the processor time: stories that ask all the time use it.
 request() { # path, further arguments of curl
     local files=$work/as.$at.${KUBECONFIG##*/} server part

@@ -23,7 +23,7 @@ api_url() { grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1; }
 # For tests whose pods are servers of their own. The API refuses endpoints on the loopback network.
 ingress_cluster() {
     local out
-    [ -n "${KEELSON_ISOLATED:-}" ] || fail "this test needs root (a network namespace)"
+    needs namespaces
     ip addr add 192.0.2.10/24 dev lo || fail "the pods' addresses"
     out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
     kubectl create -f - >/dev/null <<<'{"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass",

@@ -1,6 +1,8 @@
 # A store that grows from member 1 by joins, with the flags of keelson init and keelson join. Sourced like members.bash.
 # Tests stall a member's disk to keep an entry uncommitted. Killing the member would start a race with the leader's timeout.
-[ -n "${KEELSON_ISOLATED:-}" ] || [ "$(id -u)" != 0 ] || exec tests/isolated bash "$0" "$@"
+[ -n "${KEELSON_ISOLATED:-}" ] || exec tests/isolated bash "$0" "$@"
+. tests/support/permissions.bash
+own_ports port
 . tests/e2e/lib/members.bash
 disk_library=$PWD/build/release/faults/disk.so # this tree's, also when KEELSON_BIN is an earlier release
 [ -e "$disk_library" ] || disk_library=$bin/../faults/disk.so

@@ -18,7 +18,11 @@ mkdir -p "$HOME"
 found=$(command -v kubectl) || { echo "FAILED: kubectl is missing: run make deps"; exit 1; }
 kubectl_program=$(dirname "$(readlink -f "$found")")/kubectl.1.32
 [ -x "$kubectl_program" ] || kubectl_program=$found
-kubectl() { GOMAXPROCS=1 GOGC=400 "$kubectl_program" "$@"; } # a story calls it hundreds of times, each for less than a tenth of a second
+# Starting kubectl is half of a test's CPU time, and a quarter of a start is the parsing of its English message catalog.
+# The French one has only seven lines of help, so all output stays English.
+quickly() { LANG=fr_FR.UTF-8 GOMAXPROCS=1 GOGC=800 "$@"; } # a command that runs kubectl
+kubectl() { quickly "$kubectl_program" "$@"; }
+[ -n "${online:-}" ] || unset NODE_EXTRA_CA_CERTS # loading them is two thirds of a start of node
 # kubectl before 1.34 starts to read a WebSocket before it has created its streams, and on a busy machine loses a quick command's output.
 export KUBECTL_REMOTE_COMMAND_WEBSOCKETS=false
 patience=${E2E_PATIENCE:-1} # 20: the stories wait twenty times as long, on a machine that is emulated
@@ -36,12 +40,14 @@ rsctl() { "$bin/rsctl" "$@"; }
 
 helpers=() # processes of the story's own, ended with it
 # A helper may have ended long ago, and another test may have its PID by now.
+is_own_process() { # PID
+    grep -qsx "PPid:.$$" "/proc/$1/status" || grep -qszxF "HOME=$work/home" "/proc/$1/environ" ||
+        { [ "${KEELSON_ISOLATED:-}" != denied ] && [ "/proc/$1/ns/net" -ef "/proc/$$/ns/net" ]; }
+}
 end_helpers() {
     local pid
     for pid in "${helpers[@]}"; do
-        if grep -qsx "PPid:.$$" "/proc/$pid/status" || [ "/proc/$pid/ns/net" -ef "/proc/$$/ns/net" ]; then
-            kill "$pid" 2>/dev/null
-        fi
+        ! is_own_process "$pid" || kill "$pid" 2>/dev/null
     done
 }
 cleanup() {
@@ -134,6 +140,15 @@ kill_agent() { # of node-1, $agent; the next one begins when it has ended
     while grep -qsE '^State:.[RSD]' "/proc/$agent/status"; do :; done
     keelson start node-1 >/dev/null || fail "start node-1"
 }
+# For a subshell, such as a background job, whose process then is the command's.
+exec_beside() { # a process in the wanted network namespace, command…
+    [ ! "/proc/$1/ns/net" -ef /proc/self/ns/net ] || exec "${@:2}"
+    exec nsenter -t "$1" -n "${@:2}"
+}
+api_address() { # number of a master; prints HOST:PORT of its API server, also in a loopback cluster
+    jq -r ".members[$1 - 1]"' | if .portBase > 0 then "127.0.0.1:\(.portBase)" else "\(.address):6443" end' \
+        "$CLUSTER_DIR/cluster.json"
+}
 restart_with() { # process of master-1, more arguments
     local pid apiserver command
     read -r pid _ <"$CLUSTER_DIR/pids/master-1.$1"
@@ -141,7 +156,7 @@ restart_with() { # process of master-1, more arguments
     mapfile -d '' -t command <"/proc/$pid/cmdline"
     kill "$pid"
     until_true 10 "the end of the first $1" test ! -e "/proc/$pid"
-    nsenter -t "$apiserver" -n "${command[@]}" "${@:2}" 2>"$work/$1.log" &
+    exec_beside "$apiserver" "${command[@]}" "${@:2}" 2>"$work/$1.log" &
     helpers+=("$!")
 }
 # The command's condition is awaited, at most so long; prints how long it took. A second counts as one only if it had room for three

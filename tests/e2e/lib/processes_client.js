@@ -47,7 +47,9 @@ async function connectToAll(credentials) {
   for (let i = 0; i < 200 && found.size < pids.length; i++) {
     const session = connect(credentials);
     await ask(session, '/livez');
-    const socket = execFileSync('nsenter', ['-t', first, '-n', 'ss', '-Htnp', `sport = 6443 and dport = ${session.socket.localPort}`]);
+    const { remoteAddress, remotePort, localPort } = session.socket;
+    const enter = remoteAddress === '127.0.0.1' ? [] : ['nsenter', '-t', first, '-n'];
+    const socket = execFileSync('env', [...enter, 'ss', '-Htnp', `sport = ${remotePort} and dport = ${localPort}`]);
     found.set(/pid=(\d+)/.exec(socket)[1], session);
   }
   return pids.map(pid => found.get(pid) ?? assert.fail(`no connection to process ${pid}`));

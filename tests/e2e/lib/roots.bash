@@ -1,6 +1,6 @@
 # Bare roots of Debian, each booted in namespaces of its own, for those who install the package. Sourced after lib.sh; needs root and a
 # Debian mirror. A root is booted under a name, which is also that of its network namespace and of its control groups.
-[ "$(id -u)" = 0 ] || fail "this needs root"
+needs containers
 command -v debootstrap >/dev/null || fail "debootstrap is missing: run make deps"
 mirror=$(tools/debian_mirror.sh url)
 [ -n "$mirror" ] || { echo "apt knows no Debian mirror here" && exit 1; }

@@ -3,7 +3,7 @@
 # check-all: network
 own_mounts=1
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_CNI_CONF_DIR=$work/net.d
 mkdir "$work/net.d" "$work/plugins"

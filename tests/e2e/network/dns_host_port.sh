@@ -3,6 +3,7 @@
 #   tests/e2e/network/dns_host_port.sh [--ipv6]
 #   KEELSON_PROXY_MODE=iptables   OLD=DIRECTORY: the pods start under the netproxy of an earlier release
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 built=$bin bin=$work/programs
 mkdir "$bin" && ln -s "$built"/* "$bin" && cp --remove-destination "$built/keelson" "$bin" &&

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Services, pods, names and policies with both IP families, on two nodes. Needs root.
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "up"

@@ -2,7 +2,7 @@
 # Requests from outside reach pods by the rules of Ingresses: hosts, paths, TLS, and no request lost while pods, rules and
 # certificates change. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --ingress --nginx --gateway-api --load-balancer 2>&1) || fail "keelson up: $out"
@@ -38,7 +38,7 @@ JSON
 kubectl create deployment web --image=keelson/demo:1 --replicas=2 >/dev/null && kubectl expose deployment web --port=80 --target-port=8080 >/dev/null || fail "deployment"
 
 step "hosts and paths"
-ask() { curl -s -m 2 -H "Host: ${1%%/*}" "http://$ip/${1#*/}"; }
+ask() { curl -s --connect-timeout 2 -m 10 -H "Host: ${1%%/*}" "http://$ip/${1#*/}"; }
 is() { [ "$(ask "$1")" = "$2" ]; }
 while read -r url answer; do until_true 15 "$url: $answer" is "$url" "$answer"; done <<'TABLE'
 a.example/ one

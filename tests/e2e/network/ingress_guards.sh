@@ -6,7 +6,7 @@
 #   CASE=x   runs one fixed case          HAPROXY_PROGRAM=PATH   another HAProxy, below /usr
 own_mounts=1
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (a network namespace)"
+needs namespaces
 . tests/e2e/lib/ingress.bash
 
 step "a host with systemd-resolved"

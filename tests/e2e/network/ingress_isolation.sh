@@ -2,7 +2,7 @@
 # Which object gets a request from the real HAProxy: beside access annotations, between namespaces, and between listeners. There are no
 # Services, so a served Ingress responds with 503. Each route redirects to its own name. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "keelson up waits for the proxies of a node that is Ready"
 keelson up --masters 1 --nodes 1 --ingress >"$work/up" 2>&1 &

@@ -3,7 +3,7 @@
 # and the servers at loopback and link-local addresses are the test's own. With NGINX_PROGRAM=PATH, that program serves the cases that it can. Needs root.
 own_mounts=1
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (a network namespace)"
+needs namespaces
 . tests/e2e/lib/ingress.bash
 ip addr add 169.254.7.7/32 dev lo || fail "a link-local address"
 resolve_names --address=/outside.test/192.0.2.10 --address=/near.outside.test/127.0.0.1

@@ -2,7 +2,7 @@
 # Unit tests of the router's Lua, in an HAProxy without a cluster; tests/ingress/router.py has the cases. Needs root.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
-[ -n "${KEELSON_ISOLATED:-}" ] || fail "this test needs root (a network namespace)"
+needs namespaces
 
 cat >"$work/haproxy.cfg" <<END
 global

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A cluster without IPv4: masters, nodes, pods and Services have addresses of IPv6 alone. Needs root.
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "up, and reached by IPv6"

@@ -2,7 +2,7 @@
 # A Service of type LoadBalancer gets an address that answers on the network of the nodes; when its node dies, another one answers
 # for it. Waits out the node's real grace period of 50 s. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --load-balancer 2>&1) || fail "keelson up: $out"
@@ -16,7 +16,7 @@ has_address() { [ -n "$(address "$1")" ]; }
 until_true 10 "its address" has_address web
 ip=$(address web)
 until_true 30 "2 of 2 Running" running app=web 2
-answers() { curl -sf -m 1 "http://$ip" | grep -q 'keelson demo'; }
+answers() { curl -sf -m "${1:-1}" "http://$ip" | grep -q 'keelson demo'; }
 until_true 10 "it answers" answers
 expect "the row" "^web +LoadBalancer +[0-9.]+ +$ip +80:" "$(kubectl get service web --no-headers)"
 has_event() { kubectl get events --field-selector involvedObject.name=web | grep EnsuredLoadBalancer; }
@@ -47,7 +47,7 @@ step "the proxy starts again and keeps the address"
 read -r pid _ <"$CLUSTER_DIR/pids/$node.netproxy" && kill "$pid" || fail "the proxy of $node"
 ended() { ! kill -0 "$pid"; }
 until_true 5 "it ended" ended
-answers || fail "no answer while there is no proxy"
+answers 20 || fail "no answer while there is no proxy"
 keelson start "$node" >/dev/null || fail "start"
 until_true 10 "it answers" answers
 

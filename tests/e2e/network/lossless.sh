@@ -3,7 +3,7 @@
 # Nothing is lost when pods go away: a Service under steady load from a node and from a pod, over new connections and over one
 # that is kept, while its Deployment is changed, restarted, scaled and drained. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 images=$PWD/build/images
 step "up"

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # `netproxy --cleanup` removes its chains from every variant of iptables and keeps the administrator's rules. Needs root.
-[ "$(id -u)" = 0 ] || { echo "this test needs root" && exit 1; }
+. tests/support/permissions.bash
+needs namespaces
 [ -n "${IN_OWN_NETWORK:-}" ] || IN_OWN_NETWORK=1 exec unshare --net bash "$0"
 . tests/e2e/lib/lib.sh
 variants=()

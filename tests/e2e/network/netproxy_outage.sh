@@ -3,7 +3,7 @@
 # shows it and starts no pods. Needs root.
 # check-all: network
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 ready() { kubectl get node node-1 -o 'jsonpath={range .status.conditions[?(@.type=="Ready")]}{.status} {.lastTransitionTime} {.message}{end}'; }
 pod() { kubectl run "$1" --image=keelson/demo:1 --overrides "{\"spec\": {\"terminationGracePeriodSeconds\": 0${2:+, $2}}}" >/dev/null || fail "pod $1"; }

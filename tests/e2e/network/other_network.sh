@@ -2,7 +2,7 @@
 # Pods in a network that the node's owner has chosen: as flannel and its like do it, a DaemonSet writes its configuration onto the node. Here
 # it names CNI's ptp, with a subnet of its own. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 export KEELSON_CNI_CONF_DIR=$work/net.d

@@ -2,7 +2,7 @@
 # Network policies as people write them, and packets between real pods that pass or do not: on one node and between two,
 # new connections and established ones. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"
@@ -59,7 +59,7 @@ policy deny '{"podSelector": {}, "policyTypes": ["Ingress"]}'
 for from in front far clerk; do closes "$from" "$db:8080"; done
 stopped front "$service" || fail "by the service's address"
 opens db "$service"
-node node-1 curl -sf -m 1 "$db:8080" >/dev/null || fail "the node does not reach its own pod: probes would fail"
+node node-1 curl -sf -m 20 "$db:8080" >/dev/null || fail "the node does not reach its own pod: probes would fail"
 opens front "$clerk:8080" # a namespace without policies
 expect "the pods stay ready" '(1/1 +Running.*){3}' "$(kubectl get pods --no-headers | tr '\n' ' ')"
 

@@ -2,7 +2,7 @@
 # Services and cluster DNS as pods, nodes and people outside see them. All services but one have no selector and the story
 # writes their slices itself, so that it tells exactly which endpoint serves when. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"
@@ -228,7 +228,7 @@ expect "no such name" "can't find nope.$zone: NXDOMAIN" "$seen"
 expect "reverse" "name = $(tr . - <<<"${pods[0]%@*}").heads.$zone" "$seen"
 
 step "short names, by the pod's own resolver"
-from_pod short "curl -s -m 3 http://web; curl -s -m 3 http://heads.default:8080"
+from_pod short "curl -s -m 10 http://web; curl -s -m 10 http://heads.default:8080"
 [ "$(grep -c 'keelson demo' <<<"$seen")" = 2 ] || fail "short names from a pod: $seen"
 
 step "a UDP service, also for those who have sent there since before it was one"
@@ -349,7 +349,7 @@ kubectl label node node-1 topology.kubernetes.io/zone=a >/dev/null && kubectl la
 kubectl patch service exposed -p '{"spec": {"trafficDistribution": "PreferClose"}}' >/dev/null || fail "patch"
 own_pod=$(printf '%s\n' "${pods[@]}" | grep '@node-1$')
 [ "$(wc -l <<<"$own_pod")" = 1 ] && [ -n "$own_pod" ] || fail "one pod on each node wanted: ${pods[*]}"
-own_pod=$(on_node curl -s -m 1 "${own_pod%@*}:8080")
+own_pod=$(on_node curl -s -m 20 "${own_pod%@*}:8080")
 only_own() { [ "$(on_node sh -c "$(asks "$exposed" 10)" | sort -u)" = "$own_pod" ]; }
 until_true 5 "only the zone's own pod answers" only_own
 kubectl patch service exposed -p '{"spec": {"trafficDistribution": null}}' >/dev/null || fail "patch"

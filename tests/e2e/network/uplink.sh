@@ -4,6 +4,7 @@
 # registry, a DNS server and no route to the cluster. Needs root.
 own_mounts=1
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 second=$work/second
 leave() {

@@ -3,7 +3,7 @@
 # The moments are those at which files of a pod's folder come and go, one for each thing that an agent does for a pod. Needs root.
 #   PODS=250 tests/e2e/node/agent_killed.sh        so many at once in the last part
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 pods=${PODS:-20}
 run=$CLUSTER_DIR/data/node-1/run seen=$work/seen

@@ -2,7 +2,7 @@
 # A node in trouble: the program that starts containers hangs, and images do not fit on the disk. What runs goes on, who has to wait says why
 # and begins by itself when the trouble is over, and killing the agent in the middle of it changes nothing. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 node=$CLUSTER_DIR/data/node-1 hangs=$work/hangs seen=$work/seen
 limit=$((5 * patience))

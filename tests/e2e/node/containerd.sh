@@ -4,7 +4,7 @@
 # with it, its end; then the agent is killed, and containerd. Other stories run whole on it with E2E_RUNTIME=containerd. Needs root.
 export E2E_RUNTIME=containerd
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

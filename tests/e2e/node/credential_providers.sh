@@ -11,7 +11,7 @@ if [ "${E2E_AGENT:-}" = kubelet ]; then
 fi
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 if [ -n "${KUBELET:-}" ]; then
     . tests/e2e/lib/containerd.bash

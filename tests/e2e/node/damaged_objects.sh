@@ -2,7 +2,7 @@
 # check-all: node
 # A corrupt object in the store destroys no other data, and neither it nor an invalid one stops a component. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

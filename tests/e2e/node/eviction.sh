@@ -2,7 +2,7 @@
 # A node protects itself: pods whose files take more than they may are evicted, and when memory runs low the one that matters least; what the
 # system needs stays. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

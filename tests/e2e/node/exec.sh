@@ -2,7 +2,7 @@
 # exec, attach, run -it, debug, port-forward and cp with kubectls that speak SPDY and such that speak WebSocket: streams, exit codes, terminals,
 # ends from either side, refusals; and what it leaves behind in the agents and apiservers. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 unset KUBECTL_REMOTE_COMMAND_WEBSOCKETS
 clients=()

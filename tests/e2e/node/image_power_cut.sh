@@ -4,6 +4,7 @@
 # Needs root.
 own_mounts=1
 . tests/e2e/lib/lib.sh
+needs containers loop-devices
 . tests/e2e/lib/registry.bash
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 node=$CLUSTER_DIR/data/node-1

@@ -3,7 +3,7 @@
 # Needs root.
 # check-all: security
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 mkdir -p "$HOME/.config/containers"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

@@ -10,7 +10,7 @@ export KUBELET
 }
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/containerd.bash
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 containerd_bin "$work/bin" tests/support/kubelet_node.sh
 bin=$work/bin

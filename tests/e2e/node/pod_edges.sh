@@ -2,7 +2,7 @@
 # Unusual volumes, the order of ephemeral containers, credentials on the node's port, and counters of pods. Needs root.
 # check-all: kubelet
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 mkdir "$work/shared" && mount -t tmpfs --make-shared none "$work/shared" && echo content >"$work/shared/file" || fail "a shared mount"
 trap 'status=$?; umount -l "$work/shared"; (exit "$status"); cleanup' EXIT

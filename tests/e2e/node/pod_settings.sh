@@ -3,7 +3,7 @@
 # namespaces, groups, sysctls, the system call filter, sidecars, readiness gates; other resources while it runs; how pods end with the
 # machine; and that the rest is refused by name. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 . tests/e2e/lib/logind.bash

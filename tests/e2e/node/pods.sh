@@ -2,7 +2,7 @@
 # What a single pod may ask of its node: init containers, volumes, limits, the node's network, an end; and what it is
 # told when it asks for more than the node can do yet. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

@@ -3,7 +3,7 @@
 # layers and references that real ones have. Then one for several architectures, whose layers are compressed with zstd. Needs root.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 mkdir -p "$HOME/.config/containers" # read by every pull

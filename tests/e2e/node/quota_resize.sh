@@ -2,6 +2,7 @@
 # A pod keeps its share of a quota until its node has applied a resize, as in Kubernetes' pkg/quota/v1/evaluator/core.
 # Needs root.
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 must() { out=$(kubectl "$@" 2>&1) || fail "kubectl $*: $out"; }

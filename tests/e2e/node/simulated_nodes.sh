@@ -5,7 +5,7 @@
 kube=$(tools/deps_kube.sh folder) # before the home becomes another
 simulator=${KEELSON_BIN:-$PWD/build/release/bin}/../bench_nodes
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 like=keelson pki=$CLUSTER_DIR/pki
 if [ "${E2E_AGENT:-}" = kubelet ]; then

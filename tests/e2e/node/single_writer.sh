@@ -2,6 +2,7 @@
 # A ReadWriteOncePod volume never has two writers: a pod gets its final phase, and gives up its claim, only when its
 # last container has exited. That holds across a restart of the agent. Needs root.
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

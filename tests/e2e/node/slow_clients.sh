@@ -2,7 +2,7 @@
 # Clients of exec, attach and port-forward that read late, or outlive their pod or the agent. Needs root.
 # check-all: kubelet
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 until_true 20 "the default account" kubectl get serviceaccount default

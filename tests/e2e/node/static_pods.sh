@@ -2,7 +2,7 @@
 # Pods that a node runs by itself: from its folder of manifests, sent to its agent, and from a URL; what the API shows of them, and that
 # they go on without it. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 manifest() { # name, what it says
     cat <<YAML

@@ -3,6 +3,7 @@
 #   tests/e2e/node/static_sources.sh [CASE...]
 own_mounts=1
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 # keelson up has no flag for the agent's arguments.
 mkdir "$work/bin" && ln -s "$bin"/* "$work/bin" && rm "$work/bin/"{keelson,nodeagent} && cp "$bin/keelson" "$work/bin"

@@ -2,7 +2,7 @@
 # Volumes as their users meet them: what pods write to a claim is there for the next one, after the node's agent was killed, too; a
 # volume that cannot be had is named in an event and waited for; a folder goes with its claim, or stays if the policy says so. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers loop-devices
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"

@@ -7,7 +7,7 @@ state_is() { grep ' state=' "$CLUSTER_DIR/logs/balance.balance.log" | tail -n 1 
 
 watch_outlasts_drain() { # name
     local master server
-    master=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json"):6443
+    master=$(api_address 1)
     server=$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')
     until_true 10 "the API" kubectl get namespace default
     until_true 10 "the master is ready" state_is ready
@@ -32,6 +32,7 @@ watch_outlasts_drain new
 keelson down >/dev/null && rm -rf "$CLUSTER_DIR" || fail "keelson down"
 
 step "a master that spoke only HTTP/1.1 a moment ago"
+needs namespaces # without them, that release may take the ports of another test
 out=$("$old/keelson" up --masters 1 --nodes 0 --dir "$CLUSTER_DIR" 2>&1) || fail "the released keelson up: $out"
 out=$(keelson upgrade 2>&1) || fail "keelson upgrade: $out"
 watch_outlasts_drain upgraded

@@ -6,7 +6,7 @@
 # Somebody who owns nothing here, in a folder of their own.
 user=(env) home=$work/nobody
 mkdir -p "$home"
-if [ "$(id -u)" = 0 ]; then
+if permits users; then
     user=(setpriv --reuid=65534 --regid=65534 --clear-groups)
     chown 65534:65534 "$home"
     chmod 711 "$work"

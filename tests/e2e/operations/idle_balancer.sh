@@ -2,7 +2,7 @@
 # check-all: faults
 # An idle node's API load balancer probes its master seldom, and still leaves one that is frozen. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
+needs namespaces
 pki=$CLUSTER_DIR/pki
 echo '{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata", "users": ["idle"], "omitStages": ["ResponseComplete"]}]}' \
     >"$work/policy.yaml"

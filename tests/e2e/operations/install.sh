@@ -2,7 +2,7 @@
 # What `make install` copies works from there: programs find each other and the images, units and manual pages are right, and a
 # process tells its manager that it is ready. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (a node runs a pod)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 root=$work/root
 

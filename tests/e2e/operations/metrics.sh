@@ -2,7 +2,7 @@
 # Debian's Prometheus, with examples/monitoring as a user would take it, finds and reads a cluster; each panel of the dashboard has data.
 # Needs root: it runs beside the master's own processes.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 prometheus=$(HOME=$(getent passwd 0 | cut -d: -f6) tools/deps_prometheus.sh folder)/prometheus
 [ -x "$prometheus" ] || fail "Prometheus is missing: run make deps"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"

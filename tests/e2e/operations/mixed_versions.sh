@@ -8,7 +8,7 @@ old=$(tests/released/build.sh) || {
     exit 1
 }
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 
@@ -27,7 +27,7 @@ run_as() { # master, folder of programs
     "$2/keelson" start "$1" --dir "$CLUSTER_DIR" >/dev/null || fail "start $1"
     until_true 20 "$1 runs the $3 version and serves" in_order "$1"
 }
-leads() { rsctl --endpoints "$(address_of "$1"):2379" --command-timeout 1s endpoint status | grep -q ', true, false, '; }
+leads() { rsctl --endpoints "$(address_of "$1"):2379" endpoint status | grep -q ', true, false, '; }
 lead() { # master
     until_true 15 "$1 leads" eval "rsctl move-leader $(id_of "$1") || leads $1"
     leads "$1" || fail "$1 does not lead"
@@ -113,13 +113,13 @@ expect "upgrade" "all members run the programs in $(readlink -f "$bin")" "$out"
 runs "$(readlink -f "$bin")"
 end_loads
 netproxy_key() { local pid && read -r pid _ <"$CLUSTER_DIR/pids/node-1.netproxy" && grep -z '\.key$' "/proc/$pid/cmdline" | tr -d '\0'; }
-[ "$(id -u)" != 0 ] || expect "netproxy has its own identity" '/netproxy-node-1.key$' "$(netproxy_key)"
+expect "netproxy has its own identity" '/netproxy-node-1.key$' "$(netproxy_key)"
 expect "once more" "nothing to do" "$(keelson upgrade 2>&1)"
 
 step "and back"
 begin_loads
 out=$(keelson upgrade --to "$old" 2>&1) || fail "back: $out"
-[ "$(id -u)" != 0 ] || expect "the older netproxy" '/kube-proxy.key$' "$(netproxy_key)"
+expect "the older netproxy" '/kube-proxy.key$' "$(netproxy_key)"
 runs "$old"
 end_loads
 expect "the released keelson knows it" "master-3 .*scheduler +running" "$("$old/keelson" status --dir "$CLUSTER_DIR")"

@@ -5,6 +5,7 @@
 release=${RELEASE:-eeaf75a}
 old=$(tests/released/build.sh "$release") || exit # before the home directory changes
 . tests/e2e/lib/lib.sh
+needs containers
 . tests/e2e/lib/released.bash
 all=$work/released
 mkdir -p "$all/$release"

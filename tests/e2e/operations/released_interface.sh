@@ -3,6 +3,7 @@
 # A cluster runs with all flags of its programs at once, rsctl does with each of its flags what it is for, and each route is asked.
 # What of the lists was not used in the end is a failure. Ports 25201-25219.
 . tests/e2e/lib/lib.sh
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 flags=$PWD/tests/released/flags routes=$PWD/tests/released/routes used=$work/used

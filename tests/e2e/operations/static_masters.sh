@@ -3,7 +3,7 @@
 # killed master comes back, and the cluster starts again with its data. Needs root.
 # release build: it puts the programs into images
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null && tools/images_master.sh build/release/bin build/images >/dev/null || fail "images"
 
 step "three masters and a node"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # The health port of every process responds while its event loop is stuck: ptrace stops the main threads, and no others. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this needs root"
+needs containers
 out=$(keelson up --masters 1 --nodes 1 --ingress 2>&1) || fail "keelson up: $out"
 node=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).101
 declare -A address=(["master-1.raftstore"]=127.0.0.1:2381 ["master-1.apiserver"]=127.0.0.1:10251 ["master-1.controllers"]=127.0.0.1:10257

@@ -15,17 +15,6 @@ step "an incremental build takes a new commit"
 for name in first second; do MAKEFLAGS="" make -s "B=$work/build" "COMMIT=$name" "$work/build/commit.o" || fail "make"; done
 grep -qa second "$work/build/commit.o" || fail "the object has the earlier commit"
 
-step "a cluster"
-out=$("$bin/keelson" up --masters 1 --nodes 1 --ingress --dir "$CLUSTER_DIR" 2>&1) || fail "keelson up: $out"
-for log in master-1.{raftstore,apiserver,controllers,scheduler} node-1.{nodeagent,netproxy,ingress} balance.{balance,keeper}; do
-    expect "$log" "\"starting\" version=$version commit=$commit$" "$(head -n 1 "$CLUSTER_DIR/logs/$log.log")"
-done
-expect "keelson status" "keelson $version \(commit $commit\)" "$(keelson status)"
-expect "as JSON" "^$version $commit$" "$(keelson status -o json | jq -r '"\(.version) \(.commit)"')"
-for path in /metrics /api/v1/nodes/node-1/proxy/metrics; do
-    expect "$path" "^keelson_build_info\{version=\"$version\",commit=\"$commit\"\} 1$" "$(kubectl get --raw "$path")"
-done
-
 step "copies of the sources"
 mkdir -p "$work/origin/"{tools,tests} "$work/unpacked"
 cp --parents .gitattributes VERSION tools/{commit,release}.sh "$work/origin"
@@ -38,3 +27,15 @@ out=$("$work/shallow/tools/release.sh" 2>&1) && fail "a release with a failed pa
 expect "a failed part" "^2 parts block" "$out"
 touch "$work/shallow/new"
 expect "local changes" "the files differ from the commit" "$("$work/shallow/tools/release.sh" 2>&1)"
+
+step "a cluster"
+needs containers
+out=$("$bin/keelson" up --masters 1 --nodes 1 --ingress --dir "$CLUSTER_DIR" 2>&1) || fail "keelson up: $out"
+for log in master-1.{raftstore,apiserver,controllers,scheduler} node-1.{nodeagent,netproxy,ingress} balance.{balance,keeper}; do
+    expect "$log" "\"starting\" version=$version commit=$commit$" "$(head -n 1 "$CLUSTER_DIR/logs/$log.log")"
+done
+expect "keelson status" "keelson $version \(commit $commit\)" "$(keelson status)"
+expect "as JSON" "^$version $commit$" "$(keelson status -o json | jq -r '"\(.version) \(.commit)"')"
+for path in /metrics /api/v1/nodes/node-1/proxy/metrics; do
+    expect "$path" "^keelson_build_info\{version=\"$version\",commit=\"$commit\"\} 1$" "$(kubectl get --raw "$path")"
+done

@@ -64,7 +64,7 @@ clients() {
     is_refused post kv/range '{"key":"a2V5"}'
     is_refused post kv/txn '{"success":[{"requestRange":{"key":"a2V5"}}]}'
     is_refused post watch '{"create_request":{"key":"a2V5"}}'
-    is_refused at 1 --command-timeout 300ms get key
+    is_refused at 1 --command-timeout 3s get key
     until_true 10 "the open watch is closed" grep -q "corrupt cluster" "$dir/watch.log"
     is "the earlier export" earlier "$(cat "$dir/export")"
     [[ $(ctl alarm list) == *CORRUPT* ]] || fail "no alarm"

@@ -6,8 +6,10 @@
 #   SLOW_MS=20 delays the disks, so that every kill and power loss finds writes that are not synced yet.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/support/permissions.bash
+needs namespaces loop-devices
 # In a mount namespace of its own: another that is made meanwhile would hold our file systems, and one without power stays without.
-if [ "${KEELSON_DISK_LOOPS:-}" != inside ] && [ "$(id -u)" = 0 ]; then
+if [ "${KEELSON_DISK_LOOPS:-}" != inside ]; then
     KEELSON_DISK_LOOPS=inside exec tests/isolated unshare --mount --propagation private bash tests/e2e/store/disk_loops.sh
 fi
 rounds=${ROUNDS:-6}
@@ -28,7 +30,6 @@ trap 'exit 130' INT TERM
 fail() { echo "FAILED: $*"; tail -n 8 "$dir"/*.log 2>/dev/null; exit 1; }
 pause() { read -rt "$1" <> <(:) || true; } # between two looks at a condition
 
-[ "$(id -u)" = 0 ] || fail "mounting file systems needs root"
 powercut=${bin%/bin}/faults/powercut
 [ -x "$powercut" ] || fail "$powercut is missing: run make"
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=ca -keyout "$dir/ca.key" -out "$dir/ca.crt" 2>/dev/null &&

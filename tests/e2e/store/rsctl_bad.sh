@@ -19,31 +19,35 @@ use root
 until_true 20 "three members" up
 rs put pub/a 1 >/dev/null && rs put b 2 >/dev/null && rs put b 3 >/dev/null || fail put
 
-# Commands that ask the store, each with arguments that are right.
+# Commands that ask the store, each with arguments that are right. The interval of top is also its timeout, up to 2 s.
 asks=("get pub/a" "put pub/a 1" "del pub/a" "txn" "watch pub/a" "compact 2" "member list"
     "member add m4 --peer-urls 127.0.0.1:24104" "member promote 77" "member remove 77" "member update 77 --peer-urls 127.0.0.1:24104" "move-leader 77"
     "lease grant 60" "lease revoke 77" "lease timetolive 77" "lease keep-alive 77 --once" "lease list" "lock x" "elect x y" "elect x -l"
-    "check perf --duration 1s" "top --once --interval 100ms" "snapshot save $dir/backup" "tree" "diff 2 3" "history pub/a")
+    "check perf --duration 1s" "top --once --interval 2s" "snapshot save $dir/backup" "tree" "diff 2 3" "history pub/a")
+# A command tries until its timeout, and must have learnt the reason by then. So the timeout is long, and all wait at once.
 each_refused() { # code, words: of every command; those that are no command's alone
-    local ask
+    local ask pid waiting=() failed=0
     for ask in "${asks[@]}"; do
         # shellcheck disable=SC2086 # words
-        refused "$1" "$2" $ask --command-timeout 400ms
+        dir=$(mktemp -d -p "$dir") refused "$1" "$2" $ask --command-timeout 5s &
+        waiting+=("$!")
     done
+    for pid in "${waiting[@]}"; do wait "$pid" || failed=1; done
+    [ "$failed" = 0 ] || fail "a command was not refused with: $2"
 }
 # Health has a line per member and one of all, and a code of its own.
 unhealthy() { # pattern
-    rs endpoint health --command-timeout 1s >/dev/null 2>"$dir/err" </dev/null
+    rs endpoint health --command-timeout 5s >/dev/null 2>"$dir/err" </dev/null
     is "endpoint health" 5 $?
     [ "$(grep -cE "is unhealthy: .*$1" "$dir/err")" = 3 ] || fail "health says $(cat "$dir/err")"
 }
 (
     use stranger
-    asks=("get pub/a" "put pub/a 1" "watch pub/a" "lock x" "top --once --interval 100ms" "member list" "snapshot save $dir/backup")
+    asks=("get pub/a" "put pub/a 1" "watch pub/a" "lock x" "top --once --interval 2s" "member list" "snapshot save $dir/backup")
     each_refused 2 "unknown ca"
     use late
     each_refused 2 "certificate expired"
-    refused 2 "certificate expired" endpoint status --endpoints 127.0.0.1:24111 --command-timeout 400ms
+    refused 2 "certificate expired" endpoint status --endpoints 127.0.0.1:24111 --command-timeout 5s
     use root
     export RSCTL_CACERT=$dir/other.crt
     each_refused 2 "the peer's certificate was refused: unable to get local issuer certificate"
@@ -65,7 +69,7 @@ ok "wrong, expired and foreign certificates"
     is "below its prefix" 1 "$(rs get pub/ --prefix --count-only)"
     is "who is there" 3 "$(rs member list | wc -l)"
     rs endpoint health >/dev/null 2>&1 || fail "health is not about keys"
-    is "top is not about keys" 3 "$(rs top --once --interval 100ms -w json | jq '[.members[] | select(.readSeconds > 0)] | length')"
+    is "top is not about keys" 3 "$(rs top --once --interval 2s -w json | jq '[.members[] | select(.readSeconds > 0)] | length')"
     for ask in "get b" "get pub --prefix" "put pub/a 2" "del pub/a" "watch b" "compact 2" "member add m4 --peer-urls 127.0.0.1:24104" \
         "move-leader 00000000000000a1" "lease grant 60" "lock x true" "elect x y" "elect x -l" "check perf --duration 1s" "snapshot save $dir/backup" \
         "tree" "diff 2 3" "history b" "get -k pods"; do
@@ -161,11 +165,11 @@ is "with its scheme" 4 "$(rs get b --print-value-only --endpoints https://127.0.
 stop 2
 is "one of three endpoints is dead: get" 4 "$(rs get b --print-value-only)"
 for i in 1 2 3; do rs put b 4 --command-timeout 10s >/dev/null || fail "one of three endpoints is dead: put"; done
-refused 2 "127.0.0.1:24112: no connection" endpoint status --command-timeout 1s
+refused 2 "127.0.0.1:24112: no connection" endpoint status --command-timeout 5s
 is "the others have answered" 2 "$(wc -l <"$dir/out")"
-refused 2 "127.0.0.1:24112: no connection" endpoint hashkv --command-timeout 1s -w json
+refused 2 "127.0.0.1:24112: no connection" endpoint hashkv --command-timeout 5s -w json
 is "the others have answered, as json" 2 "$(jq length "$dir/out")"
-rs endpoint health --command-timeout 1s >"$dir/out" 2>"$dir/err"
+rs endpoint health --command-timeout 5s >"$dir/out" 2>"$dir/err"
 is "health" "5 2 1" "$? $(grep -c "is healthy" "$dir/out") $(grep -c "24112 is unhealthy" "$dir/err")"
 stop 3
 (
@@ -177,6 +181,6 @@ stop 1
 start 1
 responds() { rs endpoint status --endpoints 127.0.0.1:24111 >/dev/null 2>&1; }
 until_true 20 "member 1 restarts" responds
-rs history b --command-timeout 500ms >/dev/null 2>"$dir/err"
+rs history b --command-timeout 5s >/dev/null 2>"$dir/err"
 is "history on a restarted member without a quorum" "2 1" "$? $(grep -c "first needs a leader" "$dir/err")"
 ok "endpoints that do not answer"

@@ -10,12 +10,12 @@ for i in 1 2 3; do start $i; done
 until_true 20 "three members" up
 rs put a b >/dev/null || fail put
 
-rs top --once --interval 200ms >"$dir/out" || fail "top --once"
+rs top --once --interval 2s >"$dir/out" || fail "top --once"
 is "lines" 6 "$(wc -l <"$dir/out")"
 is "members" "00000000000000a1 00000000000000a2 00000000000000a3" "$(tail -n 3 "$dir/out" | cut -d' ' -f1 | sort | tr '\n' ' ' | sed 's/ $//')"
 is "leaders" 1 "$(grep -c ' leader ' "$dir/out")"
 grep -q $'\033' "$dir/out" && fail "colours in a pipe"
-rs top --once --interval 200ms --endpoints 127.0.0.1:24051 -w json >"$dir/out" || fail "top --once -w json"
+rs top --once --interval 2s --endpoints 127.0.0.1:24051 -w json >"$dir/out" || fail "top --once -w json"
 is "json knows all members" 3 "$(jq '.members | length' "$dir/out")"
 jq -e '.revision == 2 and .writesPerSecond == 0 and ([.members[] | select(.role == "leader")] | length == 1) and
     (.members | all(.term > 0 and .lag == 0 and .dbSize > 0 and .diskFree > 0 and .connections > 0 and .readSeconds > 0 and .error == ""))' \

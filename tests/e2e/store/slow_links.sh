@@ -5,7 +5,7 @@
 cd "$(dirname "$0")/../../.." || exit
 port=24760
 . tests/e2e/lib/joined.bash
-[ -n "${KEELSON_ISOLATED:-}" ] || fail "this test needs root"
+needs namespaces
 store_flags+=(--snapshot-log-bytes 1m)
 ip link set lo mtu 1500 || fail "the MTU"
 

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
 # The log of small writes does not fill a small disk. Needs root.
 cd "$(dirname "$0")/../../.." || exit
+. tests/support/permissions.bash
+needs mounts
 [ -n "${OWN_MOUNTS:-}" ] || OWN_MOUNTS=1 exec unshare --mount bash "$0"
 port=24760
 . tests/e2e/lib/joined.bash

@@ -3,6 +3,7 @@
 # hashes; and what a member says to bad input. Ports 22501-22599.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/support/permissions.bash
 bin=${KEELSON_BIN:-build/release/bin}
 dir=$(mktemp -d)
 declare -A pids
@@ -173,10 +174,9 @@ refused "a CA without a certificate" 'ca requires a certificate' "$bin/raftstore
 refused "a bad member id" 'member-id' bash -c "alone --member-id xyz"
 refused "an unknown flag" '--wrong' bash -c "alone --wrong 1"
 mkdir "$dir/small"
-if mount -t tmpfs -o size=2m tmpfs "$dir/small" 2>/dev/null; then
+if can_check "a full disk" mounts; then
+    mount -t tmpfs -o size=2m tmpfs "$dir/small" || fail "cannot mount a small tmpfs"
     refused "a full disk" "[Nn]o space" bash -c "alone --data $dir/small/data"
-elif [ "$(id -u)" = 0 ]; then
-    fail "cannot mount a small tmpfs"
 fi
 refused "a client of another authority" 'TLS|certificate|connection' env RSCTL_CERT="$dir/stranger.crt" RSCTL_KEY="$dir/stranger.key" \
     "$bin/rsctl" --command-timeout 2s get greeting

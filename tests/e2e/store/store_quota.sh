@@ -6,13 +6,13 @@
 keelson up --masters 3 --nodes 0 --store-arguments "--quota-bytes 3m" \
     --apiserver-arguments "--store-compaction-interval 3s" >/dev/null || fail "keelson up"
 . "$CLUSTER_DIR/rsctl.env"
-mapfile -t followers < <(rsctl endpoint status | awk -F', ' '$5 == "false" { sub(/:.*/, "", $1); print $1 }')
+mapfile -t followers < <(rsctl endpoint status | awk -F', ' '$5 == "false" { print NR }')
 hashes_are_equal() { rsctl endpoint hashkv | cut -d, -f2- | uniq -c | grep '^ *3 '; }
 create() { kubectl create configmap "c$RANDOM" "$@"; }
 
 head -c 600000 /dev/urandom >"$work/large"
 kubectl create namespace large >/dev/null || fail "the namespace"
 until_output 60 "writes are refused" "database space exceeded" create -n large --from-file "$work/large"
-kubectl --server "https://${followers[0]}:6443" delete namespace large --timeout 60s || fail "delete"
+kubectl --server "https://$(api_address "${followers[0]}")" delete namespace large --timeout 60s || fail "delete"
 until_true 60 "writes are accepted" create
 until_true 60 "the members have the same state" hashes_are_equal

@@ -3,6 +3,8 @@
 # taking writes again by itself. And a quota on the state. Ports 24211-24213.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/support/permissions.bash
+needs mounts
 bin=${KEELSON_BIN:-build/release/bin}
 dir=$(mktemp -d)
 pid=

@@ -4,6 +4,8 @@
 # Ports 24311-24333.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
+. tests/support/permissions.bash
+needs mounts
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
 dir=$(mktemp -d)
 pids=()

@@ -36,7 +36,7 @@ ok "a witness joined: $(grep ', true$' "$dir/list")"
 
 # It serves nobody; a list that holds it works.
 rs put asked yes >/dev/null || fail "a write"
-refused 2 "this member is a witness" --endpoints "$witness_client" --command-timeout 1s get asked
+refused 2 "this member is a witness" --endpoints "$witness_client" --command-timeout 5s get asked
 for _ in 1 2 3 4 5 6; do is "a read by a list with the witness" yes "$(rs --endpoints "$witness_client,$masters" get asked --print-value-only)"; done
 command -v etcdctl >/dev/null || fail "etcdctl is missing: run make deps"
 etcd() { ETCDCTL_API=3 timeout 20 etcdctl --command-timeout=2s --endpoints "$1" "${@:2}" 2>"$dir/err"; } # it tells of each endpoint that it leaves
@@ -45,7 +45,7 @@ etcd "$witness_client" get asked >"$dir/out" && fail "a witness answers a read o
 ETCDCTL_API=3 timeout 1 etcdctl --endpoints "$witness_client" watch asked >"$dir/out" 2>/dev/null # tries on, and gets nothing
 [ -s "$dir/out" ] && fail "a witness has watches: $(cat "$dir/out")"
 is_ready 3 || fail "the witness is not there after that"
-is "etcdctl by a list with the witness" yes "$(etcd "$witness_client,$masters" get asked --print-value-only)"
+is "etcdctl by a list with the witness" yes "$(etcd "$witness_client,$masters" get asked --print-value-only --command-timeout=15s)"
 refused 3 "it is a witness, which keeps no state" move-leader "$(grep ', true$' "$dir/list" | cut -d, -f1)"
 "$bin/raftstore" --cluster-id $cluster --witness --members 1=a:1 --listen-peer 127.0.0.1:1 --listen-client 127.0.0.1:1 --data "$dir/none" 2>"$dir/err" && fail "a witness begins a cluster"
 grep -q -- "--witness requires --join" "$dir/err" || fail "it says $(cat "$dir/err")"

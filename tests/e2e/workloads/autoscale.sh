@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # `kubectl top` shows what pods and nodes use, and an autoscaler follows the load on a deployment, up and down. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"

@@ -3,7 +3,7 @@
 # One of them scales a custom resource, as KEDA's do. Needs root.
 # check-all: controllers
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 apply() { kubectl apply -f - >/dev/null <<<"# YAML, although it begins like JSON"$'\n'"$1" || fail "apply: $1"; }
 get() { kubectl get "$1" -o "jsonpath={$2}"; }

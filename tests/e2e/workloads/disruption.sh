@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Disruption budgets: the controller counts, evictions spend, drain waits and goes on when pods elsewhere are ready.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 --nodes 2 2>&1) || fail "keelson up: $out"

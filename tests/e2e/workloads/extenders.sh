@@ -6,8 +6,7 @@ out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 pki=$CLUSTER_DIR/pki
 server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
 read -r apiserver _ <"$CLUSTER_DIR/pids/master-1.apiserver"
-inside() { exec nsenter -t "$apiserver" -n "$@"; } # in the background, so that its process is the command's
-inside node tests/e2e/lib/extender_server.js 10777 "$server" "$pki/ca.crt" "$pki/admin.crt" "$pki/admin.key" >"$work/asked" 2>&1 &
+exec_beside "$apiserver" node tests/e2e/lib/extender_server.js 10777 "$server" "$pki/ca.crt" "$pki/admin.crt" "$pki/admin.key" >"$work/asked" 2>&1 &
 helpers+=($!)
 until_true 10 "the extender" grep -q listening "$work/asked"
 cat >"$work/scheduler.yaml" <<END

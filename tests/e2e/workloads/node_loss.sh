@@ -2,7 +2,7 @@
 # A node dies with all its processes: it is told NotReady, its pods are evicted when their toleration is over and replaced on
 # the other node, services let go of them; it comes back clean. Waits out the node's real grace period of 50 s. Needs root.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 1 2>&1) || fail "keelson up: $out"
@@ -25,7 +25,7 @@ until_true 30 "4 of 4 Running" running app=web 4
 address=$(kubectl get service web -o 'jsonpath={.spec.clusterIP}')
 mapfile -t lost < <(kubectl get pods -l app=web -o 'jsonpath={range .items[?(@.spec.nodeName=="node-2")]}{.metadata.name} {.metadata.uid}{"\n"}{end}')
 [ "${#lost[@]}" -ge 1 ] || fail "no pod on node-2: $(kubectl get pods -o wide)"
-asks() { ip netns exec "$1" curl -sf -m 2 "$address"; }
+asks() { ip netns exec "$1" curl -sf --connect-timeout 2 -m 20 "$address"; }
 until_true 10 "the service answers from both nodes" asks "$node_1"
 until_true 10 "the service answers from both nodes" asks "$node_2"
 

@@ -3,7 +3,7 @@
 # examples/postgres.yaml as a user would apply it: three members with a claim each, whose data outlives a pod, a master and a node.
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 sql() { kubectl exec "$1" -- sh -c "PGPASSWORD=change-me psql -h 127.0.0.1 -U postgres -Atc \"$2\"" 2>&1; }
 has_its_data() { [ "$(sql "$1" 'select n from t')" = "$1" ]; }
 

@@ -3,7 +3,8 @@
 # read from the store's own history afterwards, so nothing is missed: never more pods than the surge allows, never fewer that
 # serve than may be missing, members in their order, each completion counted once. Nodes are hollow.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
+port=25201
+own_ports port
 step "up"
 out=$(keelson up --masters 3 --nodes 0 2>&1) || fail "keelson up: $out"
 # shellcheck disable=SC1091 # written by keelson up
@@ -11,9 +12,9 @@ out=$(keelson up --masters 3 --nodes 0 2>&1) || fail "keelson up: $out"
 server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
 pki=$CLUSTER_DIR/pki
 "$bin/nodeagent" --hollow 10 --apiservers "$server" --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" \
-    --listen-http 127.0.0.1:25201 2>"$work/hollow.log" &
+    --listen-http "127.0.0.1:$port" 2>"$work/hollow.log" &
 helpers+=($!)
-until_true 30 "the nodes are registered" curl -fs 127.0.0.1:25201/readyz
+until_true 30 "the nodes are registered" curl -fs "127.0.0.1:$port/readyz"
 until_true 20 "the default account" kubectl get serviceaccount default
 kubectl create deployment web --image=x:1 --replicas=50 >/dev/null || fail "create deployment"
 kubectl apply -f - >"$work/out" 2>&1 <<'EOF' || fail "$(cat "$work/out")"

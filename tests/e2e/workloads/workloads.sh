@@ -2,7 +2,7 @@
 # DaemonSets, StatefulSets, Jobs and CronJobs, from kubectl to the running container, while the controllers' leader is killed.
 # All nodes are on this machine, so a folder of it tells what really ran: who begins marks his name, and finds it if another has it.
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
 out=$(keelson up --masters 3 --nodes 2 2>&1) || fail "keelson up: $out"
