@@ -454,7 +454,7 @@ static int start_peer(struct raftstore *r, struct err *reterr)
     struct peer_options o = {.member_id = r->identity.member_id, .listen_address = r->options.peer_address, .members = members,
                              .advertised_address = advertised_peer(r), .certificate_name = r->options.peer_name,
                              .tls = r->options.peer_tls, .formats = FORMATS_READ, .on_started = on_started, .on_lost = on_lost, .on_refused = on_refused,
-                             .mark = r->founding.roster.mark, .waits = !founding_is_durable(&r->founding),
+                             .mark = r->founding.roster.mark, .waits = !founding_is_durable(&r->founding), .put_padding = server_put_padding,
                              .mark_of = mark_of, .on_expected = on_expected, .on_mark = on_mark, .on_sending = on_sending, .round_trip_ms = round_trip_ms};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     o.member_count = peers_of(r, members, &o.configuration_index, &o.committed_index);

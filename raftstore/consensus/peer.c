@@ -31,6 +31,9 @@
  * shut window counts as silence too, so not for snapshots, which a slow disk may keep waiting. */
 #define SILENCE_MS 2000
 #define LONG_FRAME_BYTES 1024 /* only entries, snapshots and forwarded writes are longer */
+#define PADDING_MS 1500
+#define PADDING_FRAMES 2
+#define PADDING_BYTES 800 /* of each frame: together they exceed an Ethernet packet, and none is a long frame */
 #define GUESTS_MAX (CONSENSUS_MEMBERS_MAX * 4)
 #define HELLO_BYTES 59 /* without the address */
 #define HELLO_KIND 'M'
@@ -59,6 +62,7 @@ struct link {
     bool open; /* the struct belongs to the net seam */
     unsigned backoff_ms;
     uint64_t open_ms; /* when this connection was opened */
+    uint64_t padding_due_ms;
     struct net_conn conn;
     struct timer retry;
     struct buf in, out; /* out: of this turn */
@@ -97,6 +101,7 @@ struct peer {
     uint64_t (*round_trip_ms)(void *arg, uint64_t member);
     void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why);
     void *arg;
+    struct buf padding; /* frames */
     struct list links;
     struct list guests;
     size_t guest_count;
@@ -145,10 +150,37 @@ static void put_hello(struct link *l)
     frame_end(&l->out, mark);
 }
 
+static void make_padding(struct peer *p, void (*put_padding)(struct buf *out, size_t bytes))
+{
+    struct buf ignored = {0};
+    put_padding(&ignored, PADDING_BYTES);
+
+    for (int i = 0; i < PADDING_FRAMES; i++) {
+        const size_t mark = frame_begin(&p->padding);
+        peer_message_encode(&(struct peer_message){.kind = PEER_STORE, .store = buf_slice(&ignored)}, &p->padding);
+        frame_end(&p->padding, mark);
+    }
+    buf_release(&ignored);
+}
+
+/* A path with a wrong MTU carries heartbeats but no writes, so a leader behind it would stay and commit nothing. A
+ * packet of full size now and then makes such a link fail like any other. */
+static void link_pad(struct link *l)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&l->peer->env->clock);
+    if (l->bulk || now_ms < l->padding_due_ms)
+        return;
+
+    l->padding_due_ms = now_ms + PADDING_MS;
+    if (l->out.size < l->peer->padding.size)
+        buf_append_slice(&l->out, buf_slice(&l->peer->padding));
+}
+
 static void link_flush(struct deferred *d)
 {
     struct link *l = container_of(d, struct link, flush);
     if (l->state == LINK_UP && l->out.size > 0) {
+        link_pad(l);
         struct slice bytes = buf_slice(&l->out);
         net_write(&l->peer->env->net, &l->conn, &bytes, 1);
         l->sent_bytes += bytes.size;
@@ -214,6 +246,17 @@ static void link_on_read(struct net_conn *c, struct slice bytes)
         l->peer->on_refused(l->peer->arg, l->member, be64_at(frame.data + 2), slice_is(text, REFUSAL_TEXT), why);
 }
 
+static struct link *link_to(const struct peer *p, uint64_t member, bool bulk);
+
+/* The bulk connection has no limit of SILENCE_MS, but takes the same path. After a partition, the writes that it
+ * forwards would wait for TCP's backoff. */
+static void close_bulk(struct peer *p, uint64_t member)
+{
+    struct link *l = link_to(p, member, true);
+    if (l != NULL && l->state == LINK_UP)
+        net_close(&p->env->net, &l->conn, false);
+}
+
 static void link_on_close(struct net_conn *c, const struct err *why)
 {
     struct link *l = c->data;
@@ -242,8 +285,10 @@ static void link_on_close(struct net_conn *c, const struct err *why)
         l->backoff_ms = BACKOFF_MIN_MS;
     loop_timer_start(&p->env->loop, &l->retry, l->backoff_ms);
     l->backoff_ms = MIN(l->backoff_ms * 2, (unsigned)BACKOFF_MAX_MS);
-    if (was_up && !l->bulk)
+    if (was_up && !l->bulk) {
+        close_bulk(p, l->member);
         lost(p, l->member);
+    }
 }
 
 static const struct net_conn_callbacks link_callbacks = {
@@ -567,6 +612,7 @@ static void peer_free(struct peer *p)
 {
     LIST_FOR_EACH(node, &p->links)
         link_free(container_of(node, struct link, list));
+    buf_release(&p->padding);
     tls_unref(p->tls);
     mem_free(p);
 }
@@ -698,6 +744,8 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
     (void)member_text(p->advertised_address, slice_str(o->advertised_address != NULL ? o->advertised_address : o->listen_address));
     (void)snprintf(p->certificate_name, sizeof p->certificate_name, "%s", o->certificate_name == NULL ? "" : o->certificate_name);
     p->arg = arg;
+    if (o->put_padding != NULL)
+        make_padding(p, o->put_padding);
     list_init(&p->links);
     list_init(&p->guests);
     deferred_init(&p->close_turn, close_turn);

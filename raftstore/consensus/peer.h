@@ -19,6 +19,7 @@
 #define RAFTSTORE_PEER_H
 
 #include "common/base.h"
+#include "common/buf.h"
 #include "common/env/env.h"
 #include "raftstore/consensus/driver.h"
 
@@ -44,6 +45,7 @@ struct peer_options {
     unsigned formats;                  /* that this member says it reads (raftstore/api/formats.h); 0: nothing is said */
     uint32_t mark;                     /* of this member's log */
     bool waits;                        /* no member is dialled before peer_dial */
+    void (*put_padding)(struct buf *out, size_t bytes); /* a PEER_STORE message that members ignore. May be NULL */
     /* The roster; all three or none. `on_expected` comes before anything else of a peer. It and `on_mark` refuse with false. */
     uint32_t (*mark_of)(void *arg, uint64_t member);
     bool (*on_expected)(void *arg, uint64_t member, uint32_t own_mark);

@@ -79,6 +79,7 @@ void server_entry(struct server *s, uint64_t index);
 void server_restored(struct server *s);
 void server_changed(struct server *s); /* role, leader or term changed */
 void server_passed(struct server *s, uint64_t from, struct slice bytes); /* another member's server says it */
+void server_put_padding(struct buf *out, size_t bytes); /* a message that server_passed of every release ignores */
 /* A peer has woken the process. A tick that is nearly due runs now, so that heartbeats and ticks share a wakeup. */
 void server_heard_peer(struct server *s);
 void server_peer_lost(struct server *s, uint64_t member); /* what was on its way to it may be lost */

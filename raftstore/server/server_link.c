@@ -37,6 +37,15 @@ static void send_time(struct server *s, uint64_t to)
     buf_release(&values);
 }
 
+/* An empty verdict with too many values for a time. */
+void server_put_padding(struct buf *out, size_t bytes)
+{
+    wire_begin(out, STORE_VERDICT);
+    pack_bool(out, false);
+    for (size_t i = 0; i < bytes; i++)
+        pack_uint(out, 0);
+}
+
 void link_request_time(struct server *s)
 {
     const uint64_t leader = server_status(s).leader;
