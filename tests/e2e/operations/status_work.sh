@@ -45,7 +45,8 @@ YAML
 encrypts=--encryption-provider-config=$work/encryption.yaml
 echo "{arguments: {apiserver: [$encrypts]}}" >"$work/config.yaml"
 out=$(keelson up --masters 1 --nodes 3 --apiserver-arguments "$encrypts" 2>&1) || fail "up: $out"
-out=$(host 1 init --host alpha --pods --config "$work/config.yaml" 2>&1) || fail "init: $out"
+out=$(host 1 init --host alpha --pods --virtual-address "$network.100" --config "$work/config.yaml" 2>&1) ||
+    fail "init: $out"
 for where in local host; do
     "${where}_kubectl" create secret generic kept --from-literal=a=b >/dev/null || fail "a Secret"
 done
@@ -96,6 +97,7 @@ expect "doctor" 'the KMS provider mock' "$out"
 refuse "doctor" 'corrupt|rsctl del' "$out"
 host_kubectl create deployment web --image=keelson/demo:1 >/dev/null || fail "a Deployment"
 KUBECONFIG=$work/1/admin.kubeconfig until_true 90 "a Deployment starts meanwhile" running app=web 1
+until_true 30 "the virtual address serves" host_kubectl --server "https://$network.100:6443" get namespace default
 start_plugin
 until_true 120 "the host is healthy" host 1 status
 expect "the Secret" kept "$(host_kubectl get secrets)"

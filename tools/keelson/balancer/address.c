@@ -28,7 +28,8 @@
 #define FREE_PROBES 6 /* without a response, until a new address counts as free */
 #define LOOK_MS 1000
 #define PROBE_MS 900
-#define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
+#define PAUSE_MS 1500   /* a look that is so late may find the address expired */
+#define FAILURES_MAX 2  /* consecutive failed probes until this master leaves the election */
 #define ANNOUNCEMENTS 3 /* because one may be lost */
 /* A master that cannot renew the Lease for RENEW_MS releases the address. If this process dies, the kernel
  * removes the address after LIFE_S, and at most OVERTIME_MS after that deadline. */
@@ -91,10 +92,10 @@ struct holder {
     struct tls *tls;
     struct tls_watch credentials;
     struct kube_client *client;
-    struct leader *leader; /* NULL: this master's apiserver is not ready */
+    struct leader *leader; /* NULL: this master cannot serve the address */
     bool leaving;          /* leaving the election, temporarily or permanently */
     struct http_call probe;
-    char url[96], device[IF_NAMESIZE];
+    char api_url[128], balancer_url[64], device[IF_NAMESIZE];
     struct timer look;
     unsigned failures, announcements;
     struct ip address;
@@ -233,13 +234,8 @@ static void leave(struct holder *h)
     }
 }
 
-static void probed(struct http_call *call, int status, const struct err *why)
+static void conclude(struct holder *h, bool ready)
 {
-    struct holder *h = call->data;
-    (void)why; /* logging it would flood the supervisor's log */
-    const bool ready = status == 0 && call->http_status == 200;
-    buf_release(&call->response);
-    buf_release(&call->content_type);
     h->failures = ready ? 0 : h->failures + 1;
     if (h->ends)
         return;
@@ -248,6 +244,31 @@ static void probed(struct http_call *call, int status, const struct err *why)
     else if (h->failures >= FAILURES_MAX)
         leave(h);
     loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
+}
+
+static void probe(struct holder *h, const char *url, struct tls *tls,
+                  void (*done)(struct http_call *, int, const struct err *))
+{
+    buf_release(&h->probe.response);
+    buf_release(&h->probe.content_type);
+    h->probe =
+        (struct http_call){.method = "GET", .url = url, .tls = tls, .timeout_ms = PROBE_MS, .done = done, .data = h};
+    http_call_start(&h->env->http, &h->probe);
+}
+
+/* Only a hang counts. A balancer that has exited is restarted, and during an upgrade it serves without this port. */
+static void balancer_probed(struct http_call *call, int status, const struct err *why UNUSED)
+{
+    conclude(call->data, status != ERR_TIMEOUT);
+}
+
+static void api_probed(struct http_call *call, int status, const struct err *why UNUSED)
+{
+    struct holder *h = call->data;
+    if (status == 0 && call->http_status == 200)
+        probe(h, h->balancer_url, NULL, balancer_probed);
+    else
+        conclude(h, false);
 }
 
 static bool is_changed(const struct holder *h)
@@ -259,6 +280,7 @@ static bool is_changed(const struct holder *h)
 static void look(struct timer *t)
 {
     struct holder *h = container_of(t, struct holder, look);
+    const bool has_paused = clock_monotonic_ms(&h->env->clock) >= t->deadline_ms + PAUSE_MS;
     if (h->has)
         renew(h);
     if (is_changed(h)) {
@@ -268,9 +290,14 @@ static void look(struct timer *t)
             uv_env_stop(h->uv);
         return;
     }
-    h->probe = (struct http_call){
-        .method = "GET", .url = h->url, .tls = h->tls, .timeout_ms = PROBE_MS, .done = probed, .data = h};
-    http_call_start(&h->env->http, &h->probe);
+
+    /* A host that runs only in bursts can keep the Lease, but cannot serve the address. */
+    if (has_paused) {
+        h->failures = FAILURES_MAX;
+        conclude(h, false);
+    } else {
+        probe(h, h->api_url, h->tls, api_probed);
+    }
 }
 
 int64_t virtual_address_due_s(const struct cluster *c)
@@ -281,7 +308,7 @@ int64_t virtual_address_due_s(const struct cluster *c)
 int virtual_address_run(const struct cluster *c, struct err *reterr)
 {
     struct holder h = {.c = c};
-    char own[80], endpoint[96];
+    char own[80], endpoint[96], balancer[32];
     int rv = virtual_address_check(c->virtual_address, h.device, reterr);
     if (rv == 0) /* the apiserver's certificate must include the address */
         rv = renewal_run(c, reterr);
@@ -292,7 +319,10 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     const char *const endpoints[] = {endpoint};
     plan_api_address(&c->members[0], own, sizeof own);
     (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
-    (void)snprintf(h.url, sizeof h.url, "https://%s/readyz", own);
+    /* All masters share a KMS, and serve most requests without it. */
+    (void)snprintf(h.api_url, sizeof h.api_url, "https://%s/readyz?exclude=kms-providers", own);
+    plan_health_address(c, plan_find(c, "balance"), "balance", balancer, sizeof balancer);
+    (void)snprintf(h.balancer_url, sizeof h.balancer_url, "http://%s/livez", balancer);
     h.uv = uv_env_new("keeper", LOG_INFO);
     uv_env_add_http(h.uv);
     h.env = uv_env_env(h.uv);
