@@ -68,7 +68,7 @@ const struct rsctl_verb rsctl_verbs[] = {
     {"recover", "", "create a new cluster from one member's data directory, after quorum is permanently lost", rsctl_recover,
      "data-dir cluster-id bump-revision mark-compacted dry-run",
      "  rsctl recover --data-dir /var/lib/m1 --dry-run\n  rsctl recover --data-dir /var/lib/m1\n", "simple json", 0},
-    {"tree", "[PREFIX]", "show the keys under /registry or PREFIX as a tree, with counts and sizes", rsctl_tree, "depth rev at archive backup-key",
+    {"tree", "[PREFIX]", "show the keys under /registry or PREFIX as a tree, with counts and sizes", rsctl_tree, "depth consistency rev at archive backup-key",
      "  rsctl tree\n  rsctl tree /registry/pods --depth 2\n", "simple json", 0},
     {"diff", "FROM TO [PREFIX]", "show the keys added (+), removed (-) and changed (~) between two revisions or times", rsctl_diff, "archive backup-key",
      "  rsctl diff 1200 1300\n  rsctl diff 1200 1300 /registry/deployments -w json\n  rsctl diff 1h 0s /registry/services\n", "simple json", 0},

@@ -9,7 +9,6 @@
 #include "common/mem.h"
 #include "raftstore/client/client.h"
 
-#define RSCTL_STORE_VERSION "0.1.0" /* for etcdctl's column: the protocol does not tell a member's release */
 #define RSCTL_API_VERSION "1 (semantics of etcd v3)"
 
 #define RSCTL_TIMEOUT_MS 5000 /* of a request, unless --command-timeout says another */

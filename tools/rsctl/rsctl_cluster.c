@@ -6,6 +6,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
+#include "raftstore/etcd/front.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -104,7 +105,7 @@ static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
     print_header_json(&r->out, &e->call.call.header);
     buf_printf(&r->out, ",\"version\":\"%s\",\"dbSize\":%llu,\"leader\":%llu,\"raftIndex\":%llu,\"raftTerm\":%llu,"
                         "\"raftAppliedIndex\":%llu,\"compactRevision\":%lld,\"logSize\":%llu,\"formats\":%llu,\"isLearner\":%s",
-               RSCTL_STORE_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader, (unsigned long long)s->last_index,
+               ETCD_API_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader, (unsigned long long)s->last_index,
                (unsigned long long)e->call.call.header.term, (unsigned long long)s->applied_index,
                (long long)s->compact_revision, (unsigned long long)s->log_bytes, (unsigned long long)s->formats, s->learner ? "true" : "false");
     if (s->witness)
@@ -122,7 +123,7 @@ static void status_fields(struct rsctl *r, const struct endpoint *e)
     print_header_fields(&r->out, &e->call.call.header);
     buf_printf(&r->out, "\"Version\" : \"%s\"\n\"DBSize\" : %llu\n\"Leader\" : %llu\n\"IsLearner\" : %s\n\"RaftIndex\" : %llu\n"
                         "\"RaftAppliedIndex\" : %llu\n",
-               RSCTL_STORE_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader,
+               ETCD_API_VERSION, (unsigned long long)s->state_bytes, (unsigned long long)s->leader,
                s->learner ? "true" : "false", (unsigned long long)s->last_index, (unsigned long long)s->applied_index);
     if (s->witness)
         buf_append_str(&r->out, "\"IsWitness\" : true\n");
@@ -148,7 +149,7 @@ static void status_row(struct print_table *t, const struct endpoint *e)
     const struct kv_header *h = &e->call.call.header;
     struct arena a = {0};
     const char *cells[] = {
-        e->address, arena_printf(&a, "%llx", (unsigned long long)h->member_id), RSCTL_STORE_VERSION, print_size(&a, s->state_bytes),
+        e->address, arena_printf(&a, "%llx", (unsigned long long)h->member_id), ETCD_API_VERSION, print_size(&a, s->state_bytes),
         s->role == STORE_LEADER ? "true" : "false", s->learner ? "true" : "false", arena_printf(&a, "%llu", (unsigned long long)h->term),
         arena_printf(&a, "%llu", (unsigned long long)s->last_index), arena_printf(&a, "%llu", (unsigned long long)s->applied_index),
         arena_printf(&a, "%lld", (long long)h->revision), error_cell(&a, s),

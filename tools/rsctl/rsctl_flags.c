@@ -40,7 +40,7 @@ void rsctl_flag_table(struct rsctl_flags *f, struct flag out[RSCTL_FLAGS_MAX])
         {"archive", FLAG_TEXT, &f->archive, "directory of the archive, for what the store has compacted; without --endpoints, only the archive is read", 0, "RSCTL_ARCHIVE"},
         {"backup-key", FLAG_TEXT, &f->backup_key, "key of --archive: the backup key, or a file that contains it", 0, "RSCTL_BACKUP_KEY"},
         {"samples", FLAG_INT, &f->samples, "archive verify: also compare all keys with the store's at so many random revisions", 0, NULL},
-        {"consistency", FLAG_TEXT, &f->consistency, "get, member list: l (linearizable) or s (serializable)", 0, NULL},
+        {"consistency", FLAG_TEXT, &f->consistency, "get, tree, member list: l (linearizable) or s (serializable)", 0, NULL},
         {"min-mod-rev", FLAG_INT, &f->min_mod, "get: minimum modification revision", 0, NULL},
         {"max-mod-rev", FLAG_INT, &f->max_mod, "get: maximum modification revision", 0, NULL},
         {"min-create-rev", FLAG_INT, &f->min_create, "get: minimum creation revision", 0, NULL},

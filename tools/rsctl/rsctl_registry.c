@@ -108,7 +108,11 @@ int rsctl_tree(struct rsctl *r)
     (void)line_add(&t, name, 0);
     rsctl_call_init(&t.call, r, print_tree);
     struct kv_range range = {.span = span_of(prefix, &scratch)};
-    int code = rsctl_wanted_revision(r, &range.revision);
+    int code = rsctl_serializable(&r->flags, &range.serializable);
+    if (code == RSCTL_OK)
+        code = rsctl_wanted_revision(r, &range.revision);
+    if (code == RSCTL_OK && range.serializable && !r->is_offline)
+        code = rsctl_choose_serializable(r);
     if (code == RSCTL_OK)
         code = rsctl_read(&t.call, &range);
     mem_free(t.lines);
