@@ -2,7 +2,8 @@
  *
  *   members? (the store's list) ──▶ each member asked how it is, by a connection of its own ──all answered──▶ answer
  *
- * A member is well when it answers and knows a leader. Scheduler and controllers have no ports that every apiserver
+ * A member is well when it responds, knows a leader and makes progress.
+ * Scheduler and controllers have no ports that every apiserver
  * could reach; they are well when the Lease that one of them must hold was renewed lately. What is under way outlives a
  * client that leaves, and holds the apiserver's close up for at most MEMBER_WAIT_MS.
  *
@@ -197,13 +198,14 @@ static void probe_over(struct deferred *d)
     store_client_close(p->client, probe_closed, p);
 }
 
-static void judge(struct component *x, int status, const struct err *why, uint64_t leader)
+static void judge(struct component *x, int status, const struct err *why, const struct store_status_result *s)
 {
-    x->healthy = status == 0 && leader != 0;
+    x->healthy = status == 0 && s->leader != 0 && !s->stalled && !s->disk_hangs;
     if (x->healthy)
         (void)snprintf(x->message, sizeof x->message, "{\"health\":\"true\"}"); /* fits */
     else if (status == 0)
-        (void)snprintf(x->error, sizeof x->error, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}"); /* fits */
+        (void)snprintf(x->error, sizeof x->error, "{\"health\":\"false\",\"reason\":\"%s\"}",
+                       s->leader == 0 ? "RAFT NO LEADER" : "NO PROGRESS"); /* fits */
     else
         (void)snprintf(x->error, sizeof x->error, "%s", why == NULL ? err_text(status) : why->message); /* as large */
 }
@@ -212,7 +214,7 @@ static void probe_done(struct store_call *call, int status, const struct err *wh
 {
     struct member_probe *p = container_of(call, struct member_probe, call);
     struct member_facts *m = &p->component->member;
-    judge(p->component, status, why, status == 0 ? call->status.leader : 0);
+    judge(p->component, status, why, &call->status);
     m->answers = status == 0;
     if (m->answers) {
         m->term = call->header.term;
@@ -290,14 +292,14 @@ static void members_done(struct api_request *r, struct store_call *call, int sta
     for (size_t i = 0; i < n; i++)
         (void)snprintf(add(c)->name, sizeof c->list[0].name, "etcd-%zu", i); /* fits */
     if (status != 0)
-        judge(&c->list[first], status, why, 0);
+        judge(&c->list[first], status, why, NULL);
     for (size_t i = 0; status == 0 && i < n; i++) {
         struct slice address = call->members.members[i].client_address;
         note_member(&c->list[first + i].member, &call->members.members[i]);
         if (address.size > 0)
             probe_start(c, &c->list[first + i], address);
         else
-            judge(&c->list[first + i], ERR_UNAVAILABLE, NULL, 0);
+            judge(&c->list[first + i], ERR_UNAVAILABLE, NULL, NULL);
     }
     if (c->open == 0)
         finish(c);

@@ -2,6 +2,7 @@
 # Every API server of three masters keeps writing and watching while the disk of one store hangs: the leader's, and then
 # a follower's across an election. A preloaded library holds the log's write. Needs root.
 . tests/e2e/lib/lib.sh
+needs namespaces
 
 keelson up --masters 3 --nodes 0 >/dev/null || fail "keelson up"
 . "$CLUSTER_DIR/rsctl.env"
@@ -35,6 +36,7 @@ all_serve() { # name
 is_reported_and_recovers() {
     until_output 20 "the member is unhealthy" false health 1
     expect "its status" "makes no progress" "$(status 1)"
+    until_output 20 "its ComponentStatus" "NO PROGRESS" kubectl get componentstatuses
     expect "keelson status" 'PROBLEM: the store of the master [^ ]+ responds, but makes no progress' "$(keelson status)"
     for i in 2 3; do until_output 20 "member $i is healthy" true health $i; done
     rm "$work/disk"
