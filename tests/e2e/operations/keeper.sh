@@ -39,3 +39,11 @@ keelson stop master-3 >/dev/null || fail "stop"
 kill -9 "$(pid_of master-1 scheduler)"
 until_true 20 "another one is started again meanwhile" is master-1 scheduler "running 1"
 is master-3 scheduler "stopped 0" || fail "master-3's scheduler: $(process master-3 scheduler)"
+
+step "status fails without a quorum, and only then"
+keelson start master-3 >/dev/null && keelson stop master-1 >/dev/null || fail "stop the first master instead"
+until_true 30 "two masters are enough" keelson status
+keelson kill master-2 >/dev/null || fail "kill"
+out=$(keelson status)
+expect "the exit code" '^3$' $?
+expect "one master" "PROBLEM: the store has no quorum" "$out"

@@ -68,7 +68,17 @@ moved() { # asked once: between two questions the old holder may give it up
 }
 until_true 15 "another master has it" moved
 until_true 5 "it answers" outside get configmap first
+until_output 30 "status names it" "PROBLEM: the API server of the master [a-z]+ does not" host "$(who)" status
 signal_all CONT "$pid"
+
+step "the load balancer of its holder hangs"
+holder=$(who)
+read -r pid _ <"$work/$holder/pids/balance.balance"
+kill -STOP "$pid" || fail "halt"
+until_true 15 "another master has it" moved
+until_true 15 "it responds" outside get configmap first
+until_output 30 "status names it" "PROBLEM: the process balance of the master" host "$(who)" status
+kill -CONT "$pid"
 
 step "its keeper dies, too, and cannot give it up"
 holder=$(who)

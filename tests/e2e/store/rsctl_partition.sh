@@ -3,7 +3,7 @@
 # During a partition, rsctl moves to a member that has a leader, or warns that its data may be old.
 cd "$(dirname "$0")/../../.." || exit 1
 . tests/e2e/lib/lib.sh
-[ "$(id -u)" = 0 ] || fail "needs root: network namespaces"
+needs namespaces
 keelson up --masters 3 --nodes 0 >/dev/null || fail "the cluster does not start"
 . "$CLUSTER_DIR/rsctl.env"
 first=${RSCTL_ENDPOINTS%%,*} others=${RSCTL_ENDPOINTS#*,}
@@ -25,7 +25,7 @@ current() { # pattern, arguments…
 all_warn() { # endpoints
     local line words errors
     for line in "history e/h" "lease list" "snapshot save $work/old" "export $work/old.db" "get e/h --consistency s" \
-        "member list --consistency s" "endpoint hashkv" "endpoint status --cluster"; do
+        "tree e --consistency s" "member list --consistency s" "endpoint hashkv" "endpoint status --cluster"; do
         read -ra words <<<"$line"
         errors=$(rsctl --endpoints "$1" --command-timeout 1s "${words[@]}" 2>&1 >/dev/null) || fail "$line: $errors"
         expect "$line" "may be old" "$errors"
@@ -60,6 +60,7 @@ done
 prints pinned "may be old"
 all_warn "$first"
 expect "rsctl's status" "no leader" "$(rsctl endpoint status --endpoints "$first" -w json)"
+expect "keelson status" "PROBLEM: the store of the master [^ ]+ is cut off" "$(keelson status)"
 partition heal
 prints pinned during
 prints pinned "reachable again"
@@ -76,6 +77,7 @@ prints watch1 "may be old"
 prints listen1 "may be old"
 all_warn "$RSCTL_ENDPOINTS"
 status=$(etcdctl --endpoints "https://$first" --cacert "$RSCTL_CACERT" --cert "$RSCTL_CERT" --key "$RSCTL_KEY" endpoint status)
+expect "the version is etcdctl's" ",$(cut -d, -f3 <<<"$status")," "$(rsctl endpoint status --endpoints "$first")"
 prints holder retrying
 wait "$short"
 expect "keep-alive after its TTL" '^2$' "$?"

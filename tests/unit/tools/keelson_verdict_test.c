@@ -49,11 +49,36 @@ static void check(const struct health_probe *f, const char *part, const char *ab
     buf_append_str(&text, "\n");
     verdict_give(f, &(struct verdict){append, &text});
     verdict_on_delays(f, &(struct verdict){append, &text});
+    verdict_on_hosts(f, &(struct verdict){append, &text});
     if (part == NULL ? text.size > 1 : strstr(text.data, part) == NULL)
         fail_msg("wanted %s, got:%s", part == NULL ? "nothing" : part, text.data);
     if (absent != NULL && strstr(text.data, absent) != NULL)
         fail_msg("did not want %s, got:%s", absent, text.data);
     buf_release(&text);
+}
+
+static void sick_master(void **state UNUSED)
+{
+    static const struct {
+        struct master_check check;
+        const char *text;
+    } cases[] = {
+        {{.api = {.code = ERR_TIMEOUT}}, "the API server of the master h2 does not respond"},
+        {{.hung = "scheduler"}, "the process scheduler of the master h2 does not respond"},
+        {{.absent = "keeper"}, "the process keeper of the master h2 cannot be reached"},
+        {{.is_unsteady = true}, "some responses of the master h2 are late"},
+        {{.ahead_s = -7200}, "the clock of the master h2 is 120 minutes behind"},
+        {{.ahead_s = 60}, NULL},
+    };
+    struct health_probe f = healthy(3);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        f.checks[1] = cases[i].check;
+        check(&f, cases[i].text, "h3");
+    }
+
+    f.masters.list[1].is_leaderless = true;
+    check(&f, "h2 is cut off from the leader", "h3");
+    json_doc_free(f.d);
 }
 
 static void quorum(void **state UNUSED)
@@ -161,8 +186,12 @@ static void rotation_and_nodes(void **state UNUSED)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum),        cmocka_unit_test(disks),
-                                       cmocka_unit_test(delays),        cmocka_unit_test(backups),
-                                       cmocka_unit_test(other_masters), cmocka_unit_test(rotation_and_nodes)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum),
+                                       cmocka_unit_test(sick_master),
+                                       cmocka_unit_test(disks),
+                                       cmocka_unit_test(delays),
+                                       cmocka_unit_test(backups),
+                                       cmocka_unit_test(other_masters),
+                                       cmocka_unit_test(rotation_and_nodes)};
     return RUN_TESTS(tests);
 }

@@ -109,8 +109,8 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
     }
     all->problems = json_new_array(all->facts.d);
     all->judges_all = c->installed && (c->masters > 0 || c->witness);
-    if (!all->judges_all) { /* the members of a local cluster are often stopped on purpose */
-        verdict_on_work(&all->facts, &v);
+    if (!all->judges_all) {
+        (c->installed ? verdict_on_work : verdict_on_local)(&all->facts, &v);
         return;
     }
     struct buf arguments = {0};
@@ -251,7 +251,11 @@ static void print_leaders(const struct cluster *c)
 {
     struct leaders l;
     leaders_find(c, &l);
-    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", named(l.store), named(l.controllers),
+    if (l.store[0] == '\0') {
+        (void)printf("the store has no leader\n");
+        return;
+    }
+    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", l.store, named(l.controllers),
                  named(l.scheduler));
 }
 

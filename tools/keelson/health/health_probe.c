@@ -10,6 +10,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/health/encryption.h"
+#include "tools/keelson/health/master_checks.h"
 #include "tools/keelson/health/pod_starts.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/slow_responses.h"
@@ -46,18 +47,30 @@ static void probe_write(const struct cluster *c, struct err *ret)
         *ret = why;
 }
 
+/* Any master of a local cluster may be stopped. */
+static int fetch_members(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    int rv = members_fetch(c, ret, reterr);
+    for (unsigned i = 1; rv != 0 && !c->installed && i < c->masters; i++) {
+        char address[80];
+        plan_store_address(&c->members[i], address, sizeof address);
+        rv = members_fetch_at(c, address, ret, reterr);
+    }
+    return rv;
+}
+
 static void collect_store(const struct cluster *c, struct health_probe *f)
 {
     struct err why;
     bool led = false;
-    if (members_fetch(c, &f->masters, &why) != 0) {
+    if (fetch_members(c, &f->masters, &why) != 0) {
         f->store = why;
         return;
     }
     struct tls *tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", NULL);
     for (size_t i = 0; i < f->masters.count; i++) {
         const struct member_state *m = &f->masters.list[i];
-        led |= m->leads;
+        led |= m->responds && !m->is_leaderless; /* the leader may be out of reach only for this command */
         if (tls == NULL || !m->responds)
             continue;
         f->alarms[i] = alarms_of(m, tls, f->d);
@@ -66,7 +79,7 @@ static void collect_store(const struct cluster *c, struct health_probe *f)
     tls_unref(tls);
     if (!led)
         (void)err_set(&f->write, ERR_UNAVAILABLE, "it has no leader");
-    else if (!c->witness && f->masters.needed == 0)
+    else if (c->installed && !c->witness && f->masters.needed == 0)
         probe_write(c, &f->write);
 }
 
@@ -99,8 +112,10 @@ size_t health_probe_api_servers(const struct cluster *c, const struct health_pro
 
     for (const struct member_state *m = f->masters.list; c->installed && m < f->masters.list + f->masters.count; m++) {
         const char *port = strrchr(m->address, ':');
-        if (!m->responds || m->witness || port == NULL)
+        const size_t at = (size_t)(m - f->masters.list);
+        if (!m->responds || m->witness || port == NULL || f->checks[at].api.code != 0)
             continue;
+        ret[count].member = at;
         ret[count].master = m->name;
         (void)snprintf(ret[count++].address, sizeof ret->address, "%.*s:6443", (int)(port - m->address), m->address);
     }
@@ -136,6 +151,8 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
             ret->rotation = json_new_object(ret->d); /* it was interrupted between its two objects */
     }
     ret->now_s = time(NULL);
+    if (c->installed && c->masters > 0 && ret->api.code == 0)
+        master_checks_collect(c, ret);
     if (c->masters > 0 && ret->store.code == 0)
         encryption_collect(c, ret);
     if (c->masters > 0 && ret->api.code == 0 && json_size(ret->nodes) > 0)

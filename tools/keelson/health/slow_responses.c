@@ -126,6 +126,7 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
 {
     struct json *list = json_new_array(f->d);
     verdict_on_delays(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
+    verdict_on_hosts(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
     if (f->link_is_slow)
         add_link(f, slice_str(f->host), list);
     add_nodes(f, list);

@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/env/clock.h"
 #include "common/mem.h"
@@ -175,6 +176,40 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
     return quorum && needed == NULL;
 }
 
+/* --- the masters' other processes --- */
+
+static void judge_processes(const char *name, const struct master_check *check, const struct verdict *v)
+{
+    if (check->api.code != 0)
+        report(v, mem_printf("the API server of the master %s does not respond: %s", name, check->api.message),
+               mem_printf("on %s: keelson doctor", name));
+    if (check->hung != NULL)
+        report(v, mem_printf("the process %s of the master %s does not respond", check->hung, name),
+               mem_printf("on %s: keelson logs %s\ncheck that host's disk, and restart the process if it still hangs",
+                          name, check->hung));
+}
+
+static void judge_host(const char *name, const struct master_check *check, const struct verdict *v)
+{
+    if (check->is_unsteady)
+        report(v, mem_printf("some responses of the master %s are late", name),
+               mem_strdup("check its network for packet loss, and the host for a lack of CPU time"));
+    if (check->absent != NULL)
+        report(v, mem_printf("the process %s of the master %s cannot be reached", check->absent, name),
+               mem_strdup("keelson status there shows whether it runs"));
+    if (llabs(check->ahead_s) > CLOCKS_APART_S)
+        report(v,
+               mem_printf("the clock of the master %s is %lld minutes %s this host's", name,
+                          (llabs(check->ahead_s) + 30) / 60, check->ahead_s > 0 ? "ahead of" : "behind"),
+               mem_strdup("set the clocks of all masters (timedatectl set-ntp true)"));
+}
+
+void verdict_on_hosts(const struct health_probe *f, const struct verdict *v)
+{
+    for (size_t i = 0; i < f->masters.count; i++)
+        judge_host(f->masters.list[i].name, &f->checks[i], v);
+}
+
 /* --- objects in the API --- */
 
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v)
@@ -327,15 +362,39 @@ static void judge_rotation(const struct health_probe *f, const struct verdict *v
                           f->host, f->host));
 }
 
+static bool has_leader(const struct members_state *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->list[i].leads)
+            return true;
+    return false;
+}
+
 void verdict_on_work(const struct health_probe *f, const struct verdict *v)
 {
     for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
         if (m->is_stuck)
             report(v, mem_printf("the store of the master %s responds, but makes no progress", m->name),
                    mem_printf("check the disk and the network of %s", m->name));
+        else if (m->is_leaderless && has_leader(&f->masters))
+            report(v, mem_printf("the store of the master %s is cut off from the leader", m->name),
+                   mem_strdup("check that the masters reach each other on port 2380"));
 
     encryption_judge(f, v);
     pod_starts_judge(f, v);
+}
+
+void verdict_on_local(const struct health_probe *f, const struct verdict *v)
+{
+    const struct votes n = votes_of(&f->masters);
+    if (n.responding < n.needed)
+        report(v, mem_strdup("the store has no quorum and accepts no writes: too few masters respond"),
+               mem_strdup("keelson start MEMBER starts a stopped master"));
+    else if (!has_leader(&f->masters))
+        report(v, mem_strdup("the store has no leader and accepts no writes"),
+               mem_strdup("check that the masters reach each other; keelson chaos heal ends a partition"));
+
+    verdict_on_work(f, v);
 }
 
 void verdict_give(const struct health_probe *f, const struct verdict *v)
@@ -348,6 +407,8 @@ void verdict_give(const struct health_probe *f, const struct verdict *v)
                    mem_printf("on %s: keelson logs apiserver", f->host));
         return;
     }
+    for (size_t i = 0; i < f->masters.count; i++)
+        judge_processes(f->masters.list[i].name, &f->checks[i], v);
     verdict_on_nodes(f, v);
     judge_reports(f, v);
     judge_node_reports(f, v);

@@ -17,6 +17,13 @@ struct member_alarms {
     bool no_space, corrupt;
 };
 
+struct master_check {          /* master_checks.h; all zero if it was not asked */
+    struct err api;            /* why its API server does not respond */
+    const char *hung, *absent; /* one of its processes, or NULL */
+    bool is_unsteady;          /* some responses are late */
+    int64_t ahead_s;           /* its clock, compared with this host's */
+};
+
 struct health_probe {
     const char *host;         /* this one */
     int64_t now_s, created_s; /* created_s: when the cluster was created; 0: unknown */
@@ -27,6 +34,7 @@ struct health_probe {
     struct members_state masters;
     struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
     struct store_delays delays[STORE_MEMBERS_MAX];  /* likewise */
+    struct master_check checks[STORE_MEMBERS_MAX];  /* likewise */
     struct err write;         /* why the store refuses writes; code 0: it accepts them, or was not asked */
     struct err api;           /* why the API does not respond; code 0: it does, or was not asked */
     struct json_doc *d;       /* holds the following, each NULL if it is absent or unknown */
@@ -47,9 +55,10 @@ const struct json *health_probe_node_report(const struct health_probe *f, const 
 
 struct api_server {
     const char *master;
+    size_t member; /* of an installed master: its index in `masters` */
     char address[80];
 };
-/* Returns their number. It omits installed masters whose store does not respond. */
+/* Returns their number. It omits installed masters whose store or API server does not respond. */
 size_t health_probe_api_servers(const struct cluster *c, const struct health_probe *f,
                                 struct api_server ret[STORE_MEMBERS_MAX]);
 
@@ -62,10 +71,14 @@ struct verdict {
 void verdict_give(const struct health_probe *f, const struct verdict *v);
 /* The part of verdict_give about processes that run and look ready, but cannot do their work. */
 void verdict_on_work(const struct health_probe *f, const struct verdict *v);
+/* For a cluster of keelson up, whose members are often stopped on purpose: verdict_on_work, and a lost quorum. */
+void verdict_on_local(const struct health_probe *f, const struct verdict *v);
 /* Judges only the nodes, or only the report of this host (report.h), which may not be published yet. */
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v);
 void verdict_on_report(const char *host, const struct json *report, int64_t now_s, const struct verdict *v);
 /* Reports the masters' slow disks and links, which verdict_give does not count as problems. */
 void verdict_on_delays(const struct health_probe *f, const struct verdict *v);
+/* The same for unsteady responses, wrong clocks and processes that do not run. */
+void verdict_on_hosts(const struct health_probe *f, const struct verdict *v);
 
 #endif

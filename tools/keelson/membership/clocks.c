@@ -13,17 +13,24 @@
 
 #define ASK_MS 1000
 
-int clocks_compare(struct api *a, struct err *reterr)
+bool clocks_read(struct api *a, int64_t *ret_s)
 {
     struct json_doc *d = json_doc_new();
     struct json *review;
     struct err why;
-    int64_t theirs_us;
+    int64_t theirs_us = 0;
     (void)api_request(a, "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", json_new_object(d), d, &review,
                       &why); /* an error has no time */
     const bool is_known = time_parse(json_string_at(review, "metadata.creationTimestamp"), &theirs_us) == 0;
     json_doc_free(d);
-    return is_known ? clocks_check(theirs_us / 1000000, reterr) : 1;
+    *ret_s = theirs_us / 1000000;
+    return is_known;
+}
+
+int clocks_compare(struct api *a, struct err *reterr)
+{
+    int64_t theirs_s;
+    return clocks_read(a, &theirs_s) ? clocks_check(theirs_s, reterr) : 1;
 }
 
 int clocks_check(int64_t theirs_s, struct err *reterr)

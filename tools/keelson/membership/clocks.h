@@ -21,5 +21,6 @@ int clocks_compare(struct api *a, struct err *reterr);
 int clocks_check(int64_t theirs_s, struct err *reterr); /* the same for a time that the cluster has just written */
 /* For commands that issue credentials: warns if other masters report their time, and none agrees with this host. */
 void clocks_warn(const struct cluster *c);
+bool clocks_read(struct api *a, int64_t *ret_s); /* the API server's time; false: unknown */
 
 #endif

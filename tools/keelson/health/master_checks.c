@@ -1,0 +1,107 @@
+/* Collects what verdict.c judges of each master's host; see master_checks.h. */
+#include "common/base.h"
+#include "tools/keelson/health/master_checks.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/crypto/tls.h"
+#include "common/env/clock.h"
+#include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/state/files.h"
+
+#define REQUEST_MS 5000
+#define PINGS 20
+#define LATE_PINGS 4
+#define PAUSE_MS 500
+#define LATE_MS 200 /* TCP's shortest wait before it repeats a packet */
+
+static unsigned allowance_ms(const struct health_probe *f, size_t at)
+{
+    unsigned ms = 0;
+    for (size_t i = 0; i < f->masters.count; i++)
+        ms = MAX(ms, store_delays_allowance_ms(f->delays[i].round_trip_ms[at]));
+    return ms;
+}
+
+static bool is_unsteady(struct api *a)
+{
+    struct err why;
+    unsigned late = 0;
+
+    for (unsigned i = 0; i < PINGS && late < LATE_PINGS; i++) {
+        const uint64_t began_ms = clock_monotonic_ms(api_clock(a));
+        if (api_text(a, "/livez", NULL, &why) == ERR_TIMEOUT)
+            return true;
+        late += clock_monotonic_ms(api_clock(a)) - began_ms >= LATE_MS;
+    }
+    return late == LATE_PINGS;
+}
+
+/* A store that runs in bursts may respond at once by chance, so it is timed twice. */
+static bool store_pauses(struct api *a, const struct members_state *s, size_t at)
+{
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+        if (m->responds && s->list[at].responded_ms >= m->responded_ms + PAUSE_MS)
+            return true;
+
+    struct err why;
+    const uint64_t began_ms = clock_monotonic_ms(api_clock(a));
+    (void)api_text(a, "/metrics?component=store", NULL, &why); /* only its duration counts */
+    return clock_monotonic_ms(api_clock(a)) - began_ms >= PAUSE_MS;
+}
+
+/* The API server relays their metrics. That of an older release knows fewer of them, and responds with 404. */
+static void ask_processes(struct api *a, struct master_check *ret)
+{
+    static const char *const names[] = {"controllers", "scheduler", "balance", "keeper"};
+    char path[64];
+    struct err why;
+
+    for (size_t i = 0; i < ARRAY_LEN(names) && ret->hung == NULL; i++) {
+        (void)snprintf(path, sizeof path, "/metrics?component=%s", names[i]);
+        const int status = api_text(a, path, NULL, &why);
+        if (status == ERR_TIMEOUT)
+            ret->hung = names[i];
+        else if (status >= 500 && ret->absent == NULL)
+            ret->absent = names[i];
+    }
+}
+
+static void ask(struct api *a, struct health_probe *f, size_t at)
+{
+    struct master_check *ret = &f->checks[at];
+    const bool is_near = allowance_ms(f, at) == 0; /* a slow link has its own warning */
+    struct err why;
+    int64_t theirs_s;
+    if (api_text(a, "/livez", NULL, &why) != 200) {
+        ret->api = why;
+        return;
+    }
+
+    ret->is_unsteady = is_near && is_unsteady(a);
+    if (ret->is_unsteady) /* a timeout would blame the wrong process */
+        return;
+
+    if (clocks_read(a, &theirs_s))
+        ret->ahead_s = theirs_s - time(NULL);
+    ask_processes(a, ret);
+    ret->is_unsteady = is_near && store_pauses(a, &f->masters, at);
+}
+
+void master_checks_collect(const struct cluster *c, struct health_probe *f)
+{
+    ASSERT(c->installed);
+    struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
+    struct api_server servers[STORE_MEMBERS_MAX];
+    const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
+
+    for (const struct api_server *s = servers; s < servers + count; s++) {
+        const unsigned more_ms = allowance_ms(f, s->member);
+        struct api *a =
+            api_open(&(struct api_options){.address = s->address, .tls = tls, .timeout_ms = REQUEST_MS + more_ms});
+        ask(a, f, s->member);
+        api_close(a);
+    }
+    tls_unref(tls);
+}
