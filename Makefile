@@ -71,7 +71,7 @@ BINARIES := $(addprefix $(B)/bin/,$(COMPONENTS))
 TOOLS := $(addprefix $(B)/bin/,rsctl keelson bench)
 MANUAL := $(B)/man/man1/keelson.1 $(B)/man/man1/rsctl.1 $(patsubst %,$(B)/man/man8/keelson-%.8,$(COMPONENTS))
 ENVTEST := $(addprefix build/envtest/,etcd kube-apiserver kubectl)
-FAULTS := $(addprefix $(B)/faults/,disk.so clock.so powercut packets)
+FAULTS := $(addprefix $(B)/faults/,disk.so clock.so cuts.so powercut packets)
 # jepsen: checkers and load (the library), and their programs.
 JEPSEN_MAINS := $(wildcard jepsen/*_main.c)
 JEPSEN_LIB := $(B)/libjepsen.a

@@ -30,6 +30,7 @@ check_host() { # host: exits unless it runs commands as root, and has what timer
     [ "$said" = 0 ] || [ -z "${via[$1]}" ] ||
         die 4 "cannot run commands as root on $1 (${address[$1]}): $said
 This host must know its host key, and log in there without a prompt. See --ssh-user and --ssh-options."
+    [ -z "$loopback" ] || local programs=() # its libraries replace nft and strace
     requires "$1" flock setsid curl "${programs[@]}"
 }
 

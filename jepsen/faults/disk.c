@@ -6,6 +6,7 @@
  *   write-error   writes fail with EIO
  *   sync-error    what must be on the disk on return fails with EIO: syncs, and writes to files opened with O_DSYNC
  *   slow N        each write and each sync takes N ms longer
+ *   hung          no write or sync begins until the control file changes
  *   torn          the first half of the next write reaches the disk, then the process is killed; happens once
  *   hold-write T  a write that contains the text T does not begin until the control file changes
  *   hold-read T   a read that contains it does not return until then; both create the file NEMESIS_CONTROL.held when they wait
@@ -25,7 +26,7 @@
 #define SLOW_MS_MAX 60000
 #define CONTROL_BYTES 64
 
-enum what { WHAT_NONE, WHAT_FULL, WHAT_READ_ONLY, WHAT_WRITE_ERROR, WHAT_SYNC_ERROR, WHAT_SLOW, WHAT_TORN };
+enum what { WHAT_NONE, WHAT_FULL, WHAT_READ_ONLY, WHAT_WRITE_ERROR, WHAT_SYNC_ERROR, WHAT_SLOW, WHAT_TORN, WHAT_HUNG };
 
 static void control_read(char text[CONTROL_BYTES])
 {
@@ -39,7 +40,7 @@ static void control_read(char text[CONTROL_BYTES])
 
 static enum what control(unsigned *ret_ms)
 {
-    static const char *const words[] = {"", "full", "read-only", "write-error", "sync-error", "slow", "torn"};
+    static const char *const words[] = {"", "full", "read-only", "write-error", "sync-error", "slow", "torn", "hung"};
     char text[CONTROL_BYTES], word[16] = "";
     control_read(text);
     *ret_ms = 0;
@@ -73,6 +74,12 @@ static void wait_ms(unsigned ms)
     struct timespec left = {ms / 1000, (long)(ms % 1000) * 1000000};
     while (nanosleep(&left, &left) != 0 && errno == EINTR) {
     }
+}
+
+static void hang(void)
+{
+    for (unsigned ms; control(&ms) == WHAT_HUNG;)
+        wait_ms(20);
 }
 
 static bool is_held(const char *mode, int fd, const void *bytes, size_t size)
@@ -126,6 +133,7 @@ static int before_write(int fd, const void *bytes, size_t size, off_t offset)
     case WHAT_WRITE_ERROR: return fail(EIO);
     case WHAT_SYNC_ERROR: return (fcntl(fd, F_GETFL) & O_DSYNC) != 0 ? fail(EIO) : 0;
     case WHAT_SLOW: wait_ms(ms); return 0;
+    case WHAT_HUNG: hang(); return 0;
     case WHAT_TORN: tear(fd, bytes, size, offset);
     case WHAT_NONE: return 0;
     }
@@ -140,6 +148,8 @@ static int before_sync(int fd)
         return 0;
     if (what == WHAT_SLOW)
         wait_ms(ms);
+    if (what == WHAT_HUNG)
+        hang();
     return what == WHAT_SYNC_ERROR ? fail(EIO) : 0;
 }
 

@@ -122,6 +122,7 @@ interrupt() {
     *) wrong_use "$variant cannot have --by $by with --member $who" ;;
     esac
     [ -z "$inventory_file" ] && [ "${#members[@]}" -ge 3 ] || cannot "$variant needs a cluster of keelson up with at least three members"
+    [[ -z $loopback || $variant != *-snapshot ]] || cannot "$variant needs nft, which a loopback cluster cannot use"
     apart "${members[@]}"
     lead=$(leader) || die 1 "the cluster has no leader: nothing was done"
     mapfile -t followers < <(shuffled "${members[@]}" | tr ' ' '\n' | grep -vxF "$lead")

@@ -27,6 +27,8 @@ declare -A address peer_port client_port api_port http netns device via pid_file
 declare -A role networks self unit keeper timers
 # $hosts has all names, $members those with a store, and $nodes those that run pods.
 hosts=() members=() nodes=() variant='' rsctl_flags=() api_flags=() inventory_file='' timed='' observer=() draws=0
+balancer_url='' virtual_url=''
+loopback='' # for a loopback cluster: the directory that controls its preloaded libraries
 
 say() { # what was done: one line, and one of the timeline
     printf '%s: %s\n' "$fault" "$*"
@@ -65,10 +67,13 @@ inventory_load() { # file
         for word in "${words[@]}"; do
             key=${word%%=*}
             decode "${word#*=}" && value=$decoded
-            case $key in name | tls | kube | encoding | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name=, tls=, kube= or encoding=: $line" ;; esac
+            case $key in name | tls | kube | loopback | balancer | virtual | encoding | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name=, tls=, kube= or encoding=: $line" ;; esac
             case $key in
             \#*) break ;;
             encoding) [ "$value" = percent ] || die 2 "$1: $word: the only encoding is percent"; encoded=1 ;;
+            balancer) balancer_url=$value ;;
+            virtual) virtual_url=$value ;;
+            loopback) loopback=$value ;;
             tls | kube)
                 decode_list , "${word#*=}"
                 list=(--cacert "${list[0]:-}" --cert "${list[1]:-}" --key "${list[2]:-}")
@@ -137,7 +142,8 @@ cluster_open() {
     fi
     cluster=$folder state=$folder/nemesis faults=${NEMESIS_FAULTS:-$bin/../faults}
     [ -n "${NEMESIS_FAULTS:-}" ] || [ ! -e "$repository/jepsen/faults/disk.so" ] || faults=$repository/jepsen/faults
-    mkdir -p "$state" || die 1 "cannot create $state"
+    controls=${loopback:-$state}
+    mkdir -p "$state" ${loopback:+"$loopback/cuts"} || die 1 "cannot create $state"
     exec 9>"$state/.lock"
     flock -w 60 9 || die 1 "another fault script has held this cluster's lock for 60 s"
 }
@@ -256,7 +262,7 @@ member_start() { # member
     [ -e "$state/preload.$1" ] && libraries=$(paste -sd: "$state/preload.$1")
     eval "words=(${start_command[$1]})"
     [ "${#words[@]}" -gt 0 ] || { echo "$fault: cannot start $1: the inventory has no start= for it" >&2; return 1; }
-    until out=$(on "$1" env ${libraries:+"LD_PRELOAD=$libraries"} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$state/control.$1" \
+    until out=$(on "$1" env ${libraries:+"LD_PRELOAD=$libraries"} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$controls/control.$1" \
         "${words[@]}" 2>&1); do
         if [[ $out != *"another keelson"* ]] || [ $SECONDS -ge "$deadline" ]; then
             echo "$fault: cannot start $1: $out" >&2
@@ -276,6 +282,10 @@ undo_preload() { # member, library; a process keeps it: it does nothing without 
 preloaded() { # member, library: does its process have it?
     local pid
     pid=$(pid_of "$1") && on "$1" grep -qF "$2" "/proc/$pid/maps"
+}
+runs_under() { # member of a loopback cluster, library: exits if its store runs without that
+    ! pid_of "$1" >/dev/null || preloaded "$1" "/$2" ||
+        cannot "$1 was started without the library $2, perhaps by an older release: run keelson upgrade"
 }
 ready() { # member: it serves
     inside "$1" curl -fs --noproxy '*' --max-time 1 "http://${http[$1]}/readyz" >/dev/null 2>&1
@@ -304,7 +314,7 @@ shuffled() { # words: in an order that --seed decides
     echo "${list[@]}"
 }
 minority_size() { echo $(((${#members[@]} - 1) / 2)); }
-# NAME[,NAME…], leader, followers, one, minority, majority, all, node → $chosen
+# NAME[,NAME…], leader, followers, one, two, minority, majority, all, node → $chosen
 choose() { # selector
     local names lead count name
     draws=$((draws + 1))
@@ -319,6 +329,11 @@ choose() { # selector
         chosen=(${name:+"$name"})
         ;;
     one) chosen=("${names[0]}") ;;
+    two) # the leader and a follower
+        [ "${#members[@]}" -ge 5 ] || cannot "two of ${#members[@]} members are no minority: this needs five"
+        choose leader
+        if [ "${names[0]}" = "${chosen[0]}" ]; then chosen+=("${names[1]}"); else chosen+=("${names[0]}"); fi
+        ;;
     minority) count=$(minority_size); [ "$count" -gt 0 ] || cannot "a cluster of ${#members[@]} has no minority"; chosen=("${names[@]:0:count}") ;;
     majority) count=$((${#members[@]} / 2 + 1)); chosen=("${names[@]:0:count}") ;;
     leader | followers | follower)
@@ -348,7 +363,7 @@ choose_several() { # selectors and names, separated by commas → $chosen
     done
     mapfile -t chosen < <(printf '%s\n' "${all[@]}" | awk 'NF && !seen[$0]++')
     [ "${#chosen[@]}" -gt 0 ] || die 2 "no host was named: the hosts are ${hosts[*]}"
-    [ "${#chosen[@]}" -lt "${#hosts[@]}" ] || cannot "$1 selects every host, so none is left to be cut off from"
+    [ "$variant" != isolate ] || [ "${#chosen[@]}" -lt "${#hosts[@]}" ] || cannot "$1 selects every host, so none is left to be cut off from"
 }
 number() { # option, default, least, most → its value
     local value=${option[$1]:-$2}

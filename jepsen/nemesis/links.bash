@@ -3,6 +3,8 @@
 # Each direction of a link is enforced on one of its two hosts. If the controlling machine is one of them, it enforces both
 # directions, because only it can recognize the packets of the test's own clients (`observer` in lib.sh) and let them pass.
 # ssh always passes, so that a fault can be healed.
+# A loopback cluster has no nft rules: loopback.bash cuts its links.
+. "$nemesis/loopback.bash"
 declare -A drops_from=() drops_to=() # by enforcing host: the names of the other hosts
 links=()                             # "SENDER RECEIVER"
 probes_max=16                        # from one host
@@ -51,11 +53,20 @@ table_set() { # host, table, rules for input, rules for output, rules for forwar
     guarded "$1" "$2" "$remove" "${within[@]}" || die 1 "nft rejected the rules on $1"
 }
 undo_table() { # host, table
-    inside "$1" nft "add table inet $2; delete table inet $2" && disarm "$1" "$2"
+    if [ -n "$loopback" ]; then
+        cuts_remove "$2"
+    else
+        inside "$1" nft "add table inet $2; delete table inet $2" && disarm "$1" "$2"
+    fi
 }
 
 links_apply() { # table, nft's condition for dropping a packet (default: always), the enforcers in order (default: by name)
     local name ports spared from to
+    if [ -n "$loopback" ]; then
+        cuts_set "$1" "${links[@]}"
+        return
+    fi
+
     ports=$(ssh_ports)
     for name in ${3:-$(enforcers)}; do
         # Without neighbor discovery, ssh over IPv6 would fail too.
@@ -70,14 +81,16 @@ links_apply() { # table, nft's condition for dropping a packet (default: always)
 has_dropped() { [[ $(inside "$1" nft list counter inet "$2" dropped 2>/dev/null) =~ packets\ [1-9] ]]; } # host, table
 await_drops() {                                                                                          # host, table
     local deadline=$((SECONDS + 10))
+    [ -z "$loopback" ] || return 0 # it has no counters, and cuts_set has awaited each process
     until has_dropped "$1" "$2"; do
         [ $SECONDS -lt $deadline ] || cannot "the rules on $1 have dropped no packet"
         pause 0.1
     done
 }
 unreachable_from() { # host, HOST:PORT…
-    local said
-    said=$(inside "$1" sh -c "$host_script" host probe "${@:2:probes_max}")
+    local said enter=inside
+    [ -z "$loopback" ] || enter=as_master
+    said=$($enter "$1" sh -c "$host_script" host probe "${@:2:probes_max}")
     [ "$said" = cut ] || cannot "the rules have no effect: $1 still reaches ${said:-the others}"
 }
 verify_enforcer() { # host
@@ -96,9 +109,15 @@ links_verify() {
     printf "%s $since\n" "${links[@]}" >"$state/$fault.links"
 }
 
-apart() { # host…: each needs its own address, and nft
+apart() { # host…: each needs its own address, and nft, or else the library of a loopback cluster
     local name
     local -A owner=()
+    if [ -n "$loopback" ]; then
+        requires "${members[0]}" curl
+        for name in "${members[@]}"; do runs_under "$name" cuts.so; done
+        return
+    fi
+
     for name in "${hosts[@]}"; do
         [ -z "${owner[${address[$name]}]:-}" ] ||
             cannot "$name and ${owner[${address[$name]}]} share the address ${address[$name]}: packets between them cannot be distinguished"
@@ -106,6 +125,6 @@ apart() { # host…: each needs its own address, and nft
     done
     for name in "$@"; do
         requires "$name" nft curl
-        inside "$name" nft list tables >/dev/null 2>&1 || cannot "cannot run nft on $name: it needs root"
+        inside "$name" nft list tables >/dev/null 2>&1 || cannot "cannot run nft on $name: it needs root with CAP_NET_ADMIN"
     done
 }

@@ -153,6 +153,17 @@ until_output 10 "packets pass the slow class" 'Sent [1-9]' on 2 tc -s class show
 chaos_ends USR1 0
 for i in 1 2 3; do refuse_output "qdiscs" htb on $i tc qdisc show; done
 
+step "one hung disk"
+on_disk() { grep -rqa written-while-hung "$work/2/data/master/store"; }
+before[2]=$(store_pid 2)
+chaos_start hung-disk --member bravo --for 10m
+until_true 60 "the disk hangs" printed '^verified'
+until_true 60 "the others write" store put written-while-hung yes
+! on_disk || fail "the hung disk took a write"
+chaos_ends TERM 130
+until_true 30 "the write reaches that disk" on_disk
+expect "the store's process" "^${before[2]}$" "$(store_pid 2)"
+
 step "the users' data is as it was"
 no_load && no_fault || fail "something is left"
 expect "a user's key" kept "$(store get keelson-chaos-of-a-user)"

@@ -13,6 +13,11 @@ void plan_address6(const struct cluster *c UNUSED, const struct member *m UNUSED
 void plan_pods6(const struct member *m UNUSED, char *text UNUSED, size_t size UNUSED) {}
 unsigned plan_pod_subnet(const struct member *m) { return m->number; }
 
+void plan_endpoint(const struct cluster *c UNUSED, char *text, size_t size)
+{
+    ip_host_port(SLICE("127.0.0.1"), 6443, text, size);
+}
+
 #define NODE(name, address, more)                                                                                      \
     "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"podCIDRs\":[\"10.244.1.0/24\",\"} accept\"]},"                  \
     "\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"" address "\"}" more "]}}"
@@ -53,6 +58,7 @@ static void every_kind_of_host_is_listed(void **state)
               "unit=keelson-raftstore.service keeper=yes pid=/var/lib/keelson/pids/master.raftstore "
               "data=/var/lib/keelson/data/master/store start=/usr/lib/keelson/keelson start master --dir "
               "/var/lib/keelson\n");
+    has(&out, "\nbalancer=https://127.0.0.1:6443\nname=a ");
     has(&out, "\nname=b role=master address=fd00::2 via=ssh+");
     has(&out, "+-l+root+10.0.0.3 http=");
     has(&out, "/keelson start witness --dir");

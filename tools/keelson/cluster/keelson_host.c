@@ -28,6 +28,7 @@
 #include "common/mem.h"
 #include "common/process/health.h"
 #include "common/process/oom_score.h"
+#include "tools/keelson/cluster/loopback.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/inherit.h"
@@ -260,6 +261,7 @@ void network_remove(const struct cluster *c)
         host_mounts_leave(c);
     if ((c->installed && c->nodes > 0) || plan_routes_only(c))
         host_network_leave(c);
+    loopback_faults_remove(c);
     if (!c->networked)
         return;
     for (size_t i = 0; i < c->member_count; i++) {
@@ -523,6 +525,7 @@ static void child_main(const struct cluster *c, const struct member *m, const st
     (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
     for (size_t i = 0; i < p->variable_count; i++)
         (void)putenv(p->variables[i]);
+    loopback_faults_preload(c, m, p->name);
     if (c->installed || c->networked) /* other clusters have no pods to compete with */
         process_protect(c, m, p->name);
     (void)execv(p->argv[0], p->argv);

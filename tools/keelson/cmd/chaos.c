@@ -18,16 +18,17 @@
 /* Not the directory `nemesis`, which would stop the supervisor. */
 #define STATE "%s/pids/chaos"
 #define ARGUMENTS_MAX 24
-#define PARTITION_MS 30000
+#define FAULT_MS 30000
 #define DURATION_MAX_MS (6 * 3600 * 1000u) /* the checkers hold the whole history in memory */
 
-enum action { PARTITION = 1, RUN = 2, HEAL = 4, INVENTORY = 8 };
+enum action { PARTITION = 1, RUN = 2, HEAL = 4, INVENTORY = 8, RING = 16, STOP_STORE = 32, SLOW_DISK = 64 };
+#define ONE_FAULT (PARTITION | RING | STOP_STORE | SLOW_DISK)
 
 struct chaos {
     enum action action;
-    const char *directory, *inventory, *isolate, *faults, *workload, *out;
+    const char *name, *directory, *inventory, *isolate, *direction, *member, *faults, *workload, *out;
     struct inventory_access access;
-    unsigned for_ms, time_ms;
+    unsigned for_ms, time_ms, delay_ms;
     int64_t rate, seed;
     bool yes, allow_damage;
     struct arena arena;
@@ -36,7 +37,9 @@ struct chaos {
 static const struct {
     const char *name;
     enum action action;
-} actions[] = {{"partition", PARTITION}, {"run", RUN}, {"heal", HEAL}, {"inventory", INVENTORY}};
+} actions[] = {
+    {"partition", PARTITION},  {"ring", RING}, {"kill", STOP_STORE}, {"pause", STOP_STORE},   {"slow-disk", SLOW_DISK},
+    {"hung-disk", STOP_STORE}, {"run", RUN},   {"heal", HEAL},       {"inventory", INVENTORY}};
 
 /* The flags that only some actions take. */
 static const struct {
@@ -44,8 +47,11 @@ static const struct {
     unsigned actions;
 } restricted[] = {
     {"--isolate", PARTITION},
-    {"--for", PARTITION | RUN},
-    {"--yes", PARTITION | RUN | HEAL},
+    {"--direction", PARTITION},
+    {"--member", STOP_STORE | SLOW_DISK},
+    {"--delay", SLOW_DISK},
+    {"--for", ONE_FAULT | RUN},
+    {"--yes", ONE_FAULT | RUN | HEAL},
     {"--faults", RUN},
     {"--time", RUN},
     {"--workload", RUN},
@@ -53,7 +59,7 @@ static const struct {
     {"--seed", RUN},
     {"--out", RUN},
     {"--allow-damage", RUN},
-    {"--inventory", PARTITION | RUN | HEAL},
+    {"--inventory", ONE_FAULT | RUN | HEAL},
 };
 
 static int check_flags(const struct chaos *x, struct keelson_args a, const struct cluster *c, struct err *reterr)
@@ -68,6 +74,10 @@ static int check_flags(const struct chaos *x, struct keelson_args a, const struc
         return err_set(reterr, ERR_BAD_REQUEST, "--for must be whole seconds, from 1s to 6h");
     if (x->time_ms < 10000 || x->time_ms % 1000 != 0 || x->time_ms > DURATION_MAX_MS)
         return err_set(reterr, ERR_BAD_REQUEST, "--time must be whole seconds, from 10s to 6h");
+    if (x->delay_ms < 1 || x->delay_ms > 60000)
+        return err_set(reterr, ERR_BAD_REQUEST, "--delay must be 1ms to 1m");
+    if (strcmp(x->direction, "both") != 0 && strcmp(x->direction, "in") != 0 && strcmp(x->direction, "out") != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--direction must be both, in or out");
     if (x->rate != FLAG_INT_NONE && (x->rate < 1 || x->rate > 10000))
         return err_set(reterr, ERR_BAD_REQUEST, "--rate must be 1 to 10000");
     if (remote_has_flags(&x->access) && (!c->installed || x->inventory != NULL))
@@ -192,12 +202,13 @@ static int become_script(struct chaos *x, const struct cluster *c, struct err *r
         (void)run_arguments(x, inventory, argv + 1);
     } else {
         argv[1] = inventory;
-        argv[2] = x->action == HEAL ? "heal" : "partition";
+        argv[2] = x->name;
     }
-    if (x->action == PARTITION) {
-        argv[3] = x->isolate;
-        argv[4] = arena_printf(&x->arena, "%u", (x->for_ms == FLAG_MS_NONE ? PARTITION_MS : x->for_ms) / 1000);
-        argv[5] = x->yes ? "yes" : NULL;
+    if ((x->action & ONE_FAULT) != 0) {
+        argv[3] = x->action == PARTITION ? x->isolate : x->member;
+        argv[4] = arena_printf(&x->arena, "%u", (x->for_ms == FLAG_MS_NONE ? FAULT_MS : x->for_ms) / 1000);
+        argv[5] = x->yes ? "yes" : "";
+        argv[6] = x->action == PARTITION ? x->direction : arena_printf(&x->arena, "%u", x->delay_ms);
     }
     return become(argv, reterr);
 }
@@ -216,6 +227,9 @@ int keelson_chaos(struct keelson_args a)
 {
     struct chaos x = {.directory = cluster_directory(),
                       .isolate = "leader",
+                      .direction = "both",
+                      .member = "leader",
+                      .delay_ms = 2000,
                       .faults = "partition,kill",
                       .workload = "api",
                       .out = "keelson-chaos",
@@ -227,11 +241,18 @@ int keelson_chaos(struct keelson_args a)
         {"isolate", FLAG_TEXT, &x.isolate,
          "partition: hosts to cut off, separated by commas: names, leader, follower, minority, majority or node", 0,
          NULL},
+        {"direction", FLAG_TEXT, &x.direction, "partition: packets of these hosts to drop: both, in or out", 0, NULL},
+        {"member", FLAG_TEXT, &x.member,
+         "kill, pause, slow-disk, hung-disk: the stores, separated by commas: names, leader, follower, two (the leader "
+         "and a follower, of five), minority, majority or all",
+         0, NULL},
+        {"delay", FLAG_MS, &x.delay_ms, "slow-disk: time added to each write and each sync", 0, NULL},
         {"for", FLAG_MS, &x.for_ms,
-         "duration of each fault; by default 30s for partition, 3s to 7s for run, and 60s with statefulset", 0, NULL},
+         "duration of each fault; by default 30s for a single one, 3s to 7s for run, and 60s with statefulset", 0,
+         NULL},
         {"faults", FLAG_TEXT, &x.faults,
-         "run: faults, separated by commas: partition, node, kill, restart, pause, loss, slow-disk, slow-link, damage; "
-         "or none",
+         "run: faults, separated by commas: partition, ring, node, kill, kill-two, restart, pause, loss, slow-disk, "
+         "one-slow-disk, hung-disk, slow-link, damage; or none",
          0, NULL},
         {"time", FLAG_MS, &x.time_ms, "run: duration of the load with faults", 0, NULL},
         {"workload", FLAG_TEXT, &x.workload, "run: api, statefulset, register, append, set, lease, lock or election", 0,
@@ -247,16 +268,18 @@ int keelson_chaos(struct keelson_args a)
         {"dir", FLAG_TEXT, &x.directory, "directory of the cluster", 0, NULL},
         {0}};
     struct cluster c = {0};
-    const char *name = NULL;
     struct err err;
-    int rv = cluster_open(a, flags, KEELSON_CHAOS_USAGE, &x.directory, &c, &name);
+    int rv = cluster_open(a, flags, KEELSON_CHAOS_USAGE, &x.directory, &c, &x.name);
     if (rv >= 0)
         return rv;
     for (size_t i = 0; i < ARRAY_LEN(actions); i++)
-        if (strcmp(name, actions[i].name) == 0)
+        if (strcmp(x.name, actions[i].name) == 0)
             x.action = actions[i].action;
     rv = x.action == 0
-             ? err_set(&err, ERR_BAD_REQUEST, "unknown action %s: use partition, run, heal or inventory", name)
+             ? err_set(
+                   &err, ERR_BAD_REQUEST,
+                   "unknown action %s: use partition, ring, kill, pause, slow-disk, hung-disk, run, heal or inventory",
+                   x.name)
              : check_flags(&x, a, &c, &err);
     if (rv != 0)
         return complain_flags(&err);

@@ -58,7 +58,8 @@ int keelson_why(struct keelson_args a);
     "undo [KIND/NAME] [-n NAMESPACE] [--user NAME] [--since TIME] [--until TIME] [--revision N] [--yes]"
 int keelson_undo(struct keelson_args a);
 #define KEELSON_CHAOS_USAGE                                                                                            \
-    "chaos partition [--isolate leader] [--for 30s] | run [--faults partition,kill] [--time 5m] | heal | inventory"
+    "chaos partition [--isolate leader] [--for 30s] | ring | kill|pause|slow-disk|hung-disk [--member leader] | run "  \
+    "[--faults partition,kill] [--time 5m] | heal | inventory"
 int keelson_chaos(struct keelson_args a);
 int keelson_start(struct keelson_args a);
 int keelson_stop(struct keelson_args a);

@@ -4,11 +4,9 @@
 #include "tools/keelson/settings/settings.h"
 
 #include <errno.h>
-#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -17,6 +15,7 @@
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/process/distribution.h"
+#include "tools/keelson/cluster/loopback.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
@@ -28,45 +27,10 @@
 #include "tools/keelson/cluster/privileges.h"
 #include "common/plural.h"
 
-#define PORT_BASE_FIRST 16400
-#define PORTS_PER_MEMBER 10
 #define NOT_GIVEN FLAG_INT_NONE
 #define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
 
 /* --- plan --- */
-
-static bool port_is_free(unsigned port)
-{
-    struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
-    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    bool free = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0;
-    if (fd >= 0)
-        (void)close(fd);
-    return free;
-}
-
-/* Without root, every member has its own range of ports on loopback. */
-static int ports_choose(struct cluster *c, struct err *reterr)
-{
-    unsigned base = PORT_BASE_FIRST;
-    for (size_t i = 0; i < c->member_count; i++) {
-        unsigned taken = 1;
-        while (taken > 0 && base < 60000) {
-            taken = 0;
-            for (unsigned p = 0; p < PORTS_PER_MEMBER; p++)
-                taken += !port_is_free(base + p);
-            if (taken > 0)
-                base += PORTS_PER_MEMBER;
-        }
-        if (base >= 60000)
-            return err_set(reterr, ERR_ADDRESS_IN_USE, "no free ports on 127.0.0.1");
-        c->members[i].port_base = base;
-        base += PORTS_PER_MEMBER;
-    }
-    return 0;
-}
 
 static int ingress_possible(const struct cluster *c, unsigned nodes, struct err *reterr)
 {
@@ -154,7 +118,7 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
     }
     if (rv == 0)
         rv = plan_members(c, masters, nodes, ids, reterr);
-    return rv == 0 && !c->networked ? ports_choose(c, reterr) : rv;
+    return rv == 0 && !c->networked ? loopback_ports_choose(c, reterr) : rv;
 }
 
 /* --- up --- */

@@ -36,6 +36,18 @@ static void put_credentials(struct buf *out, const struct cluster *c)
     buf_append_char(out, '\n');
 }
 
+static void put_shared_addresses(struct buf *out, const struct cluster *c)
+{
+    char endpoint[80];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    buf_printf(out, "balancer=https://%s\n", endpoint);
+    if (c->virtual_address[0] == '\0')
+        return;
+
+    ip_host_port(slice_str(c->virtual_address), 6443, endpoint, sizeof endpoint);
+    buf_printf(out, "virtual=https://%s\n", endpoint);
+}
+
 /* Ends the line, because start= takes the rest of it. */
 static void put_store(struct buf *out, const struct cluster *c, const char *directory, const char *member)
 {
@@ -71,9 +83,14 @@ static void put_local_network(struct buf *out, const struct cluster *c, const st
 void inventory_of_local(const struct cluster *c, struct buf *out)
 {
     put_credentials(out, c);
+    put_shared_addresses(out, c);
+    if (!c->networked) {
+        put(out, "loopback=", slice_str(c->directory));
+        buf_append_str(out, "/pids/faults\n");
+    }
     for (const struct member *m = c->members; m < c->members + c->member_count; m++) {
         const unsigned base = m->port_base;
-        if (m->kind == MEMBER_BALANCE)
+        if (m->kind == MEMBER_BALANCE || (m->kind == MEMBER_NODE && !c->networked)) /* a simulated node is no host */
             continue;
         buf_printf(out, "name=%s role=%s address=%s", m->name, m->kind == MEMBER_NODE ? "node" : "master", m->address);
         put(out, " timers=", slice_str(c->directory));
@@ -285,6 +302,7 @@ void inventory_print(const struct cluster *c, const struct inventory_access *acc
                      struct buf *out)
 {
     put_credentials(out, c);
+    put_shared_addresses(out, c);
 
     for (const struct inventory_host *h = all->hosts; h < all->hosts + all->count; h++) {
         put_host(out, access, h);
