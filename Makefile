@@ -1,4 +1,15 @@
 # keelson: one Makefile. CONFIG=release|san|tsan|cov picks the compiler flags and build/<config>/; `make help` lists the targets.
+
+# On other systems than Debian 12 and 13, these targets use a container. macOS has make 3.81, which must skip the rest.
+IN_CONTAINER := up down images test
+SYSTEM := $(shell [ ! -e /etc/os-release ] || . /etc/os-release; echo "$$ID-$$VERSION_ID")
+ifneq ($(if $(filter debian-12 debian-13,$(SYSTEM)),,$(filter $(IN_CONTAINER),$(MAKECMDGOALS))),)
+.PHONY: $(IN_CONTAINER)
+.NOTPARALLEL:
+$(IN_CONTAINER):
+	@tools/container/make.sh $@
+else
+
 CONFIG ?= release
 CC ?= gcc
 ifeq ($(CONFIG),cov)
@@ -77,11 +88,11 @@ JEPSEN_MAINS := $(wildcard jepsen/*_main.c)
 JEPSEN_LIB := $(B)/libjepsen.a
 JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 RUNNABLE := $(BINARIES) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
-UNIT_SOURCES := $(call find,tests/unit,*_test.c)
+UNIT_SOURCES := $(if $(wildcard tests/unit),$(call find,tests/unit,*_test.c))
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
 .PHONY: help deps deps-run deps-arm64 deps-arm64-machine all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
-.PHONY: runnable busybox-images
+.PHONY: manual runnable busybox-images
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -109,6 +120,8 @@ build: $(RUNNABLE) $(TOOLS) $(MANUAL) $(ENVTEST) $(B)/run_cases $(B)/csi-driver 
 
 runnable: busybox-images $(RUNNABLE) ## build only what a local cluster, rsctl and keelson chaos run
 	@ln -sfn release/bin build/bin
+
+manual: $(MANUAL)
 
 test: ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
 	@tools/deps.sh packages
@@ -174,7 +187,7 @@ dist: all ## ARCH=arm64: an archive for any Linux with systemd and glibc, in bui
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-release: ## packages and archives for both architectures, once the release tier has passed
+release: ## packages and archives for both architectures, and the image, once the release tier has passed
 	@tools/release.sh
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n
@@ -373,3 +386,4 @@ fuzz: ## SECONDS=20: libFuzzer on every parser
 	@tests/fuzz/run $(or $(SECONDS),20)
 
 -include $(shell find $(B) -name '*.d' 2>/dev/null)
+endif # not in a container

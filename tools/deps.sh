@@ -13,8 +13,14 @@ set -euo pipefail
 die() { echo "deps: $*" >&2; exit 1; }
 here=$(cd "$(dirname "$0")" && pwd)
 
-. /etc/os-release
-[ "${ID:-}" = debian ] || die "this script supports Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
+[ ! -e /etc/os-release ] || . /etc/os-release
+case "${ID:-} ${VERSION_ID:-}" in
+"debian 12" | "debian 13") ;;
+*) die "keelson builds on Debian 12 or 13, but this is ${PRETTY_NAME:-$(uname -s)}. These ways work here:
+  - With Docker or Podman installed, make up and make test run in a container (docs/containers.md).
+  - A release's archive installs on any Linux with systemd and glibc (docs/install.md).
+  - A virtual machine or a development container with Debian 13 runs every target." ;;
+esac
 
 what=${1:-tests}
 case "$what" in run | packages | tests | bench | long | arm64 | arm64-machine) ;; *) die "deps.sh $what: the argument must be run, packages, tests, bench, long, arm64 or arm64-machine" ;; esac
@@ -36,7 +42,6 @@ libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/oper
 case "${VERSION_ID:-}" in
 12) libraries="$libraries libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;
 13) libraries="$libraries libmsgpack-c-dev" ;;
-*) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
 esac
 peer="iperf3 wrk"
 want="$build $libraries $run"

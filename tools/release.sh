@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the packages and archives of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
 # It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
+# A checked release also has the container image, which is not reproducible.
 #   tools/release.sh             for amd64 and arm64; refuses local changes, a failed part, and an unfinished release tier
 #   tools/release.sh --unchecked ARCHITECTURE…     into build/keelson-VERSION-unchecked, to reproduce a release
 set -euo pipefail
@@ -31,6 +32,7 @@ for architecture in "${architectures[@]}"; do
     mkdir -p "$work/unpacked" && tar -C "$work/unpacked" -xzf "$work/out/$name.tar.gz" "$name/share/doc/keelson"
     (cd "$work/unpacked/$name/share/doc/keelson" && find CARRIED carried -type f | LC_ALL=C sort | xargs tail -n +1) >"$work/out/BUNDLED-$architecture.txt"
 done
+[ $# != 0 ] || tools/container/release.sh "$work/out"
 (cd "$work/out" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
 mkdir -p build && rm -rf "$out" && mv "$work/out" "$out"
 echo "release: $out"
