@@ -7,6 +7,7 @@
  *   stale-read     a get that began after a version had been told of gives an older one (so also read-your-writes)
  *   wrong-value    one version with two contents
  *   reapplied      one value at two versions: each value is written once
+ *   write-order    a write was sent after its version, or a later one, had been observed
  *   garbage, aborted   a value that nobody wrote; of a write that was refused
  *   watch-order    the versions of a watch do not rise, or begin at or before `from`
  *   watch-gap      an acknowledged write within what a watch was told is missing there */
@@ -160,6 +161,20 @@ static void check_updates(struct objects *s)
     }
 }
 
+/* `order` is sorted by number. */
+static void check_write_order(struct objects *s)
+{
+    const struct operation *earliest = NULL;
+    for (size_t i = s->order_count; i-- > 0;) {
+        const struct version *v = s->order[i];
+        const struct attempt *write = map_get(&s->values, slice_of(&v->value, sizeof v->value));
+        if (earliest == NULL || v->told->index < earliest->index)
+            earliest = v->told;
+        if (write != NULL && earliest->index < write->invoke->index)
+            anomaly(s, "write-order", "its version is not later than one that was observed before it was sent", v->told, earliest);
+    }
+}
+
 static int by_name_then_begin(const void *a, const void *b)
 {
     const struct attempt *x = *(const struct attempt *const *)a, *y = *(const struct attempt *const *)b;
@@ -221,6 +236,7 @@ static void judge(struct objects *s, const struct attempt *attempts, size_t coun
     for (size_t i = 0; i < count; i++)
         if (attempt_is(&attempts[i], "watch") && attempt_ok(&attempts[i]))
             look_for_gaps(s, &attempts[i]);
+    check_write_order(s);
     check_updates(s);
     check_gets(s, gets, get_count);
     report_note(s->report, "%zu versions, %zu gets, %zu events", s->order_count, get_count, s->watched);

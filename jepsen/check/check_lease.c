@@ -5,7 +5,9 @@
  *   early-expiry   its key is read as gone, or a renewal is told so, within that time
  * and at most its ttl and `late_ms` from the moment when the last renewal ended, times in which the store answered nobody left out
  * (cluster time stands without a leader). After an outage its holder gets GRACE_NS or the ttl to renew it; etcd gives the whole ttl:
- *   late-expiry    its key is still read then. A renewal with an unknown outcome may happen at any time: such a lease is not judged late. */
+ *   late-expiry    its key is still read then. A renewal with an unknown outcome may happen at any time: such a lease is not judged late.
+ * Its end is final:
+ *   revived        its key is read after a revocation was acknowledged, or after it was read as gone */
 #include "common/base.h"
 
 #include "jepsen/check/check.h"
@@ -25,6 +27,7 @@ struct lease {
     int64_t last_end_ns;
     bool unsure;              /* a renewal's outcome is unknown */
     int64_t revoked_ns;       /* when a revocation was first tried; INT64_MAX: never */
+    const struct operation *ended; /* the first proof that its key is gone; may be NULL */
 };
 
 struct leases {
@@ -136,6 +139,17 @@ static void seen_there(struct leases *s, const struct lease *l, const struct att
         anomaly(s, "late-expiry", l, a, "still there, too late", a->invoke->time_ns - deadline);
 }
 
+static void note_end(struct lease *l, const struct attempt *a)
+{
+    if (l != NULL && (l->ended == NULL || a->done->index < l->ended->index))
+        l->ended = a->done;
+}
+
+static void seen_again(struct leases *s, const struct lease *l, const struct attempt *a)
+{
+    anomaly(s, "revived", l, a, "still there, after its end", a->invoke->time_ns - l->ended->time_ns);
+}
+
 static void look_at(struct leases *s, const struct attempt *a)
 {
     int64_t name = a->invoke->value.items[0].number;
@@ -147,16 +161,22 @@ static void look_at(struct leases *s, const struct attempt *a)
             seen_gone(s, l, a);
         return;
     }
+    if (attempt_is(a, "revoke"))
+        note_end(find(&s->by_id, name), a);
     if (!attempt_is(a, "read"))
         return;
-    const struct lease *l = find(&s->by_key, name);
+    struct lease *l = find(&s->by_key, name);
     s->reads++;
     if (l == NULL)
         return;
-    if (says_there(a))
+    if (says_there(a) && l->ended != NULL && l->ended->index < a->invoke->index) {
+        seen_again(s, l, a);
+    } else if (says_there(a)) {
         seen_there(s, l, a);
-    else if (l->attach != NULL && attempt_ok(l->attach) && l->attach->done->index < a->invoke->index)
+    } else if (l->attach != NULL && attempt_ok(l->attach) && l->attach->done->index < a->invoke->index) {
         seen_gone(s, l, a);
+        note_end(l, a);
+    }
 }
 
 static void run(const struct attempt *attempts, size_t count, const struct check_options *o, struct report *r)

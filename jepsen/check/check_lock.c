@@ -9,7 +9,9 @@
  *   token-order    somebody got it after another one had, with a smaller token or the same
  *   fencing        a write was accepted after one with a larger token had been
  *   forged         a write was accepted with a token that nobody had been given
- *   leader-order   an observer saw a leader after a later one had been seen */
+ *   leader-order   an observer saw a leader after a later one had been seen
+ *   stale-leader   an observer saw a leader after a later one was elected, or none while one could count on leading
+ *   stale-value    an observer saw a value that an acknowledged proclamation had replaced */
 #include "common/base.h"
 
 #include "jepsen/check/check.h"
@@ -23,6 +25,7 @@
 struct hold {
     const struct attempt *acquire;
     int64_t lock, token, ttl_ns, renewed_ns, let_go_ns;
+    const struct attempt *proclaimed; /* the last that was acknowledged */
 };
 
 struct words {
@@ -37,6 +40,7 @@ struct locks {
     struct hold *holds;
     struct map by_token; /* {lock, token} → struct hold */
     struct map unsure;   /* locks that somebody may have got without being told */
+    struct map replaced; /* {lock, token, value} → the proclamation that replaced it */
 };
 
 static bool attempt_valid(const struct attempt *a, const struct words *w)
@@ -197,6 +201,48 @@ static void check_forged(struct locks *s, const struct attempt *a)
         two(s, "forged", a->invoke, a->done, "accepted with a token that was never issued");
 }
 
+/* A leader's key begins with the value 0. A proclamation with an unknown outcome may take effect at any later time. */
+static void note_proclamation(struct locks *s, const struct attempt *a)
+{
+    const struct edn v = a->invoke->value;
+    struct hold *h = hold_of(s, v.items[0].number, v.items[1].number);
+    if (h == NULL || v.count < 3)
+        return;
+
+    const int64_t name[] = {h->lock, h->token, h->proclaimed == NULL ? 0 : h->proclaimed->invoke->value.items[2].number};
+    if (h->proclaimed == NULL || h->proclaimed->done->index < a->invoke->index)
+        map_put(&s->replaced, slice_of(name, sizeof name), (void *)(uintptr_t)a);
+    h->proclaimed = a;
+}
+
+static void check_observation(struct locks *s, const struct attempt *a)
+{
+    const struct edn v = a->done->value;
+    const int64_t name[] = {a->invoke->value.items[0].number, v.items[1].number, v.count > 2 ? v.items[2].number : -1};
+    const struct attempt *newer = map_get(&s->replaced, slice_of(name, sizeof name));
+    if (newer != NULL && newer->done->index < a->invoke->index)
+        two(s, "stale-value", newer->done, a->done, "a value that had been replaced");
+
+    for (const struct hold *h = s->holds; h < s->holds + s->hold_count; h++) {
+        const bool is_missed = v.items[1].kind == EDN_NIL ? a->done->time_ns < sure_until(h) : name[1] < h->token;
+        if (is_missed && h->lock == name[0] && h->acquire->done->index < a->invoke->index) {
+            two(s, "stale-leader", h->acquire->done, a->done, "it misses a leader that had been elected");
+            return;
+        }
+    }
+}
+
+static void check_observations(struct locks *s)
+{
+    for (const struct attempt *a = s->attempts; a < s->attempts + s->count; a++) {
+        if (attempt_ok(a) && attempt_is(a, s->words->write))
+            note_proclamation(s, a);
+        else if (attempt_ok(a) && attempt_is(a, s->words->observe))
+            check_observation(s, a);
+    }
+    map_release(&s->replaced);
+}
+
 static void run(const struct attempt *attempts, size_t count, const struct words *words, struct report *r)
 {
     struct locks s = {.report = r, .attempts = attempts, .count = count, .words = words};
@@ -214,6 +260,8 @@ static void run(const struct attempt *attempts, size_t count, const struct words
             note_others(&s, &attempts[i]);
     for (size_t i = 0; i < count; i++)
         check_forged(&s, &attempts[i]);
+    if (words->observe != NULL)
+        check_observations(&s);
     qsort(s.holds, s.hold_count, sizeof s.holds[0], by_lock_and_begin); /* by_token is of no use any more */
     check_holds(&s);
     check_uses(&s, words->write, "fencing", "accepted after one with a larger token", &s.writes);

@@ -14,6 +14,7 @@
  *   refused-again      refused by an apiserver that had let it pass before, and nobody has revoked since
  *   denied-executed    a value of a write that was refused is seen, by anybody, at whatever time
  *   garbage            a value that nobody wrote
+ *   lost               a read lacks a value that was acknowledged before it began
  *   granted-late, revoked-late   at the end, an apiserver does not go by what was acknowledged last
  * Unknown: nobody asked at the end; a refused write, and nobody has looked at that object since. */
 #include "common/base.h"
@@ -30,6 +31,8 @@
 struct right {
     const struct attempt **changes; /* grant, revoke, grant, …: none that failed */
     size_t change_count;
+    const struct attempt **writes; /* those that were acknowledged */
+    size_t write_count, write_capacity;
     size_t floor[VIA_MAX]; /* the phase that each apiserver has come to at least; 0: not granted, 1: after the first change … */
     int64_t last_look;     /* index at which the newest answered look or read began; -1 */
 };
@@ -129,6 +132,14 @@ static void judge_end(struct rbac *s, const struct attempt *a, bool passed)
 
 /* --- values --- */
 
+static bool contains(struct edn list, struct edn value)
+{
+    for (uint32_t i = 0; i < list.count; i++)
+        if (list.items[i].number == value.number)
+            return true;
+    return false;
+}
+
 static void look_at(struct rbac *s, const struct attempt *a)
 {
     struct edn seen = a->done->value.items[3];
@@ -141,6 +152,9 @@ static void look_at(struct rbac *s, const struct attempt *a)
         else if (attempt_denied(write))
             anomaly(s, "denied-executed", a, write, "the value of a denied write is present");
     }
+    for (size_t i = 0; i < r->write_count; i++)
+        if (r->writes[i]->done->index < a->invoke->index && !contains(seen, r->writes[i]->invoke->value.items[3]))
+            anomaly(s, "lost", a, r->writes[i], "an acknowledged value is missing");
 }
 
 /* --- all of it --- */
@@ -225,6 +239,11 @@ static bool note(struct rbac *s, const struct attempt *a)
         report_unknown(s->report, "value %lld is written twice", (long long)v[3].number);
         return false;
     }
+    if (attempt_is(a, "write") && attempt_ok(a)) {
+        struct right *r = right_at(s, a);
+        ARRAY_GROW(r->writes, r->write_count, r->write_capacity, 8);
+        r->writes[r->write_count++] = a;
+    }
     return true;
 }
 
@@ -247,8 +266,10 @@ static void run(const struct attempt *attempts, size_t count, const struct check
         good = note(&s, &attempts[i]);
     if (good)
         judge(&s, attempts, count);
-    for (size_t i = 0; i < s.right_count; i++)
+    for (size_t i = 0; i < s.right_count; i++) {
         mem_free(s.rights[i].changes);
+        mem_free(s.rights[i].writes);
+    }
     mem_free(s.rights);
     map_release(&s.values);
 }

@@ -1,6 +1,7 @@
 /* Checks the lists and watches of the workload replicas against its writes.
  *
  *   garbage        a list or an event shows a write that was not sent, or gives a write a second version
+ *   write-order    a write has an older version than one that was acknowledged before it was sent
  *   wrong-list     a list differs from the state at its resourceVersion
  *   stale-list     a consistent or paged list is older than a write that was acknowledged before it was requested
  *   watch-order    an event is not newer than the previous one, or than the watch's start
@@ -72,6 +73,17 @@ static bool learn_versions(struct objects *s, const struct attempt *read)
         w->version = version;
     }
     return true;
+}
+
+static void check_write_order(struct objects *s, const struct write *w)
+{
+    for (const struct write *other = s->writes; w->version != 0 && other < s->writes + s->count; other++) {
+        if (other->version > w->version && attempt_end(other->attempt) < w->attempt->invoke->index) {
+            replicas_anomaly(s->report, "write-order", "the later write has the older version", other->attempt,
+                             w->attempt);
+            return;
+        }
+    }
 }
 
 /* --- lists --- */
@@ -224,6 +236,8 @@ void replicas_check_objects(const struct attempt *attempts, size_t count, const 
     for (const struct attempt *a = attempts; a < attempts + count && unique; a++)
         if (attempt_is(a, "write") && attempt_outcome(a) != OPERATION_FAIL)
             unique = add_write(&s, a);
+    for (size_t i = 0; i < s.count && unique; i++)
+        check_write_order(&s, &s.writes[i]);
     if (unique)
         check_reads(&s, attempts, count);
     mem_free(s.writes);

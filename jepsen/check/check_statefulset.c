@@ -6,6 +6,8 @@
  *   two-pods     two instances of an ordinal each responded both before and after the other, or took turns on the volume
  *   lost         a volume lacks an element that its pod had acknowledged before the read
  *   unexpected   a volume has an element that no client added, or whose add had failed
+ *   duplicated   a volume has an element twice
+ *   reordered    an element follows one that was sent after it had been acknowledged
  *   unreachable  after healing, a pod did not respond through the Service
  * Two instances that never share a volume, and of which only one receives requests, are not detected. */
 #include "common/base.h"
@@ -28,8 +30,8 @@ struct pods {
     size_t count;
     struct report *report;
     struct instance *instances[ORDINALS_MAX];
-    bool read[ORDINALS_MAX];
-    struct map adds; /* element → its attempt */
+    struct edn read[ORDINALS_MAX]; /* the latest result; nil: none */
+    struct map adds;               /* element → its attempt */
     struct arena arena;
     size_t instance_count;
 };
@@ -119,9 +121,17 @@ static void check_elements(struct pods *p, const struct attempt *read)
     const int64_t ordinal = read->done->value.items[0].number;
     const struct edn elements = read->done->value.items[2];
     struct map there = {0};
+    int64_t latest_start = -1;
     for (uint32_t i = 0; i < elements.count; i++) {
         const struct attempt *add = map_get(&p->adds, key_of(&elements.items[i].number));
-        map_put(&there, key_of(&elements.items[i].number), p);
+        if (map_put(&there, key_of(&elements.items[i].number), p) != NULL)
+            report_anomaly(p->report, "duplicated", "pod %lld: its volume has the element %lld twice",
+                           (long long)ordinal, (long long)elements.items[i].number);
+        else if (add != NULL && attempt_ok(add) && add->done->index < latest_start)
+            report_anomaly(p->report, "reordered", "pod %lld: its volume has the element %lld after a later one",
+                           (long long)ordinal, (long long)elements.items[i].number);
+        if (add != NULL)
+            latest_start = MAX(latest_start, add->invoke->index);
         if (add == NULL || attempt_outcome(add) == OPERATION_FAIL)
             report_anomaly(p->report, "unexpected", "pod %lld: its volume has the element %lld, which was not added",
                            (long long)ordinal, (long long)elements.items[i].number);
@@ -144,8 +154,8 @@ static void check_read(struct pods *p, const struct attempt *a)
                        (long long)ordinal);
         if (prints)
             report_operation(p->report, "", a->invoke);
-    } else if (!p->read[ordinal]) { /* the reads through other nodes would repeat each finding */
-        p->read[ordinal] = true;
+    } else if (!edn_equal(p->read[ordinal], a->done->value)) { /* an equal read would repeat each finding */
+        p->read[ordinal] = a->done->value;
         check_turns(p, ordinal, a->done->value.items[3]);
         check_elements(p, a);
     }
@@ -174,7 +184,7 @@ static void run(const struct attempt *attempts, size_t count, const struct check
             check_read(&p, a);
     for (size_t ordinal = 0; ordinal < ORDINALS_MAX; ordinal++) {
         check_overlaps(&p, ordinal);
-        if (p.instances[ordinal] != NULL && !p.read[ordinal])
+        if (p.instances[ordinal] != NULL && p.read[ordinal].kind == EDN_NIL)
             report_unknown(r, "the volume of pod %zu was not read at the end", ordinal);
     }
     if (acknowledged == 0)

@@ -213,7 +213,7 @@ static void draw_writes(struct canvas *c)
 
 static void draw_probe(struct canvas *c, const struct write_probe *probe)
 {
-    const struct period all = {c->plot->probes.from, c->plot->probes.to};
+    const struct period all = {fmax(c->plot->probes.from, 0), c->plot->probes.to};
     const struct outage longest = plot_probe_outage(c->plot, probe, 0, INFINITY);
     char text[64];
     (void)snprintf(text, sizeof text, "via %.*s%s", (int)MIN(probe->name.size, (size_t)NAME_MAX_SHOWN),

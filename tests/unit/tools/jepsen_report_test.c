@@ -1,6 +1,7 @@
 /* The report of a run, from a small history with known figures. */
 #include "tests/test.h"
 
+#include "jepsen/check/hashes.h"
 #include "jepsen/plot/plot.h"
 
 #define OPERATION(from, to, type, f, more)                                                                             \
@@ -67,6 +68,67 @@ static void report_shows_the_run(void **state)
     history_release(&h);
 }
 
+/* Each probe writes once a second, except that those in `silent` write nothing between the seconds 2 and 9. */
+static void expect_worst(const char *windows, const char *effects, const char *silent, const char *figure)
+{
+    struct buf lines = {0}, recorded = {0}, out = {0};
+    struct plot p = {0};
+    for (int s = 0; s <= 10; s++)
+        for (const char *name = "abcL"; *name != '\0'; name++)
+            buf_printf(&lines, "%d\t%c\t%s\t\n", s, *name, s > 2 && s < 9 && strchr(silent, *name) ? "failed" : "ok");
+    buf_printf(&recorded, "host a master\nhost b master,node\nhost c master\n%s", effects);
+
+    assert_ok(write_probes_read(&p.probes, buf_slice(&lines), 0, NULL));
+    assert_ok(windows_read(slice_str(windows), 0, &p.faults, &p.fault_count, NULL));
+    assert_ok(events_read(buf_slice(&recorded), 0, &p.events, NULL));
+    plot_figures(&p, &out);
+    plot_page(&p, &(struct page){0}, &out);
+    has(&out, figure);
+    has(&out, ">via L<");
+
+    write_probes_release(&p.probes);
+    mem_free(p.events.list);
+    mem_free(p.faults);
+    buf_release(&lines);
+    buf_release(&recorded);
+    buf_release(&out);
+}
+
+static void worst_healthy_client_counts(UNUSED void **state)
+{
+    const char *fault = "2 2 7 7 x\n", *recovery = "address: 2.000 s, from 7.0 s on (a)";
+    expect_worst(fault, "target 2 a", "a", recovery);
+    expect_worst(fault, "target 2 a", "ab", "address: 7.000 s, from 2.0 s on (b)");
+    expect_worst(fault, "target 2 a", "aL", "client<b>7.00 s</b><small>no write succeeded through L from 2.0 s");
+    expect_worst(fault, "target 2 a\ntarget 2 b", "abcL", recovery);
+
+    expect_worst(fault, "cut 2 a b 2\ncut 2 c a 2", "aL", "address: 7.000 s, from 2.0 s on (L)");
+    expect_worst(fault, "cut 2 a b 2\ncut 2 c a 2\nobserver a", "aL", recovery);
+    expect_worst(fault, "cut 2 a b 2", "a", "address: 7.000 s, from 2.0 s on (a)");
+
+    expect_worst("3 3 4 4 y\n2 2 7 7 x\n", "target 2 a\ncut 3 b c 3", "b", "address: 5.000 s, from 4.0 s on (b)");
+    expect_worst("0 0 10 10 x\n", "target 0 a", "a", "outage of a: not measured");
+}
+
+/* Only the last sample decides. */
+static void expect_hashes(const struct hash_sample *samples, size_t count, enum verdict verdict)
+{
+    struct hash_comparison c = {.members = 3};
+    for (size_t i = 0; i < count; i++)
+        assert_int_equal(hash_comparison_add(&c, samples[i]), i + 1 == count ? verdict : VERDICT_UNKNOWN);
+    hash_comparison_release(&c);
+}
+
+static void hashes_are_matched_by_revision(UNUSED void **state)
+{
+    const struct hash_sample moving[] = {{0, 5, 50}, {1, 6, 60}, {2, 7, 70}, {0, 7, 70}, {2, 9, 90}, {1, 9, 90}};
+    const struct hash_sample different[] = {{0, 5, 50}, {0, 6, 60}, {1, 5, 51}};
+    const struct hash_sample stuck[] = {{0, 5, 50}, {1, 5, 50}, {2, 7, 70}, {0, 5, 50}, {1, 5, 50}, {1, 7, 70}};
+    expect_hashes(moving, ARRAY_LEN(moving), VERDICT_VALID);
+    expect_hashes(different, ARRAY_LEN(different), VERDICT_INVALID);
+    expect_hashes(stuck, ARRAY_LEN(stuck), VERDICT_UNKNOWN);
+}
+
 static void empty_run_has_a_report(void **state)
 {
     struct buf page = {0};
@@ -94,6 +156,8 @@ static void malformed_events_are_refused(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(report_shows_the_run), cmocka_unit_test(empty_run_has_a_report),
+                                       cmocka_unit_test(worst_healthy_client_counts),
+                                       cmocka_unit_test(hashes_are_matched_by_revision),
                                        cmocka_unit_test(malformed_events_are_refused)};
     return RUN_TESTS(tests);
 }
