@@ -26,12 +26,13 @@
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
  * slow_minority        one slow member of five does not delay the replacement of a leader
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
+ * sick_member          the outage of each healthy member while each member in turn is sick (sick_member.c)
  * long_appends         R8: snapshots while appends that span many batches are partly written
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
  * unsettled_change     R4: a new leader changes the membership while an older leader's change is about (Ongaro, July 2015) */
 #include "common/base.h"
 
-#include "tests/sim/sim.h"
+#include "tests/sim/store_sim.h"
 
 #include "common/mem.h"
 
@@ -383,6 +384,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"deaf_candidate", scenario_deaf_candidate},
         {"slow_minority", scenario_slow_minority},
         {"mute_follower", scenario_mute_follower},
+        {"sick_member", scenario_sick_member},
         {"long_appends", long_appends},
         {"power_loss", scenario_power_loss},
         {"lost_record", scenario_lost_record},

@@ -80,4 +80,6 @@ void store_check_snapshot(struct sim_node *n);                              /* i
 struct store_sim;
 struct store_truth *store_sim_truth(struct sim *s); /* NULL before the load began */
 
+void scenario_sick_member(struct sim *s); /* sick_member.c */
+
 #endif

@@ -314,6 +314,43 @@ const struct fault faults[] = {
 };
 const size_t fault_count = ARRAY_LEN(faults);
 
+/* --- one sick master --- */
+
+static struct process *server_of(const struct step *s)
+{
+    return world_master(s->subject)->processes[ONE_OF(s->variant, PROGRAM_STORE, PROGRAM_APISERVER)];
+}
+
+static const char *crash_server(const struct step *s, bool is_on) { return crash(s, is_on, server_of(s)); }
+
+static const char *freeze_server(const struct step *s, bool is_on)
+{
+    if (is_on)
+        pause_for(server_of(s), s->duration_us);
+    return TEXT("%s is frozen", server_of(s)->name);
+}
+
+static const char *hang_disk(const struct step *s, bool is_on)
+{
+    struct fake_disk *d = disk_of(world_master(s->subject));
+    d->latency_min_us = is_on ? s->duration_us : 100;
+    d->latency_max_us = d->latency_min_us + 1400;
+    return TEXT("the disk of %s hangs", world_master(s->subject)->name);
+}
+
+static const char *split_from_all(const struct step *s, bool is_on)
+{
+    return split_masters(&(struct step){.subject = s->subject, .variant = (unsigned)world.shape->masters - 2}, is_on);
+}
+
+const struct fault master_faults[] = {
+    {crash_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},   {freeze_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {hang_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},      {fill_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {cut_power, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},      {isolate, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {split_from_all, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+};
+const size_t master_fault_count = ARRAY_LEN(master_faults);
+
 /* --- faults in force --- */
 
 static void end(void *injection)
@@ -334,6 +371,14 @@ void faults_inject(const struct step *s)
 
     if (s->duration_us != 0)
         world_later(s->duration_us, end, i);
+}
+
+bool faults_have_subject(size_t subject)
+{
+    for (size_t i = 0; i < world.run->script->step_count; i++)
+        if (injections[i].is_on && world.run->script->steps[i].subject == subject)
+            return true;
+    return false;
 }
 
 uint64_t faults_last(enum upset upset)

@@ -28,10 +28,13 @@ struct fault {
 
 extern const struct fault faults[];
 extern const size_t fault_count;
+extern const struct fault master_faults[]; /* each acts only on the master whose index is the step's subject */
+extern const size_t master_fault_count;
 
 void faults_inject(const struct step *s);
-uint64_t faults_last(enum upset upset); /* when such a fault was last in force; 0: never */
-uint64_t faults_cache_horizon(void);    /* no decision may rest on state that was replaced before this time */
+bool faults_have_subject(size_t subject); /* one that is in force */
+uint64_t faults_last(enum upset upset);   /* when such a fault was last in force; 0: never */
+uint64_t faults_cache_horizon(void);      /* no decision may rest on state that was replaced before this time */
 
 /* True while such a fault is in force, and for that long afterwards. */
 bool faults_excuse(enum upset upset, uint64_t aftermath_us);

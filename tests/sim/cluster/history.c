@@ -11,6 +11,7 @@
 #include "tests/sim/cluster/commits.h"
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/invariants.h"
+#include "tests/sim/cluster/outages.h"
 #include "tests/sim/cluster/programs.h"
 #include "tests/sim/cluster/progress.h"
 #include "tests/sim/cluster/timeline.h"
@@ -165,6 +166,13 @@ static void run_phases(const struct script *script)
     world.has_booted = true;
     check_heartbeats(NULL);
     check_resync(NULL);
+    if (script->has_probes) {
+        outages_start_probes();
+        if (play(script))
+            (void)world_pass(OUTAGES_REST_US);
+        return;
+    }
+
     if (!play(script) || !perform(&operation_lift_guards) || !settle())
         return;
 

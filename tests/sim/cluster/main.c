@@ -3,6 +3,7 @@
 
 #include "common/process/flags.h"
 #include "tests/sim/cluster/invariants.h"
+#include "tests/sim/cluster/outages.h"
 #include "tests/sim/cluster/run.h"
 #include "tests/sim/cluster/undo.h"
 
@@ -12,7 +13,7 @@
 struct options {
     const char *seeds, *steps, *focus;
     int64_t seconds, reduce_seconds;
-    bool is_undo, keeps_going, runs_twice, checks_reach, has_timeline, is_verbose;
+    bool is_undo, has_probes, keeps_going, runs_twice, checks_reach, has_timeline, is_verbose;
 };
 
 struct totals {
@@ -55,8 +56,8 @@ static void explain(const struct options *o, struct script *s, struct outcome ou
     run_script((struct run){.script = s, .has_timeline = true, .focus = outcome.object});
 
     const char *separator = "";
-    printf("replay: cluster-sim%s --timeline --seeds %llu --steps=", o->is_undo ? " --undo" : "",
-           (unsigned long long)s->seed);
+    printf("replay: cluster-sim%s%s --timeline --seeds %llu --steps=", o->is_undo ? " --undo" : "",
+           o->has_probes ? " --outages" : "", (unsigned long long)s->seed);
     for (size_t i = 0; i < s->step_count; i++) {
         if (s->steps[i].is_dropped)
             continue;
@@ -74,12 +75,17 @@ static void add(struct totals *t, const struct outcome *o)
     t->sums.simulated_us += o->simulated_us;
     for (size_t i = 0; i < INVARIANTS_MAX; i++)
         t->sums.applied[i] += o->applied[i];
+    for (size_t i = 0; i < ARRAY_LEN(o->outages_us); i++)
+        t->sums.outages_us[i] = MAX(t->sums.outages_us[i], o->outages_us[i]);
 }
 
 static void run_seed(const struct options *o, uint64_t seed, struct totals *t)
 {
     struct script script;
-    (o->is_undo ? undo_script_draw : script_draw)(&script, seed);
+    if (o->has_probes)
+        outages_script_draw(&script, seed);
+    else
+        (o->is_undo ? undo_script_draw : script_draw)(&script, seed);
     if (o->steps != NULL)
         keep_steps(&script, o->steps);
 
@@ -123,6 +129,8 @@ static int search(const struct options *o)
         for (uint64_t seed = first; seed <= last && !should_stop(o, &t); seed++)
             run_seed(o, seed, &t);
 
+    if (o->has_probes)
+        outages_report(&t.sums);
     const bool has_reach = !o->checks_reach || (o->is_undo ? undo_report_reach(&t.sums) : report_reach(&t));
     printf("%u histories, %u violations, %llu commits, %.2f simulated hours in %.1f s of CPU time, trace %016llx\n",
            t.histories, t.violations, (unsigned long long)t.sums.commits, (double)t.sums.simulated_us / (60 * MINUTE),
@@ -136,6 +144,8 @@ int main(int argc, char **argv)
     static const struct flag flags[] = {
         {"seeds", FLAG_TEXT, &o.seeds, "seeds to run, such as 1,5-9", 0, NULL},
         {"undo", FLAG_BOOL, &o.is_undo, "make a mistake in each history, and judge keelson undo", 0, NULL},
+        {"outages", FLAG_BOOL, &o.has_probes, "make masters sick in turn, and judge the outage of each other one", 0,
+         NULL},
         {"steps", FLAG_TEXT, &o.steps, "steps of the script to keep, in the same form", 0, NULL},
         {"seconds", FLAG_INT, &o.seconds, "CPU time after which no history begins; 0 is unlimited", 0, NULL},
         {"reduce", FLAG_INT, &o.reduce_seconds, "CPU seconds for the reduction of a failing seed", 0, NULL},

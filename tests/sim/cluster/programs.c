@@ -19,7 +19,6 @@
 
 #define STORE_PORT "2379"
 #define PEER_PORT "2380"
-#define BALANCER_PORT "6444"
 #define SEGMENT_BYTES (1024 * 1024)
 
 static struct err failure;

@@ -5,6 +5,7 @@
 #include "tests/sim/cluster/world.h"
 
 #define API_PORT "6443"
+#define BALANCER_PORT "6444"
 
 void program_identify(struct process *p); /* sets its name and user */
 void program_start(struct process *p);

@@ -19,6 +19,8 @@ struct outcome {
     char object[128];
     uint64_t trace, simulated_us, commits;
     uint64_t applied[INVARIANTS_MAX]; /* how often each safety invariant had something to check */
+    uint64_t
+        outages_us[MASTERS_MAX + 1]; /* outages.h: the longest through the load balancer, and through each master */
 };
 
 struct outcome run_script(struct run run);

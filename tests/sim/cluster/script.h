@@ -11,7 +11,7 @@
 /* A limit of 0 is the product's default. */
 struct shape {
     size_t masters, nodes;
-    bool has_balancers; /* as installed hosts; otherwise each client has all API servers, as with `keelson up` */
+    bool has_balancers; /* as installed hosts; otherwise each client has all API servers or stores */
     unsigned page_objects, requests_max, compaction_ms, finished_pods, snapshot_log_bytes;
     unsigned scheduler_calls;
 };
@@ -28,7 +28,8 @@ struct step {
 
 struct script {
     uint64_t seed;
-    bool is_undo; /* undo.h; its steps are only the faults */
+    bool is_undo;    /* undo.h; its steps are only the faults */
+    bool has_probes; /* outages.h; its steps are only the faults */
     struct shape shape;
     struct step steps[STEPS_MAX];
     size_t step_count;
