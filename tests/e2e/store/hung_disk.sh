@@ -6,6 +6,9 @@ needs namespaces
 
 keelson up --masters 3 --nodes 0 >/dev/null || fail "keelson up"
 . "$CLUSTER_DIR/rsctl.env"
+# From its next start, the API server of master-1 knows the other stores too.
+jq --arg all "$RSCTL_ENDPOINTS" '.apiserverArguments += " --store " + $all' "$CLUSTER_DIR/cluster.json" >"$work/json"
+mv "$work/json" "$CLUSTER_DIR/cluster.json"
 IFS=, read -ra stores <<<"none,$RSCTL_ENDPOINTS"
 for part in certificate-authority:ca client-certificate:crt client-key:key; do
     sed -n "s/^ *${part%:*}-data: //p" "$KUBECONFIG" | base64 -d >"$work/admin.${part#*:}"
