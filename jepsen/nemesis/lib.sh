@@ -203,11 +203,12 @@ endpoints() { # member…; a witness serves no clients
 }
 # $observer runs a client under a group whose packets pass the partitions of this machine (links.bash).
 rs() { "${observer[@]}" "$bin/rsctl" --endpoints "${rs_endpoints:-$(endpoints "${members[@]}")}" "${rsctl_flags[@]}" "$@" 9>&-; }
-status_lines() { rs --command-timeout 1s endpoint status 2>/dev/null; }
+status_lines() { rs --command-timeout "${1:-1}s" endpoint status 2>/dev/null; } # seconds
 leader() { # prints the name of the leading member; of two that say so (one may be cut off) the one with the later term
-    local line best='' name deadline=$((SECONDS + 20))
+    local line best='' name tries=0 deadline=$((SECONDS + 20))
     while [ $SECONDS -lt "$deadline" ]; do
-        best=$(status_lines | awk -F', ' '$5 == "true" {print $7, $1}' | sort -n | tail -n 1)
+        tries=$((tries + 1)) # a busy machine needs more than a second
+        best=$(status_lines $((tries < 3 ? tries : 5)) | awk -F', ' '$5 == "true" {print $7, $1}' | sort -n | tail -n 1)
         line=${best#* }
         for name in "${members[@]}"; do
             [ -n "$line" ] && [ "$line" = "$(endpoints "$name")" ] && { echo "$name"; return; }

@@ -15,7 +15,8 @@ loopback_up 3
 wait $! || fail "the second cluster"
 
 step "the majority elects and writes; the minority does not, even after a restart"
-old=$(leader) other=$((old % 3 + 1))
+old=$(leader) || fail "no leader"
+other=$((old % 3 + 1))
 nemesis partition start one --member "master-$old"
 until_true 30 "the majority writes" creates "$other" during
 ! writes "$old" || fail "the minority accepts a write"
@@ -40,12 +41,13 @@ until_true 30 "its API server is ready" curl -fs --noproxy '*' "http://127.0.0.1
 until_true 30 "the other cluster's master-1 writes" bystander creates 1 unharmed
 
 step "a timer heals"
-nemesis partition start client --member master-1 --for 10
+nemesis partition start client --member master-1 --for 20
 until_true 60 "master-1 writes" writes 1
 nemesis partition heal
 
 step "the leader's disk hangs"
-old=$(leader) other=$((old % 3 + 1)) process=$(<"$CLUSTER_DIR/pids/master-$old.raftstore")
+old=$(leader) || fail "no leader"
+other=$((old % 3 + 1)) process=$(<"$CLUSTER_DIR/pids/master-$old.raftstore")
 chaos_begin hung-disk --member "master-$old"
 until_true 60 "the others write" store "$other" put written-while-hung yes
 ! on_disk "$old" written-while-hung || fail "the hung disk took a write"
