@@ -78,9 +78,12 @@ some_idle_closed() { [ "$(count_open "${idle[@]}")" -lt ${#idle[@]} ]; }
 
 step "each API server uses only its own store, unless it is given the others"
 expect "the member of master-1" '^1$' "$(member_of_first)"
-jq --arg all "$RSCTL_ENDPOINTS" '.apiserverArguments += " --store " + $all' "$CLUSTER_DIR/cluster.json" >"$work/settings"
+jq --arg all "$RSCTL_ENDPOINTS" '.apiserverArguments += " --store " + $all' \
+    "$CLUSTER_DIR/cluster.json" >"$work/settings"
 mv "$work/settings" "$CLUSTER_DIR/cluster.json"
-for i in 1 2 3; do keelson kill "master-$i" >/dev/null && keelson start "master-$i" >/dev/null || fail "master-$i"; done
+for i in 1 2 3; do
+    keelson kill "master-$i" >/dev/null && keelson start "master-$i" >/dev/null || fail "master-$i"
+done
 
 step "elections end no watch"
 until_true 30 "all are healthy" healthy

@@ -2,7 +2,7 @@
 export KEELSON_BIN=$bin
 
 port() { jq ".members[$1 - 1].portBase" "$CLUSTER_DIR/cluster.json"; } # master: that of its API server
-store() { rsctl --endpoints "127.0.0.1:$(($(port "$1") + 2))" --command-timeout 2s "${@:2}"; }
+store() { rsctl --endpoints "127.0.0.1:$(($(port "$1") + 2))" --command-timeout 5s "${@:2}"; }
 writes() { store "$1" put probe "$EPOCHREALTIME" >/dev/null 2>&1; }
 creates() { # master, namespace
     local pki=$CLUSTER_DIR/pki

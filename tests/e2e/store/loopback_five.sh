@@ -20,7 +20,7 @@ leaves 3 ring
 leaves 3 kill --member two
 leaves 3 partition --isolate two --direction out
 leaves 4 pause --member follower
-leaves 0 slow-disk --member majority --delay 5s
+leaves 0 slow-disk --member majority --delay 10s
 
 step "a checked run"
 out=$(keelson chaos run --faults ring,hung-disk --time 40s --rate 30 --out "$work/runs" --yes 2>&1) || fail "$out"

@@ -74,8 +74,8 @@ static int check_flags(const struct chaos *x, struct keelson_args a, const struc
         return err_set(reterr, ERR_BAD_REQUEST, "--for must be whole seconds, from 1s to 6h");
     if (x->time_ms < 10000 || x->time_ms % 1000 != 0 || x->time_ms > DURATION_MAX_MS)
         return err_set(reterr, ERR_BAD_REQUEST, "--time must be whole seconds, from 10s to 6h");
-    if (x->delay_ms < 1 || x->delay_ms > 60000)
-        return err_set(reterr, ERR_BAD_REQUEST, "--delay must be 1ms to 1m");
+    if (x->delay_ms < 1 || x->delay_ms > 20000) /* healing waits for a delay that has begun */
+        return err_set(reterr, ERR_BAD_REQUEST, "--delay must be 1ms to 20s; for more, use hung-disk");
     if (strcmp(x->direction, "both") != 0 && strcmp(x->direction, "in") != 0 && strcmp(x->direction, "out") != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--direction must be both, in or out");
     if (x->rate != FLAG_INT_NONE && (x->rate < 1 || x->rate > 10000))
