@@ -13,11 +13,11 @@
 release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
 
 # These parts ignore TEST_CONFIG.
-declare -A own_config=([test]=release [sanitizers]=cov)
+declare -A own_config=([test]=release [sanitizers]=cov [availability]=release)
 
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
-    ACTIONS ACTIVITIES CUTS MINUTES ROUNDS)
+    ACTIONS ACTIVITIES CUTS MINUTES ROUNDS FAULTS HOLD LAYOUT)
 
 several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
 
@@ -67,6 +67,11 @@ part_jepsen() {
 }
 
 part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
+
+part_availability() {
+    local layout
+    for layout in 3-follower 5-leader 5-follower 5-two; do e2e 45 sick_masters "LAYOUT=$layout"; done
+}
 
 part_interruptions() { repeats power_cuts; }
 
