@@ -10,7 +10,8 @@
 #                                       they run again when the part is continued
 
 # A release needs a pass of each of these on its version. All other parts belong to the search.
-release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines)
+release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines
+    image)
 
 # These parts ignore TEST_CONFIG.
 declare -A own_config=([test]=release [sanitizers]=cov [availability]=release)
@@ -260,6 +261,11 @@ part_debian() {
     skips_of_make_test
     step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
     step alone 120 "make up and make test on bare Debian 13" tests/machines/bare.sh trixie
+}
+
+part_image() {
+    skips /dev/net/tun "rootless Podman needs that device for a network of its own"
+    shown step alone 120 "Docker, Compose, Podman, and make on another system" tests/machines/image.sh
 }
 
 part_arm64() {
