@@ -222,15 +222,17 @@ stage_options() {
 
 stage_rootless() {
     local KUBECONFIG=$PWD/.cluster/admin.kubeconfig
+    local -x CONTAINERS_CONF_OVERRIDE=/run/containers.conf
     step "make up with rootless Podman"
+    printf '[engine]\nruntime = "runc"\n' >/run/containers.conf # crun does not support hybrid cgroups
     docker save keelson:latest | user podman load -q >/dev/null || fail "podman load"
     if user test -w /dev/net/tun; then
         must user make up ENGINE=podman IMAGE=keelson
         expect "the published ports" '^127.0.0.1:6443$' "$(published)"
     else
         echo "skipped: the published port of rootless Podman, because users may not open /dev/net/tun here"
-        printf '[containers]\nnetns = "host"\n' >/run/containers.conf # the workstation's network
-        must user env CONTAINERS_CONF_OVERRIDE=/run/containers.conf make up ENGINE=podman IMAGE=keelson PORT=7443
+        printf '[containers]\nnetns = "host"\n' >>/run/containers.conf # the workstation's network
+        must user make up ENGINE=podman IMAGE=keelson PORT=7443
     fi
     expect "the output" simulated "$out"
     expect "the kubeconfig" '^user 600$' "$(stat -c '%U %a' "$KUBECONFIG")"
