@@ -38,6 +38,8 @@
 #define OVERTIME_MS 1000
 #define RETRY_MS 800
 #define LIFE_S 3
+#define RESIGN_MS 3000
+#define RESIGN_ATTEMPTS 8
 _Static_assert(RENEW_MS + OVERTIME_MS < LEASE_MS, "two masters could hold the address at the same time");
 
 /* --- validation --- */
@@ -91,7 +93,9 @@ struct holder {
     struct env *env;
     struct tls *tls;
     struct tls_watch credentials;
-    struct kube_client *client;
+    struct kube_client *client, *balanced; /* to this master's API server; to any ready one */
+    struct kube_call resignation;
+    unsigned resignations_left;
     struct leader *leader; /* NULL: this master cannot serve the address */
     bool leaving;          /* leaving the election, temporarily or permanently */
     struct http_call probe;
@@ -187,6 +191,7 @@ static void ask(struct timer *t)
 static void *take(void *arg)
 {
     struct holder *h = arg;
+    h->resignations_left = RESIGN_ATTEMPTS;
     ask(&h->ask);
     return h;
 }
@@ -234,11 +239,40 @@ static void leave(struct holder *h)
     }
 }
 
+static void resigned(struct kube_call *call, int status, struct slice body UNUSED, const struct err *why UNUSED)
+{
+    struct holder *h = call->data;
+    if (status == 0 || status == ERR_INVALID) /* or the Lease has another holder */
+        h->resignations_left = 0;
+    loop_timer_start(&h->env->loop, &h->look, RESPONSE_MS);
+}
+
+/* Slow writes of a sick master have lengthened its Lease, and its own API server cannot release that. No look runs
+ * meanwhile, so this master does not stand again. */
+static void resign(struct holder *h)
+{
+    ASSERT(h->leader == NULL && !h->has);
+    struct buf patch = {0};
+    buf_append_str(&patch, "[{\"op\":\"test\",\"path\":\"/spec/holderIdentity\",\"value\":");
+    json_print_string(slice_str(h->c->host), &patch);
+    buf_append_str(&patch, "},{\"op\":\"replace\",\"path\":\"/spec/holderIdentity\",\"value\":\"\"}]");
+
+    h->resignations_left--;
+    h->resignation = (struct kube_call){.done = resigned, .data = h, .timeout_ms = RESIGN_MS, .gives_up = true};
+    kube_patch(h->balanced, &h->resignation, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE,
+               KUBE_PATCH_JSON, buf_slice(&patch));
+    buf_release(&patch);
+}
+
 static void conclude(struct holder *h, bool ready)
 {
     h->failures = ready ? 0 : h->failures + 1;
     if (h->ends)
         return;
+    if (!ready && h->leader == NULL && h->resignations_left > 0) {
+        resign(h);
+        return;
+    }
     if (ready && h->leader == NULL)
         stand(h);
     else if (h->failures >= FAILURES_MAX)
@@ -305,6 +339,17 @@ int64_t virtual_address_due_s(const struct cluster *c)
     return c->masters > 0 && !c->trial && c->virtual_address[0] != '\0' ? time(NULL) : 0;
 }
 
+static struct kube_client *client_of(const struct holder *h, const char *address)
+{
+    char *url = mem_printf("https://%s", address);
+    const char *const endpoints[] = {url};
+    struct kube_client *client = kube_client_new(
+        h->env, &(struct kube_client_options){
+                    .endpoints = endpoints, .endpoint_count = 1, .tls = h->tls, .user_agent = "keelson-keeper"});
+    mem_free(url);
+    return client;
+}
+
 int virtual_address_run(const struct cluster *c, struct err *reterr)
 {
     struct holder h = {.c = c};
@@ -316,9 +361,8 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     if (h.tls == NULL)
         return rv != 0 ? rv : ERR_TLS;
     (void)ip_read(slice_str(c->virtual_address), &h.address); /* it was checked above */
-    const char *const endpoints[] = {endpoint};
     plan_api_address(&c->members[0], own, sizeof own);
-    (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
+    plan_endpoint(c, endpoint, sizeof endpoint);
     /* All masters share a KMS, and serve most requests without it. */
     (void)snprintf(h.api_url, sizeof h.api_url, "https://%s/readyz?exclude=kms-providers", own);
     plan_health_address(c, plan_find(c, "balance"), "balance", balancer, sizeof balancer);
@@ -326,9 +370,8 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     h.uv = uv_env_new("keeper", LOG_INFO);
     uv_env_add_http(h.uv);
     h.env = uv_env_env(h.uv);
-    h.client = kube_client_new(
-        h.env, &(struct kube_client_options){
-                   .endpoints = endpoints, .endpoint_count = 1, .tls = h.tls, .user_agent = "keelson-keeper"});
+    h.client = client_of(&h, own);
+    h.balanced = client_of(&h, endpoint);
     tls_watch_start(&h.credentials, h.env);
     tls_watch_add(&h.credentials, h.tls);
     timer_init(&h.look, look);
