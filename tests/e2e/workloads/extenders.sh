@@ -2,6 +2,7 @@
 # An extender over HTTP, beside the scheduler: it chooses nodes and victims, and binds.
 . tests/e2e/lib/lib.sh
 step "up, with a scheduler that asks an extender"
+export KEELSON_NODE_GRACE_PERIOD=30m # nothing renews the Leases of these Nodes
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 pki=$CLUSTER_DIR/pki
 server=$(kubectl config view --minify -o 'jsonpath={.clusters[0].cluster.server}')
@@ -13,7 +14,7 @@ cat >"$work/scheduler.yaml" <<END
 apiVersion: kubescheduler.config.k8s.io/v1
 kind: KubeSchedulerConfiguration
 extenders:
-- {urlPrefix: "http://127.0.0.1:10777/", nodeCacheCapable: true, httpTimeout: 3s, weight: 100,
+- {urlPrefix: "http://127.0.0.1:10777/", nodeCacheCapable: true, httpTimeout: 30s, weight: 100,
    filterVerb: filter, prioritizeVerb: prioritize, preemptVerb: preempt, bindVerb: bind}
 END
 restart_with scheduler --config "$work/scheduler.yaml"

@@ -15,6 +15,7 @@ says() { # pod, words
 }
 
 step "up"
+export KEELSON_NODE_GRACE_PERIOD=30m # nothing renews the Leases of these Nodes
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 until_true 20 "the default account" kubectl get serviceaccount default
 node small 4 '"disk":"hdd"' ''
