@@ -84,7 +84,7 @@ clients() {
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&
         { [ "$what" != long ] || "$here/deps_operator.sh"; } &&
         { [ "$what" != long ] && [ "$what" != bench ] || "$here/deps_ingress.sh"; } &&
-        (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
+        { [ "$what" = tests ] || (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null); } &&
         "$here/../tests/released/build.sh" >/dev/null
 }
 if [ -z "$missing" ] && clients 2>/dev/null; then

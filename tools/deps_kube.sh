@@ -1,18 +1,19 @@
 #!/usr/bin/env bash
-# Downloads programs that only tests use into the cache of tools/deps_clients.sh: Helm 3 and 4 and a newer kubectl, as
-# kube/helm-VERSION and kube/kubectl-VERSION; with `long` also actionlint, jq and Kubernetes' own kubelet, kube-proxy and kubeadm, for `make check-all` and comparative
-# benchmarks. They come from conda-forge through micromamba, which only `make check-all` needs.
+# Downloads programs that only tests use into the cache of tools/deps_clients.sh: a faster jq, as kube/jq-VERSION;
+# with `long` also Helm 3 and 4, actionlint, and Kubernetes' own kubectl, kubelet, kube-proxy and kubeadm, for `make check-all`.
+# They come from conda-forge through micromamba, which only `make check-all` needs.
 #   deps_kube.sh [long]    downloads the missing ones, and prints nothing if all are present
 #   deps_kube.sh bench     also Traefik, the peer of tests/bench/ingress
 #   deps_kube.sh folder    prints their directory
 set -euo pipefail
-programs="helm=kubernetes-helm=3.17.3 helm=kubernetes-helm=4.2.0 kubectl=kubernetes-client=1.34.3" # each with its package
+programs="jq=jq=1.7.1" # each with its package
+clients="helm=kubernetes-helm=3.17.3 helm=kubernetes-helm=4.2.0 kubectl=kubernetes-client=1.34.3"
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/kube
 case "${1:-all}" in
 folder) echo "$folder" && exit ;;
-long) programs+=" kubelet=kubernetes-node=1.34.3 kube-proxy=kubernetes-node=1.34.3 kubeadm=kubernetes-node=1.32.3 kubelet=kubernetes-node=1.32.3
-    actionlint=actionlint=1.7.12 jq=jq=1.7.1" ;;
-bench) programs+=" traefik=traefik=3.7.1" ;;
+long) programs+=" $clients kubelet=kubernetes-node=1.34.3 kube-proxy=kubernetes-node=1.34.3 kubeadm=kubernetes-node=1.32.3 kubelet=kubernetes-node=1.32.3
+    actionlint=actionlint=1.7.12" ;;
+bench) programs+=" $clients traefik=traefik=3.7.1" ;;
 all) ;;
 *) echo "deps: tools/deps_kube.sh [long|bench|folder]" >&2 && exit 1 ;;
 esac

@@ -5,6 +5,7 @@
 #   tools/lint.sh FILE...    the formatters and linters see only these files
 set -uo pipefail
 cd "$(dirname "$0")/.." || exit
+. tests/checks/cache.bash
 found=$(mktemp)
 trap 'rm -f "$found"' EXIT
 complain() { # message, lines on standard input; runs at the end of pipes, so it reports through a file
@@ -17,6 +18,20 @@ complain() { # message, lines on standard input; runs at the end of pipes, so it
 run_tool() { # message, command…; the command gets the file names from standard input
     local output
     output=$(xargs -r "${@:2}" 2>&1) || complain "$1" <<<"${output:-failed without a message}"
+}
+# Gives a check only the files from standard input that have not passed it as they are now.
+cached() { # tool, check…
+    local files keys key file left=()
+    files=$(grep .) || return 0
+    uses_cache && keys=$(tests/checks/passed.py lint "$1" <<<"$files") || { "${@:2}" <<<"$files"; return; }
+    while read -r key file; do has_passed "$key" || left+=("$file"); done <<<"$keys"
+    local reused=$(($(wc -l <<<"$files") - ${#left[@]})) size
+    [ "$reused" = 0 ] || echo "reused lint: $reused files have passed $1 with the same inputs"
+    [ "${#left[@]}" != 0 ] || return 0
+
+    size=$(wc -c <"$found")
+    printf '%s\n' "${left[@]}" | "${@:2}" && [ "$(wc -c <"$found")" = "$size" ] &&
+        record_passes "$keys" "$(tests/checks/passed.py lint "$1" <<<"$files")"
 }
 sources() { git ls-files -co --exclude-standard -- "$@" | while read -r f; do [ -e "$f" ] && echo "$f"; done; }
 code=$(sources '*.c' '*.cc' '*.h')
@@ -94,17 +109,23 @@ of() { grep -E "$1" <<<"$new"; } # pattern of names
 of '\.(c|cc|h)$' | grep -v '^tests/' | xargs -r grep -HnE '/\* (See \S+\.h\b|[Oo]f |--- (what|who|whom|whose|which) )' |
     complain 'a comment without a subject: it begins with "See x.h" or "of", or it is a heading without a noun'
 run_tool "the rules for new files in docs/internals/style.md" tools/plain.py <<<"$new"
-of '\.(c|cc|h)$' | run_tool "formatting: run make fmt" clang-format-19 --dry-run --Werror
+of '\.(c|cc|h)$' | cached clang-format-19 run_tool "formatting: run make fmt" clang-format-19 --dry-run --Werror
 # clang-tidy reports on every header that a file includes, so its warnings are limited to the newer files here.
-tidy() { # pattern of names, compiler flags…
+tidy() { # compiler flags…; the file names come from standard input
     local output
-    output=$(of "$1" | xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy --quiet "$@" -- $0 -I. 2>&1' "${*:2}") || grep -v ' generated\.$' <<<"$output" | complain "clang-tidy failed"
-    sed -E "s|^($PWD/)?(\./)?||" <<<"$output" | grep ': warning: ' | sort -u | awk -F: 'NR == FNR { newer[$0]; next } $1 in newer' <(echo "$newer") - | complain "clang-tidy"
+    output=$(xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy --quiet "$@" -- $0 -I. 2>&1' "$*") ||
+        { grep -v ' generated\.$' <<<"$output"; echo "it exited with an error"; } | complain "clang-tidy failed"
+    sed -E "s|^($PWD/)?(\./)?||" <<<"$output" | sed -n '/: warning: /p' | sort -u | awk -F: 'NR == FNR { newer[$0]; next } $1 in newer' <(echo "$newer") - | complain "clang-tidy"
 }
-tidy '\.c$' -std=gnu17 -D_GNU_SOURCE -DKEELSON_VERSION=__FILE__
-tidy '\.cc$' -std=c++17
+of '\.c$' | cached clang-tidy tidy -std=gnu17 -D_GNU_SOURCE -DKEELSON_VERSION=__FILE__
+of '\.cc$' | cached clang-tidy tidy -std=c++17
 scripts=$({ of '\.bash$'; of '^(tests|tools|jepsen)/' | xargs -r grep -lE '^#!.*\b(ba)?sh$'; } | sort -u)
-run_tool shellcheck shellcheck -s bash -S warning -e SC2034,SC2154 -f gcc <<<"$scripts"
+# A sourced file is followed only if it is an argument too.
+check_scripts() {
+    tests/checks/passed.py includes | grep -xFf <(echo "$newer") |
+        run_tool shellcheck shellcheck -s bash -S warning -e SC2034,SC2154 -f gcc || complain shellcheck <<<"it got no files"
+}
+cached shellcheck check_scripts <<<"$scripts"
 run_tool "formatting: run make fmt" shfmt -ln bash -i 4 -d <<<"$scripts"
 cache=$(tools/deps_clients.sh folder)
 of '\.m?js$' | run_tool "biome: run make fmt" "$cache/node/node_modules/.bin/biome" ci --error-on-warnings --colors=off
@@ -113,7 +134,7 @@ of '^apiserver/ui/.*\.js(on)?$' | sed -n '1s|.*|apiserver/ui|p' | run_tool "type
 of '\.lua$' | run_tool luacheck luacheck --quiet --no-color --std lua53 --no-max-line-length --read-globals core filter Map Regex --
 of '\.lua$' | run_tool "formatting: run make fmt" node tools/format_lua.mjs "$cache/node" --check
 of '\.py$' | run_tool pyflakes pyflakes3
-of '\.py$' | run_tool "formatting: run make fmt" black --check --quiet --diff --line-length 120
+of '\.py$' | cached black run_tool "formatting: run make fmt" black --check --quiet --diff --line-length 120
 of '\.go$' | run_tool "formatting: run make fmt" sh -c '! "$0" -l "$@" 2>&1 | grep .' "$cache/go/goroot/bin/gofmt"
 
 if [ -s "$found" ]; then

@@ -183,10 +183,21 @@ stop_steps() {
 
 print_slowest() {
     [ -s "$log/times" ] || return 0
+    sort -k2,2rn "$log/times" >build/last-times
     sort -rn "$log/times" | awk -F '\t' -v all="$SECONDS" '
         NR <= 10 { lines = lines sprintf("%6d s, %5d s of CPU time  %s\n", $1, $2 / 100, $3) }
         { cpu += $2 }
         END { printf "the slowest steps, of %d s and %d s of CPU time in all:\n%s", all, cpu / 100, lines }'
+}
+
+# Tests start these programs thousands of times. Debian 12's jq 1.6 needs 29 ms to start, and 1.7 needs 4. A version
+# manager's python3 may be a script that needs 100 ms more. A link to a missing program is ignored.
+use_quick_programs() {
+    local links=$PWD/build/quick-programs
+    mkdir -p "$links"
+    ln -sf "$(tools/deps_kube.sh folder)/jq-1.7.1" "$links/jq"
+    ln -sf /usr/bin/python3 "$links"
+    PATH=$links:$PATH
 }
 
 # Sets `programs` to the command prefix with which a script tests a configuration's programs. A test of what only the release build

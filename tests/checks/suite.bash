@@ -6,6 +6,9 @@ filter=""
 changed=()             # files; none: the filter selects the tests
 declare -A affected=() # by program or end-to-end test
 targets=()
+. tests/checks/reuse.bash
+. tests/checks/skips.bash
+permits namespaces || export KEELSON_ISOLATED=denied # all tests then share one loopback
 
 # --- the cluster that the tests with `one_master` share (tests/e2e/lib/lib.sh) ---
 
@@ -17,7 +20,7 @@ shares() { [[ $1 == e2e/* ]] && grep -qx one_master "$(script_of "$1")"; } # ste
 
 share_network() {
     in_shared=(env "KEELSON_SHARED=$log/shared") # the first of its tests starts it
-    [ "$(id -u)" = 0 ] && [ -z "${KEELSON_ISOLATED:-}" ] || return 0
+    [ -z "${KEELSON_ISOLATED:-}" ] || return 0
     touch "$log/network" && unshare --net="$log/network" ip link set lo up || exit
     in_shared=(nsenter --net="$log/network" "${in_shared[@]}" KEELSON_ISOLATED=1)
 }
@@ -59,15 +62,36 @@ add_program() { # name for the filter, name of the step, program, command…
     wanted "$1" "$3" || return 0
     targets+=("build/$config/$3")
     add_test busy "$2" "${@:4}"
+    program_of[$2]=build/$config/$3
+}
+
+# A few tests link faster one by one, and many with the others of their directory (link_units.py).
+add_units() {
+    local source name sources=()
+    for source in $(find tests/unit -name '*_test.c' | sort); do
+        name=${source##*/}
+        ! wanted "${name%.c}" "unit/${name%.c}" || sources+=("${source%.c}")
+    done
+
+    for source in "${sources[@]}"; do
+        name=unit/${source##*/}
+        object_of[$name]=build/$config/$source.o
+        if [ "${#sources[@]}" -lt 100 ] || [ "$config" = cov ]; then
+            program_of[$name]=build/$config/$name
+            targets+=("${program_of[$name]}")
+        else
+            program_of[$name]=build/$config/$source
+            targets+=("build/$config/${source%/*}/linked")
+        fi
+        add_test busy "$name" "${program_of[$name]}"
+    done
 }
 
 add_simulation() { add_program "sim: $1" "sim: $1" "$2" "build/$config/$2" "${@:3}"; } # name, program, arguments…
 
 add_programs() {
     local name build=build/$config
-    for name in $(find tests/unit -name '*_test.c' | sort | xargs basename -s .c); do
-        add_program "$name" "unit/$name" "unit/$name" "$build/unit/$name"
-    done
+    add_units
 
     add_simulation "400 seeds" sim --seeds 1-400 --reach
     add_simulation "200 seeds of the whole store" sim --store --seeds 1-200
@@ -158,24 +182,29 @@ release_held() {
 # --- the run ---
 
 step_counts() { # name, status
-    local count least=1
+    local count skips least=1
     if [ "$1" = "$gate" ]; then
-        [ "$2" != 0 ] || return 0 # it is no test
+        [ "$2" != 0 ] || { reuse_passes && return; } # it is no test
         busy_left=()
     elif [ "$1" = "$downloads" ] && [ "$2" = 0 ]; then
         release_held
         return 0
     fi
 
-    if [[ $1 == unit/* ]]; then
+    skips=$(print_skipped_cases "$1")
+    [ -z "$skips" ] || echo "$skips"
+    [ "$1" != lint ] || grep '^reused ' "$(output_of lint)"
+    if ! note_denials "$1" "$2" "$skips"; then
+        count=$(counts_of_status 1)
+    elif [[ $1 == unit/* ]]; then
         [[ $filter != */* ]] || least=0
         count=$(counts_of_cases "$2" "$(output_of "$1")" "$least")
-        sed -nE "s|^(not )?ok .*# SKIP|skipped $1:|p" "$(output_of "$1")"
     else
-        count=$(counts_of_status "$2")
+        count=$(counts_add "$(counts_of_status "$2")" "0 0 0 $(grep -c . <<<"$skips")")
     fi
     total=$(counts_add "$total" "$count")
     ! has_failures "$count" || return 1
+    note_pass "$1" "$count"
     return "$2"
 }
 
@@ -193,6 +222,7 @@ run_suite() { # filter
     export CMOCKA_MESSAGE_OUTPUT=TAP TEST_FILTER=""
     [[ $filter != */* || $filter == e2e/* ]] || TEST_FILTER="*${filter#*/}*"
 
+    use_quick_programs
     mapfile -t end_to_end < <(list_end_to_end)
     if [ "${#end_to_end[@]}" -gt 0 ] || wanted lint; then
         begin_downloads
@@ -213,6 +243,8 @@ run_suite() { # filter
     fi
     run_steps
     [ -n "$filter" ] || print_slowest
+    end_reuse
+    print_denials
 }
 
 default_base() {

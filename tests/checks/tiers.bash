@@ -227,15 +227,6 @@ build() {
     return "$build_failed"
 }
 
-# Tests start these programs thousands of times. Debian 12's jq 1.6 needs 29 ms to start, and 1.7 needs 4. A version
-# manager's python3 may be a script that needs 100 ms more. A link to a missing program is ignored.
-use_quick_programs() {
-    mkdir "$log/bin"
-    ln -s "$(tools/deps_kube.sh folder)/jq-1.7.1" "$log/bin/jq"
-    ln -s /usr/bin/python3 "$log/bin"
-    PATH=$log/bin:$PATH
-}
-
 run_parts() { # names…
     local part
     for part in $(printf '%s\n' "$@" | awk '!seen[$0]++'); do
@@ -305,6 +296,7 @@ run_tier() { # a tier, or the names of parts
     esac
 
     commit=$(clean_commit)
+    export TEST_CACHE=0 # a recorded result comes from a run
     use_quick_programs
     case $* in
     release) resumes=1 run_release ;;

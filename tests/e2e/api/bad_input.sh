@@ -55,7 +55,7 @@ EOF
 (flock 9 && rsctl compact "$(rsctl get --prefix --count-only -w json /registry/ | jq .header.revision)" >/dev/null) 9<"$CLUSTER_DIR/cluster.json" || fail "compact"
 
 step "cases"
-KUBECTL=$kubectl_program "$runner" --server "$server" --pki "$pki" --plain_token "$plain" --audience_token "$audience" \
+KUBECTL=$kubectl_program quickly "$runner" --server "$server" --pki "$pki" --plain_token "$plain" --audience_token "$audience" \
     --deleted_token "$deleted" --forged_token "$forged" --expired_token "$expired" --nobody_kubeconfig "$work/nobody.kubeconfig" \
     tests/cases/bad_input/*.cases
 status=$?

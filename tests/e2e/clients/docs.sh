@@ -3,9 +3,10 @@
 # (tests/cases/documented_commands). A command without a row fails, and so does a row without a command.
 # e2e/tutorial runs the tutorial. Needs root.
 # release build: it types the manual's commands, which name that build
+. tests/support/permissions.bash
+needs containers
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
-needs containers
 
 step "every documented command has a row"
 mapfile -t pages < <(printf '%s\n' README.md SECURITY.md docs/*.md docs/reference/other-settings.md |

@@ -20,7 +20,7 @@ programs=$(tools/deps_kube.sh folder) # before the home becomes another
     exit 77
 }
 [ -x "$programs/helm-4.2.0" ] || {
-    echo "Helm is missing: make deps loads it where micromamba is"
+    echo "Helm is missing: tools/deps.sh long loads it where micromamba is"
     exit 1
 }
 needs namespaces

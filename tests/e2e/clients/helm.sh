@@ -4,7 +4,7 @@
 # check-all: clients
 programs=$(tools/deps_kube.sh folder) # before the home becomes another
 . tests/e2e/lib/lib.sh
-[ -x "$programs/helm-3.17.3" ] && [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: make deps loads it where micromamba is"; exit 1; }
+[ -x "$programs/helm-3.17.3" ] && [ -x "$programs/helm-4.2.0" ] || { echo "Helm is missing: tools/deps.sh long loads it where micromamba is"; exit 1; }
 needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 

@@ -20,7 +20,8 @@ kubectl_program=$(dirname "$(readlink -f "$found")")/kubectl.1.32
 [ -x "$kubectl_program" ] || kubectl_program=$found
 # Starting kubectl is half of a test's CPU time, and a quarter of a start is the parsing of its English message catalog.
 # The French one has only seven lines of help, so all output stays English.
-quickly() { LANG=fr_FR.UTF-8 GOMAXPROCS=1 GOGC=800 "$@"; } # a command that runs kubectl
+kubectl_language=fr_FR.UTF-8
+quickly() { LANG=$kubectl_language GOMAXPROCS=1 GOGC=800 "$@"; } # a command that runs kubectl
 kubectl() { quickly "$kubectl_program" "$@"; }
 [ -n "${online:-}" ] || unset NODE_EXTRA_CA_CERTS # loading them is two thirds of a start of node
 # kubectl before 1.34 starts to read a WebSocket before it has created its streams, and on a busy machine loses a quick command's output.

@@ -13,7 +13,7 @@ done
 [ ${#clients[@]} -gt 0 ] || clients=("$kubectl_program")
 step "up (clients: ${clients[*]##*/})"
 out=$(keelson up --masters 3 --nodes 1 2>&1) || fail "keelson up: $out"
-bounded() { timeout 60 "$@"; }
+bounded() { LANG=$kubectl_language timeout 60 "$@"; }
 phase_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 pid_of() { awk 'NR==1{print $1}' "$CLUSTER_DIR/pids/$1"; } # and when it started
 open_files() { find "/proc/$(pid_of "$1")/fd" -mindepth 1 2>/dev/null | wc -l; }

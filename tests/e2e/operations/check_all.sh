@@ -5,7 +5,7 @@
 . tests/e2e/lib/lib.sh
 flags=$(make -n -B V=1 CONFIG=cov build/cov/common/buf.o | grep -oP -- '-O1.*(?= -MMD)') || fail "the compiler's flags"
 mkdir -p "$work"/repository/{tests/{checks,e2e/any,support,unit},tools,raftstore/{used,unused}}
-cp --parents tests/{run,check-all} tests/checks/*.{bash,py} "$work/repository" && cd "$work/repository" || exit
+cp --parents tests/{run,check-all,support/permissions.bash} tests/checks/*.{bash,py} "$work/repository" && cd "$work/repository" || exit
 unset JOBS MINUTES STEP TEST_CONFIG TEST_LOGS E2E_KEEP
 echo /build >.gitignore
 touch tests/checks/results.txt tests/e2e/any/other.sh

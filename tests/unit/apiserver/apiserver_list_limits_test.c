@@ -1,6 +1,7 @@
 /* Lists that have a limit are accepted up to it and refused beyond it. Others work at sizes beyond any table's own.
  * An object that an earlier release stored beyond a limit gets an Event from the component that skips it. */
 #include "tests/samples/cluster.h"
+#include "tests/support/permissions.h"
 
 #include "common/kube/taint.h"
 
@@ -130,8 +131,7 @@ static void the_node_agent_starts_no_pod_beyond_a_limit_and_stops_none(void **st
     static const char *const devices =
         "{'spec':{'containers':[{'name':'c','image':'i','volumeDevices':['*',{'name':'v','devicePath':'/#'}]}]}}";
     struct sim s;
-    if (!sample_node_isolate())
-        skip();
+    skip_unless_permitted(sample_node_isolate(), "namespaces and mounts");
     begin(&s, state);
     must(&s, tell(&s, "POST " CORE "pods", POD("mounts", ON_NODE)), "a pod");
     must(&s, tell(&s, "POST " CORE "pods", POD("devices", ON_NODE)), "a pod");

@@ -13,6 +13,7 @@
 #include "nodeagent/runtime/pod_etc.h"
 #include "nodeagent/volume/volume_files.h"
 #include "tests/fuzz/ingress_text.h"
+#include "tests/support/permissions.h"
 
 /* The ingress controller has a struct of the same name. */
 #define model_input proxy_input
@@ -371,8 +372,7 @@ static void the_kernel_accepts_every_rule(void **state)
     struct policy_nft table = {0};
     struct object *pod;
     struct err why;
-    if (unshare(CLONE_NEWNET) != 0)
-        skip();
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
     assert_ok(backend_new("10.244.0.0/16", &p.backend, NULL));
     backend_begin(p.backend);
     assert_true(each_accepted(*state, "/api/v1/namespaces/default/services", service, take_service, &p) >= 8);

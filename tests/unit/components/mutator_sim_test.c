@@ -6,6 +6,7 @@
  * SEED=n repeats one history, SEEDS=n runs n of them, SECONDS_LONG=n runs histories for n seconds, and TRACE=1 prints
  * the requests. */
 #include "tests/samples/cluster.h"
+#include "tests/support/permissions.h"
 
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
@@ -396,8 +397,7 @@ static void histories(void **state)
 {
     const char *seconds = getenv("SECONDS_LONG"), *first = getenv("SEED");
     const time_t until = time(NULL) + (seconds == NULL ? 0 : strtol(seconds, NULL, 10));
-    if (!sample_node_isolate())
-        skip();
+    skip_unless_permitted(sample_node_isolate(), "namespaces and mounts");
     if (seconds == NULL)
         assert_true(run_seeds(one_history, 2) >= WRITES / 4);
     for (uint64_t seed = first == NULL ? 1 : strtoull(first, NULL, 10); time(NULL) < until; seed++) {

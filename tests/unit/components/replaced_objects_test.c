@@ -14,6 +14,7 @@
 #include "tests/samples/node_runtime.c"
 
 #include "tests/samples/feed_nodeagent.c" /* last, because the others would shadow its names */
+#include "tests/support/permissions.h"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define REPLACED "{'metadata':{'uid':'00000000-0000-0000-0000-000000000002'}}"
@@ -236,8 +237,7 @@ static void the_deletion_of_an_extended_claim(UNUSED void **state)
 
 static void start_node(void)
 {
-    if (!sample_node_isolate())
-        skip();
+    skip_unless_permitted(sample_node_isolate(), "namespaces and mounts");
     world.node = sample_node_start(&world.f->d.env, "nftables");
     direct_run_ms(&world.f->d, 2000);
 }

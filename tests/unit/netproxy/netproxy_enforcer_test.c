@@ -2,6 +2,7 @@
  * virtual time, and against the kernel in its own network namespace. Needs root. */
 #include "tests/support/api/api_expect.h"
 #include "tests/support/api/direct_http.h"
+#include "tests/support/permissions.h"
 
 #include "netproxy/policy/enforcer.h"
 
@@ -35,8 +36,7 @@ static void pods_are_watched_while_policies_exist(void **state)
     struct direct_http http;
     struct backend *backend;
     bool closed[2] = {false, false};
-    if (unshare(CLONE_NEWNET) != 0)
-        skip();
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
     expect(f, "POST " PODS, "{'metadata':{'name':'a'},'spec':{'containers':[{'name':'c','image':'i'}]}}", 201, "");
     expect(f, "PATCH " PODS "/a/status", "{'status':{'phase':'Running','podIP':'10.244.0.5'}}", 200, "");
     direct_http_init(&http, f);

@@ -1,6 +1,7 @@
 /* 10 000 Services with 50 000 endpoints in the kernel of a network of the test's own: what one changed endpoint costs.
  * Needs root. Prints processor times; nobody asserts on them, because machines differ. */
 #include "tests/test.h"
+#include "tests/support/permissions.h"
 
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
@@ -85,10 +86,7 @@ static void one_endpoint_of_many(void **state)
 {
     (void)state;
     struct world w = {0};
-    if (unshare(CLONE_NEWNET) != 0) {
-        print_message("a network of its own: errno %d\n", errno);
-        skip();
-    }
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
     double begun_ms = now_ms();
     assert_ok(backend_new("10.128.0.0/10", &w.backend, NULL));
     dns_zone_init(&w.zone, "cluster.local");
@@ -172,10 +170,7 @@ static void clients_older_than_the_service(void **state)
                         .endpoints = &pod,
                         .endpoint_count = 1,
                         .comment = "ns/dns"};
-    if (unshare(CLONE_NEWNET) != 0) {
-        print_message("a network of its own: errno %d\n", errno);
-        skip();
-    }
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
     loopback_up();
     assert_ok(backend_new("10.128.0.0/10", &b, NULL));
     assert_false(backend_is_there(b));
@@ -262,10 +257,7 @@ static void policies_over_many_pods(void **state)
     struct world w = {0};
     struct policy_nft n = {0};
     struct policy_index b;
-    if (unshare(CLONE_NEWNET) != 0) {
-        print_message("a network of its own: errno %d\n", errno);
-        skip();
-    }
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
     assert_ok(backend_new("10.128.0.0/10", &w.backend, NULL));
     dns_zone_init(&w.zone, "cluster.local");
     n.backend = w.backend;

@@ -2,6 +2,7 @@
  * services.iptables, services.userspace and services.ipvs. Needs root. `LISTING=write` writes the files anew, to be
  * read and kept. */
 #include "tests/test.h"
+#include "tests/support/permissions.h"
 
 #include "common/uv/uv_env.h"
 #include "netproxy/policy/nft.h"
@@ -106,13 +107,7 @@ static void compare(const char *command, const char *path)
     compare_text(command, &shown, path);
 }
 
-static void own_network(void)
-{
-    if (unshare(CLONE_NEWNET) == 0)
-        return;
-    print_message("a network of its own: errno %d\n", errno);
-    skip();
-}
+static void own_network(void) { skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces"); }
 
 static void nftables(void **state)
 {

@@ -1,5 +1,6 @@
 /* The data of a deleted volume is kept until it expires or the disk stays short, and returns with its volume. */
 #include "tests/test.h"
+#include "tests/support/permissions.h"
 
 #include <sched.h>
 #include <stdio.h>
@@ -43,8 +44,7 @@ static void disk_make(void)
 {
     static const struct clock_ops ops = {monotonic_ns, wall_ms};
     static struct clock clock = {.ops = &ops};
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        skip();
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
     (void)snprintf(root, sizeof root, "/tmp/keelson-volumes-XXXXXX");
     assert_true(mkdtemp(root) != NULL && mount("none", root, "tmpfs", 0, "size=1000k") == 0 && chdir(root) == 0);
 

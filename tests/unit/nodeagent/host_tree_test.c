@@ -1,5 +1,6 @@
 /* Volumes are removed, and given to a group, without ever leaving them. The options of their mounts are read. */
 #include "tests/test.h"
+#include "tests/support/permissions.h"
 
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -78,8 +79,8 @@ static void own(const char *policy)
 static void giving_to_a_group(void **state)
 {
     (void)state;
-    if (geteuid() != 0)
-        skip();
+    put("probe");
+    skip_unless_permitted(chown("probe", 2000, 2000) == 0, "changing the owner of a file");
     assert_ok(host_mkdirs("v/a", 0700, NULL));
     put("v/a/f");
     put("outside");
@@ -103,10 +104,10 @@ static void options_are_read_without_asking_the_file_system(void **state)
 {
     (void)state;
     struct buf table = {0};
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0, "mounts");
     const int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     assert_true(device >= 0);
     char *options = mem_printf("fd=%d,rootmode=40000,user_id=0,group_id=0", device);
-    assert_ok(unshare(CLONE_NEWNS));
     assert_ok(mount("none", "/", NULL, MS_REC | MS_PRIVATE, NULL));
     assert_ok(mkdir("silent", 0700) | mkdir("with space", 0700));
     assert_ok(mount("none", "silent", "fuse", MS_NOSUID | MS_NODEV, options));
@@ -159,8 +160,7 @@ static void refusing_files_and_deep_directories_do_not_stop_the_walk(void **stat
 static void a_volume_that_is_bound_into_a_tree_keeps_its_files(void **state)
 {
     (void)state;
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        skip();
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
     assert_ok(host_mkdirs("volume", 0700, NULL));
     assert_ok(host_mkdirs("pod/subpaths/0", 0700, NULL));
     put("volume/f");

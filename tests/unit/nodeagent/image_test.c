@@ -1,6 +1,7 @@
 /* References, credentials, layouts and layers of images; pulls with the real skopeo and curl from a registry on the
  * loopback interface of a network namespace of the test's own. Needs root. The test binary is its own helper. */
 #include "tests/test.h"
+#include "tests/support/permissions.h"
 
 #include <sched.h>
 #include <signal.h>
@@ -669,10 +670,6 @@ int main(int argc, char **argv)
         return helper;
     if (argc > 1 && strcmp(argv[1], "image") == 0)
         return image_command_main(argc - 1, argv + 1);
-    if (unshare(CLONE_NEWNET) != 0) {
-        printf("not ok 1 - image needs root\n");
-        return 1;
-    }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(other_pods_cannot_use_a_private_image_or_its_layers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_command_cannot_remove_a_preloaded_image, setup, teardown),
@@ -694,5 +691,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(the_store_may_close_during_a_removal, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_may_be_discarded_twice_before_a_collection, setup, teardown),
     };
+    if (unshare(CLONE_NEWNET) != 0)
+        return skip_all_unpermitted(tests, ARRAY_LEN(tests), "namespaces and mounts");
     return RUN_TESTS(tests);
 }

@@ -1,5 +1,6 @@
 /* After a power loss the node has its volumes' ID and imported blobs, and each layer is complete or marked. */
 #include "tests/support/synced_files.h"
+#include "tests/support/permissions.h"
 
 #include <errno.h>
 #include <sys/syscall.h>
@@ -36,8 +37,7 @@ static void the_id_of_the_volumes_is_durable(UNUSED void **state)
 static void a_layer_keeps_its_mark_until_it_is_synced(UNUSED void **state)
 {
     char *arguments[] = {"sync-layers", "layer"};
-    if (getuid() != 0)
-        skip();
+    skip_unless_permitted(lsetxattr(".", "trusted.probe", "", 0, 0) == 0 || errno != EPERM, "trusted attributes");
 
     lacks_attributes = false;
     assert_ok(mkdir("layer", 0700));
@@ -57,8 +57,7 @@ static void a_layer_without_a_mark_exists_only_if_it_is_synced(UNUSED void **sta
 {
     static const char empty_archive[1024];
     char *arguments[] = {"unpack", "./layer.tar", arena_printf(&synced.memory, "%s/layer", synced.directory)};
-    if (getuid() != 0)
-        skip();
+    skip_unless_permitted(lsetxattr(".", "trusted.probe", "", 0, 0) == 0 || errno != EPERM, "trusted attributes");
 
     lacks_attributes = true;
     assert_ok(

@@ -16,6 +16,7 @@
 #include "nodeagent/oci/runtime_oci.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "tests/support/api/claim_answers.h"
+#include "tests/support/permissions.h"
 
 #define IMAGES "build/test-images" /* as many as it needs: `make images` adds others to build/images */
 
@@ -907,10 +908,6 @@ int main(int argc, char **argv)
     if (helper >= 0)
         return helper;
     struct err err;
-    if (unshare(CLONE_NEWNET) != 0 || host_private_mounts(&err) < 0 || host_netns_directory_attach(-1, &err) < 0) {
-        printf("not ok 1 - runtime_oci needs root\n");
-        return 1;
-    }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(pod_lives_and_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(exit_code_and_oom, setup, teardown),
@@ -932,5 +929,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(containers_outlive_the_agent, setup, teardown),
         cmocka_unit_test_setup_teardown(a_hanging_program_is_ended, setup, teardown),
     };
+    if (unshare(CLONE_NEWNET) != 0 || host_private_mounts(&err) < 0 || host_netns_directory_attach(-1, &err) < 0)
+        return skip_all_unpermitted(tests, ARRAY_LEN(tests), "namespaces and mounts");
     return RUN_TESTS(tests);
 }

@@ -3,6 +3,7 @@
 #include "tests/support/json_text.h"
 #include "tests/support/synced_files.h"
 #include "tests/support/unlinked.h"
+#include "tests/support/permissions.h"
 
 #include <sched.h>
 #include <sys/mount.h>
@@ -128,8 +129,7 @@ static void the_records_of_the_supervisor(UNUSED void **state)
 
 static void cover_host(void)
 {
-    if (unshare(CLONE_NEWNS) != 0 || mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        skip();
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
     assert_ok(mount("none", "/var/lib", "tmpfs", 0, NULL));
     assert_ok(mount("none", "/etc", "tmpfs", 0, NULL));
     assert_ok(directories_make_for(DROP_INS, 0755, NULL));
