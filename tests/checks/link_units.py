@@ -26,6 +26,8 @@ def group_of(test: Path) -> str:
 
     if "int main(void)" not in Path(inputs[0]).read_text():
         return test.stem  # it starts itself again, under any name
+    if any(name.startswith("tests/samples/") for name in inputs):
+        return test.stem  # that library replaces the node agent's runtime
     if not defined:
         return "plain"
     return "mocked" if defined == MOCKED and SHARED_MOCK in inputs else test.stem
