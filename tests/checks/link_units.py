@@ -65,8 +65,14 @@ def main(directory: str, *command: str) -> None:
     for test in (Path(word) for word in command if word.endswith("_test.o")):
         groups[group_of(test)].append(test)
 
+    without_tests = [word for word in command if not word.endswith("_test.o")]
     for tests in groups.values():
-        link(tests, [word for word in command if not word.endswith("_test.o")], Path(directory))
+        try:
+            link(tests, without_tests, Path(directory))
+        except subprocess.CalledProcessError:  # two tests may need libraries that define the same name
+            print(f"{directory}: linking these tests one by one", file=sys.stderr)
+            for test in tests:
+                link([test], without_tests, Path(directory))
 
 
 if __name__ == "__main__":
