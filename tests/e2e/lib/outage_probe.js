@@ -12,7 +12,7 @@ const PADDING = 'x'.repeat(3000); // needs packets of full size
 
 function credentials() {
   const text = fs.readFileSync(process.env.KUBECONFIG, 'utf8');
-  const part = (name) => Buffer.from(text.match(new RegExp(`${name}-data: (.*)`))[1], 'base64');
+  const part = name => Buffer.from(text.match(new RegExp(`${name}-data: (.*)`))[1], 'base64');
   return { ca: part('certificate-authority'), cert: part('client-certificate'), key: part('client-key') };
 }
 
@@ -23,11 +23,11 @@ function connect(url) {
   const agent = new http.Agent({ keepAlive: true, maxFreeSockets: 1, ...(isSecure ? credentials() : {}) });
 
   return (method, path, body) =>
-    new Promise((resolve) => {
+    new Promise(resolve => {
       const headers = { 'Content-Type': method === 'PATCH' ? 'application/apply-patch+yaml' : 'application/json' };
-      const request = http.request(url + path, { method, agent, headers }, (response) => {
+      const request = http.request(url + path, { method, agent, headers }, response => {
         let text = '';
-        response.on('data', (data) => (text += data));
+        response.on('data', data => (text += data));
         response.on('error', () => resolve(null));
         response.on('end', () => resolve(response.statusCode < 300 ? JSON.parse(text) : null));
       });
@@ -66,13 +66,13 @@ const kinds = {
     const template = { metadata: { labels: { name } }, spec: unschedulable };
     const spec = { replicas: 0, minReadySeconds: n, selector: { matchLabels: { name } }, template };
     const set = await apply(send, path, { apiVersion: 'apps/v1', kind: 'ReplicaSet', metadata: { name }, spec });
-    return set && becomes(send, path, (now) => now.status.observedGeneration >= set.metadata.generation);
+    return set && becomes(send, path, now => now.status.observedGeneration >= set.metadata.generation);
   },
 
   async scheduler(send, name, n) {
     const pods = '/api/v1/namespaces/default/pods';
     const pod = await send('POST', pods, { metadata: { name: `${name}-${n}` }, spec: unschedulable });
-    const isJudged = pod && (await becomes(send, `${pods}/${name}-${n}`, (now) => now.status.conditions));
+    const isJudged = pod && (await becomes(send, `${pods}/${name}-${n}`, now => now.status.conditions));
     send('DELETE', `${pods}/${name}-${n}`);
     return isJudged;
   },
@@ -81,7 +81,7 @@ const kinds = {
 async function probe(kind, name, url) {
   const send = connect(url);
   for (let n = 1; ; n++) {
-    const attempt = kinds[kind](send, name, n).then((isDone) => isDone && console.log(name, Date.now()));
+    const attempt = kinds[kind](send, name, n).then(isDone => isDone && console.log(name, Date.now()));
     await Promise.race([attempt, sleep(OVERLAP_MS - PERIOD_MS)]);
     await sleep(PERIOD_MS);
   }

@@ -27,6 +27,7 @@ export KUBECONFIG=$work/$at/admin.kubeconfig
 with_clock() { LD_PRELOAD=$bin/../faults/clock.so NEMESIS_CONTROL=$work/control.$1 host "$@"; }
 boot() { with_clock "$1" start master >/dev/null && with_clock "$1" start balance >/dev/null; }
 pids_of() { pgrep -g "$(cut -d' ' -f1 "$work/$1"/pids/*".$2")"; }
+# shellcheck disable=SC1090 # written by keelson join
 store() { (. "$work/$at/rsctl.env" && rsctl --endpoints "$network.$1:2379" "${@:2}"); }
 store_leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; }
 lead_store() {

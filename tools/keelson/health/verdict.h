@@ -55,7 +55,7 @@ const struct json *health_probe_node_report(const struct health_probe *f, const 
 
 struct api_server {
     const char *master;
-    size_t member; /* of an installed master: its index in `masters` */
+    size_t member; /* its index in `masters`, on installed hosts */
     char address[80];
 };
 /* Returns their number. It omits installed masters whose store or API server does not respond. */
