@@ -31,6 +31,13 @@ static bool is_newer(const struct candidate *a, const struct candidate *b)
     return a->taken_s > b->taken_s;
 }
 
+/* The damage may hide the index, and times are whole seconds. */
+static bool may_be_newer(const struct candidate *damaged, const struct candidate *best)
+{
+    const bool is_same_second = damaged->taken_s != 0 && damaged->taken_s == best->taken_s;
+    return is_newer(damaged, best) || (is_same_second && !is_same_store(damaged, best));
+}
+
 static struct candidate *choose(struct candidate *all, size_t count)
 {
     struct candidate *best = NULL;
@@ -139,7 +146,7 @@ int newest_backup_find(const char *directory, const uint8_t *key, char **ret, bo
 
     *ret_skips_newer = false;
     for (size_t i = 0; best != NULL && i < count; i++) {
-        *ret_skips_newer |= all[i].is_skipped && is_newer(&all[i], best);
+        *ret_skips_newer |= all[i].is_skipped && may_be_newer(&all[i], best);
         warn_if_uncertain(&all[i], best);
     }
     if (best != NULL)

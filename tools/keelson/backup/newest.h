@@ -5,7 +5,7 @@
 #include "common/base.h"
 #include "common/err.h"
 
-/* Prints its choice, and warns of each file that it cannot read. *ret_skips_newer: one of those is known to be later.
+/* Prints its choice, and warns of each file that it cannot read. *ret_skips_newer: one of those may be later.
  * If `key` is NULL or opens no file, it returns the last name, which may be an etcd snapshot. The caller frees *ret. */
 int newest_backup_find(const char *directory, const uint8_t *key, char **ret, bool *ret_skips_newer,
                        struct err *reterr);
