@@ -22,6 +22,7 @@
 #include "nodeagent/server/streams.h"
 #include "nodeagent/server/system_logs.h"
 #include "nodeagent/volume/volumes.h"
+#include "nodeagent/node/runtime_monitor.h"
 
 
 /* --- pods --- */
@@ -57,10 +58,13 @@ static enum pod_resize resize_judge(void *arg, const struct pod_resize_rival *ow
 static void on_sandbox_tried(void *arg, const char *uid, const struct err *why)
 {
     struct nodeagent *a = arg;
-    if (why == NULL)
+    if (why == NULL) {
         health_started(&a->health);
-    else
-        health_failed(&a->health, uid, why->message, clock_monotonic_ms(&a->env->clock));
+        return;
+    }
+
+    runtime_monitor_suspect(a->monitor);
+    health_failed(&a->health, uid, why->message, clock_monotonic_ms(&a->env->clock));
 }
 
 static bool pressure_of(void *arg, enum eviction_resource r)

@@ -8,5 +8,7 @@
 
 /* Call it once in the node's new mount namespace. It does nothing on other file systems, unless the image exists. */
 int host_backing_disk_mount(const char *root, struct err *reterr);
+/* The path of ROOT/run for a process outside that namespace. The caller frees it. */
+char *host_mounts_run_directory(const char *root);
 
 #endif

@@ -20,6 +20,7 @@
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/slices.h"
+#include "nodeagent/host/trial.h"
 
 static int complain(const struct err *err)
 {
@@ -199,6 +200,7 @@ int host_helper_main(int argc, char **argv)
         {"slices", host_slices_main},
         {"guard", host_guard_main},
         {"inspect", host_inspect_main},
+        {"trial", host_trial_main},
         {"volumes", host_volumes_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)

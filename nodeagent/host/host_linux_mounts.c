@@ -60,6 +60,18 @@ static int holder_find(const char *file, const char *root)
     return is_ours ? pid : 0;
 }
 
+char *host_mounts_run_directory(const char *root)
+{
+    char *file = mem_printf("%s/mounts.pid", root);
+    char *inside = mem_printf("/proc/%d/root%s/run", holder_find(file, root), root);
+    mem_free(file);
+    if (access(inside, F_OK) == 0)
+        return inside;
+
+    mem_free(inside);
+    return mem_printf("%s/run", root);
+}
+
 static int holder_start(const char *file, const char *root, struct err *reterr)
 {
     char self[PATH_MAX], text[32];

@@ -44,8 +44,8 @@ struct nodeagent {
     bool runtime_was_down;
     struct netns_repair *netns_repair;
     void (*runtime_closed)(void *arg);
-    void (*report_closed)(void *arg); /* set while closing waits for version_run */
-    char *runtime_program, *runtime_version, *runtime_handlers, *default_handler, *cgroup_root; /* of its own */
+    void (*report_closed)(void *arg); /* set while closing waits for the monitor */
+    char *runtime_program, *runtime_handlers, *default_handler, *cgroup_root; /* of its own */
     struct informer *pods;
     struct absent_pods *absent;
     struct pod_admission *admission; /* NULL once it is closed */
@@ -57,11 +57,9 @@ struct nodeagent {
     struct stats *stats;        /* what its containers use */
     struct evictor *evictor;    /* NULL once it is closed */
     struct shutdown *shutdown;  /* NULL: nobody waits for pods then */
-    struct report *report;      /* NULL until the runtime has told its version */
+    struct report *report;      /* NULL until the runtime has been checked */
     struct report_options report_options;
-    struct proc_run version_run;
-    struct timer version_timer; /* until it is asked again */
-    const char *version_argv[3];
+    struct runtime_monitor *monitor; /* NULL with a CRI runtime */
     struct pod_worker_options worker_options;
     struct map workers; /* uid → struct pod_worker; admission limits them */
     struct map retired; /* the UIDs of finished pods that have logs here, but no worker; there may be thousands */

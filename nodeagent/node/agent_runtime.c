@@ -11,9 +11,7 @@
 #include "nodeagent/runtime/netns_repair.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/oci/runtime_handlers.h"
-
-#define VERSION_TIMEOUT_MS 10000
-#define VERSION_AGAIN_MS 10000
+#include "nodeagent/node/runtime_monitor.h"
 
 /* --- the built-in runtime --- */
 
@@ -43,53 +41,25 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
     return 0;
 }
 
-/* "crun version 1.8.1\n…" → "crun://1.8.1". The node does not register or report until its runtime works. */
-static void on_version(struct proc_run *run, int status, const struct proc_exit *exit)
+static void on_checked(void *arg)
 {
-    struct nodeagent *a = run->data;
-    struct slice rest = buf_slice(&run->output), line = slice_cut(&rest, '\n');
-    (void)slice_cut(&line, ' ');
-    (void)slice_cut(&line, ' ');
-    bool runs = status == 0 && exit->code == 0 && exit->signal == 0;
-    if (runs && !a->close.begun) {
-        a->runtime_version = mem_printf("%s://%.*s", a->runtime_program, SLICE_ARGS(line));
-        a->report_options.facts.runtime_version = a->runtime_version;
-        a->report = report_new(&a->report_options);
-    } else if (!a->close.begun) {
-        const char *why = status < 0 ? run->err.message : exit->signal != 0 ? "it hangs" : "it exited with an error";
-        if (!a->runtime_was_down)
-            log_error(a->env->log,
-                      "cannot run the container runtime; the node does not register or report until it is installed "
-                      "and works",
-                      "runtime=%s why=%s", a->runtime_program, why);
-        a->runtime_was_down = true;
-        loop_timer_start(&a->env->loop, &a->version_timer, VERSION_AGAIN_MS);
+    struct nodeagent *a = arg;
+    const bool is_down = runtime_monitor_problem(a->monitor) != NULL, was_down = a->runtime_was_down;
+    if (a->close.begun)
+        return;
+
+    a->runtime_was_down = is_down;
+    if (was_down && !is_down) {
+        cgroup_node_free(a->cgroups); /* its limits may not have been written */
+        a->cgroups = cgroup_node_new(a);
+        agent_retry(a);
     }
-    a->version_argv[0] = NULL;
-    buf_release(&run->output);
-    buf_release(&run->errors);
-    if (a->report_closed != NULL)
-        a->report_closed(a);
-}
 
-static void version_query(struct nodeagent *a)
-{
-    a->version_argv[0] = a->runtime_program;
-    a->version_argv[1] = "--version";
-    a->version_run = (struct proc_run){.argv = a->version_argv,
-                                       .stdout_fd = -1,
-                                       .stderr_fd = -1,
-                                       .timeout_ms = VERSION_TIMEOUT_MS,
-                                       .done = on_version,
-                                       .data = a};
-    proc_run(&a->env->proc, &a->version_run);
-}
-
-static void on_version_timer(struct timer *t)
-{
-    struct nodeagent *a = container_of(t, struct nodeagent, version_timer);
-    if (!a->close.begun)
-        version_query(a);
+    a->report_options.facts.runtime_version = runtime_monitor_version(a->monitor);
+    if (a->report == NULL)
+        a->report = report_new(&a->report_options);
+    else if (was_down != is_down)
+        report_changed(a->report);
 }
 
 static void on_network_changed(void *arg)
@@ -205,7 +175,6 @@ static void on_repair_stopped(void *arg)
 
 void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
 {
-    loop_timer_stop(&a->env->loop, &a->version_timer);
     a->runtime_closed = closed;
     netns_repair_stop(a->netns_repair, on_repair_stopped, a);
 }
@@ -220,25 +189,39 @@ void agent_runtime_free(struct nodeagent *a)
     mem_free(a->runtime_handlers);
     mem_free(a->default_handler);
     mem_free(a->cgroup_root);
-    mem_free(a->runtime_version);
+    runtime_monitor_free(a->monitor);
 }
 
 void agent_runtime_report(struct nodeagent *a)
 {
-    timer_init(&a->version_timer, on_version_timer);
+    const struct runtime_monitor_options o = {.env = a->env,
+                                              .self = a->self,
+                                              .root = a->root,
+                                              .program = a->runtime_program,
+                                              .cgroup_root = a->cgroup_root,
+                                              .checked = on_checked,
+                                              .arg = a};
     if (a->cri == NULL)
-        version_query(a);
+        a->monitor = runtime_monitor_new(&o);
     /* else on_changed */
+}
+
+static void on_monitor_stopped(void *arg)
+{
+    struct nodeagent *a = arg;
+    if (a->report != NULL)
+        report_close(a->report, a->report_closed, a);
+    else
+        a->report_closed(a);
 }
 
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg))
 {
-    if (a->report != NULL)
-        report_close(a->report, closed, a);
-    else if (a->version_argv[0] != NULL)
-        a->report_closed = closed; /* on_version calls it */
+    a->report_closed = closed;
+    if (a->monitor != NULL)
+        runtime_monitor_stop(a->monitor, on_monitor_stopped);
     else
-        closed(a);
+        on_monitor_stopped(a);
 }
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
@@ -284,7 +267,11 @@ void agent_runtime_collect_images(struct nodeagent *a)
 
 const char *agent_runtime_problem(const struct nodeagent *a)
 {
-    return a->cri != NULL ? runtime_cri_problem(a->cri) : agent_runtime_network_problem(a);
+    if (a->cri != NULL)
+        return runtime_cri_problem(a->cri);
+
+    const char *problem = runtime_monitor_problem(a->monitor);
+    return problem != NULL ? problem : agent_runtime_network_problem(a);
 }
 
 const char *agent_runtime_network_problem(const struct nodeagent *a)

@@ -12,9 +12,9 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
 void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg));
 void agent_runtime_free(struct nodeagent *a);
 
-/* Starts reporting the Node's status once the runtime's version is known. */
+/* Starts reporting the Node's status once the runtime has been checked. */
 void agent_runtime_report(struct nodeagent *a);
-/* Stops reporting, or waits for the version query. `closed` gets the agent, and may run inside the call. */
+/* Waits for a running check, and stops reporting. `closed` gets the agent, and may run inside the call. */
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);

@@ -7,6 +7,8 @@
 #include "nodeagent/image/image.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/host/backing_disk.h"
+#include "common/mem.h"
 
 #define DESCRIPTION "image-store" /* .json, in the node's directory */
 #define STATE_BYTES_MAX ((size_t)4 * 1024 * 1024)
@@ -269,8 +271,9 @@ static void on_container(void *arg, const char *name)
 
 static void on_pod(void *arg, const char *uid)
 {
-    struct image_node *n = arg;
-    const char *directory = arena_printf(&n->arena, "%s/run/%s", n->root, uid);
+    const struct search *all = arg;
+    struct image_node *n = all->n;
+    const char *directory = arena_printf(&n->arena, "%s/%s", all->directory, uid);
     const struct json *pod = state_read(n, directory, "pod");
     struct search s = {n,
                        arena_printf(&n->arena, "%s/%s", text_of(n, json_string_at(pod, "namespace")),
@@ -286,7 +289,10 @@ static void on_pod(void *arg, const char *uid)
 
 int image_node_read(struct image_node *n, struct err *reterr)
 {
-    (void)host_list(path_of(n, "run"), on_pod, n, NULL); /* no pod yet */
+    char *run = host_mounts_run_directory(n->root);
+    (void)host_list(run, on_pod, &(struct search){.n = n, .directory = run}, NULL); /* no pod yet */
+    mem_free(run);
+
     if (n->endpoint != NULL)
         return ctr_read(n, reterr);
     layout_read(n, n->preloaded, IMAGE_PRELOADED);

@@ -12,6 +12,7 @@
 #include "nodeagent/runtime/log_links.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/host/trial.h"
 
 #define UID_DIGITS 32
 #define MESSAGE_LOG_LINES 80
@@ -293,6 +294,9 @@ static void on_pod(void *arg, const char *uid)
 {
     struct search *s = arg;
     struct json_doc *d = json_doc_new();
+    if (strcmp(uid, HOST_TRIAL_DIRECTORY) == 0)
+        return;
+
     const char *directory = arena_printf(&s->arena, "%s/run/%s", s->o->root, uid);
 
     if (describe_pod(s, d, directory, uid)) {

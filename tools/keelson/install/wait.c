@@ -10,9 +10,11 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "common/kube/node_marks.h"
+#include "common/plural.h"
 
 #define READY_WAIT_MS 120000
-#define PROBE_MS 250
+#define PROBE_MS 100
 #define PROBE_SOON_MS 5 /* for an ephemeral cluster, which a test is waiting for */
 #define PROBE_TIMEOUT_MS 3000
 #define LOG_LINES_SHOWN 5
@@ -57,6 +59,7 @@ struct waiting {
     struct http_call call;
     struct tls *tls;
     char endpoint[64], url[160], first_url[160];
+    char began[TIME_TEXT_MAX];
     struct first firsts[3];
     size_t first_count, made;
     bool calling, over;
@@ -103,15 +106,28 @@ static int died_check(struct waiting *w)
     return rv;
 }
 
-static size_t count_ready(struct slice body)
+/* A restarted cluster still has the conditions of its last run. */
+static void note_broken_runtime(struct waiting *w, const struct json *node)
+{
+    const struct json *ready = condition_of(node, "Ready");
+    const struct slice message = json_string_at(ready, "message"), at = json_string_at(ready, "lastHeartbeatTime");
+    if (message.size > 0 && strstr(message.data, NODE_RUNTIME_FAILED) != NULL && at.size > 0 &&
+        strcmp(at.data, w->began) > 0 && !w->over)
+        (void)err_set(&w->err, ERR_UNAVAILABLE, "%.*s is not Ready: %s",
+                      SLICE_ARGS(json_string_at(node, "metadata.name")), message.data);
+}
+
+static size_t count_ready(struct waiting *w, struct slice body)
 {
     struct json_doc *d = json_doc_new();
     struct json *list;
     size_t ready = 0;
     if (json_parse(d, body, &list, NULL) == 0) {
         struct json_iterator node = json_iterate(json_get(list, "items"));
-        while (json_next(&node))
+        while (json_next(&node)) {
             ready += node_has_started(node.value);
+            note_broken_runtime(w, node.value);
+        }
     }
     json_doc_free(d);
     return ready;
@@ -195,7 +211,7 @@ static void on_response(struct http_call *call, int status, const struct err *wh
     w->calling = false;
     size_t before = w->ready;
     if (status == 0 && call->http_status == 200 && !w->made_all)
-        w->ready = count_ready(buf_slice(&call->response));
+        w->ready = count_ready(w, buf_slice(&call->response));
     else if (status < 0)
         w->last = *why;
     else
@@ -209,9 +225,11 @@ static void on_response(struct http_call *call, int status, const struct err *wh
         return;
     }
     if (w->ready != before)
-        (void)printf("%zu of %u nodes Ready\n", w->ready, nodes_of(w->c));
+        (void)printf("%zu of %u node%s Ready\n", w->ready, nodes_of(w->c), plural_s(nodes_of(w->c)));
     (void)fflush(stdout);
-    if (responded && w->made_all)
+    if (w->err.code != 0)
+        finish(w, w->err.code);
+    else if (responded && w->made_all)
         ask_next_proxy(w);
     else if (responded && w->ready >= nodes_of(w->c))
         make_first(w);
@@ -243,8 +261,9 @@ static void on_probe(struct timer *t)
 static void on_deadline(struct timer *t)
 {
     struct waiting *w = container_of(t, struct waiting, deadline);
-    finish(w, err_set(&w->err, ERR_TIMEOUT, "%zu of %u nodes Ready after %d s (last response: %.200s)", w->ready,
-                      nodes_of(w->c), READY_WAIT_MS / 1000, w->last.message[0] == '\0' ? "fine" : w->last.message));
+    finish(w, err_set(&w->err, ERR_TIMEOUT, "%zu of %u node%s Ready after %d s (last response: %.200s)", w->ready,
+                      nodes_of(w->c), plural_s(nodes_of(w->c)), READY_WAIT_MS / 1000,
+                      w->last.message[0] == '\0' ? "fine" : w->last.message));
 }
 
 static void on_interrupt(void *arg)
@@ -269,6 +288,7 @@ int wait_ready(const struct cluster *c, struct err *reterr)
     w.uv = uv_env_new("keelson", LOG_WARN);
     uv_env_add_http(w.uv);
     w.env = uv_env_env(w.uv);
+    time_format(clock_wall_ms(&w.env->clock) * 1000, 0, w.began);
     plan_endpoint(c, w.endpoint, sizeof w.endpoint);
     (void)snprintf(w.url, sizeof w.url, "https://%s%s", w.endpoint, c->inherited != NULL ? "/readyz" : "/api/v1/nodes");
     w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/default/serviceaccounts", default_account};

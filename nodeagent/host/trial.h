@@ -1,0 +1,11 @@
+/* `nodeagent trial ROOT RUNTIME CGROUP` creates and deletes an empty container, with the mounts and cgroups that every
+ * pod needs. It uses no image and no network. node/runtime_monitor.c runs it. */
+#ifndef NODEAGENT_HOST_TRIAL_H
+#define NODEAGENT_HOST_TRIAL_H
+
+#define HOST_TRIAL_DIRECTORY ".trial" /* in ROOT/run, beside the pods' directories */
+#define HOST_TRIAL_FAILED 7           /* exit code; an older release, which lacks this helper, never returns it */
+
+int host_trial_main(int argc, char **argv);
+
+#endif
