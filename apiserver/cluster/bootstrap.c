@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define AUTOUPDATE "rbac.authorization.kubernetes.io/autoupdate"
+#define SYNC_POLL_MS 50  /* while a cache loads */
 #define PORT_UNTOLD 6443 /* when nothing is advertised: tests */
 
 struct bootstrap {
@@ -165,7 +166,7 @@ static void finish(struct bootstrap *b)
 {
     struct apiserver *a = b->api;
     if (!watch_cache_synced(a->caches[kinds_index(&kind_service)])) {
-        loop_timer_start(&a->env->loop, &b->retry, CACHE_RETRY_MS);
+        loop_timer_start(&a->env->loop, &b->retry, SYNC_POLL_MS);
         return;
     }
     if (a->bootstrapped) { /* it was looked at once more */
@@ -193,7 +194,7 @@ static void bootstrap_step(struct timer *t)
         return;
     }
     if (rivals_of(b->api, &o) != NULL && !watch_cache_synced(rivals_of(b->api, &o))) {
-        loop_timer_start(&b->api->env->loop, &b->retry, CACHE_RETRY_MS);
+        loop_timer_start(&b->api->env->loop, &b->retry, SYNC_POLL_MS);
         return;
     }
     buf_reset(&b->call.path);

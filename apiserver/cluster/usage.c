@@ -301,7 +301,8 @@ static bool is_unresponsive(const struct json *node)
 
 static bool find_agent(struct apiserver *a, struct slice name, char ret_address[POD_TARGET_ADDRESS_MAX])
 {
-    static const char *const paths[] = {"status.addresses", "status.daemonEndpoints", "status.conditions"};
+    static const char *const paths[] = {"status.addresses", "status.daemonEndpoints", "status.conditions",
+                                        "status.nodeInfo"};
     struct cached *node;
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;

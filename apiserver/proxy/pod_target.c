@@ -2,6 +2,7 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/pod_target.h"
+#include "common/kube/node_marks.h"
 
 #include <stdio.h>
 
@@ -74,12 +75,18 @@ static bool find_ip(const struct json *node, struct slice *ret_ip, int *ret_agen
     return false;
 }
 
+/* Its address belongs to no host of the cluster. */
+static bool is_simulated(const struct json *node)
+{
+    return slice_is(json_string_at(node, "status.nodeInfo.containerRuntimeVersion"), NODE_SIMULATED_RUNTIME);
+}
+
 bool pod_target_agent(const struct json *node, char ret_address[POD_TARGET_ADDRESS_MAX])
 {
     struct slice ip;
     char port[16];
     int agent_port;
-    if (!find_ip(node, &ip, &agent_port))
+    if (is_simulated(node) || !find_ip(node, &ip, &agent_port))
         return false;
     (void)snprintf(port, sizeof port, "%d", agent_port); /* fits */
     pod_target_join(ip, slice_str(port), ret_address);
@@ -88,6 +95,10 @@ bool pod_target_agent(const struct json *node, char ret_address[POD_TARGET_ADDRE
 
 int pod_target_node_ip(struct api_request *r, const struct json *node, struct slice *ret_ip, int *ret_agent_port)
 {
+    if (is_simulated(node))
+        return failure_set(&r->failure, ERR_BAD_REQUEST,
+                           "node \"%.*s\" is simulated and runs no containers, so it has no logs, exec, attach or ports",
+                           SLICE_ARGS(json_string_at(node, "metadata.name")));
     if (find_ip(node, ret_ip, ret_agent_port))
         return 0;
     return failure_set(&r->failure, ERR_INTERNAL, "node \"%.*s\" has no InternalIP address",

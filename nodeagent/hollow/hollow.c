@@ -12,6 +12,7 @@
 #include "common/text_file.h"
 #include "nodeagent/hollow/parts.h"
 #include "nodeagent/node/report.h"
+#include "common/kube/node_marks.h"
 
 #include <arpa/inet.h>
 #include <stdio.h>
@@ -80,11 +81,11 @@ static int name_nodes(struct hollow_nodes *n, const char *prefix, size_t numbere
         const struct slice name = n->count < numbered ? SLICE("") : slice_cut(&adopted, '\n');
         if (n->count >= numbered && (name.size == 0 || hollow_find(n, name) != NULL))
             continue;
-        if (n->count == HOLLOW_NODES_MAX || name.size >= HOLLOW_NAME_MAX)
+        if (n->first + n->count == HOLLOW_NODES_MAX || name.size >= HOLLOW_NAME_MAX)
             return err_set(reterr, ERR_BAD_REQUEST, "--adopt: a name is too long, or there are more than %d nodes",
                            HOLLOW_NODES_MAX);
         struct hollow_node *node = &n->list[n->count];
-        hollow_node_init(node, prefix, (uint32_t)n->count++);
+        hollow_node_init(node, prefix, (uint32_t)(n->first + n->count++));
         if (name.size > 0) {
             (void)snprintf(node->name, sizeof node->name, "%.*s", SLICE_ARGS(name));
             (void)snprintf(node->user, sizeof node->user, "system:node:%.*s", SLICE_ARGS(name));
@@ -106,7 +107,7 @@ struct report_facts hollow_facts(const struct hollow_node *n)
     return (struct report_facts){.name = n->name,
                                  .node_ip = n->address,
                                  .pod_cidr = n->pod_cidr,
-                                 .runtime_version = "hollow://1",
+                                 .runtime_version = NODE_SIMULATED_RUNTIME,
                                  .agent_version = KUBE_PLAIN_VERSION,
                                  .port = 10250,
                                  .host = {.os_image = "Linux",
@@ -122,6 +123,7 @@ static void begin_node(struct hollow *h, struct hollow_node *n)
     struct report_options o = {
         .env = h->env, .client = h->client, .as_node = n->user, .images = hollow_no_images, .facts = hollow_facts(n)};
     o.facts.volumes_folder = HOST_SIMULATED_VOLUMES;
+    o.facts.labels = "keelson.io/simulated=true";
     n->report = report_new(&o);
     h->open++;
 }
@@ -144,7 +146,7 @@ static void begin_some(struct timer *t)
 /* --- process --- */
 
 struct flags_of_hollow {
-    int64_t count;
+    int64_t count, first;
     const char *prefix, *adopt;
     struct hollow hollow;
 };
@@ -159,6 +161,10 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_PREFIX_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--name '%s' must have 1 to %d characters", f->prefix,
                        HOLLOW_PREFIX_MAX);
+    if (f->first < 0 || f->first > HOLLOW_NODES_MAX - f->count)
+        return err_set(reterr, ERR_BAD_REQUEST, "--first-number %lld must be from 0 to %lld", (long long)f->first,
+                       (long long)(HOLLOW_NODES_MAX - f->count));
+    h->nodes.first = (size_t)f->first;
     h->env = p->env;
     h->client = p->client;
     struct buf adopted = {0};
@@ -218,6 +224,10 @@ int hollow_main(int argc, char **argv)
          .type = FLAG_TEXT,
          .target = &f.prefix,
          .help = "prefix of the node names, which are NAME-0, NAME-1 and so on"},
+        {.name = "first-number",
+         .type = FLAG_INT,
+         .target = &f.first,
+         .help = "number of the first node, which also determines its addresses"},
         {.name = "adopt",
          .type = FLAG_TEXT,
          .target = &f.adopt,

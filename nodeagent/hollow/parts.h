@@ -25,7 +25,7 @@ struct hollow_node {
 struct hollow_nodes {
     struct hollow_node *list; /* PREFIX-0, PREFIX-1 …, and then the adopted ones */
     struct map by_name;
-    size_t count;
+    size_t first, count; /* first: the number in the first name */
 };
 
 void hollow_node_init(struct hollow_node *n, const char *prefix, uint32_t index);

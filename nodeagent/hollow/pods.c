@@ -40,14 +40,33 @@ struct pod_call {
 
 /* --- pure --- */
 
-enum { UNOBSERVED = 1, STARTING = 2 }; /* see unobserved(); only the first status needs the containers */
+enum { UNOBSERVED = 1, STARTING = 2, MARKED = 4 }; /* see is_outdated(); only the first status needs the containers */
+
+/* While a node is down, the node controller sets its pods' Ready to False, but not their ContainersReady. */
+static bool is_marked_unready(struct slice conditions)
+{
+    if (conditions.size == 0 || memmem(conditions.data, conditions.size, "False", strlen("False")) == NULL)
+        return false;
+
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    unsigned matches = 0;
+    (void)json_parse(d, conditions, &list, NULL); /* the informer has parsed it */
+    for (struct json_iterator i = json_iterate(list); json_next(&i);) {
+        const bool is_true = slice_is(json_string_at(i.value, "status"), "True");
+        matches += slice_is(json_string_at(i.value, "type"), is_true ? "ContainersReady" : "Ready");
+    }
+    json_doc_free(d);
+    return matches == 2;
+}
 
 static unsigned pod_traits(const struct reduce_source *s)
 {
     return (slice_equal(reduce_value(s, "metadata.generation"), reduce_value(s, "status.observedGeneration"))
                 ? 0
                 : UNOBSERVED) |
-           (slice_is(reduce_value(s, "status.phase"), "\"Running\"") ? 0 : STARTING);
+           (slice_is(reduce_value(s, "status.phase"), "\"Running\"") ? 0 : STARTING) |
+           (is_marked_unready(reduce_value(s, "status.conditions")) ? MARKED : 0);
 }
 
 static const struct reduce_field pod_fields[] = {
@@ -58,6 +77,7 @@ static const struct reduce_field pod_fields[] = {
     {.path = "spec.restartPolicy", .when = STARTING},
     {.path = "spec.containers", .when = STARTING},
     {.path = "status.phase"},
+    {.path = "status.conditions", .when = MARKED},
     {.path = "status.podIP"},
     {.path = "status.observedGeneration", .when = REDUCE_NEVER},
 };
@@ -193,7 +213,7 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     json_set_string(d, json_ensure_object(d, patch, "metadata"), "uid", json_string_at(pod, "metadata.uid"));
     put_generation(d, status, pod);
     if (slice_is(json_string_at(pod, "status.phase"), "Running"))
-        put_conditions(d, status, pod, false, NULL);
+        put_conditions(d, status, pod, false, json_at(pod, "status.conditions") != NULL ? now : NULL);
     else
         put_first_status(d, status, pod, address, node_address, now);
     json_print(patch, out);
@@ -252,15 +272,16 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
 }
 
 /* The reduction has a generation only while the status lacks it. API servers of 1.32 drop observedGeneration, and then the
- * patch changes nothing and causes no further event. */
-static bool unobserved(const struct object *o)
+ * patch changes nothing and causes no further event. It has conditions only while the pod is MARKED. */
+static bool is_outdated(const struct object *o)
 {
-    static const char *const path = "metadata.generation";
-    struct slice generation;
-    return json_pick(bytes_slice(o->json), &path, 1, &generation, NULL) == 0 && generation.size > 0;
+    static const char *const paths[] = {"metadata.generation", "status.conditions"};
+    struct slice found[ARRAY_LEN(paths)];
+    return json_pick(bytes_slice(o->json), paths, ARRAY_LEN(paths), found, NULL) == 0 &&
+           found[0].size + found[1].size > 0;
 }
 
-static bool needs_work(const struct object *o) { return o->deleting || (!o->ended && (!o->running || unobserved(o))); }
+static bool needs_work(const struct object *o) { return o->deleting || (!o->ended && (!o->running || is_outdated(o))); }
 
 static void work(void *arg, struct slice key)
 {

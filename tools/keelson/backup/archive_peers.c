@@ -16,6 +16,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/membership.h"
+#include "common/plural.h"
 
 #define FETCH_MS 15000 /* in one run, so that this master's own files stay on time */
 #define REQUEST_MS 3000
@@ -158,6 +159,6 @@ void archive_fetch_missing(const struct cluster *c, struct archive *a, uint64_t 
         api_close(f.api);
     }
     if (f.count > 0)
-        (void)fprintf(stderr, "the archive has got %zu files from other masters\n", f.count);
+        (void)fprintf(stderr, "the archive has got %zu file%s from other masters\n", f.count, plural_s(f.count));
     tls_unref(tls);
 }

@@ -9,6 +9,7 @@
 
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/cluster/privileges.h"
 
 /* Returns only if it fails. */
 static int agent_become(const struct cluster *c, const char *const words[3], const char *node, struct err *reterr)
@@ -28,7 +29,11 @@ static int agent_become(const struct cluster *c, const char *const words[3], con
         rv = err_set(reterr, ERR_NOT_FOUND, "there is no node %s on this machine", node);
     } else if (n == 5) {
         rv = err_set(reterr, ERR_NOT_FOUND, "this machine runs no pods: run the command on each node");
-    } else if (geteuid() != 0) {
+    } else if (plan_simulates_nodes(c)) {
+        rv = err_set(reterr, ERR_BAD_REQUEST, "the nodes are simulated: they need no images and store none");
+    } else if (privileges_require(c, reterr) != 0) {
+        rv = ERR_PERMISSION;
+    } else if (c->installed && geteuid() != 0) {
         rv = err_set(reterr, ERR_PERMISSION, "keelson image needs root");
     } else {
         (void)execv(argv[0], (char *const *)argv);

@@ -93,8 +93,9 @@ static int drain(struct api *a, const char *name, struct err *reterr)
     while (left >= 0 && (left = evict_all(a, name, &last, reterr)) > 0) {
         (void)fflush(stdout);
         if (monotonic_ms() >= end_ms)
-            left = err_set(reterr, ERR_TIMEOUT, "%d pods are left on %s after %d minutes%s%s", left, name, DRAIN_S / 60,
-                           last.size == 0 ? "" : ": ", last.size == 0 ? "" : last.data);
+            left = err_set(reterr, ERR_TIMEOUT, "%d %s left on %s after %d minutes%s%s", left,
+                           left == 1 ? "pod is" : "pods are", name, DRAIN_S / 60, last.size == 0 ? "" : ": ",
+                           last.size == 0 ? "" : last.data);
         else
             sleep_ms(1000);
     }

@@ -26,6 +26,7 @@
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/upgrade/trial.h"
 #include "tools/keelson/doctor/unreconciled_objects.h"
+#include "common/plural.h"
 
 #define REQUEST_MS 3000
 
@@ -295,7 +296,8 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                                        : "a master that runs pods",
                      c->directory);
     else
-        (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->directory, endpoint, c->masters, c->nodes);
+        (void)printf("cluster %s, https://%s, %u master%s, %u %snode%s\n", c->directory, endpoint, c->masters,
+                     plural_s(c->masters), c->nodes, plan_simulates_nodes(c) ? "simulated " : "", plural_s(c->nodes));
     size_t width = 16;
     for (size_t i = 0; i < count; i++)
         width = MAX(width, strlen(rows[i].member->address)); /* IPv6 addresses are longer */

@@ -83,7 +83,10 @@ static int network_choose(struct cluster *c, unsigned nodes, struct err *reterr)
     if (c->dual_stack && nodes > 0)
         (void)fprintf(stderr, "keelson: warning: without privileges, --dual-stack applies only to Services\n");
     if (nodes > 0)
-        (void)printf("starting only masters, on loopback (%s)\n", why.message);
+        (void)printf(
+            "the nodes are simulated and no container runs (%s); for real nodes, create the cluster " PRIVILEGES_REMEDY
+            "\n",
+            why.message);
     return 0;
 }
 
@@ -94,15 +97,13 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
     int rv = network_choose(c, nodes, reterr);
     if (rv != 0)
         return rv;
-    if (!c->networked)
-        nodes = 0;
     c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
     plan_tag(c->directory, c->tag);
     rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
     rv = programs_find(c, reterr);
-    if (rv == 0 && (nodes > 0 || c->static_masters))
+    if (rv == 0 && c->networked && (nodes > 0 || c->static_masters))
         rv = images_find(c, reterr);
     if (rv == 0 && c->static_masters)
         rv = static_possible(c, reterr);
@@ -194,6 +195,10 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
             return rv;
     } else {
         (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
+        if (plan_simulates_nodes(c))
+            (void)printf(
+                "the nodes are simulated and no container runs; for real nodes, create a new cluster " PRIVILEGES_REMEDY
+                "\n");
         take_down(c); /* clean up after a reboot or a crash */
     }
     rv = front_proxy_make(c, reterr);

@@ -31,6 +31,7 @@
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/upgrade/trial.h"
+#include "common/plural.h"
 
 #define REQUEST_MS 5000
 #define SYNCS 20
@@ -84,23 +85,25 @@ static bool on_path(const char *program)
     return false;
 }
 
+static bool runs_containers(const struct doctor *d) { return d->c->nodes > 0 && !plan_simulates_nodes(d->c); }
+
 static void programs(struct doctor *d)
 {
     static const struct {
         const char *name, *package;
     } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"skopeo", "skopeo"}, {"sysctl", "procps"}};
     char advice[INSTALL_ADVICE_MAX];
-    for (size_t i = 0; d->c->nodes > 0 && i < ARRAY_LEN(needed); i++)
+    for (size_t i = 0; runs_containers(d) && i < ARRAY_LEN(needed); i++)
         if (!on_path(needed[i].name))
             doctor_report(d, install_advice(needed[i].package, advice), "%s is missing, and nodes need it",
                           needed[i].name);
     if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
         doctor_report(d, install_advice("haproxy", advice),
                       KEELSON_HAPROXY " is missing, and the ingress controller needs it");
-    if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
+    if ((runs_containers(d) || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
         doctor_report(d, install_advice("wireguard-tools", advice),
                       "wg is missing: this host cannot reach pods on other hosts");
-    if (d->c->nodes > 0 && strcmp(d->c->pod_network, "none") != 0 && access("/opt/cni/bin/bridge", X_OK) != 0 &&
+    if (runs_containers(d) && strcmp(d->c->pod_network, "none") != 0 && access("/opt/cni/bin/bridge", X_OK) != 0 &&
         access("/usr/lib/cni/bridge", X_OK) != 0 && access(CARRIED_CNI_PLUGINS "/bridge", X_OK) != 0)
         doctor_report(d, install_advice("containernetworking-plugins", advice),
                       "the CNI plugins are missing from /opt/cni/bin and /usr/lib/cni: pods get no network");
@@ -118,7 +121,7 @@ static void selinux(UNUSED struct doctor *d)
 static void forwarding(struct doctor *d)
 {
     struct buf text = {0};
-    if (d->c->nodes > 0 && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
+    if (runs_containers(d) && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
         doctor_report(d, "run sysctl -w net.ipv4.ip_forward=1, and add the setting to /etc/sysctl.d/keelson.conf",
                       "IPv4 forwarding is off: pods cannot reach other hosts");
     buf_reset(&text);
@@ -145,7 +148,7 @@ static void swap(struct doctor *d)
     (void)slice_cut(&devices, '\n'); /* the heading */
     const bool is_on = slice_trim(devices).size > 0;
     const struct slice first = slice_cut(&devices, ' ');
-    if (is_on && d->c->nodes > 0 && !accounts_swap())
+    if (is_on && runs_containers(d) && !accounts_swap())
         doctor_report(d, "boot with swapaccount=1; or swapoff -a, and remove it from /etc/fstab",
                       "swap is on (%.*s) and cgroups do not account for it: containers swap instead of being stopped "
                       "at their memory limit",
@@ -275,7 +278,8 @@ static void process(struct doctor *d, const struct member *m, const char *name)
     else if (state == PROCESS_STOPPED && d->c->installed)
         doctor_report(d, strchr(remedy, '\n') + 1, "%s of %s is stopped", name, m->name);
     else if (restarts >= RESTARTS_NOTED)
-        doctor_note("keelson logs shows why it exited", "%s of %s has restarted %u times", name, m->name, restarts);
+        doctor_note("keelson logs shows why it exited", "%s of %s has restarted %u time%s", name, m->name, restarts,
+                    plural_s(restarts));
     if (state == PROCESS_RUNNING)
         proxy_readiness(d, m, name);
     mem_free(remedy);

@@ -756,10 +756,14 @@ static void plan_dns_relay(const struct member *m, struct process_plan *p)
     arg(p, "--port=%d", KEELSON_DNS_RELAY_PORT);
 }
 
-static void plan_simulated_nodes(const struct cluster *c, struct process_plan *p)
+/* A node simulates itself. The master of an ephemeral cluster simulates all nodes. */
+static void plan_simulated_nodes(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
-    arg(p, "--hollow=%u", c->simulated);
-    arg(p, "--name=" KEELSON_SIMULATED_PREFIX);
+    const bool is_node = m->kind == MEMBER_NODE;
+    arg(p, "--hollow=%u", is_node ? 1 : c->simulated);
+    arg(p, "--name=%s", is_node ? "node" : KEELSON_SIMULATED_PREFIX);
+    if (is_node)
+        arg(p, "--first-number=%u", m->number);
     if (c->is_copy)
         arg(p, "--adopt=%s/" KEELSON_ADOPTED_FILE, c->directory);
     flag_apiservers(p, c);
@@ -811,12 +815,16 @@ bool plan_has_node(const struct cluster *c, const struct member *m)
     return m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && c->static_masters);
 }
 
+bool plan_simulates_nodes(const struct cluster *c) { return c->nodes > 0 && !c->networked && !c->installed; }
+
 unsigned plan_pod_subnet(const struct member *m) { return m->number + (m->kind == MEMBER_MASTER ? 200 : 0); }
 
 size_t plan_processes(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX])
 {
     size_t n = 0;
-    if (plan_has_node(c, m)) {
+    if (m->kind == MEMBER_NODE && plan_simulates_nodes(c)) {
+        plan_simulated_nodes(c, m, begin(c, ret, &n, "simulator", "nodeagent"));
+    } else if (plan_has_node(c, m)) {
         plan_nodeagent(c, m, begin(c, ret, &n, "nodeagent", "nodeagent"));
         plan_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
         if (c->ingress && m->kind == MEMBER_NODE)
@@ -837,7 +845,7 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
     } else {
         n = plan_master(c, m, ret);
         if (c->simulated > 0 || c->is_copy)
-            plan_simulated_nodes(c, begin(c, ret, &n, "simulator", "nodeagent"));
+            plan_simulated_nodes(c, m, begin(c, ret, &n, "simulator", "nodeagent"));
         if (plan_routes_only(c))
             plan_master_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
     }

@@ -143,6 +143,7 @@ void plan_release(struct process_plan *p);
 /* Returns a master's processes, whether `keelson` or a node agent runs them. */
 size_t plan_master(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX]);
 bool plan_has_node(const struct cluster *c, const struct member *m); /* true if it runs pods */
+bool plan_simulates_nodes(const struct cluster *c); /* true if it has nodes on loopback, which run no containers */
 /* True for an installed master without pods, whose netproxy only maintains the routes to pods. */
 bool plan_routes_only(const struct cluster *c);
 /* True for one on another project's network, whose API server reaches pods through the node agents. */

@@ -30,6 +30,7 @@
 #include "tools/keelson/supervisor/changes.h"
 #include "tools/keelson/supervisor/tasks.h"
 #include "tools/keelson/caller/cli.h"
+#include "common/plural.h"
 
 #define LOOK_MS 250 /* the shortest time between two looks */
 #define IDLE_LOOK_MS 1000
@@ -117,8 +118,8 @@ static void restart(const struct cluster *c, const struct member *m, const struc
     if (process_state(c, m, p->name, NULL) == PROCESS_DIED) { /* checked again under the lock */
         unsigned count = restarts_add(c, m, p->name);
         int rv = process_start(c, m, p, &err);
-        (void)fprintf(stderr, "%s of %s exited: %s (%u times so far)\n", p->name, m->name,
-                      rv == 0 ? "restarted" : err.message, count);
+        (void)fprintf(stderr, "%s of %s exited: %s (%u time%s so far)\n", p->name, m->name,
+                      rv == 0 ? "restarted" : err.message, count, plural_s(count));
     }
     (void)close(lock);
     k->began_ms = monotonic_ms();

@@ -414,9 +414,9 @@ static int upgrade_batch(const struct upgrade *u, struct target *first, const st
 static void print_result(const struct upgrade *u)
 {
     if (u->package_count > 0)
-        (void)printf("%zu hosts run keelson %s", u->count, u->packages[0].version);
+        (void)printf("%zu %s keelson %s", u->count, u->count == 1 ? "host runs" : "hosts run", u->packages[0].version);
     else
-        (void)printf("%zu hosts run their installed release", u->count);
+        (void)printf("%zu %s installed release", u->count, u->count == 1 ? "host runs its" : "hosts run their");
 
     if (u->o->skipped.size > 0)
         (void)printf("; skipped: %s", u->o->skipped.data);

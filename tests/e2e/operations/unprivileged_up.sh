@@ -1,0 +1,55 @@
+#!/usr/bin/env bash
+# Without privileges, keelson up gives simulated nodes: as an ordinary user, as root with Docker's defaults, and in a
+# user namespace. A Deployment lives its whole life on them.
+. tests/e2e/lib/lib.sh
+
+chmod 711 "$work" && mkdir -m 777 "$CLUSTER_DIR"
+as() { tests/restricted "$1" "$bin/keelson" "${@:2}" --dir "$CLUSTER_DIR" 2>&1; }
+sentence='^the nodes are simulated and no container runs \(cannot .*\); for real nodes, .* privileged container$'
+placed() { kubectl get pods -o 'jsonpath={range .items[*]}{.spec.nodeName}={.spec.containers[0].image} {end}'; }
+
+step "an ordinary user"
+expect "--ingress" "ingress needs privileges" "$(as user up --ingress)"
+out=$(as user up --masters 1 --nodes 2 --keep=false) || fail "keelson up: $out"
+expect "keelson up" "$sentence" "$out"
+expect "the label" "^node/node-1 node/node-2$" "$(kubectl get nodes -l keelson.io/simulated -o name | xargs)"
+out=$(as user status) || fail "keelson status: $out"
+expect "keelson status" "1 master, 2 simulated nodes" "$out"
+refuse "keelson doctor" "forwarding|is missing" "$(as user doctor)"
+expect "keelson logs" "hollow nodes have started" "$(as user logs node-1.simulator)"
+expect "keelson image" "nodes are simulated" "$(as user image list)"
+
+step "a Deployment rolls out, scales, updates and is drained"
+kubectl create deployment web --image web:1 >/dev/null || fail "create"
+until_true 60 "one pod" running app=web 1
+expect "logs" "is simulated and runs no containers" "$(kubectl logs deployment/web 2>&1)"
+expect "exec" "is simulated and runs no containers" "$(kubectl exec deployment/web -- true 2>&1)"
+{ kubectl scale deployment web --replicas 3 && kubectl set image deployment/web web=web:2 &&
+    kubectl drain node-2 --timeout 120s; } >/dev/null || fail "scale, update and drain"
+until_output 60 "all on node-1" '^(node-1=web:2 ){3}$' placed
+until_true 60 "three pods" running app=web 3
+
+step "a node that was killed makes its pods ready again"
+pod=$(kubectl get pods -o name | head -n 1)
+expect "kill" "node-1 is killed" "$(as user kill node-1)"
+# The node controller does this after 50 seconds.
+kubectl patch "$pod" --subresource status -p '{"status": {"conditions": [{"type": "Ready", "status": "False"}]}}' \
+    >/dev/null || fail "patch"
+expect "start" "node-1 is started" "$(as user start node-1)"
+kubectl wait "$pod" --for condition=Ready --timeout 120s >/dev/null || fail "$pod is not ready"
+kubectl delete deployment web >/dev/null || fail "delete"
+until_true 60 "no pod" is_gone pods
+expect "down" "nothing is left" "$(as user down)"
+
+step "root with Docker's defaults"
+out=$(as docker up --masters 1 --nodes 1 --keep=false) || fail "keelson up: $out"
+expect "keelson up" "$sentence" "$out"
+expect "down" "nothing is left" "$(as docker down)"
+
+step "root of a user namespace, whose loopback interface is down"
+if unshare -Urnm true 2>/dev/null; then
+    out=$(unshare -Urnm "$bin/keelson" up --masters 1 --nodes 1 --dir "$CLUSTER_DIR" 2>&1) || fail "keelson up: $out"
+    expect "keelson up" "$sentence" "$out"
+else
+    echo "  left out: this machine permits no user namespaces"
+fi
