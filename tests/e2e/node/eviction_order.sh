@@ -36,14 +36,18 @@ until_output 60 "its inodes are back" '^[0-9]{4}' stat -f -c %d "$node"
 
 step "a log fills the disk"
 fallocate -l $((before - 45))M "$node/ballast" || fail "ballast"
+# A running agent could rotate the log, or evict the pod, before its last line.
+read -r pid _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+kill -STOP "$pid"
 trigger talker
+until_true 60 "the log is written" test -e "$work/signals/talker.done"
+kill -CONT "$pid"
 until_output 90 "the eviction" '^Failed Evicted: .*ephemeral-storage' outcome talker
 until_true 60 "its space is back" has_free_mib 43
 expect "the end of its log" "^last line$" "$(kubectl logs talker --tail 1)"
 expect "the evictions" "^3$" "$(evictions)"
 
 step "process IDs, while 0% and 100% disable the other signals"
-read -r pid _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 mapfile -d '' -t command <"/proc/$pid/cmdline"
 kill "$pid"
 until_true 30 "the agent's exit" test ! -e "/proc/$pid"
