@@ -18,6 +18,7 @@
 #include <limits.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdio.h>
@@ -31,7 +32,7 @@
 #define CLIENTS 0
 #define SOURCE_NETWORK 0x7f1e0000u /* 127.30.0.0 */
 #define TTL_MAX 255
-#define POLL_US 100000
+#define POLL_MS 100
 
 enum { PORT_API, PORT_PEER, PORT_CLIENT }; /* offsets from a master's first port */
 
@@ -160,7 +161,7 @@ static void lock_release(void) { (void)pthread_mutex_unlock(&lock); }
 
 static void *follow(void *arg)
 {
-    for (;; (void)usleep(POLL_US)) {
+    for (;; (void)poll(NULL, 0, POLL_MS)) {
         char name[24];
         uint64_t wanted = 0;
         if (!directory_read(&wanted))

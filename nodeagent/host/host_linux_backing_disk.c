@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/loop.h>
+#include <poll.h>
 #include <linux/magic.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -63,7 +64,7 @@ static int image_lock(int fd, struct err *reterr)
     while (flock(fd, LOCK_EX | LOCK_NB) != 0) {
         if (errno != EWOULDBLOCK || monotonic_ms() > deadline_ms)
             return err_set_errno(reterr, errno, "lock " IMAGE_FILE ", which earlier containers may still use");
-        (void)usleep(RELEASE_POLL_MS * 1000);
+        (void)poll(NULL, 0, RELEASE_POLL_MS);
     }
     return 0;
 }
