@@ -427,14 +427,10 @@ static bool spare_ready(struct wal *w, uint64_t size)
     return spare_enough(w, size);
 }
 
-/* On a full disk, space that is freed may go to another writer or to root's reserve. A second piece proves that the file's
- * creation was synced. */
+/* A second piece proves that the file's creation was synced. */
 bool wal_spare_adopt(struct wal *w, uint64_t number, uint64_t size)
 {
-    struct disk_space space;
     if (w->spare.number != 0 || number != w->next_number || size <= ZERO_BYTES)
-        return false;
-    if (disk_space(&w->env->disk, &space, NULL) != 0 || space.free_bytes >= w->options.segment_bytes)
         return false;
 
     w->spare.number = w->next_number++;

@@ -4,8 +4,8 @@
  * is missing behind it: a later batch, a seal or the header of a next segment is written only after that sync.
  * Fatal: everything else. Damage before such a proof is loss of acknowledged data; this member must not vote again.
  *
- * A recovered log never goes on in its last segment: the next batch begins a new one, whose header says where the old
- * one ends. So torn blocks are never written over and never looked at again. */
+ * After a recovery the next batch begins a new segment, whose header says where the old one ends. So torn blocks are never
+ * written over and never looked at again. Only on a full disk does the log continue in a last segment that is not torn. */
 #include "common/base.h"
 
 #include "raftstore/log/wal_parts.h"
@@ -360,18 +360,45 @@ void wal_recover_abandon(struct wal_recovery *r)
     mem_free(r);
 }
 
+static bool disk_is_full(const struct wal *w)
+{
+    struct disk_space space;
+    return disk_space(&w->env->disk, &space, NULL) == 0 && space.free_bytes < w->options.segment_bytes;
+}
+
+static void continue_segment(struct wal *w, const struct found *last)
+{
+    w->current_open = true;
+    wal_segment_name(last->number, w->name);
+    w->current_nonce = last->header.nonce;
+    w->current_size = last->size - last->size % WAL_BLOCK_BYTES;
+}
+
+/* On a full disk the log keeps all prepared space: what it freed could go to another writer or to root's reserve. */
+static void prepare_writing(struct wal_recovery *r)
+{
+    struct wal *w = r->wal;
+    const bool keeps_space = disk_is_full(w);
+    if (r->begun > 0) {
+        const struct found *last = &r->found[r->begun - 1];
+        w->next_number = last->number + 1;
+        if (keeps_space && !r->tail_cut && !w->reset_wanted && w->current_used < last->size)
+            continue_segment(w, last);
+        w->trim_previous = !w->current_open;
+    }
+
+    for (size_t i = r->begun; i < r->count; i++)
+        if (!keeps_space || r->found[i].kind != 0 || !wal_spare_adopt(w, r->found[i].number, r->found[i].size))
+            remove_blank(w, r->found[i].number);
+}
+
 int wal_recover_end(struct wal_recovery *r, uint64_t snapshot_index, uint64_t snapshot_term, bool *ret_tail_cut, struct err *reterr)
 {
     struct wal *w = r->wal;
     disk_join(&w->env->disk, &r->aside);
     int rv = r->rv == 0 ? reconcile(w, snapshot_index, snapshot_term, reterr) : err_set(reterr, r->rv, "%s", r->err.message);
-    if (rv == 0 && r->begun > 0) {
-        w->next_number = r->found[r->begun - 1].number + 1;
-        w->trim_previous = true;
-    }
-    for (size_t i = r->begun; rv == 0 && w->writer != WAL_CLOSED && i < r->count; i++)
-        if (r->found[i].kind != 0 || !wal_spare_adopt(w, r->found[i].number, r->found[i].size))
-            remove_blank(w, r->found[i].number);
+    if (rv == 0 && w->writer != WAL_CLOSED)
+        prepare_writing(r);
     *ret_tail_cut = r->tail_cut;
     mem_free(r->found);
     mem_free(r);

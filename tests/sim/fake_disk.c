@@ -100,6 +100,8 @@ static int carry_out(struct fake_disk *d, struct disk_job *job)
         return err_set(&job->err, ERR_NOT_FOUND, "%s: no such file", job->name);
     if (job->kind == DISK_WRITE && d->writes_until_full > 0 && --d->writes_until_full == 0)
         return err_set(&job->err, ERR_NO_SPACE, "%s: no space left", job->name);
+    if (d->is_full && (job->kind == DISK_CREATE || (job->kind == DISK_WRITE && job->offset + job->bytes.size > f->live.size)))
+        return err_set(&job->err, ERR_NO_SPACE, "%s: no space left", job->name);
     switch (job->kind) {
     case DISK_CREATE: file_create(d, job->name, job->size); break;
     case DISK_WRITE: file_write(f, job); break;
@@ -348,8 +350,9 @@ static int list(void *impl, void (*each)(void *arg, const char *name), void *arg
 
 static int space(void *impl, struct disk_space *ret, struct err *reterr)
 {
-    (void)impl, (void)reterr;
-    *ret = (struct disk_space){1ull << 40, 1ull << 39};
+    const struct fake_disk *d = impl;
+    (void)reterr;
+    *ret = (struct disk_space){1ull << 40, d->is_full ? 0 : 1ull << 39};
     return 0;
 }
 

@@ -46,6 +46,7 @@ struct fake_disk {
     bool dead;
     uint64_t bulk_stalled_until_us;
     uint64_t latency_min_us, latency_max_us;
+    bool is_full;               /* no file is created or grows */
     uint64_t writes_until_full; /* counted fault: 0 none */
 };
 void fake_disk_init(struct fake_disk *f, struct sim *s, struct sim_node *n);

@@ -109,6 +109,11 @@ recovers() { # pod
 
 step "the store, the API server and the agent restart while a pod takes every free byte"
 fill_unnoticed restart
+for _ in 1 2 3; do
+    pid=$(pids_of raftstore) && kill -9 "$pid" || fail "kill the store"
+    until_true 60 "the store starts" grep -v "^$pid " "$work/1/pids/master.raftstore"
+    until_true 60 "it commits a write" kubectl -n kube-node-lease annotate --overwrite lease single "killed=$pid"
+done
 pids_of raftstore apiserver nodeagent | xargs kill -9
 recovers restart
 

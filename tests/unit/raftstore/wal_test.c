@@ -514,6 +514,40 @@ static void full_disk(void **state)
     teardown(&f);
 }
 
+/* Twenty restarts need no free byte, also if a power cut tears a batch before one of them. */
+static void restarts_on_full_disk(void **state)
+{
+    (void)state;
+    unsigned torn = 0;
+    for (unsigned cut_at = 1; cut_at < 20; cut_at++) {
+        struct fixture f;
+        setup(&f);
+        struct wal_options o = options(&f);
+        o.segment_bytes = 2 << 20;
+
+        for (unsigned start = 0; start < 21; start++) {
+            assert_ok(open_log(&f, o, 0, 0));
+            torn += f.state.tail_cut;
+            assert_int_equal(f.state.term, start);
+            for (unsigned index = 1; index <= start; index++)
+                check_entry(&f, index, index);
+
+            hard_state(&f, start + 1, 9);
+            append(&f, start + 1, start + 1, 1, 100);
+            run(&f, 500);
+            assert_int_equal(f.failures, 0);
+            assert_int_equal(f.done, 2 * (start + 1));
+
+            f.node->disk.is_full = true;
+            if (start == cut_at)
+                append(&f, start + 2, start + 1, 4, 5000);
+            crash(&f);
+        }
+        teardown(&f);
+    }
+    assert_true(torn > 0);
+}
+
 /* A log that does not contain the snapshot's entry is void, and stays so. */
 static void snapshot_voids(void **state)
 {
@@ -698,6 +732,7 @@ int main(void)
         cmocka_unit_test(round_trip),     cmocka_unit_test(truncation),     cmocka_unit_test(cache_reads_from_disk), cmocka_unit_test(long_log),
         cmocka_unit_test(torn_tail),      cmocka_unit_test(bit_flip),       cmocka_unit_test(long_zeros),     cmocka_unit_test(short_first_segment),
         cmocka_unit_test(wrong_identity),
+        cmocka_unit_test(restarts_on_full_disk),
         cmocka_unit_test(unknown_format), cmocka_unit_test(full_disk),      cmocka_unit_test(snapshot_voids),
         cmocka_unit_test(real_disk),      cmocka_unit_test(released_segments_are_removed_one_by_one),
         cmocka_unit_test(reset_during_a_rotation), cmocka_unit_test(reset_waits_for_no_whole_segment),
