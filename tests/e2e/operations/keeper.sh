@@ -19,7 +19,9 @@ until_true 20 "each has a leader" leads 'master-[123]' 'master-[123]' 'master-[1
     command rsctl get --prefix --keys-only --limit 1 /registry | grep -q ^/registry
 ) || fail "rsctl does not work after rsctl.env was read"
 store=$(keelson status | sed -n 's/^the store is led by \([^,]*\),.*/\1/p')
-[ "$("$bin/rsctl" --endpoints "$(jq -r --arg m "$store" '.members[] | select(.name == $m) | .address' "$CLUSTER_DIR/cluster.json"):2379" \
+# shellcheck disable=SC1091 # written by keelson up
+endpoint=$(. "$CLUSTER_DIR/rsctl.env" && cut -d, -f"${store#master-}" <<<"$RSCTL_ENDPOINTS")
+[ "$("$bin/rsctl" --endpoints "$endpoint" \
     --cacert "$CLUSTER_DIR/pki/store-ca.crt" --cert "$CLUSTER_DIR/pki/store-client.crt" --key "$CLUSTER_DIR/pki/store-client.key" \
     endpoint status | cut -d, -f5)" = " true" ] || fail "$store does not lead the store"
 

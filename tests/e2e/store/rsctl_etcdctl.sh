@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Gives the same input to rsctl with raftstore and to etcdctl with etcd, and compares exit codes, output and stored bytes.
-# Then it tests the inputs that only rsctl accepts. Ports 21101-21121.
+# Then it tests the inputs that only rsctl accepts. Ports 20801-20821.
 cd "$(dirname "$0")/../../.." || exit 1
-port=21100
+port=20800
 . tests/e2e/lib/members.bash
 PATH=$(tools/deps_etcd.sh folder):$PATH
-url=http://127.0.0.1:21120 peer=http://127.0.0.1:21121
+url=http://127.0.0.1:20820 peer=http://127.0.0.1:20821
 etcd --data-dir "$dir/etcd" --listen-client-urls $url --advertise-client-urls $url --listen-peer-urls $peer \
     --initial-advertise-peer-urls $peer --initial-cluster default=$peer >"$dir/etcd.log" 2>&1 &
 pids["etcd"]=$!
@@ -107,7 +107,7 @@ input=$'\n\n\nput q 2\n' succeeds txn
 says "is ignored"
 ETCDCTL_CACERT=ca.crt succeeds get a
 says "set RSCTL_CACERT"
-two=http://127.0.0.1:21102,http://127.0.0.1:21103
+two=http://127.0.0.1:20802,http://127.0.0.1:20803
 refused 128 "one peer address" member add m2 --peer-urls $two
 for change in "add m2" "update a1"; do
     is "etcdctl member $change" 1 "$(run etcdctl --endpoints "$RSCTL_ENDPOINTS" member "${change% *}" "${change#* }" --peer-urls $two)"
