@@ -206,8 +206,19 @@ static void write_slice(struct masters *m, bool create)
     buf_release(&list);
 }
 
+/* Validation refuses such an address as an endpoint. */
+static bool is_on_loopback(const struct masters *m)
+{
+    return slice_has_prefix(slice_str(m->address), SLICE("127.")) || strcmp(m->address, "::1") == 0;
+}
+
 static void write_endpoints(struct masters *m)
 {
+    if (is_on_loopback(m)) {
+        again(m);
+        return;
+    }
+
     struct buf subsets = {0};
     subsets_text(m, &subsets);
     if (agrees(m, &kind_endpoints, "subsets", buf_slice(&subsets))) {
@@ -370,6 +381,9 @@ void masters_start(struct apiserver *a)
     m->api = a;
     m->family = ip_family(&own);
     ip_print(&own, m->address);
+    if (is_on_loopback(m))
+        log_warn(a->env->log, "the Service kubernetes gets no endpoints: --advertise is a loopback address",
+                 "advertise=%s", a->advertise);
     m->port = (int)strtol(strrchr(a->advertise, ':') + 1, NULL, 10);
     self_init(&m->call, a, masters_answered);
     roll_calls_init(&m->roll_calls, a);

@@ -39,6 +39,7 @@ expect "start" "node-1 is started" "$(as user start node-1)"
 kubectl wait "$pod" --for condition=Ready --timeout 120s >/dev/null || fail "$pod is not ready"
 kubectl delete deployment web >/dev/null || fail "delete"
 until_true 60 "no pod" is_gone pods
+refuse "the API server's log" "status=422" "$(<"$CLUSTER_DIR/logs/master-1.apiserver.log")"
 expect "down" "nothing is left" "$(as user down)"
 
 step "root with Docker's defaults"
