@@ -16,6 +16,7 @@
 #include "nodeagent/host/host_linux_parts.h"
 
 #define OUTPUT_BYTES_MAX 300
+#define LAYERS "lowerdir=lower,upperdir=../upper,workdir=../work"
 
 static int directories_make(const char *directory, struct err *reterr)
 {
@@ -51,12 +52,13 @@ static int bundle_write(const char *cgroup, struct err *reterr)
     return rv < 0 ? rv : host_write_file("./lower/program", SLICE("\n"), 0755, reterr);
 }
 
-/* Without `volatile`, the unmount would sync the node's whole disk. */
+/* Without `volatile`, the unmount would sync the node's whole disk. Linux has that option since 5.10. */
 static int root_mount(const char *directory, struct err *reterr)
 {
-    return mount("overlay", "rootfs", "overlay", 0, "lowerdir=lower,upperdir=../upper,workdir=../work,volatile") == 0
-               ? 0
-               : err_set_errno(reterr, errno, "mount an overlayfs with its writable layer in %s", directory);
+    int rv = mount("overlay", "rootfs", "overlay", 0, LAYERS ",volatile");
+    if (rv != 0 && errno == EINVAL)
+        rv = mount("overlay", "rootfs", "overlay", 0, LAYERS);
+    return rv == 0 ? 0 : err_set_errno(reterr, errno, "mount an overlayfs with its writable layer in %s", directory);
 }
 
 /* The container inherits the runtime's streams, so they are a file and not the agent's pipes. */

@@ -199,6 +199,7 @@ void agent_runtime_report(struct nodeagent *a)
                                               .root = a->root,
                                               .program = a->runtime_program,
                                               .cgroup_root = a->cgroup_root,
+                                              .has_default_handler = a->default_handler != NULL,
                                               .checked = on_checked,
                                               .arg = a};
     if (a->cri == NULL)

@@ -132,6 +132,8 @@ static void on_version(struct proc_run *run, int status, const struct proc_exit 
     }
 
     version_note(m, buf_slice(&run->output));
+    if (m->o.has_default_handler)
+        m->is_suspect = false;
     if (m->is_suspect && m->stopped == NULL)
         trial_start(m);
     else

@@ -10,6 +10,7 @@
 struct runtime_monitor_options {
     struct env *env;
     const char *self, *root, *program, *cgroup_root; /* borrowed until it is freed */
+    bool has_default_handler;                        /* pods use another program, so there is no test container */
     void (*checked)(void *arg);                      /* after each check, unless a failure awaits confirmation */
     void *arg;
 };

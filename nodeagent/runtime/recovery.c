@@ -293,10 +293,10 @@ static bool describe_pod(struct search *s, struct json_doc *d, const char *direc
 static void on_pod(void *arg, const char *uid)
 {
     struct search *s = arg;
-    struct json_doc *d = json_doc_new();
     if (strcmp(uid, HOST_TRIAL_DIRECTORY) == 0)
         return;
 
+    struct json_doc *d = json_doc_new();
     const char *directory = arena_printf(&s->arena, "%s/run/%s", s->o->root, uid);
 
     if (describe_pod(s, d, directory, uid)) {

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A node that cannot start containers is not Ready, says why, and recovers. keelson up fails with that reason. The node's
-# running pod is unharmed, and a full disk is no such reason.
+# A node that cannot start containers is not Ready, says why, and recovers. keelson up fails with that reason. The
+# node's running pod is unharmed, and a full disk is no such reason.
 . tests/e2e/lib/lib.sh
 needs containers
 ! on_containerd || { echo "skipped: containerd reports its own state" && exit 77; }
@@ -38,10 +38,20 @@ in_node mount -o remount,bind,rw "$cgroups"
 until_output 60 "Ready" "^True" ready
 until_true 60 "the waiting pod runs" running run=late 1
 
+step "pods use another runtime than the broken one"
+echo "out of order" >"$work/refusal"
+kill_agent
+until_output 90 "not Ready" "^False .*out of order" ready
+KEELSON_DEFAULT_RUNTIME_HANDLER=runc kill_agent
+until_output 60 "Ready" "^True" ready
+pod other
+until_true 60 "a pod runs" running run=other 1
+rm "$work/refusal"
+
 step "the writable layer cannot be mounted"
 mkdir -p "$work"/{lower,upper,scratch}
 expect "the bystander" " Running +0 " "$(kubectl get pod bystander)"
-kubectl delete pod bystander late --grace-period 1 >/dev/null || fail "delete"
+kubectl delete pod bystander late other --grace-period 1 >/dev/null || fail "delete"
 in_node mount -t overlay -o "lowerdir=$work/lower,upperdir=$work/upper,workdir=$work/scratch" overlay "$node/run"
 kill_agent
 until_output 90 "not Ready" "^False .*mount an overlayfs.*Invalid argument" ready
