@@ -2,6 +2,7 @@
 #include "tests/test.h"
 #include "tests/support/permissions.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
 #include <sched.h>
@@ -133,8 +134,10 @@ static void immutable_set(const char *path, bool on)
     int flags = 0;
     assert_ok(ioctl(fd, FS_IOC_GETFLAGS, &flags));
     flags = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
-    assert_ok(ioctl(fd, FS_IOC_SETFLAGS, &flags));
+    const int error = ioctl(fd, FS_IOC_SETFLAGS, &flags) == 0 ? 0 : errno;
     assert_ok(close(fd));
+    skip_unless_permitted(error != EPERM, "immutable files");
+    assert_ok(error);
 }
 
 static void refusing_files_and_deep_directories_do_not_stop_the_walk(void **state)
@@ -143,9 +146,10 @@ static void refusing_files_and_deep_directories_do_not_stop_the_walk(void **stat
     char deep[1202] = "v";
     for (size_t i = 1; i + 2 < sizeof deep; i += 2)
         memcpy(deep + i, "/d", sizeof "/d");
-    assert_ok(host_mkdirs(deep, 0700, NULL));
+    assert_ok(host_mkdirs("v/d", 0700, NULL));
     put("v/d/fixed");
     immutable_set("v/d/fixed", true);
+    assert_ok(host_mkdirs(deep, 0700, NULL));
     immutable_set("v/d", true);
     const int code = host_own_main(4, (char *[]){"own", "2000", "always", "v"});
     immutable_set("v/d", false);

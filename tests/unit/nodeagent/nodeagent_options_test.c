@@ -1,4 +1,4 @@
-/* What the node agent's flags set: the search path of CNI plugins, limits, and the cgroup of all pods. Needs root. */
+/* What the node agent's flags set: the search path of CNI plugins, limits, and the cgroup of all pods. */
 #include "tests/test.h"
 
 #include <stdlib.h>
@@ -11,6 +11,7 @@
 #include "nodeagent/node/cgroup_node.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/options.h"
+#include "tests/support/permissions.h"
 
 static char *no_variable(const char *name)
 {
@@ -109,6 +110,9 @@ static long long cgroup_value(const char *controller, const char *path, const ch
 static void reservations_limit_all_pods_together(void **state)
 {
     (void)state;
+    const char *cgroups = host_cgroup_version() == 2 ? "/sys/fs/cgroup" : "/sys/fs/cgroup/memory";
+    skip_unless_permitted(access(cgroups, W_OK) == 0, "cgroups");
+
     struct options o;
     assert_ok(parse("--system-reserved=cpu=1,memory=1Gi", "--kube-reserved=memory=2Gi", &o, NULL));
     struct uv_env *uv = uv_env_new("test", LOG_WARN);
