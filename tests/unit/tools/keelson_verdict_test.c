@@ -57,6 +57,21 @@ static void check(const struct health_probe *f, const char *part, const char *ab
     buf_release(&text);
 }
 
+static void local_leader_out_of_reach(void **state UNUSED)
+{
+    struct health_probe f = healthy(3);
+    struct buf text = {0};
+    f.masters.list[0].responds = f.masters.list[0].leads = false;
+    verdict_on_local(&f, &(struct verdict){append, &text});
+    assert_int_equal(text.size, 0);
+
+    f.masters.list[1].is_leaderless = f.masters.list[2].is_leaderless = true;
+    verdict_on_local(&f, &(struct verdict){append, &text});
+    assert_true(text.size > 0 && strstr(text.data, "has no leader") != NULL);
+    buf_release(&text);
+    json_doc_free(f.d);
+}
+
 static void sick_master(void **state UNUSED)
 {
     static const struct {
@@ -188,6 +203,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(quorum),
                                        cmocka_unit_test(sick_master),
+                                       cmocka_unit_test(local_leader_out_of_reach),
                                        cmocka_unit_test(disks),
                                        cmocka_unit_test(delays),
                                        cmocka_unit_test(backups),

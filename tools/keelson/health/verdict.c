@@ -384,13 +384,22 @@ void verdict_on_work(const struct health_probe *f, const struct verdict *v)
     pod_starts_judge(f, v);
 }
 
+/* The leader itself may be out of reach only for this command. */
+static bool knows_leader(const struct members_state *s)
+{
+    for (size_t i = 0; i < s->count; i++)
+        if (s->list[i].responds && !s->list[i].is_leaderless)
+            return true;
+    return false;
+}
+
 void verdict_on_local(const struct health_probe *f, const struct verdict *v)
 {
     const struct votes n = votes_of(&f->masters);
     if (n.responding < n.needed)
         report(v, mem_strdup("the store has no quorum and accepts no writes: too few masters respond"),
                mem_strdup("keelson start MEMBER starts a stopped master"));
-    else if (!has_leader(&f->masters))
+    else if (!knows_leader(&f->masters))
         report(v, mem_strdup("the store has no leader and accepts no writes"),
                mem_strdup("check that the masters reach each other; keelson chaos heal ends a partition"));
 
