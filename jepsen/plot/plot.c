@@ -16,7 +16,8 @@ static bool is_long(const struct attempt *a) { return attempt_is(a, "watch") || 
 bool plot_has_latency(const struct attempt *a) { return a->done != NULL && !is_long(a); }
 static bool is_write(const struct attempt *a)
 {
-    static const char *const reads[] = {"read", "observe", "get", "peek", "look", "ask", "roles", "pods", "converge", "delete-pod"};
+    static const char *const reads[] = {"read", "observe", "get", "peek", "look", "ask", "roles", "pods", "converge", "delete-pod",
+                                        "list", "probe", "recheck"};
     for (size_t i = 0; i < ARRAY_LEN(reads); i++)
         if (attempt_is(a, reads[i]))
             return false;
