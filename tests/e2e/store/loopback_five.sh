@@ -31,3 +31,9 @@ step "jepsen/run with a cluster of its own"
 out=$(jepsen/run --workload register --nemesis partition:leader,kill-two,one-slow-disk --once --for 3 --members 5 \
     --rate 50 --out "$work/runs" 2>&1) || fail "$out"
 expect "the faults" 'faults: 5 injected' "$out"
+
+step "members that have joined can be cut off too"
+out=$(jepsen/run --workload election --nemesis partition:leader --once --for 3 --grow --rate 50 \
+    --out "$work/runs" 2>&1) || fail "$out"
+expect "the faults" 'faults: 1 injected' "$out"
+refused 3 'silence of watches' jepsen/run --workload replicas --nemesis partition:client --once --out "$work/runs"
