@@ -113,6 +113,7 @@ tunnel_edges() {
     until_true 20 "a direct call" says "the webhook saw $network.1" create secret generic small --dry-run=server
     expect "the API server's log" "cannot open a tunnel; connecting directly" "$(cat "$work/1/logs/master.apiserver.log")"
     host 2 start node >/dev/null || fail "start"
+    until_true 30 "the agent has listed its pod" kubectl exec server -- true
 }
 
 node_flags=()
