@@ -14,8 +14,10 @@ cgroup_hierarchies() { findmnt -rn -t cgroup,cgroup2 -o TARGET; }
 clean_up() {
     local hierarchy
     trap '' INT TERM
-    jobs -pr | xargs -r kill -KILL || true
-    wait 2>/dev/null
+    {
+        jobs -pr | xargs -r kill -KILL || true
+        wait
+    } 2>/dev/null
     for hierarchy in $(cgroup_hierarchies); do
         for _ in {1..100}; do # the namespace's processes are still exiting
             [ -d "$hierarchy/$cgroup" ] || break

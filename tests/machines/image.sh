@@ -92,8 +92,19 @@ stage_privileged() {
     serves
     until_output 120 "its previous log" signalled kubectl logs polite --previous
 
+    step "docker stop completes no work, even if the node cannot report it"
+    must kubectl run work --image=keelson/demo:1 --restart=Never --overrides='{"spec": {"hostUsers": false}}' -- \
+        sh -c 'trap "exit 0" TERM; echo waiting; sleep 9999 & wait'
+    until_output 120 "the pod waits" waiting kubectl logs work
+    must docker exec keelson sh -ec 'for n in 1 2 3; do keelson kill master-$n; done'
+    must docker restart -t 120 keelson
+    await keelson
+    until_output 120 "the pod has ended" 'phase: (Failed|Succeeded)' kubectl get pod work -o yaml
+    expect "its phase" '^Failed$' "$(kubectl get pod work -o 'jsonpath={.status.phase}')"
+
     step "docker kill, and a new container on the same volume"
-    must writes before-the-kill
+    must docker exec keelson keelson chaos partition --for 1s --yes # its records stay in the volume
+    until_true 60 "a write" writes before-the-kill
     must docker kill keelson
     must docker rm keelson
     run_privileged
@@ -114,6 +125,10 @@ stage_default() {
     must docker exec keelson keelson chaos run --faults partition,kill --time 20s --yes
     expect "the verdict" "workload api: VALID" "$out"
     stops_in_order keelson
+    must docker start keelson
+    await keelson
+    must kubectl get deployment web
+    must docker rm -fv keelson
 
     step "five masters on another port outlive two of them, and docker kill"
     must docker run -d --name five -p 127.0.0.1:7000:7443 -e PORT=7000 -v "$PWD:/out" keelson --masters 5
@@ -187,7 +202,9 @@ stage_make() {
     must_fail make up ENGINE=absent
     expect "the advice" "With Docker or Podman installed" "$out"
 
-    step "make up, and the README's tour"
+    step "make up, and the README's tour, with a proxy that does not reach the cluster"
+    user mkdir -p /home/user/.docker
+    echo '{"proxies": {"default": {"httpsProxy": "http://127.0.0.1:9"}}}' >/home/user/.docker/config.json
     must make up
     expect "the published ports" '^127.0.0.1:6443$' "$(published)"
     must make up
@@ -204,6 +221,7 @@ stage_make() {
     must user build/bin/keelson why pod/db-0
     must user build/bin/keelson status
     make_down docker
+    rm /home/user/.docker/config.json
 }
 
 stage_options() {

@@ -38,13 +38,14 @@ remove_container() {
 }
 
 # The README's commands work as on Debian. Their relative paths resolve in the container, which has examples/.
+# Engines pass the host's proxy on, which cannot reach the members.
 write_commands() {
     mkdir -p "$directory/bin" build
     for program in keelson rsctl kubectl; do
         cat >"$directory/bin/$program" <<SCRIPT
 #!/bin/sh
 if [ -t 0 ] && [ -t 1 ]; then flags=-it; else flags=-i; fi
-exec $engine exec \$flags $name $program "\$@"
+exec $engine exec \$flags -e NO_PROXY=172.30.0.0/16 $name $program "\$@"
 SCRIPT
         chmod +x "$directory/bin/$program"
     done
