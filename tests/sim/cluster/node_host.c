@@ -2,6 +2,8 @@
  * the state of containers is in node_runtime.c. */
 #include "common/base.h"
 
+#include "common/mem.h"
+#include "nodeagent/host/backing_disk.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_volumes.h"
 
@@ -73,6 +75,8 @@ int host_remove_empty(const char *path, struct err *reterr) { return 0; }
 int host_remove_tree(const char *path, struct err *reterr) { return 0; }
 void host_sockets_remove(const char *directory) {}
 int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr) { return 0; }
+char *host_mounts_run_directory(const char *root) { return mem_printf("%s/run", root); }
+
 int host_cgroup_make(const char *path, struct err *reterr) { return 0; }
 
 int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr)
