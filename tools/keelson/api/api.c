@@ -274,6 +274,15 @@ int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
     return status;
 }
 
+static bool exists(struct api *a, const char *collection, const struct json *object)
+{
+    struct err why;
+    char *path = api_object_path(collection, object);
+    const int status = api_text(a, path, NULL, &why);
+    mem_free(path);
+    return status == 200;
+}
+
 int api_make(struct api *a, const char *path, const char *body, struct err *why)
 {
     struct json_doc *d = json_doc_new();
@@ -281,6 +290,8 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     int status = json_parse(d, slice_str(body), &object, why);
     if (status == 0)
         status = api_request(a, "POST", path, object, d, &response, why);
+    if (status >= 400 && status != 409 && exists(a, path, object)) /* admission precedes the conflict */
+        status = 409;
     json_doc_free(d);
     return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
 }

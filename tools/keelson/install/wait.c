@@ -48,7 +48,7 @@ static const char ingress_class[] =
 
 /* An object that is created, in order, once all nodes are Ready. */
 struct first {
-    const char *path, *object;
+    const char *path, *name, *object;
 };
 
 struct waiting {
@@ -62,6 +62,7 @@ struct waiting {
     char began[TIME_TEXT_MAX];
     struct first firsts[3];
     size_t first_count, made;
+    bool reads_first; /* its creation has failed: admission can refuse to create an object that exists */
     bool calling, over;
     bool made_all;     /* only /readyz remains: the apiserver may still be creating the default roles */
     size_t next_proxy; /* counts through the members and their proxies */
@@ -167,12 +168,13 @@ static void ask_next_proxy(struct waiting *w)
 static void on_first_made(struct http_call *call, int status, const struct err *why)
 {
     struct waiting *w = call->data;
-    const bool made = status == 0 && (call->http_status == 201 || call->http_status == 409);
+    const bool made = status == 0 && (call->http_status / 100 == 2 || call->http_status == 409);
     w->calling = false;
     w->made += made;
+    w->reads_first = !made && !w->reads_first;
     if (status < 0)
         w->last = *why;
-    else if (!made)
+    else if (w->reads_first)
         (void)err_set(&w->last, ERR_UNAVAILABLE, "%s: the API returned %d: %.*s", w->first_url, call->http_status,
                       (int)MIN(call->response.size, (size_t)200), call->response.size == 0 ? "" : call->response.data);
     buf_release(&call->response);
@@ -191,15 +193,16 @@ static void make_first(struct waiting *w)
 {
     static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")}};
     const struct first *first = &w->firsts[w->made];
-    (void)snprintf(w->first_url, sizeof w->first_url, "https://%s%s", w->endpoint, first->path); /* fits */
+    (void)snprintf(w->first_url, sizeof w->first_url, "https://%s%s%s%s", w->endpoint, first->path,
+                   w->reads_first ? "/" : "", w->reads_first ? first->name : ""); /* fits */
     w->calling = true;
-    w->call = (struct http_call){.method = "POST",
+    w->call = (struct http_call){.method = w->reads_first ? "GET" : "POST",
                                  .url = w->first_url,
                                  .tls = w->tls,
                                  .timeout_ms = PROBE_TIMEOUT_MS,
                                  .headers = headers,
                                  .header_count = ARRAY_LEN(headers),
-                                 .body = slice_str(first->object),
+                                 .body = slice_str(w->reads_first ? NULL : first->object),
                                  .done = on_first_made,
                                  .data = w};
     http_call_start(&w->env->http, &w->call);
@@ -291,12 +294,14 @@ int wait_ready(const struct cluster *c, struct err *reterr)
     time_format(clock_wall_ms(&w.env->clock) * 1000, 0, w.began);
     plan_endpoint(c, w.endpoint, sizeof w.endpoint);
     (void)snprintf(w.url, sizeof w.url, "https://%s%s", w.endpoint, c->inherited != NULL ? "/readyz" : "/api/v1/nodes");
-    w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/default/serviceaccounts", default_account};
+    w.firsts[w.first_count++] =
+        (struct first){"/api/v1/namespaces/default/serviceaccounts", "default", default_account};
     dns_service_print(c, &dns);
     if (c->inherited == NULL && nodes_of(c) > 0)
-        w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/kube-system/services", dns.data};
+        w.firsts[w.first_count++] = (struct first){"/api/v1/namespaces/kube-system/services", "kube-dns", dns.data};
     if (c->ingress)
-        w.firsts[w.first_count++] = (struct first){"/apis/networking.k8s.io/v1/ingressclasses", ingress_class};
+        w.firsts[w.first_count++] =
+            (struct first){"/apis/networking.k8s.io/v1/ingressclasses", "keelson", ingress_class};
     timer_init(&w.probe, on_probe);
     timer_init(&w.deadline, on_deadline);
     loop_timer_start(&w.env->loop, &w.probe, 0);
