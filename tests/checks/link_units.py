@@ -28,6 +28,8 @@ def group_of(test: Path) -> str:
         return test.stem  # it starts itself again, under any name
     if any(name.startswith("tests/samples/") for name in inputs):
         return test.stem  # that library replaces the node agent's runtime
+    if re.search(r"[=!]= direct_run\b", Path(inputs[0]).read_text()):
+        return test.stem  # a shared mock would queue another test's copy of that static function
     if not defined:
         return "plain"
     return "mocked" if defined == MOCKED and SHARED_MOCK in inputs else test.stem
