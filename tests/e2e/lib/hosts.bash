@@ -85,7 +85,10 @@ second_subnet() {
 # A process in the network namespace of a pod, for programs that the demo image lacks: nsenter -n -t "$(pod_pid NAME)".
 pod_pid() {
     local namespace
-    namespace=$(kubectl exec "$1" -- readlink /proc/self/ns/net) && lsns -t net -n -r -o NS,PID | awk -v n="${namespace//[^0-9]/}" '$1 == n { print $2 }'
+    namespace=$(kubectl exec "$1" -- readlink /proc/self/ns/net) || return
+    # lsns prints nothing if any process exits while it reads.
+    { find /proc/[0-9]*/ns/net -lname "net:?${namespace//[^0-9]/}?" 2>/dev/null || true; } |
+        cut -d / -f 3 | sort -n | sed -n 1p
 }
 
 # A new network namespace inherits the machine's IPv4 settings, so each host gets those of a new Debian 13.

@@ -25,7 +25,7 @@ printf '%0*d' $((1024 * 1024 - 64000 - $(metric 1 log_bytes))) 0 | rs put fill >
 until_true 10 "all members have the same log" same_hashes
 is "successful transactions" 1200 "$(timeout 60 node tests/support/txn_burst.js "$address" 1200 "$dir/m1.disk")"
 for i in 1 2 3; do until_true 20 "member $i takes a snapshot" grep -q "snapshot taken" "$dir/m$i.log"; done
-rs snapshot save "$dir/backup" --endpoints "$address" >/dev/null || fail "snapshot save"
+rs snapshot save "$dir/backup" --endpoints "$address" --command-timeout 60s >/dev/null || fail "snapshot save"
 
 for i in 1 2 3; do stop $i TERM; done
 launch 1

@@ -67,7 +67,11 @@ write() { # until told
 }
 count() { if [ -e "$dir/acknowledged" ]; then wc -l <"$dir/acknowledged"; else echo 0; fi; }
 more_than() { [ "$(count)" -ge "$1" ]; }
-writes_go_on() { until_true 20 "writes $1" more_than $(($(count) + 20)); }
+writes_go_on() { # the limit is for a pause, because the rate depends on the machine
+    local before n
+    before=$(count)
+    for n in {1..20}; do until_true 20 "writes $1" more_than $((before + n)); done
+}
 begin_writing() {
     rm -f "$dir/enough"
     write "$1" &
