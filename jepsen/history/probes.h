@@ -22,7 +22,7 @@ struct write_probe {
 struct write_probes {
     struct write_probe list[PROBES_MAX];
     size_t count;
-    double from, to; /* of the first and the last line */
+    double from, to; /* the times of the first and the last line */
 };
 
 /* The empty `p` then refers to `text`. Release it also after ERR_BAD_REQUEST, which names the line. */

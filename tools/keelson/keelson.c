@@ -107,7 +107,8 @@ const struct keelson_verb keelson_verbs[] = {
      "plan and asks, and exits with 3 if differences remain",
      "keelson undo namespace/shop"},
     {"chaos", keelson_chaos, KEELSON_CHAOS_USAGE,
-     "break the cluster on purpose: inject one fault for a while, or run a checked load under faults and write a report; "
+     "break the cluster on purpose: inject one fault for a while, or run a checked load under faults and write a "
+     "report; "
      "on installed hosts, run it on a master that reaches the others by ssh",
      "keelson chaos partition --isolate leader --for 30s"},
     {"start", keelson_start, "start MEMBER [--dir DIR]",
