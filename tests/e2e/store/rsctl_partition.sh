@@ -61,7 +61,10 @@ prints pinned "may be old"
 all_warn "$first"
 expect "rsctl's status" "no leader" "$(rsctl endpoint status --endpoints "$first" -w json)"
 expect "keelson status" "PROBLEM: the store of the master [^ ]+ is cut off" "$(keelson status)"
+keelson status >"$work/status" &
+asking=$!
 partition heal
+wait "$asking" || fail "keelson status reports a member that is finding its leader: $(cat "$work/status")"
 prints pinned during
 prints pinned "reachable again"
 

@@ -15,8 +15,11 @@
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/pki/rotation.h"
+#include "tools/keelson/process/clock.h"
 
 #define REQUEST_MS 8000 /* only members that have just responded are asked, so a late one is slow */
+#define SETTLE_MS 5000  /* longer than an election, or than a restarted member needs to find its leader */
+#define POLL_MS 100
 
 /* Each member reports only its own alarms, through etcd's API. A member that refuses the request has none here. */
 static struct member_alarms alarms_of(const struct member_state *m, struct tls *tls, struct json_doc *d)
@@ -59,11 +62,32 @@ static int fetch_members(const struct cluster *c, struct members_state *ret, str
     return rv;
 }
 
+static bool may_be_settling(const struct members_state *s)
+{
+    size_t responding = 0;
+    bool waits = false;
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++) {
+        responding += m->responds;
+        waits |= m->is_leaderless || m->is_stuck;
+    }
+    return waits && responding > s->count / 2;
+}
+
+/* Healthy members lack a leader for a moment after each start and election. Only a lasting state is a problem. */
+static int fetch_settled_members(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    const uint64_t end_ms = monotonic_ms() + SETTLE_MS;
+    int rv;
+    while ((rv = fetch_members(c, ret, reterr)) == 0 && may_be_settling(ret) && monotonic_ms() < end_ms)
+        sleep_ms(POLL_MS);
+    return rv;
+}
+
 static void collect_store(const struct cluster *c, struct health_probe *f)
 {
     struct err why;
     bool led = false;
-    if (fetch_members(c, &f->masters, &why) != 0) {
+    if (fetch_settled_members(c, &f->masters, &why) != 0) {
         f->store = why;
         return;
     }
