@@ -326,12 +326,10 @@ static void look(struct timer *t)
     }
 
     /* A host that runs only in bursts can keep the Lease, but cannot serve the address. */
-    if (has_paused) {
-        h->failures = FAILURES_MAX;
+    if (has_paused)
         conclude(h, false);
-    } else {
+    else
         probe(h, h->api_url, h->tls, api_probed);
-    }
 }
 
 int64_t virtual_address_due_s(const struct cluster *c)
