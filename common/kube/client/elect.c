@@ -21,6 +21,8 @@
 /* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
 #define LOST_READS_PER_DOUBLING 6
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
+#define STANDBY_FACTOR_MAX 3 /* the standby lets a fenced holder be so many times as slow as its own writes */
+#define PERIOD_FACTOR_MAX 4  /* slow renewals still reach a standby that knows only quick writes in time */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
 /*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when renewals failed for renew_ms or the term is over
@@ -32,7 +34,7 @@
  * an API server notices when their process exits.
  *
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
- * other candidates, so they never count with less time than the holder does. */
+ * other candidates. The holder alone may be slow, so the standby limits its wait where fencing makes that safe. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -213,7 +215,7 @@ static void hold(struct elector *e, struct slice lease)
     }
 
     const bool is_slow = now - e->sent_ms > e->options.retry_ms / 2;
-    const unsigned period_ms = e->options.retry_ms * (is_slow ? factor : 1);
+    const unsigned period_ms = e->options.retry_ms * (is_slow ? MIN(factor, (unsigned)PERIOD_FACTOR_MAX) : 1);
     again(e, now - e->sent_ms >= period_ms ? 0 : beat_delay_ms(&e->env->clock, period_ms, 0));
 }
 
@@ -370,7 +372,7 @@ static void observe(struct elector *e, const struct json *lease)
 }
 
 /* The time until we may take the Lease from another holder, or from none. A fenced holder can do no harm, so the standby
- * waits only until that holder must have stopped by itself, or has missed a roll call. */
+ * waits only until that holder must have stopped by itself, is far slower than the standby, or has missed a roll call. */
 static uint64_t expires_in(const struct elector *e, const struct json *lease, bool defers)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
@@ -379,6 +381,7 @@ static uint64_t expires_in(const struct elector *e, const struct json *lease, bo
         end += HEAD_START_MS;
     } else if (e->stands_by && has_fenced_holder(lease)) {
         end = MIN(end, e->observed_ms + e->seen_lease_ms * e->options.renew_ms / e->options.lease_ms);
+        end = MIN(end, e->observed_ms + (uint64_t)e->options.renew_ms * STANDBY_FACTOR_MAX * patience_factor(&e->writes));
         end = e->roll_call_end_ms != 0 ? MIN(end, e->roll_call_end_ms) : end;
     }
     return end > now ? end - now : 0;

@@ -35,6 +35,7 @@ static struct world {
     int status;
     struct elector *electors[2];
     unsigned leaders, terms;
+    bool may_overlap; /* fencing alone stops the former leader */
     struct shared_objects objects;
     struct map services;
     struct pod *pod;
@@ -191,7 +192,7 @@ static void on_started(void *arg)
 {
     (void)arg;
     w.terms++;
-    assert_int_equal(++w.leaders, 1);
+    assert_in_range(++w.leaders, 1, w.may_overlap ? 2 : 1);
 }
 
 static void on_stopped(void *arg)
@@ -304,6 +305,27 @@ static void a_slow_leader_stops_before_its_successor_starts(void **state)
     w.http.frozen = A;
     run(10000);
     assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.delayed = A;
+    for (w.http.delayed_ms = 2000; w.http.delayed_ms <= 5000; w.http.delayed_ms += 1500)
+        run(30000);
+    assert_int_equal(lease_seconds(), 40);
+    assert_int_equal(w.terms, 1);
+
+    w.http.frozen = A;
+    w.may_overlap = true;
+    run(14000);
+    assert_true(elector_leads(w.electors[1]));
+
+    w.http.frozen = w.http.delayed = NULL;
+    assert_true(elector_leads(w.electors[0]));
+    assert_int_equal(create_within(w.clients[0], 100), ERR_CONFLICT);
+    assert_ok(create_within(w.clients[1], 100));
 }
 
 static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
@@ -673,6 +695,7 @@ int main(void)
         CASE(a_new_standby_leaves_an_overdue_renewal_alone),
         CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
+        CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
         CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
