@@ -1,5 +1,5 @@
 /* When a pod became active on this node, on the monotonic clock, so that no jump of the wall clock moves its
- * activeDeadlineSeconds. pod_worker.c calls this.
+ * activeDeadlineSeconds. The pod worker calls this.
  *
  *   ROOT/run/UID/active.json   {"boot": BOOT_ID, "sinceMs": N}, for the next agent of the same boot */
 #ifndef NODEAGENT_WORKER_POD_AGE_H

@@ -1,5 +1,5 @@
 /* Records how a pod has ended, so that a later agent neither starts it again nor loses its status, even if the API has
- * never received that status. pod_worker.c calls this.
+ * never received that status. The pod worker calls this.
  *
  *   ROOT/run/UID/outcome.json   {"reason", "message", "graceMs", "overOwnLimit"}, once the node stops the pod
  *                               and "status", once it has finished

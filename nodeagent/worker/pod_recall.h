@@ -1,4 +1,4 @@
-/* Joins what an agent has found of a pod with the pod's status in the API. Pure. pod_worker.c calls it.
+/* Joins what an agent has found of a pod with the pod's status in the API. Pure. The pod worker calls it.
  *
  * The node's records are not synced, so a power cut can lose any of them. A shutdown can make a container exit with 0
  * before its work is done. Therefore:

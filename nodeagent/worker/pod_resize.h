@@ -15,6 +15,17 @@ enum pod_resize {
     POD_RESIZE_INFEASIBLE, /* it exceeds the node's capacity, or would change a container's swap */
 };
 
+/* worker_resize.c changes this. The decision and the status read it. */
+struct pod_resize_state {
+    enum pod_resize verdict;
+    char why[ERR_MESSAGE_MAX]; /* why it is not granted, or "" */
+    int64_t deferred_ms;       /* wall time since which it is deferred; 0: it is not */
+    bool in_progress;          /* a granted resize is not in force yet */
+    int64_t generation;        /* the pod's, when that resize was granted */
+    char *error;               /* why it could not be applied, or NULL. The worker frees it */
+    uint64_t retry_at_ms;      /* after that error */
+};
+
 bool pod_resources_equal(const struct pod_resources *a, const struct pod_resources *b);
 
 /* `p` replaces `old`: it keeps the resources that `old` was granted. */

@@ -315,14 +315,14 @@ static bool is_own(struct slice type)
 static void put_resize(struct builder *b, struct json *status, struct json *conditions)
 {
     const struct pod_observed *o = b->observed;
-    const char *pending = o->resize == POD_RESIZE_DEFERRED ? "Deferred" : o->resize == POD_RESIZE_INFEASIBLE ? "Infeasible" : NULL;
-    const char *error = o->resize_error == NULL ? "" : o->resize_error;
+    const char *pending = o->resize.verdict == POD_RESIZE_DEFERRED ? "Deferred" : o->resize.verdict == POD_RESIZE_INFEASIBLE ? "Infeasible" : NULL;
+    const char *error = o->resize.error == NULL ? "" : o->resize.error;
     if (pending != NULL)
-        put_condition(b, conditions, "PodResizePending", true, pending, o->resize_why);
-    if (o->resizing)
+        put_condition(b, conditions, "PodResizePending", true, pending, o->resize.why);
+    if (o->resize.in_progress)
         put_generation(b, put_condition(b, conditions, "PodResizeInProgress", true, *error == '\0' ? "" : "Error", error),
-                       o->resizing_generation);
-    if ((pending != NULL || o->resizing) && json_string_at(b->pod->tree, "status.resize").size > 0)
+                       o->resize.generation);
+    if ((pending != NULL || o->resize.in_progress) && json_string_at(b->pod->tree, "status.resize").size > 0)
         json_set_str(b->d, status, "resize", pending != NULL ? pending : "InProgress");
     else
         json_set(b->d, status, "resize", json_new_null(b->d));
@@ -417,7 +417,7 @@ static void put_pod_resources(struct builder *b, struct json *status)
     put_amounts(b, status, "allocatedResources", &all, requests);
     put_amounts(b, resources, "requests", &own_requests, requests);
     put_amounts(b, resources, "limits", &own_limits, (struct pod_requests){limits.cpu_limit_milli, limits.memory_limit_bytes});
-    json_set(b->d, status, "resources", b->observed->resizing && before != NULL ? json_copy(b->d, before) : resources);
+    json_set(b->d, status, "resources", b->observed->resize.in_progress && before != NULL ? json_copy(b->d, before) : resources);
     arena_clear(&arena);
 }
 

@@ -416,7 +416,7 @@ static struct pod_action advance(const struct pod *p, size_t i, const struct pod
     if (c->state == POD_CONTAINER_RUNNING && c->kill_reason[0] != '\0')
         return stop(p, i, o, (uint64_t)(c->kill_grace_ms < 0 ? p->grace_ms : c->kill_grace_ms), now_ms);
     if (!pod_container_is_sized(&p->containers[i], c) && !p->containers[i].ephemeral)
-        return now_ms < o->resize_retry_at_ms ? wait_for(left(o->resize_retry_at_ms, now_ms)) : act(POD_RESIZE_CONTAINER, i);
+        return now_ms < o->resize.retry_at_ms ? wait_for(left(o->resize.retry_at_ms, now_ms)) : act(POD_RESIZE_CONTAINER, i);
     if (c->state == POD_CONTAINER_RUNNING || (c->state == POD_CONTAINER_ENDED && (o->restarting_all || !pod_may_restart(p, i, c))))
         return wait_for(POD_NEVER);
     uint64_t at_ms = MAX(c->start_backoff.retry_at_ms, c->image_ready ? 0 : c->image_backoff.retry_at_ms);
@@ -533,7 +533,7 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
         return restart_all(p, o, now_ms);
     struct pod_action a = run(p, o, now_ms);
     if (a.kind == POD_WAIT && o->sandbox == POD_SANDBOX_READY && o->limits == POD_LIMITS_OPEN && pod_is_sized(p, o))
-        return now_ms < o->resize_retry_at_ms ? wait_for(MIN(a.wait_ms, left(o->resize_retry_at_ms, now_ms))) : act(POD_SET_LIMITS, 0);
+        return now_ms < o->resize.retry_at_ms ? wait_for(MIN(a.wait_ms, left(o->resize.retry_at_ms, now_ms))) : act(POD_SET_LIMITS, 0);
     if (a.kind == POD_WAIT && o->sandbox == POD_SANDBOX_READY && o->refresh_due)
         return act(POD_WRITE_VOLUMES, 0);
     return a;

@@ -90,14 +90,8 @@ struct pod_observed {
     bool devices_held;            /* some of them are, and must be released */
     uint64_t devices_retry_at_ms; /* after a failure */
     enum pod_limits_state limits;
-    enum pod_resize resize;
-    char resize_why[ERR_MESSAGE_MAX]; /* why it is not granted; "" else */
-    int64_t deferred_ms;              /* wall: since when it is deferred; 0: it is not */
-    bool resizing;                    /* a granted resize is not in force yet */
-    int64_t resizing_generation;      /* of the pod when that was granted */
-    char *resize_error;               /* why it could not be carried out; NULL: no failure. The worker frees it */
+    struct pod_resize_state resize;
     bool restarting_all;              /* a rule with RestartAllContainers has matched, and containers are being killed */
-    uint64_t resize_retry_at_ms;      /* after a failure */
     bool halted;                      /* the host goes down: its containers stop, and none starts before the next boot */
     int64_t halt_grace_ms;
     bool expired;  /* the node ends it: activeDeadlineSeconds are over, or `evicted` says why */

@@ -171,12 +171,12 @@ static void limits_open_and_close_around_it(void **state)
     assert_int_equal(json_type(json_get(status.previous, "resize")), JSON_NULL);
     p->containers[0].has.cpu_request_milli = 200;
     o.limits = POD_LIMITS_STALE;
-    o.resizing = true;
+    o.resize.in_progress = true;
     assert_int_equal(pod_sync(p, false, &o, 1).kind, POD_OPEN_LIMITS);
     assert_slice_equal(json_string_at(pod_status_build(&status, d), "resize"), "InProgress");
     o.limits = POD_LIMITS_OPEN;
     assert_int_equal(pod_sync(p, false, &o, 1).kind, POD_RESIZE_CONTAINER);
-    o.resize_retry_at_ms = 5001; /* the kernel did not take it */
+    o.resize.retry_at_ms = 5001; /* the kernel did not take it */
     assert_int_equal(pod_sync(p, false, &o, 1).wait_ms, 5000);
     assert_int_equal(pod_sync(p, false, &o, 5001).kind, POD_RESIZE_CONTAINER);
     container.sized.cpu_request_milli = 200;
@@ -276,14 +276,14 @@ static void the_pod_has_resources_of_its_own(void **state)
     assert_true(pod_resize_is_requested(later));
     assert_int_equal(later->has.cpu_limit_milli, 200);
     pod_resize_grant(later);
-    o = (struct pod_observed){.containers = containers, .resizing = true, .resizing_generation = 2};
+    o = (struct pod_observed){.containers = containers, .resize.in_progress = true, .resize.generation = 2};
     options.pod = later;
     options.previous = before;
     const struct json *during = pod_status_build(&options, d);
     assert_slice_equal(json_string_at(during, "resources.limits.cpu"), "200m");
     assert_int_equal(json_int_at(condition_find(during, "PodResizeInProgress"), "observedGeneration", 0), 2);
     assert_int_equal(json_type(json_get(during, "resize")), JSON_NULL);
-    o.resizing = false;
+    o.resize.in_progress = false;
     assert_prints(json_at(pod_status_build(&options, d), "resources.limits"),
                   "{\"cpu\":\"300m\",\"memory\":\"400Mi\"}");
     json_doc_free(d);

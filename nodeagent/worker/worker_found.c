@@ -1,0 +1,168 @@
+/* Adopts the sandbox and the containers that an earlier agent has left. */
+#include "common/base.h"
+#include "nodeagent/worker/worker_found.h"
+
+#include <stdio.h>
+
+#include "common/kube/condition.h"
+#include "common/kube/fields.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "nodeagent/worker/pod_age.h"
+#include "nodeagent/worker/pod_outcome.h"
+#include "nodeagent/worker/worker.h"
+
+#define FOUND_MAX (POD_CONTAINERS_MAX * 2)
+
+struct worker_attempt {
+    char *container;
+    struct pod_observed_container as;
+};
+
+void pod_worker_found(struct pod_worker *w, const struct runtime_found *f)
+{
+    if (f->container == NULL) {
+        w->found.has_sandbox = true;
+        w->found.is_ready = f->running;
+        w->found.qos = f->qos;
+        w->found.namespace = mem_strdup(f->namespace);
+        w->found.name = mem_strdup(f->name);
+        (void)snprintf(w->observed.address, sizeof w->observed.address, "%s", f->address == NULL ? "" : f->address);
+        return;
+    }
+    if (w->found.count == FOUND_MAX)
+        return; /* more than two attempts per container are not kept on disk */
+    w->found.attempts = mem_realloc(w->found.attempts, (w->found.count + 1) * sizeof *w->found.attempts);
+    struct worker_attempt *found = &w->found.attempts[w->found.count++];
+    *found = (struct worker_attempt){0};
+    found->container = mem_strdup(f->container);
+    struct pod_observed_container *c = &found->as;
+    c->state = f->running ? POD_CONTAINER_RUNNING : POD_CONTAINER_ENDED;
+    c->attempts = f->attempt + 1;
+    c->of_earlier_boot = f->of_earlier_boot;
+    c->started_ms = f->started_ms;
+    c->image_hash = f->image == NULL ? 0 : hash_bytes(slice_str(f->image));
+    if (!f->running)
+        pod_observe_exit(c, &f->exit);
+    (void)snprintf(c->container_id, sizeof c->container_id, "%s", f->container_id);
+    memcpy(c->user, f->user, sizeof c->user);
+    (void)snprintf(c->image_id, sizeof c->image_id, "%s", f->image_ref != NULL ? f->image_ref : f->image_id);
+}
+
+void worker_found_ended(struct pod_worker *w, const char *container, unsigned attempt, const struct runtime_exit *exit)
+{
+    for (size_t i = 0; i < w->found.count; i++)
+        if (strcmp(w->found.attempts[i].container, container) == 0 && w->found.attempts[i].as.attempts == attempt + 1) {
+            w->found.attempts[i].as.state = POD_CONTAINER_ENDED;
+            pod_observe_exit(&w->found.attempts[i].as, exit);
+        }
+}
+
+/* The status has the last results of the probes, so a restart of the agent makes no container unready. */
+static void adopt_probes(struct pod_worker *w, const char *name, struct pod_observed_container *c)
+{
+    const struct pod_container *spec = NULL;
+    for (size_t i = 0; i < w->pod->container_count; i++)
+        if (strcmp(w->pod->containers[i].name, name) == 0)
+            spec = &w->pod->containers[i];
+    c->started = spec->probes[POD_PROBE_STARTUP].handler.kind == POD_HANDLER_NONE;
+    c->ready = spec->probes[POD_PROBE_READINESS].handler.kind == POD_HANDLER_NONE;
+    struct json_iterator at = json_iterate(json_at(w->pod->tree, "status.containerStatuses"));
+    while (json_next(&at))
+        if (slice_is(json_string(json_get(at.value, "name")), name) &&
+            slice_is(json_string(json_get(at.value, "containerID")), c->container_id)) {
+            c->started |= json_bool(json_get(at.value, "started"), false);
+            c->ready |= json_bool(json_get(at.value, "ready"), false);
+        }
+}
+
+static void found_release(struct pod_worker *w)
+{
+    for (size_t i = 0; i < w->found.count; i++) {
+        pod_observed_release(&w->found.attempts[i].as);
+        mem_free(w->found.attempts[i].container);
+    }
+    mem_free(w->found.attempts);
+    w->found.attempts = NULL;
+    w->found.count = 0;
+}
+
+/* Attempts arrive in ascending order, so each turns its predecessor into the last state. */
+static void adopt_found(struct pod_worker *w)
+{
+    if (w->found.has_sandbox)
+        w->observed.sandbox =
+            w->found.is_ready && w->observed.address[0] != '\0' ? POD_SANDBOX_READY : POD_SANDBOX_ENDED;
+    for (size_t i = 0; i < w->found.count; i++) {
+        struct pod_observed_container *c = worker_container(w, w->found.attempts[i].container);
+        if (c == NULL)
+            continue;
+        struct pod_observed_container before = *c;
+        *c = w->found.attempts[i].as;
+        w->found.attempts[i].as.exit = NULL;
+        adopt_probes(w, w->found.attempts[i].container, c);
+        worker_resize_adopt_container(w, c);
+        pod_observe_last(c, &before);
+        pod_observed_release(&before);
+    }
+    found_release(w);
+}
+
+/* On disk, a container that RestartAllContainers has killed looks like one that has failed. */
+static void adopt_restart(struct pod_worker *w)
+{
+    const struct json *status = json_get(w->pod->tree, "status");
+    w->observed.restarting_all =
+        slice_is(json_string_at(condition_find(status, "AllContainersRestarting"), "status"), "True");
+    for (size_t i = 0; i < w->pod->own_count; i++) {
+        struct pod_observed_container *c = &w->observed.containers[i];
+        const struct json *list =
+            json_get(status, i < w->pod->init_count ? "initContainerStatuses" : "containerStatuses");
+        const struct json *last =
+            json_at(json_find(list, "name", slice_str(w->pod->containers[i].name)), "lastState.terminated");
+        if (c->state == POD_CONTAINER_ENDED && slice_is(json_string_at(last, "reason"), POD_RESET_REASON) &&
+            slice_is(json_string_at(last, "containerID"), c->container_id))
+            pod_observe_container_reset(c);
+    }
+}
+
+void worker_found_adopt(struct pod_worker *w, struct pod *p)
+{
+    w->pod = p;
+    w->status.accepted_ms = clock_wall_ms(&w->o->env->clock);
+    w->active_since_ms = pod_age_since_ms(p, w->o->root, w->o->boot_id, &w->o->env->clock);
+    w->is_starting = !w->found.has_sandbox && json_at(p->tree, "status.startTime") == NULL;
+    w->observed.containers = mem_zalloc(p->container_count * sizeof *w->observed.containers);
+    w->status.may_be_stale = p->deleting && !p->is_static;
+    worker_resize_adopt(w);
+    adopt_found(w);
+    w->observed.terminal = pod_status_is_final(p->tree);
+    pod_outcome_recall(p, &w->observed, w->o->root, w->status.accepted_ms);
+    adopt_restart(w);
+    worker_volumes_adopt(w);
+    w->observed.devices_held = devices_holds(w->o->devices, w->uid);
+    w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
+}
+
+/* The API no longer has this pod, so a minimal spec serves to remove it. */
+struct pod *worker_found_stub(struct pod_worker *w)
+{
+    struct pod *p = NULL;
+    struct err err;
+    char *text = mem_printf("{\"metadata\":{\"namespace\":\"%s\",\"name\":\"%s\",\"uid\":\"%s\"},\"spec\":{"
+                            "\"terminationGracePeriodSeconds\":0,\"containers\":[{\"name\":\"unknown\"}]}}",
+                            w->found.namespace, w->found.name, w->uid);
+    if (pod_parse(slice_str(text), &p, &err) < 0)
+        log_error(w->o->env->log, "cannot remove an orphaned pod", "uid=%s why=%s", w->uid, err.message);
+    else
+        p->qos = w->found.qos;
+    mem_free(text);
+    return p;
+}
+
+void worker_found_release(struct pod_worker *w)
+{
+    found_release(w);
+    mem_free(w->found.namespace);
+    mem_free(w->found.name);
+}

@@ -1,0 +1,102 @@
+/* Runs the postStart and preStop hooks of a pod's containers. */
+#include "common/base.h"
+#include "nodeagent/worker/worker_hooks.h"
+
+#include "common/mem.h"
+#include "nodeagent/worker/handler.h"
+#include "nodeagent/worker/worker.h"
+
+#define HOOK_MS_MAX (24 * 24 * 3600 * 1000) /* a kubelet has no limit; this one fits a timer */
+
+/* A container has one hook at a time: preStop cancels a postStart that still runs. */
+struct worker_hook {
+    struct pod_worker *worker;
+    size_t index;
+    bool stopping; /* preStop, not postStart */
+    bool pending;  /* it begins when the canceled hook has returned */
+    struct handler handler;
+};
+
+static void hook_run(struct worker_hook *h)
+{
+    struct pod_worker *w = h->worker;
+    const struct pod_container *spec = &w->pod->containers[h->index];
+    struct handler_options o = {
+        .env = w->o->env,
+        .runtime = w->o->runtime,
+        .pod = w->pod,
+        .index = h->index,
+        .attempt = w->observed.containers[h->index].attempts - 1,
+        .address = w->observed.address,
+        .is_hook = true,
+        .what = h->stopping ? &spec->pre_stop : &spec->post_start,
+        .timeout_ms = h->stopping ? (unsigned)MIN(MAX(w->pod->grace_ms, 1000), HOOK_MS_MAX) : HOOK_MS_MAX,
+    };
+    h->pending = false;
+    handler_start(&h->handler, &o);
+}
+
+static void on_hook(struct handler *handler, bool ok, const char *message)
+{
+    struct worker_hook *h = handler->data;
+    struct pod_worker *w = h->worker;
+    const struct pod_container *spec = &w->pod->containers[h->index];
+    struct pod_observed_container *c = &w->observed.containers[h->index];
+    if (h->pending) {
+        hook_run(h);
+        return;
+    }
+    if (!ok && !handler->canceled)
+        worker_event(w, spec->name, true, h->stopping ? "FailedPreStopHook" : "FailedPostStartHook", "%s failed: %s",
+                     h->stopping ? "PreStopHook" : "PostStartHook", message);
+    if (h->stopping)
+        c->pre_stop = POD_HOOK_OVER;
+    else if (!ok && !handler->canceled && c->state == POD_CONTAINER_RUNNING)
+        worker_containers_must_stop(w, h->index, "PostStartHook", -1);
+    c->post_starting = false;
+    worker_wake(w);
+    worker_check_closed(w);
+}
+
+void worker_hooks_begin(struct pod_worker *w, size_t index, bool stopping)
+{
+    if (w->hooks.list == NULL)
+        w->hooks.list = mem_zalloc(w->pod->own_count * sizeof *w->hooks.list);
+    struct worker_hook *h = &w->hooks.list[index];
+    h->worker = w;
+    h->index = index;
+    h->stopping = stopping;
+    h->handler.done = on_hook;
+    h->handler.data = h;
+    h->pending = h->handler.open;
+    if (h->pending)
+        handler_cancel(&h->handler);
+    else
+        hook_run(h);
+}
+
+void worker_hooks_pre_stop(struct pod_worker *w, size_t index)
+{
+    struct pod_observed_container *c = &w->observed.containers[index];
+    worker_events_killing(w, index);
+    c->pre_stop = POD_HOOK_RUNNING;
+    c->stop_at_ms = worker_now_ms(w);
+    worker_hooks_begin(w, index, true);
+    worker_wake(w);
+}
+
+bool worker_hooks_idle(const struct pod_worker *w)
+{
+    for (size_t i = 0; w->hooks.list != NULL && i < w->pod->own_count; i++)
+        if (w->hooks.list[i].handler.open)
+            return false;
+    return true;
+}
+
+void worker_hooks_cancel(struct pod_worker *w)
+{
+    for (size_t i = 0; w->hooks.list != NULL && i < w->pod->own_count; i++) {
+        w->hooks.list[i].pending = false;
+        handler_cancel(&w->hooks.list[i].handler);
+    }
+}

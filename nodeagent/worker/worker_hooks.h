@@ -1,0 +1,19 @@
+/* Runs the postStart and preStop hooks of a pod's containers.
+ * It is a part of the pod worker (worker.h). */
+#ifndef NODEAGENT_WORKER_WORKER_HOOKS_H
+#define NODEAGENT_WORKER_WORKER_HOOKS_H
+
+#include "common/base.h"
+
+struct pod_worker;
+
+struct worker_hooks {
+    struct worker_hook *list; /* one for each container; NULL before the first hook */
+};
+
+void worker_hooks_begin(struct pod_worker *w, size_t index, bool stopping);
+void worker_hooks_pre_stop(struct pod_worker *w, size_t index);
+bool worker_hooks_idle(const struct pod_worker *w);
+void worker_hooks_cancel(struct pod_worker *w);
+
+#endif
