@@ -10,6 +10,7 @@
 #include "common/encoding/yaml.h"
 #include "common/hex.h"
 #include "common/kube/fields.h"
+#include "nodeagent/pod/pod_spec.h"
 
 #define SOURCE "kubernetes.io/config.source"
 #define SEEN "kubernetes.io/config.seen"
@@ -37,6 +38,45 @@ static void tolerate_all(struct json_doc *d, struct json *spec)
     json_set_str(d, all, "operator", "Exists");
     json_set_str(d, all, "effect", "NoExecute");
     json_append(list, all);
+}
+
+/* These defaults of the API decide the pod's OOM score, and which other pods the node admits. */
+static void default_container(struct json_doc *d, struct json *container, bool host_network)
+{
+    for (struct json_iterator at = json_iterate(json_at(container, "resources.limits")); json_next(&at);) {
+        struct json *requests = json_ensure_object(d, container, "resources.requests");
+        if (at.key.size > 0 && json_get_slice(requests, at.key) == NULL)
+            json_set_slice(d, requests, at.key, json_copy(d, at.value));
+    }
+
+    for (struct json_iterator at = json_iterate(json_get(container, "ports")); host_network && json_next(&at);)
+        if (json_int_at(at.value, "hostPort", 0) == 0 && json_int_at(at.value, "containerPort", 0) > 0)
+            json_set_int(d, at.value, "hostPort", json_int_at(at.value, "containerPort", 0));
+}
+
+static void default_spec(struct json_doc *d, struct json *spec)
+{
+    static const char *const lists[] = {"initContainers", "containers"};
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (struct json_iterator at = json_iterate(json_get(spec, lists[i])); json_next(&at);)
+            default_container(d, at.value, json_bool_at(spec, "hostNetwork", false));
+
+    for (struct json_iterator at = json_iterate(json_get(spec, "volumes")); json_next(&at);)
+        if (json_size(at.value) == 1 && json_get(at.value, "name") != NULL)
+            (void)json_ensure_object(d, at.value, "emptyDir");
+}
+
+/* A manifest that cannot run must not replace one that does. */
+static int check_parses(const struct json *pod, struct err *reterr)
+{
+    struct buf text = {0};
+    struct pod *p = NULL;
+    json_print(pod, &text);
+
+    const int rv = pod_parse(buf_slice(&text), &p, reterr);
+    pod_free(p);
+    buf_release(&text);
+    return rv;
 }
 
 /* Completes `pod` as written in the manifest. Items of a PodList may omit kind and apiVersion. */
@@ -75,8 +115,9 @@ static int complete(struct json_doc *d, struct json *pod, bool listed, const str
     if (json_get(spec, "enableServiceLinks") == NULL) /* it must start without the API server */
         json_set_bool(d, spec, "enableServiceLinks", false);
     tolerate_all(d, spec);
+    default_spec(d, spec);
     (void)json_remove(pod, "status");
-    return 0;
+    return check_parses(pod, reterr);
 }
 
 static void deliver(const struct json *pod, const char *uid, manifest_pod_fn *each, void *arg)

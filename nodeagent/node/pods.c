@@ -156,13 +156,17 @@ struct pod_worker *agent_worker_of(struct nodeagent *a, const struct object *o)
 
 struct pod_worker *agent_worker_named(struct nodeagent *a, struct slice namespace, struct slice name)
 {
+    /* After a forced deletion, the former pod of that name may still have a worker. */
+    const struct object *o = object_named(a, namespace, name);
+    struct pod_worker *current = o == NULL ? NULL : agent_worker_of(a, o);
+    if (current != NULL && pod_worker_pod(current) != NULL)
+        return current;
+
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
         const struct pod *p = pod_worker_pod(e->value);
         if (p != NULL && slice_is(namespace, p->namespace) && slice_is(name, p->name))
             return e->value;
     }
-
-    const struct object *o = object_named(a, namespace, name);
-    return o != NULL && agent_is_retired(a, o->uid) ? agent_worker_of(a, o) : NULL;
+    return NULL;
 }

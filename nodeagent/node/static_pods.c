@@ -118,6 +118,54 @@ static void begin(struct static_pods *s, struct static_pod *p, char *uid, struct
     static_pods_seen(s, p->key);
 }
 
+/* Returns the key of a static pod that an earlier agent has started and that no manifest has claimed, or NULL. Only
+ * the UIDs that an API server makes have dashes. */
+static char *orphan_key(const struct pod_worker *w)
+{
+    const char *namespace, *name;
+    if (w == NULL || pod_worker_pod(w) != NULL || strchr(pod_worker_uid(w), '-') != NULL ||
+        !pod_worker_name(w, &namespace, &name))
+        return NULL;
+    return mem_printf("%s/%s", namespace, name);
+}
+
+/* The pod of a manifest that has changed while no agent ran, or NULL. */
+static struct pod_worker *predecessor_of(struct static_pods *s, const char *key, const char *uid)
+{
+    struct pod_worker *found = NULL;
+    struct map_entry *e;
+    if (agent_worker(s->a, uid) != NULL)
+        return NULL;
+
+    for (size_t i = 0; found == NULL && (e = map_next(&s->a->workers, &i)) != NULL;) {
+        char *other = orphan_key(e->value);
+        if (other != NULL && strcmp(other, key) == 0)
+            found = e->value;
+        mem_free(other);
+    }
+    return found;
+}
+
+/* Takes `json`. */
+static void add(struct static_pods *s, const char *key, const char *uid, struct buf json)
+{
+    struct pod_worker *predecessor = predecessor_of(s, key, uid);
+    struct static_pod *p = NEW(struct static_pod);
+    *p = (struct static_pod){.key = mem_strdup(key), .file = mem_strdup(s->file), .source = s->source, .listed = true};
+    (void)map_put(&s->pods, slice_str(key), p);
+    if (predecessor == NULL) {
+        begin(s, p, mem_strdup(uid), json);
+        return;
+    }
+
+    p->uid = mem_strdup(pod_worker_uid(predecessor));
+    p->ending = true;
+    p->next_uid = mem_strdup(uid);
+    p->next = json;
+    log_info(s->a->env->log, "stopping a static pod whose manifest has changed", "pod=%s uid=%s", key, p->uid);
+    pod_worker_gone(predecessor);
+}
+
 static void on_pod(void *arg, const char *key, const char *uid, struct slice json)
 {
     struct static_pods *s = arg;
@@ -130,13 +178,7 @@ static void on_pod(void *arg, const char *key, const char *uid, struct slice jso
     }
     buf_append_slice(&text, json);
     if (p == NULL) {
-        p = NEW(struct static_pod);
-        p->key = mem_strdup(key);
-        p->file = mem_strdup(s->file);
-        p->source = s->source;
-        p->listed = true;
-        (void)map_put(&s->pods, slice_str(key), p);
-        begin(s, p, mem_strdup(uid), text);
+        add(s, key, uid, text);
         return;
     }
     p->listed = true;
@@ -226,6 +268,8 @@ static int take_file(struct static_pods *s, const char *path, struct err *reterr
         return err_set(reterr, rv, "%s", err_text(rv));
     if (st.is_folder)
         return 0;
+    if (st.size_bytes == 0) /* opening a FIFO would block the agent */
+        return err_set(reterr, ERR_INVALID, "it is empty or not a regular file");
     if (st.size_bytes > MANIFEST_BYTES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the manifest is larger than %d bytes", MANIFEST_BYTES_MAX);
 
@@ -237,7 +281,8 @@ static int take_file(struct static_pods *s, const char *path, struct err *reterr
     return rv;
 }
 
-/* Like the kubelet, this ignores names that begin with a dot, such as editors' temporary files. */
+/* Like the kubelet, this ignores names that begin with a dot, such as editors' temporary files. The name "" stands
+ * for a source that is a single file. */
 static void read_file(void *arg, const char *name)
 {
     struct static_pods *s = arg;
@@ -245,7 +290,7 @@ static void read_file(void *arg, const char *name)
     if (*name == '.')
         return;
 
-    char *path = mem_printf("%s/%s", s->places[s->source], name);
+    char *path = mem_printf("%s%s%s", s->places[s->source], *name == '\0' ? "" : "/", name);
     s->file = name;
     s->file_count++;
     if (take_file(s, path, &err) != 0) {
@@ -279,11 +324,21 @@ static int check_mounted(const struct static_pods *s, struct err *reterr)
     return rv;
 }
 
+static int read_files(struct static_pods *s, struct err *reterr)
+{
+    struct host_stat st;
+    if (host_stat(s->places[s->source], &st) != 0 || st.is_folder)
+        return host_list(s->places[s->source], read_file, s, reterr);
+
+    read_file(s, "");
+    return 0;
+}
+
 static void read_directory(struct static_pods *s, enum source source)
 {
     struct err err;
     listing_begin(s, source);
-    int rv = host_list(s->places[source], read_file, s, &err);
+    int rv = read_files(s, &err);
     if (rv == 0 || rv == ERR_NOT_FOUND) /* a missing directory has no pods */
         rv = source == DIRECTORY ? check_mounted(s, &err) : 0;
     s->is_incomplete[source] |= rv != 0;
@@ -300,18 +355,12 @@ static void read_directory(struct static_pods *s, enum source source)
     loop_timer_start(&s->a->env->loop, &s->timers[source], s->every_ms[source]);
 }
 
-/* Only the UIDs that an API server makes have dashes. */
 bool static_pods_keep_orphan(struct static_pods *s, struct slice uid)
 {
-    const struct pod_worker *w = map_get(&s->a->workers, uid);
-    const char *namespace, *name;
-    if (!s->is_incomplete[DIRECTORY] && !s->is_incomplete[SENT])
-        return false;
-    if (w == NULL || pod_worker_pod(w) != NULL || slice_find(uid, '-') < uid.size ||
-        !pod_worker_name(w, &namespace, &name))
+    char *key = s->is_incomplete[DIRECTORY] || s->is_incomplete[SENT] ? orphan_key(map_get(&s->a->workers, uid)) : NULL;
+    if (key == NULL)
         return false;
 
-    char *key = mem_printf("%s/%s", namespace, name);
     const bool is_replaced = map_get(&s->pods, slice_str(key)) != NULL;
     mem_free(key);
     s->keeps_orphans |= !is_replaced;
@@ -344,6 +393,7 @@ static void on_fetched(struct http_call *call, int status, const struct err *why
     }
     if (rv == 0 && !s->url_known) {
         s->url_known = true;
+        static_pods_seen_all(s);
         agent_pods_known(s->a);
     }
     loop_timer_start(&s->a->env->loop, &s->timers[URL], s->every_ms[URL]);

@@ -73,10 +73,10 @@ kill -9 "$pid"
 keelson start node-1 >/dev/null || fail "start"
 logged() { cat "$node"/logs/pods/default_first-node-1_*/main/0.log 2>/dev/null | grep "hello again"; }
 until_true 30 "the new one runs" logged
-keelson start master-1 >/dev/null || fail "start"
-until_true 60 "the API shows it" says first "hello again"
 one_left() { [ "$(find "$node/run" -mindepth 1 -maxdepth 1 | grep -c .)" = 1 ]; }
 until_true 20 "the old one is taken down" one_left
+keelson start master-1 >/dev/null || fail "start"
+until_true 60 "the API shows it" says first "hello again"
 
 step "a manifest that is gone"
 rm "$node/manifests/first.yaml"

@@ -34,6 +34,11 @@ case_dangling() {
     survives "invalid static pod manifest"
     cp "$work/original" "$work/pod.yaml"
 }
+case_fifo() {
+    mkfifo "$work/fifo" && mv "$work/fifo" "$work/pod.yaml"
+    survives "invalid static pod manifest"
+    cp --remove-destination "$work/original" "$work/pod.yaml"
+}
 case_unmounted() {
     in_node umount -l "$manifests"
     survives "is not mounted"
@@ -52,7 +57,7 @@ in_node mount --bind "$work/disk" "$manifests"
 until_true 30 "it runs" running app=kept 1
 first=$(identity)
 
-[ $# -gt 0 ] || set -- empty dangling unmounted
+[ $# -gt 0 ] || set -- empty dangling fifo unmounted
 for case in "$@"; do
     step "$case"
     "case_$case"

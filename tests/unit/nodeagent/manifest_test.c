@@ -89,6 +89,8 @@ static void lists_and_refusals(void **state)
         {"{apiVersion: v1, kind: Pod, metadata: {name: x}}", "a pod must have a name and a container"},
         {"{apiVersion: v1, kind: Pod, metadata: {}, spec: {containers: [{name: a}]}}",
          "a pod must have a name and a container"},
+        {"{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {containers: [{image: a}]}}",
+         "pod default/x-n: a container has no name"},
         {"{items: [" POD("") ", {kind: Service}]}", "the object is not a v1 Pod"},
     };
     (void)state;
@@ -110,9 +112,25 @@ static void lists_and_refusals(void **state)
     }
 }
 
+static void manifests_get_the_defaults_of_the_api(void **state)
+{
+    (void)state;
+    struct told t = read_at("{apiVersion: v1, kind: Pod, metadata: {name: x}, spec: {hostNetwork: true, "
+                            "volumes: [{name: v}], containers: [{name: a, ports: [{containerPort: 81}], "
+                            "resources: {requests: {cpu: 1m}, limits: {cpu: 2m, memory: 1Gi}}}, "
+                            "{name: odd, ports: [1], resources: {requests: 1, limits: {cpu: 1}}}]}}",
+                            "u", 1);
+
+    assert_non_null(strstr(t.json.data, "\"requests\":{\"cpu\":\"1m\",\"memory\":\"1Gi\"}"));
+    assert_non_null(strstr(t.json.data, "\"hostPort\":81"));
+    assert_non_null(strstr(t.json.data, "\"emptyDir\":{}"));
+    buf_release(&t.json);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(one_pod), cmocka_unit_test(identity),
-                                       cmocka_unit_test(lists_and_refusals)};
+                                       cmocka_unit_test(lists_and_refusals),
+                                       cmocka_unit_test(manifests_get_the_defaults_of_the_api)};
     return RUN_TESTS(tests);
 }
