@@ -6,6 +6,7 @@
 #include "common/mem.h"
 
 #define TOKEN_FRESH_PERCENT 80 /* of its life; then it is asked for anew */
+#define TOKEN_FRESH_MAX_MS 86400000ULL /* so that a replaced signing key is out of use after a day */
 #define PULL_TOKEN_S 3600
 #define TOKEN_SKEW_S 60
 #define EARLY_DOWNLOADS_MAX 8 /* ConfigMaps and Secrets that fit the budget together; further ones follow one by one */
@@ -289,7 +290,7 @@ static bool take_copy(struct pod_fetch *f, struct pod_ref *r, uint64_t ticket)
     if (is_service(r))
         services_remember(f, r);
     if (r->kind == POD_REF_TOKEN)
-        r->renew_at_ms = r->copy->sent_ms + (uint64_t)r->expiration_s * 10 * TOKEN_FRESH_PERCENT;
+        r->renew_at_ms = r->copy->sent_ms + MIN((uint64_t)r->expiration_s * 10 * TOKEN_FRESH_PERCENT, TOKEN_FRESH_MAX_MS);
     return true;
 }
 
