@@ -238,6 +238,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                           .agent_version = KUBE_VERSION, .port = o->port, .reverse_tunnel = o->reverse_tunnel, .reserved = o->reserved};
     report->facts.has_cloud_provider = o->has_cloud_provider;
     report->facts.provider_id = o->provider_id;
+    report->events = a->events;
     report->every_ms = o->status_every_ms;
     int rv = host_facts(a->root, &report->facts.host, reterr);
     const struct host_facts *host = &report->facts.host;

@@ -354,6 +354,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         rv = log_limits_take(ret, reterr);
     if (rv == 0)
         rv = eviction_parse(ret->eviction_hard, ret->eviction_soft, ret->eviction_soft_grace, &ret->eviction, reterr);
+    eviction_reserve(&ret->eviction, &ret->reserved);
     ret->eviction.transition_ms = ret->eviction_transition_ms;
     if (rv == 0)
         rv = shutdown_plan_parse(ret->shutdown_ms, ret->shutdown_critical_ms, ret->shutdown_by_priority, &ret->shutdown, reterr);

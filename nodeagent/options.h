@@ -31,7 +31,7 @@ struct options {
     const char *shutdown_by_priority;
     struct shutdown_plan shutdown; /* what these say */
     const char *system_reserved, *kube_reserved;
-    struct node_amounts reserved;
+    struct node_reservation reserved;
     unsigned manifests_every_ms, manifest_url_every_ms, runtime_request_ms;
     bool insecure_registry;
     const char *registries_conf;

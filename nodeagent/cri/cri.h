@@ -27,7 +27,7 @@ struct runtime_cri_options {
     const char *cluster_dns, *cluster_domain; /* NULL: no DNS, and "cluster.local" */
     const char *resolv_conf;                  /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
-    struct node_amounts reserved;
+    struct node_reservation reserved;
     struct runtime_policy policy;
     const struct netns_options *network;      /* for cni_config.h */
     unsigned gc_high_percent, gc_low_percent; /* usage of the image filesystem (image_collect.h) */

@@ -281,8 +281,11 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
     (void)status; /* the monitor reports a runtime that is down; the old values stay */
     (void)why;
     rt->layers_at_ms = clock_monotonic_ms(&rt->env->clock);
+    rt->layers_age_ms = 0;
     while (json_next(&i)) {
         const struct slice id = json_string_at(i.value, "attributes.id");
+        const int64_t age_ms =
+            clock_wall_ms(&rt->env->clock) - json_int_at(i.value, "writable_layer.timestamp", 0) / 1000000;
         LIST_FOR_EACH(at, &rt->watches)
         {
             struct cri_watch *w = container_of(at, struct cri_watch, link);
@@ -290,6 +293,8 @@ static void on_layers(struct cri_query *q, int status, const struct err *why)
                 continue;
             w->layer_bytes = (uint64_t)json_int_at(i.value, "writable_layer.used_bytes.value", 0);
             w->layer_inodes = (uint64_t)json_int_at(i.value, "writable_layer.inodes_used.value", 0);
+            if (age_ms > (int64_t)rt->layers_age_ms)
+                rt->layers_age_ms = (uint64_t)age_ms;
         }
     }
 }
@@ -313,6 +318,7 @@ struct runtime_layer_usage runtime_cri_layers(struct runtime_cri *rt, const char
             usage.inodes += w->layer_inodes;
         }
     }
+    usage.age_ms = rt->layers_age_ms + now_ms - rt->layers_at_ms;
     usage.is_stale = cri_query_open(&rt->layers);
     return usage;
 }

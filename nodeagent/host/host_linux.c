@@ -761,6 +761,17 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     return 0;
 }
 
+/* systemd raises pid_max to four million, so the limit on threads is usually the lower one. 0: unknown. */
+static uint64_t tasks_max(void)
+{
+    char pids[32] = "", threads[32] = "";
+    read_line("/proc/sys/kernel/pid_max", pids, sizeof pids);
+    read_line("/proc/sys/kernel/threads-max", threads, sizeof threads);
+
+    const uint64_t pids_max = strtoull(pids, NULL, 10), threads_max = strtoull(threads, NULL, 10);
+    return threads_max > 0 ? MIN(pids_max, threads_max) : pids_max;
+}
+
 int host_usage(const char *folder, struct host_usage *ret, struct err *reterr)
 {
     struct statvfs fs;
@@ -769,11 +780,10 @@ int host_usage(const char *folder, struct host_usage *ret, struct err *reterr)
         return err_set_errno(reterr, errno, "get the free space of the filesystem of %s", folder);
     if (!line_value("/proc/meminfo", "MemAvailable:", available, sizeof available))
         return err_set(reterr, ERR_IO, "/proc/meminfo has no MemAvailable");
-    struct buf pids = {0}, load = {0};
-    uint64_t pids_max = host_read_file("/proc/sys/kernel/pid_max", 0, 64, &pids, NULL) == 0 ? strtoull(pids.data, NULL, 10) : 0;
+    struct buf load = {0};
+    const uint64_t pids_max = tasks_max();
     const char *tasks = host_read_file("/proc/loadavg", 0, 256, &load, NULL) == 0 ? strchr(load.data, '/') : NULL;
     uint64_t pids_used = tasks == NULL ? 0 : strtoull(tasks + 1, NULL, 10);
-    buf_release(&pids);
     buf_release(&load);
     *ret = (struct host_usage){
         .memory_available_bytes = strtoull(available, NULL, 10) * 1024,

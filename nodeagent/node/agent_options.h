@@ -45,7 +45,7 @@ struct nodeagent_options {
     unsigned gc_high_percent, gc_low_percent;         /* disk usage at which image collection starts and stops */
     const char *manifests, *manifest_url;             /* sources of static pods (static_pods.h) */
     unsigned manifests_every_ms, manifest_url_every_ms;
-    struct node_amounts reserved;
+    struct node_reservation reserved;
     struct runtime_policy policy;
     bool fails_with_swap;          /* the agent does not start on a host with swap */
     const char *unsafe_sysctls;    /* see pod_support.h */

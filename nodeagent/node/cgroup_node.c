@@ -25,18 +25,51 @@ struct cgroup_node {
     struct nodeagent *agent;
     const char *root; /* as last written; NULL: not yet, or without success */
     struct cgroup_limits limits[GROUP_COUNT];
+    int64_t pids_max; /* of GROUP_ALL; -1: none are reserved */
+    bool is_retrying; /* the failure has been logged */
     struct deferred deferred;
     struct timer retry;
     struct slices_run *slices; /* NULL: none is running */
 };
 
-static void group_set(struct cgroup_node *n, enum group g)
+static int pids_limit(const char *path, int64_t pids_max, struct err *reterr)
+{
+    char *text = pids_max < 0 ? mem_strdup("max") : mem_printf("%lld", (long long)pids_max);
+    const int rv = host_cgroup_write("pids", path, "pids.max", text, reterr);
+    mem_free(text);
+    return pids_max < 0 ? 0 : rv; /* only a reservation needs that controller */
+}
+
+static bool group_set(struct cgroup_node *n, enum group g)
 {
     struct err err;
     char *path = cgroup_below(n->root, names[g]);
-    if (cgroup_group_set(path, n->limits[g].cpu_request_milli, n->limits[g].memory_limit_bytes, &err) < 0)
+    int rv = cgroup_group_set(path, n->limits[g].cpu_request_milli, n->limits[g].memory_limit_bytes, &err);
+    if (rv == 0 && g == GROUP_ALL)
+        rv = pids_limit(path, n->pids_max, &err);
+
+    if (rv < 0 && !n->is_retrying)
         log_warn(n->agent->env->log, "cannot set the limits of a cgroup", "cgroup=%s why=%s", path, err.message);
     mem_free(path);
+    return rv == 0;
+}
+
+static void retry_later(struct cgroup_node *n)
+{
+    n->root = NULL;
+    loop_timer_start(&n->agent->env->loop, &n->retry, RETRY_MS);
+}
+
+/* cgroup v1 refuses a memory limit below the current usage, as after a larger reservation. */
+static void groups_set(struct cgroup_node *n, enum group first)
+{
+    bool are_set = true;
+    for (enum group g = first; g < GROUP_COUNT; g++)
+        are_set &= group_set(n, g);
+
+    n->is_retrying = !are_set;
+    if (!are_set)
+        retry_later(n);
 }
 
 static void on_slices_set(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -46,8 +79,7 @@ static void on_slices_set(struct proc_run *run, int status, const struct proc_ex
     if (n != NULL && (status < 0 || exit->code != 0 || exit->signal != 0)) {
         const struct slice why = status < 0 ? slice_str(run->err.message) : slice_trim(buf_slice(&run->errors));
         log_warn(n->agent->env->log, "cannot set the limits of the pods' slices", "why=%.*s", SLICE_ARGS(why));
-        n->root = NULL;
-        loop_timer_start(&n->agent->env->loop, &n->retry, RETRY_MS);
+        retry_later(n);
     } else {
         cgroup_node_changed(n); /* pods may have come meanwhile */
     }
@@ -68,7 +100,7 @@ static void slices_set(struct cgroup_node *n, enum group first)
     *next++ = "slices";
     for (enum group g = first; g < GROUP_COUNT; g++, next += HOST_SLICE_ARGUMENTS) {
         char *path = cgroup_below(n->root, names[g]);
-        cgroup_slice_arguments(path, &n->limits[g], -1, next, &s->arena);
+        cgroup_slice_arguments(path, &n->limits[g], g == GROUP_ALL ? n->pids_max : -1, next, &s->arena);
         mem_free(path);
     }
     s->run = (struct proc_run){.argv = s->argv,
@@ -115,11 +147,18 @@ static void on_changed(struct deferred *d)
     if (host_is_slice(root))
         slices_set(n, first);
     else
-        for (enum group g = first; g < GROUP_COUNT; g++)
-            group_set(n, g);
+        groups_set(n, first);
 }
 
 static void on_retry(struct timer *t) { cgroup_node_changed(container_of(t, struct cgroup_node, retry)); }
+
+static int64_t pids_of_pods(uint64_t reserved)
+{
+    struct host_usage usage;
+    if (reserved == 0 || host_usage("/", &usage, NULL) < 0 || reserved >= usage.pids_total)
+        return -1;
+    return (int64_t)(usage.pids_total - reserved);
+}
 
 struct cgroup_node *cgroup_node_new(struct nodeagent *a)
 {
@@ -127,6 +166,7 @@ struct cgroup_node *cgroup_node_new(struct nodeagent *a)
     const uint64_t memory_bytes = facts->host.memory_bytes, reserved_bytes = facts->reserved.memory_bytes;
     struct cgroup_node *n = NEW(struct cgroup_node);
     n->agent = a;
+    n->pids_max = pids_of_pods(facts->reserved.pids);
     /* The eviction threshold is not subtracted, so that eviction comes before the OOM killer. */
     n->limits[GROUP_ALL] =
         (struct cgroup_limits){(int64_t)node_allocatable(&facts->host, &facts->reserved).cpu_milli, -1,

@@ -13,10 +13,9 @@ static const struct {
     const char *name;
     enum eviction_resource resource;
 } signals[] = {
-    {"memory.available", EVICTION_MEMORY},   {"nodefs.available", EVICTION_DISK},
-    {"nodefs.inodesFree", EVICTION_INODES},  {"imagefs.available", EVICTION_DISK},
-    {"imagefs.inodesFree", EVICTION_INODES}, /* images are on the node's disk */
-    {"pid.available", EVICTION_PIDS},
+    {"memory.available", EVICTION_MEMORY},         {"nodefs.available", EVICTION_DISK},
+    {"nodefs.inodesFree", EVICTION_INODES},        {"imagefs.available", EVICTION_IMAGE_DISK},
+    {"imagefs.inodesFree", EVICTION_IMAGE_INODES}, {"pid.available", EVICTION_PIDS},
 };
 
 static int parse_amount(struct slice text, struct eviction_threshold *t, struct err *reterr)
@@ -27,8 +26,8 @@ static int parse_amount(struct slice text, struct eviction_threshold *t, struct 
         text.size--;
     if (quantity_parse(text, &q, reterr) != 0 || q.nano <= 0 || (percent && quantity_value(q) > 100))
         return err_set(reterr, ERR_BAD_REQUEST, "%.*s is not a valid threshold for %s", SLICE_ARGS(text), t->signal);
-    t->percent = percent ? (unsigned)quantity_value(q) : 0;
-    t->amount = percent ? 0 : (uint64_t)quantity_value(q);
+    t->margin.millionths = percent ? (uint64_t)(q.nano / 100000) : 0;
+    t->margin.amount = percent ? 0 : (uint64_t)quantity_value(q);
     return 0;
 }
 
@@ -46,6 +45,8 @@ static int parse_list(const char *text, bool soft, struct eviction *ret, struct 
                 t->signal = signals[i].name;
                 t->resource = signals[i].resource;
             }
+        if (slice_is(slice_trim(name), "containerfs.available") || slice_is(slice_trim(name), "containerfs.inodesFree"))
+            continue; /* a kubelet ignores them too */
         if (t->signal == NULL)
             return err_set(reterr, ERR_BAD_REQUEST,
                            "%.*s is not one of memory.available, nodefs.available, nodefs.inodesFree, "
@@ -103,9 +104,35 @@ void eviction_add_allocatable(struct eviction *e)
     }
 }
 
+void eviction_reserve(const struct eviction *e, struct node_reservation *r)
+{
+    for (const struct eviction_threshold *t = e->list; t < e->list + e->count; t++) {
+        if (!t->soft && t->resource == EVICTION_MEMORY)
+            r->memory_margin = t->margin;
+        if (!t->soft && t->resource == EVICTION_DISK)
+            r->disk_margin = t->margin;
+    }
+}
+
 uint64_t eviction_amount(const struct eviction_threshold *t, uint64_t capacity)
 {
-    return t->percent > 0 ? capacity / 100 * t->percent : t->amount;
+    return node_margin_of(t->margin, capacity);
+}
+
+enum eviction_resource eviction_kind(enum eviction_resource r)
+{
+    switch (r) {
+    case EVICTION_POD_MEMORY: return EVICTION_MEMORY;
+    case EVICTION_IMAGE_DISK: return EVICTION_DISK;
+    case EVICTION_IMAGE_INODES: return EVICTION_INODES;
+    default: return r;
+    }
+}
+
+/* An eviction for files may wait for minutes. Meanwhile a lack of memory or process IDs would hit any process. */
+static int urgency(const struct eviction_threshold *t)
+{
+    return 4 * (eviction_kind(t->resource) == EVICTION_MEMORY) + 2 * !t->soft + (t->resource == EVICTION_PIDS);
 }
 
 const struct eviction_threshold *
@@ -120,10 +147,8 @@ eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTI
             continue;
         }
         t->crossed_ms = t->crossed_ms == 0 ? now_ms : t->crossed_ms;
-        if (now_ms - t->crossed_ms < t->grace_ms)
-            continue;
-        e->seen_ms[t->resource == EVICTION_POD_MEMORY ? EVICTION_MEMORY : t->resource] = now_ms;
-        if (due == NULL || (due->soft && !t->soft))
+        e->seen_ms[eviction_kind(t->resource)] = now_ms; /* no new pods should arrive during the grace period */
+        if (now_ms - t->crossed_ms >= t->grace_ms && (due == NULL || urgency(t) > urgency(due)))
             due = t;
     }
     return due;

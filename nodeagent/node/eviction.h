@@ -5,10 +5,11 @@
 
 #include "common/base.h"
 #include "common/err.h"
-#include "nodeagent/pod/pod_spec.h"
+#include "nodeagent/pod/resources.h"
 
 #define EVICTION_THRESHOLDS_MAX 16
-#define EVICTION_HARD_DEFAULT "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%"
+#define EVICTION_HARD_DEFAULT                                                                                          \
+    "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<10%,imagefs.inodesFree<5%"
 
 enum eviction_resource {
     EVICTION_MEMORY,
@@ -16,8 +17,13 @@ enum eviction_resource {
     EVICTION_INODES,
     EVICTION_PIDS,
     EVICTION_POD_MEMORY, /* in the cgroup of all pods; its pressure is that of EVICTION_MEMORY */
+    EVICTION_IMAGE_DISK, /* of images and writable layers; the pressure is that of EVICTION_DISK */
+    EVICTION_IMAGE_INODES,
     EVICTION_RESOURCES
 };
+
+/* What is measured, wherever that is: one of the first four. */
+enum eviction_resource eviction_kind(enum eviction_resource r);
 
 struct eviction_reading {
     uint64_t available, capacity; /* capacity 0: not known */
@@ -26,8 +32,7 @@ struct eviction_reading {
 struct eviction_threshold {
     const char *signal; /* "memory.available" */
     enum eviction_resource resource;
-    unsigned percent; /* share of the capacity; 0: use `amount` */
-    uint64_t amount;
+    struct node_margin margin;
     bool soft;
     uint64_t grace_ms;   /* a soft threshold applies after it has been crossed this long */
     uint64_t crossed_ms; /* when it was crossed; 0: it is not crossed */
@@ -48,7 +53,10 @@ int eviction_parse(const char *hard, const char *soft, const char *soft_grace, s
 /* Applies the hard threshold of memory to the cgroup of all pods too. */
 void eviction_add_allocatable(struct eviction *e);
 
-/* Returns the threshold to act on now, or NULL. `now_ms` must not be 0. */
+/* Sets the margins of `r`. */
+void eviction_reserve(const struct eviction *e, struct node_reservation *r);
+
+/* Returns the most urgent threshold to act on now, or NULL. `now_ms` must not be 0. */
 const struct eviction_threshold *
 eviction_check(struct eviction *e, const struct eviction_reading readings[EVICTION_RESOURCES], uint64_t now_ms);
 bool eviction_pressure(const struct eviction *e, enum eviction_resource r, uint64_t now_ms);

@@ -24,6 +24,7 @@
 #define RECLAIM_WAIT_MS (2 * SHORTAGE_LASTS_MS) /* the longest that evictions wait for deleted volumes to go */
 #define FILES_TIMEOUT_MS 120000
 #define LAYERS_WAIT_MS 1000 /* until the next check, while the runtime reports its writable layers */
+#define LAYERS_LAG_MS 30000 /* the longest wait for sizes that the runtime has measured during the shortage */
 /* How long a pod may take to free its resources before the next one is evicted. The first is a kubelet's. */
 #define MEMORY_FREED_MS 30000
 #define FILES_FREED_MS 600000
@@ -53,17 +54,18 @@ struct evictor {
     struct proc_run run;
     enum evictor_state state;
     bool pressed[EVICTION_RESOURCES];
-    bool images_gone; /* unused images were already removed for this disk pressure */
+    bool images_gone; /* unused images were already removed since the pressure began or its last victim went */
     uint64_t images_gone_ms;
     uint64_t evicted_ms;  /* the time of the last eviction */
     uint64_t deferred_ms; /* since when an eviction for files has waited for other pods; 0: none waits */
-    const struct eviction_threshold *due; /* the disk threshold that the running measurement is for */
+    const struct eviction_threshold *due;       /* the disk threshold that the running measurement is for */
+    const struct eviction_threshold *announced; /* by an Event; NULL: none is due */
     struct eviction_reading readings[EVICTION_RESOURCES];
     struct closing close;
 };
 
 static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
-static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids", "memory"};
+static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids"};
 
 static bool is_candidate(const struct pod_worker *w)
 {
@@ -141,7 +143,7 @@ static void rank(struct victim *first, const struct pod_worker *w, enum eviction
         return;
 
     const struct pod *p = pod_worker_pod(w);
-    const struct eviction_pod one = {json_int_at(p->tree, "spec.priority", 0), used, request_of(p, r)};
+    const struct eviction_pod one = {json_int_at(p->tree, "spec.priority", 0), used, request_of(p, eviction_kind(r))};
     if (first->uid == NULL || eviction_goes_first(&one, &first->rank))
         *first = (struct victim){p->uid, one};
 }
@@ -161,16 +163,18 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
         return;
 
     const struct eviction_reading *r = &e->readings[t->resource];
+    const enum eviction_resource kind = eviction_kind(t->resource);
     struct buf wanted = {0}, left = {0}, used = {0}, requested = {0};
-    print_amount(eviction_amount(t, r->capacity), t->resource, &wanted);
-    print_amount(r->available, t->resource, &left);
-    print_amount(victim->rank.used, t->resource, &used);
-    print_amount(victim->rank.requested, t->resource, &requested);
+    print_amount(eviction_amount(t, r->capacity), kind, &wanted);
+    print_amount(r->available, kind, &left);
+    print_amount(victim->rank.used, kind, &used);
+    print_amount(victim->rank.requested, kind, &requested);
     char *why =
         mem_printf("The node was low on resource: %s. Threshold quantity: %s, available: %s. The pod was using %s, "
                    "request is %s. ",
-                   resource_names[t->resource], wanted.data, left.data, used.data, requested.data);
+                   resource_names[kind], wanted.data, left.data, used.data, requested.data);
     evict(e, victim->uid, t->signal, why, t);
+    e->images_gone = false;
     mem_free(why);
     buf_release(&wanted);
     buf_release(&left);
@@ -291,7 +295,6 @@ static void add_files_outside(struct evictor *e, struct portion *to, const struc
 {
     add_directory(to, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, ""));
     add_directory(to, kubelet_pod_messages(e->a->root, p->uid, ""));
-    to->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
 static void add_pod_limit(struct evictor *e, const struct pod_worker *w)
@@ -311,6 +314,30 @@ static void add_pod_limit(struct evictor *e, const struct pod_worker *w)
     for (size_t i = 0; i < p->container_count; i++)
         add_directory(all, agent_runtime_attempt_directory(e->a, w, p->containers[i].name));
     add_files_outside(e, all, p);
+    all->used = agent_runtime_layers(e->a, p->uid, NULL);
+}
+
+/* Whether `r` is on the file system of the due threshold. Device numbers would not show that for Btrfs subvolumes. */
+static bool shares_shortage(const struct evictor *e, enum eviction_resource r)
+{
+    const struct eviction_reading *one = &e->readings[r];
+    return one->capacity == e->readings[e->due->resource].capacity &&
+           one->available < eviction_amount(e->due, one->capacity);
+}
+
+/* The ranking counts all that an eviction frees on the short file system. A container often crashes when it has
+ * filled the disk. Only a CRI runtime keeps the writable layers apart from a pod's other files. */
+static void add_ranking(struct evictor *e, const struct pod *p)
+{
+    const bool inodes = eviction_kind(e->due->resource) == EVICTION_INODES;
+    struct portion *all = add(e, p, NULL, 0, NULL);
+
+    if (e->a->cri == NULL || shares_shortage(e, inodes ? EVICTION_INODES : EVICTION_DISK)) {
+        add_directory(all, mem_printf("%s/run/%s", e->a->root, p->uid));
+        add_files_outside(e, all, p);
+    }
+    if (shares_shortage(e, inodes ? EVICTION_IMAGE_INODES : EVICTION_IMAGE_DISK))
+        all->used = agent_runtime_layers(e->a, p->uid, NULL);
 }
 
 static void add_pod(struct evictor *e, const struct pod_worker *w)
@@ -319,13 +346,8 @@ static void add_pod(struct evictor *e, const struct pod_worker *w)
     add_volumes(e, p);
     add_containers(e, w);
     add_pod_limit(e, w);
-    if (e->due == NULL)
-        return;
-
-    /* The ranking counts all that an eviction frees. A container often crashes when it has filled the disk. */
-    struct portion *all = add(e, p, NULL, 0, NULL);
-    add_directory(all, mem_printf("%s/run/%s", e->a->root, p->uid));
-    add_files_outside(e, all, p);
+    if (e->due != NULL)
+        add_ranking(e, p);
 }
 
 static void read_all(struct evictor *e);
@@ -354,7 +376,7 @@ static void evict_by_files(struct evictor *e)
         if (p->limit > 0)
             continue;
         rank(&first, map_get(&e->a->workers, slice_str(p->uid)), e->due->resource,
-             e->due->resource == EVICTION_INODES ? p->used.inodes : p->used.bytes);
+             eviction_kind(e->due->resource) == EVICTION_INODES ? p->used.inodes : p->used.bytes);
     }
     evict_for(e, e->due, &first);
 }
@@ -475,20 +497,31 @@ static void on_trimmed(struct proc_run *run, int status, const struct proc_exit 
     count_files(e, is_still_short(e) ? e->due : NULL);
 }
 
+/* Sizes from before the shortage would hide a fast writer. */
+static bool awaits_layers(const struct evictor *e)
+{
+    const struct runtime_layer_usage layers = agent_runtime_layers(e->a, "", NULL);
+    const uint64_t short_ms = clock_monotonic_ms(&e->a->env->clock) - e->due->crossed_ms;
+    return layers.is_stale || short_ms < MIN(layers.age_ms, (uint64_t)LAYERS_LAG_MS);
+}
+
 /* As under a kubelet, the logs of finished pods go before a running pod does. */
 static void free_files(struct evictor *e, const struct eviction_threshold *due)
 {
     const char *argv[] = {e->self, "trim-logs", e->a->root, NULL};
-    if (agent_runtime_layers(e->a, "", NULL).is_stale) { /* the old sizes would hide a fast writer */
+    if (e->state != EVICTOR_IDLE)
+        return;
+
+    e->due = due;
+    if (awaits_layers(e)) {
         loop_timer_start(&e->a->env->loop, &e->timer, LAYERS_WAIT_MS);
         return;
     }
-    if (e->state != EVICTOR_IDLE || due->resource != EVICTION_DISK) {
+    if (eviction_kind(due->resource) != EVICTION_DISK || !shares_shortage(e, EVICTION_DISK)) {
         count_files(e, due);
         return;
     }
 
-    e->due = due;
     e->argv = mem_dup(argv, sizeof argv);
     helper_start(e, EVICTOR_TRIMMING, on_trimmed);
 }
@@ -515,6 +548,12 @@ static void read_all(struct evictor *e)
     e->readings[EVICTION_DISK] = (struct eviction_reading){u.disk_free_bytes, u.disk_total_bytes};
     e->readings[EVICTION_INODES] = (struct eviction_reading){u.inodes_free, u.inodes_total};
     e->readings[EVICTION_PIDS] = (struct eviction_reading){u.pids_free, u.pids_total};
+
+    const char *images = agent_runtime_image_directory(e->a);
+    if (images != NULL)
+        (void)host_usage(images, &u, NULL); /* otherwise they count as being on the node's disk */
+    e->readings[EVICTION_IMAGE_DISK] = (struct eviction_reading){u.disk_free_bytes, u.disk_total_bytes};
+    e->readings[EVICTION_IMAGE_INODES] = (struct eviction_reading){u.inodes_free, u.inodes_total};
 }
 
 /* The kept data of deleted volumes goes before a running pod does. */
@@ -523,13 +562,8 @@ static bool awaits_reclaim(const struct evictor *e, uint64_t now_ms)
     return now_ms - e->images_gone_ms < RECLAIM_WAIT_MS && volume_reclaim_frees_space(e->a->reclaim);
 }
 
-static void look(struct timer *timer)
+static void announce(struct evictor *e, const struct eviction_threshold *due, uint64_t now_ms)
 {
-    struct evictor *e = container_of(timer, struct evictor, timer);
-    const uint64_t now_ms = clock_monotonic_ms(&e->a->env->clock);
-    loop_timer_start(&e->a->env->loop, &e->timer, CHECK_MS);
-    read_all(e);
-    const struct eviction_threshold *due = eviction_check(&e->rules, e->readings, now_ms);
     bool changed = false;
     for (size_t i = 0; i < EVICTION_RESOURCES; i++) {
         const bool pressed = eviction_pressure(&e->rules, (enum eviction_resource)i, now_ms);
@@ -538,20 +572,37 @@ static void look(struct timer *timer)
     }
     if (changed && e->a->report != NULL)
         report_changed(e->a->report);
-    const bool files = due != NULL && (due->resource == EVICTION_DISK || due->resource == EVICTION_INODES);
+
+    if (due != NULL && due != e->announced)
+        events_post(e->a->events, &(struct events_subject){"Node", "", e->a->name, e->a->name, NULL}, true,
+                    "EvictionThresholdMet", "Attempting to reclaim %s", resource_names[eviction_kind(due->resource)]);
+    e->announced = due;
+}
+
+static void look(struct timer *timer)
+{
+    struct evictor *e = container_of(timer, struct evictor, timer);
+    const uint64_t now_ms = clock_monotonic_ms(&e->a->env->clock);
+    loop_timer_start(&e->a->env->loop, &e->timer, CHECK_MS);
+
+    read_all(e);
+    const struct eviction_threshold *due = eviction_check(&e->rules, e->readings, now_ms);
+    announce(e, due, now_ms);
+
+    const bool files = due != NULL && eviction_kind(due->resource) != EVICTION_MEMORY && due->resource != EVICTION_PIDS;
+    e->images_gone &= files;
     if (files && !e->images_gone) {
         agent_runtime_collect_images(e->a);
+        e->images_gone = !is_being_freed(e, e->evicted_ms, FILES_FREED_MS); /* a victim still has its images */
         e->images_gone_ms = now_ms;
         e->deferred_ms = 0;
-        count_files(e, NULL);
     } else if (files && !awaits_reclaim(e, now_ms) && !awaits_clean_up(e)) {
         free_files(e, due);
+        return;
     } else if (due != NULL && !files && !is_being_freed(e, e->evicted_ms, MEMORY_FREED_MS)) {
         evict_by_cgroups(e, due);
-    } else {
-        count_files(e, NULL);
     }
-    e->images_gone = files;
+    count_files(e, NULL);
 }
 
 bool evictor_pressure(const struct evictor *e, enum eviction_resource r) { return e != NULL && e->pressed[r]; }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "common/closing.h"
+#include "common/decimal.h"
 #include "common/kube/condition.h"
 #include "common/kube/host_names.h"
 #include "common/kube/metadata_patch.h"
@@ -17,6 +18,7 @@
 #include "common/kube/quantity.h"
 #include "common/kube/reverse_tunnel.h"
 #include "common/mem.h"
+#include "nodeagent/node/node_changes.h"
 #include "nodeagent/runtime/runtime.h"
 
 enum report_state { REPORT_FIND, REPORT_CREATE, REPORT_LABEL, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
@@ -47,7 +49,8 @@ struct report {
     struct buf sending;
     uint64_t written_at_ms;
     struct closing close;
-    bool has_addresses; /* in the last response */
+    struct buf node;   /* the newest known version, from a response or the watch */
+    bool needs_repair; /* another client has changed what the agent has written */
 };
 
 /* --- pure --- */
@@ -123,7 +126,7 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f)
     return node;
 }
 
-int report_reserve(const char *text, struct node_amounts *r, struct err *reterr)
+int report_reserve(const char *text, struct node_reservation *r, struct err *reterr)
 {
     struct slice rest = slice_str(text);
     while (rest.size > 0) {
@@ -137,8 +140,10 @@ int report_reserve(const char *text, struct node_amounts *r, struct err *reterr)
             r->memory_bytes += (uint64_t)quantity_value(q);
         else if (slice_is(name, "ephemeral-storage"))
             r->disk_bytes += (uint64_t)quantity_value(q);
+        else if (slice_is(name, "pid"))
+            r->pids += (uint64_t)quantity_value(q);
         else
-            return err_set(reterr, ERR_BAD_REQUEST, "%.*s cannot be reserved: only cpu, memory and ephemeral-storage are supported", SLICE_ARGS(name));
+            return err_set(reterr, ERR_BAD_REQUEST, "%.*s cannot be reserved: only cpu, memory, ephemeral-storage and pid are supported", SLICE_ARGS(name));
     }
     return 0;
 }
@@ -206,7 +211,7 @@ static void put_condition(struct json_doc *d, struct json *conditions, const str
     json_set_str(d, c, "type", type);
     json_set_str(d, c, "status", status);
     json_set_str(d, c, "lastHeartbeatTime", now);
-    if (slice_is(json_string(json_get(before, "status")), status))
+    if (slice_is(json_string(json_get(before, "status")), status) && json_string_at(before, "lastTransitionTime").size > 0)
         json_set_string(d, c, "lastTransitionTime", json_string(json_get(before, "lastTransitionTime")));
     else
         json_set_str(d, c, "lastTransitionTime", now);
@@ -317,6 +322,7 @@ static void finish_close(struct report *r)
         return;
     mem_free(r->written);
     buf_release(&r->sending);
+    buf_release(&r->node);
     closing_free(r->close, r);
 }
 
@@ -329,6 +335,7 @@ static void status_written(struct report *r)
         log_line(r->o.env->log, r->o.as_node != NULL ? LOG_DEBUG : LOG_INFO, "node is registered", "name=%s",
                  r->o.facts.name); /* who is many nodes tells of all at once */
     r->told = true;
+    r->needs_repair = false;
 }
 
 static void advance(struct report *r)
@@ -369,6 +376,41 @@ static void cidr_seen(struct report *r, struct slice given)
         r->cidr_trouble[0] = '\0';
 }
 
+/* NULL before the first response. */
+static struct json *known_node(const struct report *r, struct json_doc *d)
+{
+    struct json *node = NULL;
+    return r->node.size > 0 && json_parse(d, buf_slice(&r->node), &node, NULL) == 0 ? node : NULL;
+}
+
+static void node_remember(struct report *r, struct json_doc *d, struct json *node)
+{
+    node_changes_post(r->o.events, known_node(r, d), node);
+
+    (void)json_remove(json_get(node, "metadata"), "managedFields"); /* to save memory */
+    buf_reset(&r->node);
+    json_print(node, &r->node);
+}
+
+static int64_t version_of(const struct json *node)
+{
+    return decimal_parse(json_string_at(node, "metadata.resourceVersion"), INT64_MAX / 2);
+}
+
+/* The comparison is with a response and not with the patch, so that a mutating webhook causes no endless repairs. */
+static void follow_watch(struct report *r)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *watched = r->o.node == NULL ? NULL : r->o.node(r->o.arg, d);
+    const struct json *known = watched == NULL ? NULL : known_node(r, d);
+
+    if (known != NULL && version_of(watched) > version_of(known)) {
+        r->needs_repair |= node_changes_need_repair(known, watched);
+        node_remember(r, d, watched);
+    }
+    json_doc_free(d);
+}
+
 static void node_seen(struct report *r, struct slice body)
 {
     struct json_doc *d = json_doc_new();
@@ -376,7 +418,8 @@ static void node_seen(struct report *r, struct slice body)
     struct slice uid = json_parse(d, body, &node, NULL) == 0 ? json_string_at(node, "metadata.uid") : (struct slice){0};
     if (r->o.facts.requests_pod_cidr && uid.size > 0)
         cidr_seen(r, json_string_at(node, "spec.podCIDR"));
-    r->has_addresses = json_size(json_at(node, "status.addresses")) > 0;
+    if (uid.size > 0)
+        node_remember(r, d, node);
     if (uid.size > 0)
         node_lease_set_node(r->lease, uid);
     if (!slice_is(uid, r->node_uid) || !r->is_labeled) /* later changes by users stay */
@@ -422,7 +465,7 @@ static void send(struct report *r, const char *method, const char *path, struct 
     else if (strcmp(method, "POST") == 0)
         kube_create(r->o.client, &r->call, path, buf_slice(&r->sending));
     else
-        kube_patch(r->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&r->sending));
+        kube_patch(r->o.client, &r->call, path, KUBE_PATCH_STRATEGIC, buf_slice(&r->sending));
 }
 
 static struct json *plugin_resources(struct report *r, struct json_doc *d)
@@ -456,11 +499,41 @@ static bool plugin_resources_put(struct report *r, struct json_doc *d, struct js
     return differs;
 }
 
+/* A strategic patch would merge the addresses by their type, of which a dual-stack node has two. */
+static void addresses_replace(struct json_doc *d, struct json *status)
+{
+    struct json *directive = json_new_object(d);
+    json_set_str(d, directive, "$patch", "replace");
+    json_append(json_get(status, "addresses"), directive);
+}
+
+/* Another kernel or CPU may lack a size of huge pages. */
+static void lost_pages_remove(struct json_doc *d, struct json *status, const struct json *stored)
+{
+    struct json *capacity = json_get(status, "capacity");
+    for (struct json_iterator at = json_iterate(json_get(stored, "capacity")); json_next(&at);) {
+        if (!slice_has_prefix(at.key, SLICE("hugepages-")) || slice_find(at.key, '/') < at.key.size ||
+            json_get_slice(capacity, at.key) != NULL)
+            continue;
+        json_set_slice(d, capacity, at.key, json_new_null(d));
+        json_set_slice(d, json_get(status, "allocatable"), at.key, json_new_null(d));
+    }
+}
+
+/* Most DaemonSets select nodes by these labels. */
+static void platform_labels_restore(const struct report *r, struct json_doc *d, struct json *body, const struct json *node)
+{
+    static const char *const keys[] = {"kubernetes.io/os", "kubernetes.io/arch"};
+    const struct json *own = json_at(report_node(d, &r->o.facts), "metadata.labels");
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        if (!json_same(json_get(own, keys[i]), json_get(json_at(node, "metadata.labels"), keys[i])))
+            json_set(d, json_ensure_object(d, body, "metadata.labels"), keys[i], json_copy(d, json_get(own, keys[i])));
+}
+
+/* A strategic patch, which keeps the conditions of other programs. */
 static struct json *status_body(struct report *r, struct json_doc *d)
 {
-    struct json *before = NULL, *body = json_new_object(d);
-    if (r->written != NULL)
-        (void)json_parse(d, slice_str(r->written), &before, NULL); /* our own text */
+    struct json *before = known_node(r, d), *body = json_new_object(d);
     for (size_t i = 0; r->o.pressure != NULL && i < EVICTION_RESOURCES; i++)
         r->o.facts.pressure[i] = r->o.pressure(r->o.arg, (enum eviction_resource)i);
     if (r->o.ends != NULL)
@@ -469,8 +542,12 @@ static struct json *status_body(struct report *r, struct json_doc *d)
         r->o.facts.trouble = r->cidr_trouble[0] != '\0' ? r->cidr_trouble : r->o.trouble(r->o.arg);
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
-    if (r->o.facts.has_cloud_provider && r->has_addresses)
+    if (r->o.facts.has_cloud_provider && json_size(json_at(before, "status.addresses")) > 0)
         (void)json_remove(json_get(body, "status"), "addresses"); /* it is there */
+    else
+        addresses_replace(d, json_get(body, "status"));
+    lost_pages_remove(d, json_get(body, "status"), json_get(before, "status"));
+    platform_labels_restore(r, d, body, before);
     (void)extended_follow(r, d, json_at(body, "status.allocatable"));
     (void)plugin_resources_put(r, d, json_get(body, "status"));
     struct json *handlers = r->o.handlers == NULL ? NULL : r->o.handlers(r->o.arg, d);
@@ -492,18 +569,18 @@ static bool is_marked_unknown(const struct report *r, struct json_doc *d)
     return slice_is(json_string_at(condition_find(json_get(node, "status"), "Ready"), "status"), "Unknown");
 }
 
-/* Has a condition's status changed since the last write? Heartbeat times alone do not count. */
+/* Has the status changed since the last write? A condition's message implies its status, and its times do not count. */
 static bool status_changed(struct report *r)
 {
     struct json_doc *d = json_doc_new();
     struct json *before = NULL;
-    bool changed = r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
+    bool changed = r->needs_repair || r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
     struct json *body = status_body(r, d);
     struct json_iterator at = json_iterate(json_at(body, "status.conditions"));
     while (!changed && json_next(&at)) {
         struct slice type = json_string(json_get(at.value, "type"));
         const struct json *old = condition_find(json_get(before, "status"), type.data);
-        changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
+        changed = !json_same(json_get(old, "message"), json_get(at.value, "message"));
     }
     changed = changed || is_marked_unknown(r, d) || extended_follow(r, d, json_new_object(d)) || plugin_resources_put(r, d, json_get(before, "status")) ||
               !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
@@ -545,6 +622,7 @@ static void step(struct report *r)
 static void on_timer(struct timer *t)
 {
     struct report *r = container_of(t, struct report, timer);
+    follow_watch(r);
     if (r->state == REPORT_REST) {
         uint64_t now = clock_monotonic_ms(&r->o.env->clock);
         if (r->lapsed || !r->is_labeled)

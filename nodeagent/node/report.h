@@ -28,14 +28,14 @@ struct report_facts {
     unsigned pods_max; /* how many it takes; 0: REPORT_PODS_MAX */
     unsigned port; /* of the agent's own server */
     struct host_facts host;
-    struct node_amounts reserved; /* for the system and the agent: what is left is allocatable */
+    struct node_reservation reserved; /* for the system and the agent: what is left is allocatable */
     const char *trouble; /* why no pod starts here; NULL: they do */
     bool ends; /* the machine does, and takes no pods any more */
     bool pressure[EVICTION_RESOURCES]; /* too little is left of it, or was a while ago */
 };
 
 /* "cpu=500m,memory=1Gi,ephemeral-storage=1Gi" is added to what is kept from pods already. ERR_BAD_REQUEST. */
-int report_reserve(const char *text, struct node_amounts *r, struct err *reterr);
+int report_reserve(const char *text, struct node_reservation *r, struct err *reterr);
 
 /* Gives a Node labels ("disk=ssd,zone=a") and taints ("role=master:NoSchedule,slow:PreferNoSchedule"); each may be NULL.
  * ERR_BAD_REQUEST names what is neither. */
@@ -51,12 +51,14 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f);
 struct json *report_status(struct json_doc *d, const struct report_facts *f, int64_t now_ms, struct json *images,
                            const struct json *previous);
 
+struct events;
 struct report;
 struct runtime_features;
 
 struct report_options {
     struct env *env;
     struct kube_client *client;
+    struct events *events; /* may be NULL */
     struct report_facts facts; /* texts borrowed */
     unsigned every_ms; /* between checks of the status; 0: NODE_LEASE_RENEW_MS */
     const char *as_node; /* see struct kube_call; NULL: the client is the node */

@@ -29,7 +29,7 @@ struct runtime_oci_options {
     const char *cluster_dns, *cluster_domain; /* NULL: none, "cluster.local" */
     const char *resolv_conf; /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
-    struct node_amounts reserved;
+    struct node_reservation reserved;
     struct runtime_policy policy;
     struct netns_options network;
     struct image_store *images;

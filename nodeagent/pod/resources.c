@@ -3,7 +3,6 @@
 
 #include "nodeagent/pod/resources.h"
 
-#define MEMORY_LOW_BYTES (100LL * 1024 * 1024)
 #define CRITICAL_PRIORITY 2000000000 /* value of system-cluster-critical */
 
 static uint64_t without(uint64_t all, uint64_t reserved) { return all - MIN(all, reserved); }
@@ -13,15 +12,23 @@ struct node_amounts node_capacity(const struct host_facts *host)
     return (struct node_amounts){(uint64_t)host->cpu_count * 1000, host->memory_bytes, host->disk_bytes};
 }
 
-struct node_amounts node_allocatable(const struct host_facts *host, const struct node_amounts *reserved)
+uint64_t node_margin_of(struct node_margin m, uint64_t capacity)
+{
+    return m.amount + (uint64_t)((__int128)capacity * m.millionths / 1000000);
+}
+
+struct node_amounts node_allocatable(const struct host_facts *host, const struct node_reservation *reserved)
 {
     const struct node_amounts all = node_capacity(host);
     uint64_t huge_bytes = 0;
     for (size_t i = 0; i < host->page_size_count; i++)
         huge_bytes += host->pages[i].page_bytes * host->pages[i].count;
+
+    const uint64_t memory = without(all.memory_bytes, node_margin_of(reserved->memory_margin, all.memory_bytes));
+    const uint64_t disk = without(all.disk_bytes, node_margin_of(reserved->disk_margin, all.disk_bytes));
     return (struct node_amounts){without(all.cpu_milli, reserved->cpu_milli),
-                                 without(all.memory_bytes, reserved->memory_bytes + MEMORY_LOW_BYTES + huge_bytes),
-                                 without(all.disk_bytes, reserved->disk_bytes)};
+                                 without(memory, reserved->memory_bytes + huge_bytes),
+                                 without(disk, reserved->disk_bytes)};
 }
 
 /* --- requests --- */

@@ -11,8 +11,19 @@ struct node_amounts {
     uint64_t cpu_milli, memory_bytes, disk_bytes;
 };
 struct node_amounts node_capacity(const struct host_facts *host);
-/* The capacity minus `reserved`, huge pages and a margin of memory. */
-struct node_amounts node_allocatable(const struct host_facts *host, const struct node_amounts *reserved);
+
+/* An absolute amount, or a share of some capacity. */
+struct node_margin {
+    uint64_t amount, millionths;
+};
+uint64_t node_margin_of(struct node_margin m, uint64_t capacity);
+
+struct node_reservation {
+    uint64_t cpu_milli, memory_bytes, disk_bytes, pids; /* for the system and keelson */
+    struct node_margin memory_margin, disk_margin;      /* the hard eviction thresholds */
+};
+/* The capacity minus `reserved` and huge pages. Pods that stay within it cause no eviction. */
+struct node_amounts node_allocatable(const struct host_facts *host, const struct node_reservation *reserved);
 
 /* A limit is -1 if neither the pod nor each of its containers has one. */
 struct cgroup_limits {

@@ -149,6 +149,7 @@ struct runtime_policy {
 
 struct runtime_layer_usage {
     uint64_t bytes, inodes;
+    uint64_t age_ms; /* of the runtime's oldest measurement of any layer */
     bool is_stale; /* the values are older than a few seconds, and new ones have been requested */
 };
 

@@ -31,9 +31,9 @@ struct runtime_place {
     int log_files;
     struct host_facts facts;
     struct runtime_features features;
-    bool shares_images;           /* see runtime_policy */
-    bool shims_expose;            /* a container's shim calls host_expose, which saves the start of a helper */
-    struct node_amounts reserved; /* not available to pods */
+    bool shares_images;               /* see runtime_policy */
+    bool shims_expose;                /* a container's shim calls host_expose, which saves the start of a helper */
+    struct node_reservation reserved; /* not available to pods */
     /* Returns a process in the mount namespace that has the pod's tmpfs and private mounts; 0: there is none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
 };
@@ -41,7 +41,7 @@ struct runtime_place {
 struct runtime_place_options {
     const char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
-    struct node_amounts reserved;
+    struct node_reservation reserved;
     struct runtime_policy policy;
 };
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,

@@ -5,6 +5,8 @@
 #include "common/http/connect_timeouts.h"
 #include "common/kube/client/elect.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/condition.h"
+#include "common/kube/fields.h"
 #include "nodeagent/node/report.h"
 #include "nodeagent/pod/pod_data.h"
 #include "nodeagent/worker/events.h"
@@ -38,6 +40,9 @@ static struct world {
     bool may_overlap; /* fencing alone stops the former leader */
     struct shared_objects objects;
     struct map services;
+    struct informer *nodes; /* these three are for the report; NULL: none */
+    struct events *events;
+    const char *trouble;
     struct pod *pod;
     struct user users[PODS];
 } w;
@@ -72,6 +77,8 @@ static int world_teardown(void **state)
     for (size_t i = 0; i < PODS; i++)
         pod_data_free(w.users[i].data);
     assert_int_equal(w.objects.objects.size, 0);
+    if (w.nodes != NULL)
+        informer_close(w.nodes, NULL, NULL);
     run(2000);
 
     kube_client_close(w.client, NULL, NULL);
@@ -79,6 +86,7 @@ static int world_teardown(void **state)
         kube_client_close(w.clients[i], NULL, NULL);
     run(100);
 
+    events_free(w.events);
     MAP_RELEASE_WITH(&w.services, mem_free);
     pod_free(w.pod);
     json_doc_free(w.doc);
@@ -427,18 +435,34 @@ static struct json *no_images(void *arg, struct json_doc *d, size_t max)
     return json_new_array(d);
 }
 
+static struct json *watched_node(void *arg, struct json_doc *d)
+{
+    const struct object *o = w.nodes == NULL ? NULL : informer_get(w.nodes, SLICE("n"));
+    struct json *node = NULL;
+    (void)arg;
+    return o != NULL && json_parse(d, bytes_slice(o->json), &node, NULL) == 0 ? node : NULL;
+}
+
+static const char *node_trouble(UNUSED void *arg) { return w.trouble; }
+static void ignore_change(UNUSED void *arg, UNUSED struct object *old, UNUSED struct object *new) {}
+
 static struct report *start_report(const char *labels)
 {
     const struct report_facts facts = {.name = "n",
-                                       .node_ip = "192.0.2.1",
+                                       .node_ip = "192.0.2.1,2001:db8::1",
                                        .pod_cidr = "10.244.0.0/24",
                                        .runtime_version = "r",
                                        .agent_version = "v",
                                        .labels = labels,
                                        .volumes_id = labels,
-                                       .host.architecture = "amd64"};
-    struct report *r = report_new(
-        &(struct report_options){.env = &w.f->d.env, .client = w.client, .facts = facts, .images = no_images});
+                                       .host = {.architecture = "amd64", .boot_id = "new"}};
+    struct report *r = report_new(&(struct report_options){.env = &w.f->d.env,
+                                                           .client = w.client,
+                                                           .facts = facts,
+                                                           .images = no_images,
+                                                           .node = watched_node,
+                                                           .events = w.events,
+                                                           .trouble = node_trouble});
     run(100);
     return r;
 }
@@ -505,6 +529,68 @@ static void a_node_reports_its_status_after_a_partition(void **state)
     w.http.frozen = NULL;
     run(10100);
     assert_non_null(stored("GET " NODE, "status.conditions"));
+    report_close(r, NULL, NULL);
+}
+
+static struct slice node_condition(const char *type, const char *field)
+{
+    return json_string_at(condition_find(stored("GET " NODE, "status"), type), field);
+}
+
+static bool has_event(const char *reason)
+{
+    return json_find(stored("GET /api/v1/namespaces/default/events", "items"), "reason", slice_str(reason)) != NULL;
+}
+
+static void a_new_agent_continues_the_stored_status(void **state)
+{
+    (void)state;
+    w.events = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    must("POST /api/v1/nodes",
+         "{'metadata':{'name':'n'},'status':{'capacity':{'hugepages-3Mi':'3Mi'},'volumesAttached':[{'name':'v'}],"
+         "'nodeInfo':{'bootID':'old','swap':{'capacity':1}},'addresses':[{'type':'ExternalIP','address':'192.0.2.9'}],"
+         "'conditions':[{'type':'KernelDeadlock','status':'True'},"
+         "{'type':'Ready','status':'True','lastTransitionTime':'2001-01-01T00:00:00Z'}]}}");
+    report_close(start_report(NULL), NULL, NULL);
+
+    assert_slice_equal(node_condition("KernelDeadlock", "status"), "True");
+    assert_slice_equal(node_condition("Ready", "lastTransitionTime"), "2001-01-01T00:00:00Z");
+    assert_int_equal(json_size(stored("GET " NODE, "status.addresses")), 3);
+    assert_null(json_find(stored("GET " NODE, "status.addresses"), "type", SLICE("ExternalIP")));
+    assert_null(stored("GET " NODE, "status.allocatable.hugepages-3Mi"));
+    assert_null(stored("GET " NODE, "status.nodeInfo.swap"));
+    assert_true(has_event("Rebooted") && !has_event("NodeReady"));
+}
+
+static void an_agent_repairs_its_node(void **state)
+{
+    (void)state;
+    w.events = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    w.nodes = informer_new(w.client, &(struct informer_options){.path = "/api/v1/nodes", .changed = ignore_change});
+    struct report *r = start_report(NULL);
+    const struct slice first_ready = node_condition("Ready", "lastTransitionTime");
+    assert_int_equal(json_size(stored("GET " NODE, "status.addresses")), 3);
+    w.http.counted = "PATCH " A NODE;
+
+    must("PATCH " NODE "/status", "{'status':{'conditions':[{'type':'Ready','status':'False'}]}}");
+    run(30000);
+    assert_slice_equal(node_condition("Ready", "status"), "True");
+    assert_false(slice_equal(node_condition("Ready", "lastTransitionTime"), first_ready));
+
+    must("PATCH " NODE, "{'metadata':{'labels':{'kubernetes.io/os':null}}}");
+    run(30000);
+    assert_non_null(json_get(stored("GET " NODE, "metadata.labels"), "kubernetes.io/os"));
+
+    must("PATCH " NODE, "{'spec':{'unschedulable':true}}");
+    run(30000);
+    assert_true(has_event("NodeReady") && has_event("NodeNotSchedulable") && !has_event("Rebooted"));
+    assert_int_equal(w.http.count, 2);
+
+    w.trouble = "one cause";
+    run(11000);
+    w.trouble = "another";
+    run(11000);
+    assert_true(slice_has_suffix(node_condition("Ready", "message"), SLICE("another")));
     report_close(r, NULL, NULL);
 }
 
@@ -704,6 +790,8 @@ int main(void)
         CASE(a_node_renews_while_responses_are_late),
         CASE(a_restarted_agent_writes_only_its_status),
         CASE(a_node_reports_its_status_after_a_partition),
+        CASE(a_new_agent_continues_the_stored_status),
+        CASE(an_agent_repairs_its_node),
         CASE(events_pass_those_of_a_hanging_namespace),
         CASE(pods_share_one_download),
         CASE(waiting_pods_continue_in_separate_iterations),

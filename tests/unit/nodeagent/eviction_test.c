@@ -20,10 +20,11 @@ static void thresholds(void **state)
     struct err err;
     (void)state;
     assert_ok(eviction_parse(EVICTION_HARD_DEFAULT, "pid.available<5%", "pid.available=1m30s", &e, &err));
-    assert_int_equal(e.count, 4);
+    assert_int_equal(e.count, 6);
     assert_int_equal(eviction_amount(&e.list[0], 1), 100 << 20);
     assert_int_equal(eviction_amount(&e.list[1], 1000), 100);
-    assert_ok(eviction_parse("nodefs.available<0%,imagefs.available<100%", "pid.available<0%", "", &e, &err));
+    assert_ok(eviction_parse("nodefs.available<0%,imagefs.available<100%,containerfs.available<5%", "pid.available<0%",
+                             "", &e, &err));
     assert_int_equal(e.count, 0);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         assert_int_equal(eviction_parse(rows[i].hard, rows[i].soft, rows[i].grace, &e, &err), ERR_BAD_REQUEST);
@@ -42,7 +43,7 @@ static void when(void **state)
     assert_null(eviction_check(&e, r, 1000)); /* inodes are not known, which is no pressure */
     r[EVICTION_MEMORY].available = 400;
     assert_null(eviction_check(&e, r, 2000));
-    assert_false(eviction_pressure(&e, EVICTION_MEMORY, 2000));
+    assert_true(eviction_pressure(&e, EVICTION_MEMORY, 2000));
     const struct eviction_threshold *t = eviction_check(&e, r, 13000);
     assert_non_null(t);
     assert_true(t->soft);
@@ -58,6 +59,22 @@ static void when(void **state)
     assert_null(eviction_check(&e, r, 80000));
 }
 
+static void a_full_disk_hides_no_other_shortage(void **state)
+{
+    static const enum eviction_resource order[] = {EVICTION_POD_MEMORY, EVICTION_PIDS, EVICTION_IMAGE_DISK};
+    struct eviction_reading r[EVICTION_RESOURCES] = {{0}};
+    struct eviction e;
+    (void)state;
+    assert_ok(eviction_parse("imagefs.available<9,pid.available<9,memory.available<9", "", "", &e, NULL));
+    eviction_add_allocatable(&e);
+
+    for (size_t i = ARRAY_LEN(order); i-- > 0;) {
+        r[order[i]] = (struct eviction_reading){1, 100};
+        assert_int_equal(eviction_check(&e, r, 1000)->resource, order[i]);
+        assert_true(eviction_pressure(&e, EVICTION_DISK, 1000));
+    }
+}
+
 static void who(void **state)
 {
     /* In the order in which they go. */
@@ -71,6 +88,7 @@ static void who(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(thresholds), cmocka_unit_test(when), cmocka_unit_test(who)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(thresholds), cmocka_unit_test(when), cmocka_unit_test(who),
+                                       cmocka_unit_test(a_full_disk_hides_no_other_shortage)};
     return RUN_TESTS(tests);
 }

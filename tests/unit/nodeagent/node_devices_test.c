@@ -285,7 +285,7 @@ static void pages_are_limited_and_are_not_memory(void **state)
     assert_int_equal(huge_pages_of_container(c, 1 << 21), 8 << 20);
 
     struct json *status = json_new_object(f->d);
-    const struct node_amounts none = {0};
+    const struct node_reservation none = {0};
     report_put_allocatable(f->d, status, &(struct report_facts){.host = host_with_pages});
     expect(f, json_at(status, "allocatable.hugepages-2Mi"), "'512Mi'");
     expect(f, json_at(status, "allocatable.hugepages-1Gi"), "'0'");

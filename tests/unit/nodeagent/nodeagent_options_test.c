@@ -114,7 +114,7 @@ static void reservations_limit_all_pods_together(void **state)
     skip_unless_permitted(access(cgroups, W_OK) == 0, "cgroups");
 
     struct options o;
-    assert_ok(parse("--system-reserved=cpu=1,memory=1Gi", "--kube-reserved=memory=2Gi", &o, NULL));
+    assert_ok(parse("--system-reserved=cpu=1,memory=1Gi", "--kube-reserved=memory=2Gi,pid=100", &o, NULL));
     struct uv_env *uv = uv_env_new("test", LOG_WARN);
     struct nodeagent agent = {.env = uv_env_env(uv)};
     agent.report_options.facts = (struct report_facts){.host = {.cpu_count = 4, .memory_bytes = 8ULL << 30},
@@ -124,7 +124,11 @@ static void reservations_limit_all_pods_together(void **state)
     cgroup_node_free(cgroup_node_new(&agent));
     const long long memory_bytes = cgroup_value("memory", pods, "memory.limit_in_bytes", "memory.max");
     const long long weight = cgroup_value("cpu", pods, "cpu.shares", "cpu.weight");
+    const long long pids = cgroup_value("pids", pods, "pids.max", "pids.max");
     host_cgroup_remove(root);
+    struct host_usage usage;
+    assert_ok(host_usage("/", &usage, NULL));
+    assert_int_equal(pids, usage.pids_total - 100);
     assert_int_equal(memory_bytes, 5LL << 30);
     assert_int_equal(weight, host_cgroup_version() == 2 ? 118 : 3072);
     mem_free(root);

@@ -89,15 +89,19 @@ static void what_is_reserved_is_not_allocatable(void **state)
     (void)state;
     assert_ok(report_reserve("cpu=500m,memory=1Gi", &f.reserved, &err));
     assert_ok(report_reserve("cpu=1,ephemeral-storage=10Gi", &f.reserved, &err));
+    struct eviction thresholds;
+    assert_ok(eviction_parse("memory.available<500Mi,nodefs.available<7.5%,imagefs.available<50%",
+                             "memory.available<2Gi", "memory.available=1m", &thresholds, &err));
+    eviction_reserve(&thresholds, &f.reserved);
     struct json *status = report_status(d, &f, 1, json_new_array(d), NULL);
     assert_true(slice_is(json_string_at(status, "capacity.cpu"), "4"));
     assert_true(slice_is(json_string_at(status, "allocatable.cpu"), "2500m"));
-    assert_true(
-        slice_is(json_string_at(status, "allocatable.memory"), "7237632Ki")); /* and 100 MiB that eviction keeps */
-    assert_true(slice_is(json_string_at(status, "allocatable.ephemeral-storage"), "94371840Ki"));
+    assert_true(slice_is(json_string_at(status, "allocatable.memory"), "6828032Ki"));
+    assert_true(slice_is(json_string_at(status, "allocatable.ephemeral-storage"), "86507520Ki"));
     json_doc_free(d);
     assert_int_equal(report_reserve("gpu=1", &f.reserved, &err), ERR_BAD_REQUEST);
-    assert_string_equal(err.message, "gpu cannot be reserved: only cpu, memory and ephemeral-storage are supported");
+    assert_string_equal(err.message,
+                        "gpu cannot be reserved: only cpu, memory, ephemeral-storage and pid are supported");
     assert_int_equal(report_reserve("cpu", &f.reserved, &err), ERR_BAD_REQUEST);
 }
 
