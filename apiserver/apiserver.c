@@ -211,6 +211,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->issuer = o->issuer == NULL ? ISSUER_DEFAULT : o->issuer;
     a->audiences = o->audiences == NULL ? a->issuer : o->audiences;
     a->jwks_uri = o->jwks_uri;
+    a->extends_tokens = !o->exact_token_lifetime;
     a->tolerations = o->tolerations;
     a->bookmark_ms = o->bookmark_ms == 0 ? BOOKMARK_MS : o->bookmark_ms;
     a->request_shares.capacity = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;

@@ -38,6 +38,7 @@ struct apiserver_options {
     const char *issuer;              /* of tokens, with commas; the first is for new ones; NULL: ISSUER_DEFAULT; borrowed */
     const char *audiences;           /* of this API, with commas; NULL: the issuers; borrowed */
     const char *jwks_uri;            /* NULL: below the first issuer; borrowed */
+    bool exact_token_lifetime;       /* a pod's default token is not extended to a year */
     const char *node_ports;          /* "30000-32767"; NULL: that */
     const struct default_tolerations *tolerations; /* NULL: TOLERATION_SECONDS; borrowed */
     const char *advertise;           /* "host:port" that others reach this replica by; NULL: unknown; borrowed */

@@ -257,6 +257,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->mutations_max = MUTATIONS_MAX;
     o->history_versions = HISTORY_VERSIONS;
     o->service_account_issuer = ISSUER_DEFAULT;
+    o->extends_tokens = true;
     o->node_ports = NODE_PORTS_DEFAULT;
     o->tolerations = (struct default_tolerations){TOLERATION_SECONDS, TOLERATION_SECONDS};
     const struct flag flags[] = {
@@ -374,6 +375,10 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_TEXT,
          .target = &o->jwks_uri,
          .help = "URL of the token keys in the OIDC discovery document; if not set, /openid/v1/jwks of the issuer"},
+        {.name = "service-account-extend-token-expiration",
+         .type = FLAG_BOOL,
+         .target = &o->extends_tokens,
+         .help = "a pod's default token stays valid for a year while the pod exists, for programs that read it only once"},
         {.name = "service-cluster-ip-range",
          .type = FLAG_TEXT,
          .target = &o->service_networks,

@@ -35,6 +35,7 @@ struct command_line {
     const char *encryption_config;
     bool encryption_reload;
     const char *advertise_address, *node_ports, *signing_key_file, *audiences, *jwks_uri;
+    bool extends_tokens;
     struct default_tolerations tolerations;
     struct tls_policy tls_policy;
     struct kube_flags given; /* the caller releases it */

@@ -345,6 +345,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .tolerations = &o->tolerations,
                                     .audiences = o->audiences,
                                     .jwks_uri = o->jwks_uri,
+                                    .exact_token_lifetime = !o->extends_tokens,
                                     .issuer = o->service_account_issuer};
     p->api_options = api;
     if (!siblings_is_spare(p->siblings.shared) && (code = open_api(p, why)) != 0)

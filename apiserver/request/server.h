@@ -66,6 +66,7 @@ struct apiserver {
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *client_ca;
     const char *issuer, *audiences, *jwks_uri; /* as in apiserver_options */
+    bool extends_tokens;
     const struct default_tolerations *tolerations;
     const char *component_metrics;                    /* apiserver/proxy/component_metrics.h */
     const char *archive_directory, *archive_key_file; /* NULL: writes record no author */

@@ -8,6 +8,8 @@
 
 #define TOKEN_SECONDS_MIN 600
 #define TOKEN_SECONDS_MAX 4294967296
+#define POD_TOKEN_SECONDS 3607 /* only the volume that admission adds to pods asks for this odd number */
+#define EXTENDED_SECONDS (INT64_C(365) * 24 * 3600)
 
 static int token_invalid(struct api_request *r, const char *field, const struct json *bad, const char *text)
 {
@@ -57,6 +59,19 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
     return 0;
 }
 
+/* Some programs read their pod's token only once. It still ends with its pod, which only this API can check. */
+static void extend_pod_token(struct api_request *r, struct json *claims, struct json *own)
+{
+    const struct json *audiences = json_get(claims, "aud");
+    const int64_t from = json_int_at(claims, "iat", 0), until = json_int_at(claims, "exp", 0);
+    if (!r->api->extends_tokens || until - from != POD_TOKEN_SECONDS || json_get(own, "pod") == NULL ||
+        json_size(authn_common_audiences(r, NULL, audiences)) != json_size(audiences))
+        return;
+
+    json_set_int(r->doc, own, "warnafter", until);
+    json_set_int(r->doc, claims, "exp", from + EXTENDED_SECONDS);
+}
+
 static int claims_make(struct api_request *r, const struct json *o, const struct json *account, struct json *claims)
 {
     struct json_doc *d = r->doc;
@@ -85,6 +100,7 @@ static int claims_make(struct api_request *r, const struct json *o, const struct
     if (ref != NULL)
         code = bind_token(r, ref, own);
     add_about(d, own, "serviceaccount", account);
+    extend_pod_token(r, claims, own);
     json_set(d, claims, "kubernetes.io", own);
     json_set_int(d, claims, "nbf", now);
     buf_printf(&subject, ACCOUNT_PREFIX "%.*s:%.*s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name));
@@ -112,7 +128,9 @@ static int token_issue(struct api_request *r, const struct json *account, struct
         code = failure_from(&r->failure, &why);
     if (code == 0) {
         struct json *status = json_ensure_object(r->doc, o, "status");
-        time_format(json_int_at(claims, "exp", 0) * 1000000, 0, until);
+        const int64_t renew_by_s =
+            json_int_at(json_get(claims, "kubernetes.io"), "warnafter", json_int_at(claims, "exp", 0));
+        time_format(renew_by_s * 1000000, 0, until);
         json_set_string(r->doc, status, "token", buf_slice(&token));
         json_set_str(r->doc, status, "expirationTimestamp", until);
         json_set(r->doc, json_ensure_object(r->doc, o, "spec"), "audiences",
