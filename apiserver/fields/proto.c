@@ -127,9 +127,7 @@ static int message_value(struct walker *w, const struct field *f, struct slice b
 static int bytes_value(struct walker *w, const struct field *f, struct slice bytes, struct json **ret)
 {
     if (f->type == FIELD_STRING) {
-        if (!json_utf8(bytes))
-            return malformed(w, f->name);
-        *ret = json_new_string(w->d, bytes.data == NULL ? SLICE("") : bytes);
+        *ret = json_new_string(w->d, bytes.data == NULL ? SLICE("") : bytes); /* it replaces invalid UTF-8 */
         return 0;
     }
     if (f->type == FIELD_BYTES) {

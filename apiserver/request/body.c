@@ -118,6 +118,14 @@ static int parse_yaml(struct api_request *r, const struct type *t, struct json *
     return code == 0 ? 0 : fail_unrecognized(r, t->name, "", why.message);
 }
 
+int request_parse_json(struct api_request *r, struct slice text, struct json **ret, struct err *reterr)
+{
+    const int code = json_parse(r->doc, text, ret, reterr);
+    if (code == 0 || json_utf8(text))
+        return code;
+    return json_parse(r->doc, json_string(json_new_string(r->doc, text)), ret, reterr);
+}
+
 int request_body_tree(struct api_request *r, const struct type *t, struct json **ret)
 {
     struct err why;
@@ -138,7 +146,7 @@ int request_body_tree(struct api_request *r, const struct type *t, struct json *
             "application/yaml, application/vnd.kubernetes.protobuf");
     if (q->body.size == 0)
         return fail_unrecognized(r, t->name, "couldn't get version/kind; json parse error: ", "unexpected end of JSON input");
-    if (json_parse(r->doc, q->body, ret, &why) != 0)
+    if (request_parse_json(r, q->body, ret, &why) != 0)
         return fail_unrecognized(r, t->name, "couldn't get version/kind; json parse error: ", why.message);
     return 0;
 }

@@ -176,6 +176,8 @@ struct slice request_content_type(const struct api_request *r); /* without param
 /* body.c: the body by its content type, as a tree in r->doc; the failure is set. The first only reads it, `t` for
  * protobuf and the complaint; the second also wants it to be of that kind. */
 int request_body_tree(struct api_request *r, const struct type *t, struct json **ret);
+/* Parses into r->doc. As in Kubernetes, each byte that is not UTF-8 becomes U+FFFD: clients cut messages anywhere. */
+int request_parse_json(struct api_request *r, struct slice text, struct json **ret, struct err *reterr);
 int request_parse_body(struct api_request *r, const struct kind *k, struct json **ret);
 
 /* Query of lists and watches: namespace, selectors. Released by the caller. */

@@ -110,7 +110,7 @@ static int parse_patch(struct api_request *r)
         if (!slice_is(type, types[i].type) || (types[i].patch == PATCH_TYPE_STRATEGIC && !strategic))
             continue;
         r->write->patch = types[i].patch;
-        if (json_parse(r->doc, q->body, &tree, &why) != 0)
+        if (request_parse_json(r, q->body, &tree, &why) != 0)
             return failure_set(&r->failure, ERR_BAD_REQUEST, "error decoding patch: %s", why.message);
         r->write->body = types[i].patch == PATCH_TYPE_STRATEGIC ? go_numbers(r->doc, tree) : tree; /* so it accepts 3.0 for an integer */
         return r->write->body != NULL ? 0 : failure_set(&r->failure, ERR_BAD_REQUEST, "error decoding patch: a number is too large");
