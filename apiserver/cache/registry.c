@@ -201,7 +201,7 @@ static void count_version(struct registry *r, const struct registry_entry *e, bo
     mem_free(key);
 }
 
-static void undefine(struct registry *r, struct slice definition)
+static void undefine(struct registry *r, struct slice definition, void (*cut)(struct watch_cache *c))
 {
     struct defined *d = map_remove(&r->definitions, definition);
     struct buf path = {0};
@@ -212,25 +212,24 @@ static void undefine(struct registry *r, struct slice definition)
         count_version(r, e, false);
         e->is_replaced = true;
         if (e->cache != NULL)
-            watch_cache_cut(e->cache);
+            cut(e->cache);
         registry_unref(e);
     }
     buf_release(&path);
     mem_free(d);
 }
 
-void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds, bool ending)
+void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds)
 {
     if (kinds == NULL && map_get(&r->definitions, definition) == NULL)
         return;
-    undefine(r, definition);
+    undefine(r, definition, kinds == NULL ? watch_cache_cut_when_fresh : watch_cache_cut);
     if (kinds != NULL) {
         struct defined *d = mem_zalloc(sizeof *d + kinds->count * sizeof d->entries[0]);
         for (; d->count < kinds->count; d->count++) {
             struct registry_entry *e = d->entries[d->count] = entry_new(r, &kinds->list[d->count].kind);
             e->custom = custom_kinds_ref(kinds);
             e->hidden = !kinds->list[d->count].served;
-            e->ending = ending;
             count_version(r, e, true);
             make_findable(r, e);
         }
@@ -250,6 +249,7 @@ void registry_set_definition(struct registry *r, struct cached *crd)
     for (size_t i = 0; d != NULL && i < d->count; i++) {
         cached_unref(d->entries[i]->definition);
         d->entries[i]->definition = cached_ref(crd);
+        d->entries[i]->ending = crd->deleting;
     }
 }
 

@@ -46,7 +46,7 @@ void registry_unref(struct registry_entry *e); /* accepts NULL */
 void registry_free_entry(struct registry_entry *e);
 
 /* Replaces the kinds of the named CRD. Takes `kinds`; NULL removes them. Watchers of the old kinds must list again. */
-void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds, bool ending);
+void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds);
 void registry_set_definition(struct registry *r, struct cached *crd); /* after each change of a CRD */
 
 /* Hides the built-in kinds that came after this minor version of Kubernetes. */

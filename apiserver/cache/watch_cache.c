@@ -106,6 +106,7 @@ struct watch_cache {
     bool overrun;            /* too much waits there: the watch ends */
     bool on_demand, dormant; /* dormant: it holds nothing, and its watch has ended or is about to */
     struct timer unused;
+    struct cache_wait before_cut;
     size_t counted; /* objects in the store, as last heard while it was not live */
     struct closing close;
 };
@@ -625,6 +626,17 @@ static void lose_watchers(struct watch_cache *c)
 
 void watch_cache_cut(struct watch_cache *c) { lose_watchers(c); }
 
+static void cut_now(struct cache_wait *w, int status UNUSED) { lose_watchers(container_of(w, struct watch_cache, before_cut)); }
+
+void watch_cache_cut_when_fresh(struct watch_cache *c)
+{
+    c->before_cut.done = cut_now;
+    if (c->live && !c->close.begun)
+        watch_cache_wait_fresh(c, &c->before_cut);
+    else
+        lose_watchers(c);
+}
+
 static void finish_close(struct watch_cache *c)
 {
     if (!c->close.begun || c->watching || c->fetches > 0 || (c->feed != NULL && !feed_is_idle(c->feed)))
@@ -994,6 +1006,7 @@ void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *a
 {
     ASSERT(!c->close.begun);
     closing_begin(&c->close, closed, arg);
+    watch_cache_wait_cancel(&c->before_cut);
     lose_watchers(c);
     loop_timer_stop(&c->env->loop, &c->retry);
     loop_timer_stop(&c->env->loop, &c->again);

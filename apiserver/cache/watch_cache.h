@@ -145,6 +145,9 @@ void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted); /* do
 bool watch_cache_decode(const struct watch_cache *c, const struct kv *kv, struct cached **ret);
 void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *arg);
 void watch_cache_cut(struct watch_cache *c); /* all who watch have to list again */
+/* The same once they have had the events that the store has now. Nobody can list the objects of a removed CRD, so only
+ * those events tell of their deletion. */
+void watch_cache_cut_when_fresh(struct watch_cache *c);
 /* Is it being asked how fresh the cache is? Who waits now is served together with others. */
 bool watch_cache_asks(const struct watch_cache *c);
 bool watch_cache_synced(const struct watch_cache *c);

@@ -29,7 +29,7 @@
 /* The last seen state of a CRD. */
 struct defined {
     int64_t revision;
-    char *version; /* UID, generation and served state that its kinds were built from; NULL: it has no kinds */
+    char *version;               /* UID and generation that its kinds were built from; NULL: it has no kinds */
     char *group, *words, *kinds; /* accepted names, each between two newlines */
     bool warning_due;            /* it has too many versions, and no Event has said so since they changed */
     uint64_t round;              /* the last scan that saw it */
@@ -43,6 +43,7 @@ struct definitions {
     struct reconciler reconciler;
     char page_query[32];
     struct self_call call;
+    struct self_call sweep;          /* deletes objects, which can take long */
     struct cache_wait fresh;         /* confirms that no objects remain before a CRD is removed */
     struct registry_entry *cleaning; /* whose cache is waited for; NULL: none */
     bool is_fresh;                   /* that wait has completed */
@@ -133,14 +134,13 @@ static void take_names(struct definitions *s, struct defined *d, const struct js
 /* Rebuilds the kinds only if their inputs changed, because watchers must then list again. */
 static void serve(struct definitions *s, struct slice name, struct defined *d, const struct json *tree)
 {
-    bool established = custom_condition(tree, "Established"),
-         ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
+    const bool established = custom_condition(tree, "Established");
     char *version = !established ? NULL
-                                 : mem_printf("%.*s %" PRId64 "%s", SLICE_ARGS(json_string_at(tree, "metadata.uid")),
-                                              json_int_at(tree, "metadata.generation", 0), ending ? " ending" : "");
+                                 : mem_printf("%.*s %" PRId64, SLICE_ARGS(json_string_at(tree, "metadata.uid")),
+                                              json_int_at(tree, "metadata.generation", 0));
     bool same = version == NULL ? d->version == NULL : d->version != NULL && strcmp(version, d->version) == 0;
     if (!same)
-        registry_define(s->api->registry, name, established ? custom_kinds_new(tree) : NULL, ending);
+        registry_define(s->api->registry, name, established ? custom_kinds_new(tree) : NULL);
     if (!same)
         d->warning_due = json_size(json_at(tree, "spec.versions")) > CRD_VERSIONS_MAX;
     mem_free(d->version);
@@ -177,7 +177,7 @@ static void see(struct definitions *s, struct cached *o)
 /* Another CRD may be waiting for the names that become free. */
 static void forget(struct definitions *s, struct defined *d)
 {
-    registry_define(s->api->registry, slice_str(d->name), NULL, false);
+    registry_define(s->api->registry, slice_str(d->name), NULL);
     (void)map_remove(&s->defined, slice_str(d->name)); /* `d` */
     defined_free(s, d);
     s->names_freed = true;
@@ -272,7 +272,6 @@ static void send_patch(struct definitions *s, const struct cached *o, const char
     buf_reset(&s->call.body);
     json_print(patch, &s->call.body);
     s->call.content_type = "application/merge-patch+json";
-    s->call.query = NULL;
     self_send(&s->call, "PATCH");
 }
 
@@ -306,7 +305,7 @@ static void send_warning(struct definitions *s, const struct cached *o, struct j
     buf_append_str(&s->call.path, "/api/v1/namespaces/default/events");
     buf_reset(&s->call.body);
     json_print(event_new(d, tree, &facts), &s->call.body);
-    s->call.content_type = s->call.query = NULL;
+    s->call.content_type = NULL;
     self_send(&s->call, "POST");
     mem_free(message);
 }
@@ -342,16 +341,14 @@ static bool delete_some(struct definitions *s, const struct kind *k, const struc
         const struct cached *o = page->objects[i];
         if (o->deleting)
             continue;
-        buf_reset(&s->call.path);
-        buf_printf(&s->call.path, "/apis/%s/%s/", k->group, k->version);
+        buf_reset(&s->sweep.path);
+        buf_printf(&s->sweep.path, "/apis/%s/%s/", k->group, k->version);
         if (k->namespaced)
-            buf_printf(&s->call.path, "namespaces/%.*s/", SLICE_ARGS(o->namespace));
-        buf_append_str(&s->call.path, k->plural);
-        buf_reset(&s->call.body);
+            buf_printf(&s->sweep.path, "namespaces/%.*s/", SLICE_ARGS(o->namespace));
+        buf_append_str(&s->sweep.path, k->plural);
         (void)snprintf(s->page_query, sizeof s->page_query, "limit=%zu", i + DELETION_PAGE_OBJECTS);
-        s->call.query = s->page_query;
-        s->call.content_type = NULL;
-        self_send(&s->call, "DELETE");
+        s->sweep.query = s->page_query;
+        self_send(&s->sweep, "DELETE");
         return true;
     }
     return false;
@@ -434,9 +431,9 @@ static void reconcile(struct definitions *s, const struct cached *o, struct defi
 /* False: nothing can be done now. */
 static bool step(struct definitions *s)
 {
-    const bool syncing = s->cleaning != NULL && !s->is_fresh;
+    const bool waits = s->sweep.open || (s->cleaning != NULL && !s->is_fresh);
     const bool cleans =
-        !list_empty(&s->ending) && !syncing && (s->cleaning != NULL || s->cleans_next || list_empty(&s->due));
+        !list_empty(&s->ending) && !waits && (s->cleaning != NULL || s->cleans_next || list_empty(&s->due));
     struct defined *d = LIST_FIRST(cleans ? &s->ending : &s->due, struct defined, turn);
     if (d == NULL)
         return false;
@@ -474,14 +471,14 @@ static void look(struct deferred *deferred)
 
 static void called(struct self_call *call, int http_status, struct slice body)
 {
-    struct definitions *s = container_of(call, struct definitions, call);
+    struct definitions *s = call->api->definitions;
     if (http_status == 200 || http_status == 201 || http_status == 404) {
         reconciler_wake(&s->reconciler);
         return;
     }
     if (http_status != 409) /* another apiserver was first */
         log_warn(s->api->env->log, "cannot reconcile a CRD", "path=%.*s code=%d why=%.*s",
-                 SLICE_ARGS(buf_slice(&s->call.path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
+                 SLICE_ARGS(buf_slice(&call->path)), http_status, (int)MIN(body.size, (size_t)200), body.data);
     reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
 }
 
@@ -529,6 +526,7 @@ void definitions_start(struct apiserver *a)
     list_init(&s->refused);
     list_init(&s->fresh.link);
     self_init(&s->call, a, called);
+    self_init(&s->sweep, a, called);
     a->definitions = s;
     reconciler_start(&s->reconciler, &a->env->loop, look);
 }
@@ -550,5 +548,6 @@ void definitions_free(struct definitions *s)
     map_release(&s->names);
     map_release(&s->defined);
     self_release(&s->call);
+    self_release(&s->sweep);
     mem_free(s);
 }

@@ -2,12 +2,31 @@
 #include "common/base.h"
 
 #include "apiserver/kinds/custom_status.h"
+#include "common/crypto/pki_csr.h"
+#include "common/encoding/base64.h"
 #include "common/env/clock.h"
 #include "common/kube/condition.h"
 
 bool custom_condition(const struct json *definition, const char *type)
 {
     return slice_is(json_string_at(condition_find(json_get(definition, "status"), type), "status"), "True");
+}
+
+bool custom_has_invalid_ca_bundle(const struct json *o)
+{
+    const struct slice bundle = json_string_at(o, "spec.conversion.webhook.clientConfig.caBundle");
+    struct buf pem = {0};
+    int64_t until;
+    bool invalid = bundle.size > 0 && base64_decode(bundle, &pem) == 0;
+    const char *first =
+        invalid ? memmem(pem.data, pem.size, "-----BEGIN CERTIFICATE-----", strlen("-----BEGIN CERTIFICATE-----"))
+                : NULL;
+    if (first != NULL) /* the parser takes less than a whole bundle */
+        invalid = pki_certificate_until(
+                      slice_of(first, MIN(pem.size - (size_t)(first - pem.data), (size_t)PKI_CSR_BYTES_MAX)), &until,
+                      NULL) != 0;
+    buf_release(&pem);
+    return invalid;
 }
 
 struct status {
@@ -57,6 +76,15 @@ static void take(struct status *s, const char *field, struct slice name, bool of
     buf_printf(&s->message, "%s\"%.*s\" is already in use", s->message.size == 0 ? "" : ", ", SLICE_ARGS(name));
 }
 
+/* The status is sent as a merge patch, in which null removes a member. */
+static void take_list(struct status *s, const struct json *names, const char *field)
+{
+    if (json_size(json_get(names, field)) > 0)
+        json_set(s->d, s->accepted, field, json_copy(s->d, json_get(names, field)));
+    else if (json_size(json_get(s->accepted, field)) > 0)
+        json_set(s->d, s->accepted, field, json_new_null(s->d));
+}
+
 static void take_names(struct status *s)
 {
     const struct json *names = json_at(s->definition, "spec.names");
@@ -67,12 +95,11 @@ static void take_names(struct status *s)
     struct json_iterator i = json_iterate(json_get(names, "shortNames"));
     while (json_next(&i))
         take(s, NULL, json_string(i.value), false, "ShortNamesConflict");
-    if (s->conflict == conflict && json_size(json_get(names, "shortNames")) > 0)
-        json_set(s->d, s->accepted, "shortNames", json_copy(s->d, json_get(names, "shortNames")));
+    if (s->conflict == conflict)
+        take_list(s, names, "shortNames");
     take(s, "kind", json_string_at(names, "kind"), true, "KindConflict");
     take(s, "listKind", json_string_at(names, "listKind"), true, "ListKindConflict");
-    if (json_size(json_get(names, "categories")) > 0)
-        json_set(s->d, s->accepted, "categories", json_copy(s->d, json_get(names, "categories")));
+    take_list(s, names, "categories");
 }
 
 static struct json *copy_or(struct json_doc *d, const struct json *v, struct json *otherwise)
@@ -98,7 +125,10 @@ struct json *custom_status(struct json_doc *d, const struct json *definition, co
         take_names(&s);
         set_condition(&s, "NamesAccepted", s.conflict == NULL, s.conflict == NULL ? "NoConflicts" : s.conflict,
                       s.conflict == NULL ? "no conflicts found" : s.message.data);
-        if (s.conflict == NULL)
+        if (s.conflict == NULL && !custom_condition(definition, "Established") &&
+            custom_has_invalid_ca_bundle(definition))
+            set_condition(&s, "Established", false, "InvalidCABundle", "The conversion webhook CABundle is invalid");
+        else if (s.conflict == NULL)
             set_condition(&s, "Established", true, "InitialNamesAccepted", "the initial names have been accepted");
         else if (!custom_condition(definition, "Established")) /* an established CRD stays established */
             set_condition(&s, "Established", false, "NotAccepted", "not all names are accepted");

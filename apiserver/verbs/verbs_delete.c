@@ -96,7 +96,7 @@ static void mark_deleting(const struct verb_facts *v, struct json_doc *d, struct
     bool marked = end.size > 0;
     json_set_str(d, meta, "deletionTimestamp", when);
     json_set_int(d, meta, "deletionGracePeriodSeconds", grace);
-    if (!marked && json_get(meta, "generation") != NULL)
+    if (!marked && json_get(meta, "generation") != NULL && v->kind->cleanup == NULL) /* a CRD's would end its objects' watches */
         json_set_int(d, meta, "generation", saturate_add(json_int_at(meta, "generation", 0), 1));
 }
 

@@ -483,8 +483,18 @@ static enum stage_end validate(struct api_request *r)
     return STAGE_DONE;
 }
 
-static enum stage_end mutate(struct api_request *r) { return webhooks_decide(r, true); }
-static enum stage_end find_validating_webhooks(struct api_request *r) { return webhooks_decide(r, false); }
+/* The deletion of the CRD was admitted. As in Kubernetes, nothing else is asked: its operator is often gone already. */
+static bool skips_admission(const struct api_request *r) { return r->write->clears_definition; }
+
+static enum stage_end mutate(struct api_request *r)
+{
+    return skips_admission(r) ? STAGE_DONE : webhooks_decide(r, true);
+}
+
+static enum stage_end find_validating_webhooks(struct api_request *r)
+{
+    return skips_admission(r) ? STAGE_DONE : webhooks_decide(r, false);
+}
 
 /* The final name of a created object is known only now. */
 static void take_created_name(struct api_request *r)
@@ -508,7 +518,7 @@ static enum stage_end admit_writer(struct api_request *r)
 
 static enum stage_end evaluate_policies(struct api_request *r)
 {
-    return policies_check(r) == 0 ? STAGE_DONE : STAGE_REFUSED;
+    return skips_admission(r) || policies_check(r) == 0 ? STAGE_DONE : STAGE_REFUSED;
 }
 
 static enum stage_end warn(struct api_request *r)

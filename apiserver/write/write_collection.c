@@ -104,7 +104,8 @@ static void collection_listed(struct api_request *r, int status)
         request_fail_wait(r, status);
         return;
     }
-    if (slice_is(r->user.name, SELF_USER) && !r->entry->ending) { /* the cleaner's cache showed an earlier CRD of this name */
+    w->clears_definition = slice_is(r->user.name, SELF_USER);
+    if (w->clears_definition && !r->entry->ending) { /* the cleaner's cache showed an earlier CRD of this name */
         request_fail_with(r, ERR_CONFLICT, "the CRD of %s is not terminating", r->route.kind->plural);
         return;
     }

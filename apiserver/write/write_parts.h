@@ -138,6 +138,7 @@ struct write {
     struct buf start, next_page; /* the first key of the page; the continue token of the next one */
     int64_t remaining;           /* objects after the page; 0: unknown */
     bool collection;
+    bool clears_definition; /* the API server deletes the objects of a terminating CRD */
 };
 
 /* write_parse.c: parses method, query and body into r->write. Returns an error with r->failure set, which lists all

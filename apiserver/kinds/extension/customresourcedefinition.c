@@ -5,11 +5,10 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
+#include "apiserver/kinds/custom_status.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
-#include "common/crypto/pki_csr.h"
-#include "common/encoding/base64.h"
 #include "common/kube/list_limits.h"
 
 #include <ctype.h>
@@ -789,29 +788,6 @@ static void prepare_update(struct json_doc *d, struct json *o, const struct json
     store_version(d, o);
 }
 
-static bool is_established(const struct json *o)
-{
-    struct json_iterator i = json_iterate(json_at(o, "status.conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), "Established") &&
-            slice_is(json_string_at(i.value, "status"), "True"))
-            return true;
-    return false;
-}
-
-static bool has_invalid_ca_bundle(const struct json *o)
-{
-    const struct slice bundle = json_string_at(o, "spec.conversion.webhook.clientConfig.caBundle");
-    struct buf pem = {0};
-    int64_t until;
-    bool invalid = bundle.size > 0 && base64_decode(bundle, &pem) == 0;
-    const char *first = invalid ? memmem(pem.data, pem.size, "-----BEGIN CERTIFICATE-----", strlen("-----BEGIN CERTIFICATE-----")) : NULL;
-    if (first != NULL) /* the parser takes less than a whole bundle */
-        invalid = pki_certificate_until(slice_of(first, MIN(pem.size - (size_t)(first - pem.data), (size_t)PKI_CSR_BYTES_MAX)), &until, NULL) != 0;
-    buf_release(&pem);
-    return invalid;
-}
-
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     static const struct {
@@ -820,11 +796,11 @@ static void check_update(struct check *c, const struct json *object, const struc
     } fixed[] = {{"spec.group", true}, {"spec.names.plural", true}, {"spec.scope", false}, {"spec.names.kind", false}};
     for (size_t i = 0; i < ARRAY_LEN(fixed); i++) {
         const struct json *now = json_at(object, fixed[i].field);
-        if ((fixed[i].always || is_established(old)) && !json_equal(now, json_at(old, fixed[i].field)))
+        if ((fixed[i].always || custom_condition(old, "Established")) && !json_equal(now, json_at(old, fixed[i].field)))
             check_fail_at(c, fixed[i].field, CHECK_INVALID, now, "field is immutable");
     }
     /* A new CRD may have a placeholder, which an injector replaces. To apply that again would break the conversion. */
-    if (is_established(old) && has_invalid_ca_bundle(object) && !has_invalid_ca_bundle(old))
+    if (custom_condition(old, "Established") && custom_has_invalid_ca_bundle(object) && !custom_has_invalid_ca_bundle(old))
         check_fail_shown(c, "spec.conversion.webhookClientConfig.caBundle", CHECK_INVALID, "[]byte",
                          "unable to load root certificates: unable to parse bytes as PEM block");
 }

@@ -407,7 +407,7 @@ static void test_registry(void **state)
     struct json *o = definition(d, "{'type':'object'}");
     assert_non_null(registry_find(r, SLICE("apps"), SLICE("v1"), SLICE("deployments")));
     assert_null(registry_find(r, group, SLICE("v1"), plural));
-    registry_define(r, name, custom_kinds_new(o), false);
+    registry_define(r, name, custom_kinds_new(o));
     struct registry_entry *e = registry_find(r, group, SLICE("v1"), plural);
     assert_ptr_equal(e->stored, registry_find(r, group, SLICE("v2"), plural));
     assert_string_equal(e->stored->kind->storage_prefix, "example.com/widgets");
@@ -415,12 +415,12 @@ static void test_registry(void **state)
     /* Who answers a request goes on with what it began with. */
     struct registry_entry *held = registry_ref(e);
     json_set_bool(d, json_element(json_at(o, "spec.versions"), 0), "served", false);
-    registry_define(r, name, custom_kinds_new(o), false);
+    registry_define(r, name, custom_kinds_new(o));
     assert_string_equal(held->kind->version, "v1");
     assert_int_equal(count_served(r, "example.com"), 1);
     assert_true(registry_find(r, group, SLICE("v1"), plural)->hidden);
     registry_unref(held);
-    registry_define(r, name, NULL, false);
+    registry_define(r, name, NULL);
     assert_int_equal(count_served(r, "example.com"), 0);
     assert_false(registry_serves(r, group, SLICE("v2")));
     registry_free(r);
@@ -441,7 +441,7 @@ static void test_many_definitions_are_light(void **state)
         struct custom_kinds *k = custom_kinds_new(o);
         json_doc_free(d);
         d = json_doc_new();
-        registry_define(r, slice_str(plural), k, false);
+        registry_define(r, slice_str(plural), k);
         mem_free(plural);
     }
     assert_int_equal(count_served(r, "example.com"), 2000);

@@ -176,6 +176,92 @@ static void a_crd_that_is_being_deleted(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
+static void watchers_see_the_deletions_of_a_crd(void **state)
+{
+    struct fixture *f = *state;
+    struct client watch = {.status = 0};
+    define(f, 201, OPEN, "");
+    expect(f, "POST " TABS, TAB("a", ""), 201, "");
+    expect(f, "POST " TABS, TAB("b", ""), 201, "");
+    client_send(f, &watch, "GET " TABS "?watch=1", NULL, NULL, SLICE(""));
+
+    expect(f, "DELETE " CRDS "/tabs.example.com", "", 200, "'generation':1");
+    direct_run_ms(&f->d, 1000);
+    const char *first = strstr(watch.answer.data, "DELETED");
+    assert_non_null(first);
+    assert_non_null(strstr(first + 1, "DELETED"));
+    assert_true(watch.ended);
+    client_release(&watch);
+}
+
+static void admission_does_not_keep_a_crd_terminating(void **state)
+{
+#define ADMISSION "POST /apis/admissionregistration.k8s.io/v1/"
+#define RULES "[{'apiGroups':['example.com'],'apiVersions':['*'],'resources':['*'],'operations':['DELETE']}]"
+#define DEAD_HOOK                                                                                                      \
+    "{'metadata':{'name':'h'},'webhooks':[{'name':'a.b.c','sideEffects':'None','rules':" RULES ","                     \
+    "'admissionReviewVersions':['v1'],'clientConfig':{'service':{'namespace':'default','name':'gone'}}}]}"
+    static const struct expectation rows[] = {
+        {"POST " TABS, TAB("a", ""), 201, ""},
+        {ADMISSION "validatingwebhookconfigurations", DEAD_HOOK, 201, ""},
+        {"DELETE " TABS, "", 500, "failed calling webhook"},
+        {ADMISSION "validatingadmissionpolicies",
+         "{'metadata':{'name':'p'},'spec':{'matchConstraints':{'resourceRules':" RULES "},"
+         "'validations':[{'expression':'false'}]}}",
+         201, ""},
+        {ADMISSION "validatingadmissionpolicybindings",
+         "{'metadata':{'name':'p'},'spec':{'policyName':'p','validationActions':['Deny']}}", 201, ""},
+        {"DELETE " TABS, "", 422, "denied request"},
+        {ADMISSION "mutatingwebhookconfigurations", DEAD_HOOK, 201, ""},
+        {"DELETE " CRDS "/tabs.example.com", "", 200, ""},
+    };
+    struct fixture *f = *state;
+    define(f, 201, OPEN, "");
+    expect_all(f, rows, ARRAY_LEN(rows));
+    direct_run_ms(&f->d, 1000);
+    expect(f, "GET " CRDS "/tabs.example.com", "", 404, "");
+    define(f, 201, OPEN, "");
+    expect(f, "GET " TABS "/a", "", 404, "");
+}
+
+static void the_status_follows_the_bundle_and_the_names(void **state)
+{
+#define CRD CRDS "/tabs.example.com"
+    static const struct expectation rows[] = {
+        {"POST " CRDS,
+         "{'metadata':{'name':'tabs.example.com'},'spec':{'group':'example.com','scope':'Namespaced','names':{"
+         "'plural':'tabs','kind':'Tab','shortNames':['t'],'categories':['all']},'versions':[{'name':'v1',"
+         "'served':true,'storage':true,'schema':{'openAPIV3Schema':" OPEN "}}],'conversion':{'strategy':'Webhook',"
+         "'webhook':{'conversionReviewVersions':['v1'],'clientConfig':{'url':'https://a','caBundle':'Cg=='}}}}}",
+         201, ""},
+        {"GET " CRD, "", 200, "'reason':'InvalidCABundle'"},
+        {"GET " TABS, "", 404, ""},
+        {"PATCH " CRD, "{'spec':{'conversion':null,'names':{'shortNames':null,'categories':null}}}", 200, ""},
+        {"GET " CRD, "", 200, "'acceptedNames':{'plural':'tabs','singular':'tab','kind':'Tab','listKind':'TabList'}"},
+        {"GET " TABS, "", 200, ""},
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        expect_all(f, &rows[i], 1);
+        direct_run_ms(&f->d, 1000);
+    }
+}
+
+static void invalid_utf8_is_replaced(void **state)
+{
+#define MAPS "/api/v1/namespaces/default/configmaps"
+    struct client c = {.status = 0};
+    define(*state, 201, OPEN, "");
+    expect(*state, "POST " TABS, TAB("a", ",'s':'x\xe2\x82'"), 201, "'s':'x\ufffd\ufffd'");
+    expect(*state, "PATCH " TABS "/a", "{'s':'y\xff'}", 200, "'s':'y\ufffd'");
+
+    client_send(*state, &c, "POST " MAPS, "application/json", "application/vnd.kubernetes.protobuf",
+                SLICE("k8s\0\022\016\n\003\n\001m\022\007\n\001k\022\002z\303"));
+    assert_int_equal(c.status, 201);
+    expect(*state, "GET " MAPS "/m", "", 200, "'k':'z\ufffd'");
+    client_release(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -189,6 +275,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(owners_of_built_in_kinds, setup, teardown),
         cmocka_unit_test_setup_teardown(values_that_typed_clients_can_read, setup, teardown),
         cmocka_unit_test_setup_teardown(a_crd_that_is_being_deleted, setup, teardown),
+        cmocka_unit_test_setup_teardown(watchers_see_the_deletions_of_a_crd, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_does_not_keep_a_crd_terminating, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_status_follows_the_bundle_and_the_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(invalid_utf8_is_replaced, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -97,9 +97,7 @@ static void objects_and_definitions_come_and_go(void **state)
     assert_told(f, &w, "BEGIN things.example.com, WHOLE things.example.com");
     expect(f, "DELETE " DEFINITIONS "/widgets.example.com", "", 200, "");
     direct_run_ms(&f->d, 2000);
-    /* Which is a change of the definition before it is its end. */
-    assert_told(f, &w,
-                "BEGIN widgets.example.com, ADDED a, WHOLE widgets.example.com, DELETED a, GONE widgets.example.com");
+    assert_told(f, &w, "DELETED a, GONE widgets.example.com");
     direct_run_ms(&f->d, 61000);
     assert_told(f, &w, "BOOKMARK");
     leave(f, &w);
