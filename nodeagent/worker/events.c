@@ -14,6 +14,7 @@ struct remembered {
     int64_t first_us; /* with the salt, it gives the Event's name */
     uint64_t salt;
     int64_t count;
+    uint64_t full_at_ms; /* monotonic: when it has its whole burst again */
 };
 
 struct posting {
@@ -185,6 +186,31 @@ static void post(struct events *e, const struct events_subject *s, const struct 
     send_if_free(p);
 }
 
+static bool take_token(struct events *e, struct remembered *r)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&e->env->clock);
+    if (r->full_at_ms > now_ms + (uint64_t)(EVENTS_BURST - 1) * EVENTS_REFILL_MS)
+        return false;
+    r->full_at_ms = MAX(r->full_at_ms, now_ms) + EVENTS_REFILL_MS;
+    return true;
+}
+
+/* Counts the Event. NULL: it is not to be written now. */
+static const struct remembered *admit(struct events *e, const struct events_subject *s, const char *reason, const char *message)
+{
+    char *group = mem_printf("%s/%s/%s", s->uid, s->field_path == NULL ? "" : s->field_path, reason);
+    char *key = mem_printf("%s/%s", group, message);
+    struct remembered *r = map_get(&e->remembered, slice_str(key));
+    if (r == NULL && take_token(e, remember(e, group)))
+        r = remember(e, key);
+    mem_free(key);
+    mem_free(group);
+
+    if (r != NULL)
+        r->count++;
+    return r != NULL && take_token(e, r) ? r : NULL;
+}
+
 void events_post(struct events *e, const struct events_subject *s, bool warning, const char *reason, const char *format, ...)
 {
     char message[1024];
@@ -192,13 +218,13 @@ void events_post(struct events *e, const struct events_subject *s, bool warning,
     va_start(arguments, format);
     (void)vsnprintf(message, sizeof message, format, arguments);
     va_end(arguments);
-    char *key = mem_printf("%s/%s/%s/%s", s->uid, s->field_path == NULL ? "" : s->field_path, reason, message);
-    struct remembered *r = remember(e, key);
+    const struct remembered *r = admit(e, s, reason, message);
+    if (r == NULL)
+        return;
     const struct event_facts facts = {.component = e->component, .host = e->host, .type = warning ? "Warning" : "Normal",
                                       .reason = reason, .message = message, .field_path = s->field_path,
                                       .wall_us = r->first_us, .salt = r->salt};
-    post(e, s, &facts, ++r->count);
-    mem_free(key);
+    post(e, s, &facts, r->count);
 }
 
 struct events *events_new(struct env *env, struct kube_client *client, const char *component, const char *host)

@@ -10,7 +10,11 @@
 
 #define EVENTS_QUEUED_MAX 512 /* a namespace gets half */
 #define EVENTS_CALLS_MAX 8    /* of one namespace */
-#define EVENTS_REMEMBERED_MAX 1024
+#define EVENTS_REMEMBERED_MAX 2048
+/* A failing probe must not write to the API every second. These limit the repeats of one Event, and separately the new
+ * messages with one subject and reason. */
+#define EVENTS_BURST 25
+#define EVENTS_REFILL_MS 300000
 
 struct events;
 

@@ -601,13 +601,35 @@ static void events_pass_those_of_a_hanging_namespace(void **state)
     w.http.held = "/kube-system/";
     w.http.held_ms = 30000;
     for (int i = 0; i < EVENTS_QUEUED_MAX; i++)
-        events_post(e, &(struct events_subject){"Pod", "kube-system", "p", "1", NULL}, false, "Started", "again");
+        events_post(e, &(struct events_subject){"Pod", "kube-system", "p", "1", NULL}, false, "Started", "%d",
+                    i % EVENTS_BURST);
     events_post(e, &(struct events_subject){"Pod", "default", "p", "2", NULL}, false, "Started", "once");
     run(100);
     assert_int_equal(json_size(stored("GET /api/v1/namespaces/default/events", "items")), 1);
 
     w.http.held = NULL;
     run(31000);
+    events_free(e);
+}
+
+static void a_flood_of_events_is_limited(UNUSED void **state)
+{
+    struct events *e = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    const struct events_subject pod = {"Pod", "default", "p", "1", NULL};
+    for (int i = 0; i < 100; i++) {
+        events_post(e, &pod, true, "BackOff", "again");
+        events_post(e, &pod, true, "Unhealthy", "%d", i);
+    }
+    events_post(e, &pod, false, "Killing", "once");
+    run(EVENTS_REFILL_MS);
+    const struct json *items = stored("GET /api/v1/namespaces/default/events", "items");
+    assert_int_equal(json_size(items), EVENTS_BURST + 2);
+    assert_int_equal(json_int_at(json_find(items, "reason", SLICE("BackOff")), "count", 0), EVENTS_BURST);
+
+    events_post(e, &pod, true, "BackOff", "again");
+    run(1000);
+    items = stored("GET /api/v1/namespaces/default/events", "items");
+    assert_int_equal(json_int_at(json_find(items, "reason", SLICE("BackOff")), "count", 0), 101);
     events_free(e);
 }
 
@@ -793,6 +815,7 @@ int main(void)
         CASE(a_new_agent_continues_the_stored_status),
         CASE(an_agent_repairs_its_node),
         CASE(events_pass_those_of_a_hanging_namespace),
+        CASE(a_flood_of_events_is_limited),
         CASE(pods_share_one_download),
         CASE(waiting_pods_continue_in_separate_iterations),
         CASE(a_new_pod_sees_a_change_during_a_download),
