@@ -65,7 +65,8 @@ static void ended(struct cri_watch *w, const struct json *status)
                                 .oom_killed = slice_is(json_string(json_get(status, "reason")), "OOMKilled"),
                                 .finished_ms = finished_ms > 0 ? finished_ms : now_ms};
     struct err err;
-    if (status == NULL && w->container != NULL)
+    /* A container in an unknown state has no exit code, and the absent field reads as 0. */
+    if (w->container != NULL && json_int_at(status, "state", CRI_UNKNOWN) == CRI_UNKNOWN)
         exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = now_ms};
     w->over = true;
     if (recovery_exit_write(w->directory, &exit, &err) < 0)
@@ -154,8 +155,11 @@ static bool log_rotate(struct cri_watch *w)
     struct buf path = {0};
     struct json_doc *d = json_doc_new();
     char *link = mem_printf("%s/log", w->directory);
-    const bool is_long = w->container != NULL && host_read_link(link, &path) == 0 && host_stat(path.data, &st) == 0 &&
-                         st.size_bytes > (uint64_t)w->rt->place.log_bytes_max;
+    const bool has_log = w->container != NULL && host_read_link(link, &path) == 0;
+    const int rv = has_log ? host_stat(path.data, &st) : ERR_INVALID;
+    const bool is_long = rv == 0 && st.size_bytes > (uint64_t)w->rt->place.log_bytes_max;
+    const bool reopens =
+        is_long || rv == ERR_NOT_FOUND; /* after an interrupted rotation, the old file would grow for ever */
     for (int i = w->rt->place.log_files - 1; i >= 1 && is_long; i--) {
         char *from = i == 1 ? mem_strdup(path.data) : mem_printf("%s.%d", path.data, i - 1);
         char *to = mem_printf("%s.%d", path.data, i);
@@ -163,14 +167,14 @@ static bool log_rotate(struct cri_watch *w)
         mem_free(from);
         mem_free(to);
     }
-    if (is_long) {
+    if (reopens) {
         w->status.done = on_reopened;
         cri_query_start(w->rt, &w->status, &cri_container_reopen_log, cri_by_id(d, w->id), w->rt->request_ms);
     }
     buf_release(&path);
     mem_free(link);
     json_doc_free(d);
-    return is_long;
+    return reopens;
 }
 
 static void stop_send(struct cri_watch *w);
