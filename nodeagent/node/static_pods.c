@@ -554,6 +554,12 @@ static void unmake(struct mirror *m, const struct object *pod)
     mem_free(path);
 }
 
+static void mirror_report(struct static_pods *s, const struct static_pod *p, const struct object *shown)
+{
+    agent_mirrored(s->a, p->uid, shown->uid);
+    pod_worker_mirror_changed(agent_worker(s->a, p->uid), shown);
+}
+
 /* A pod's spec is mostly immutable, so an outdated mirror is deleted and then created again, as by the kubelet. */
 static void sync(struct mirror *m)
 {
@@ -573,7 +579,7 @@ static void sync(struct mirror *m)
                        : !slice_is(of, p->uid) || shown->deleting)
         unmake(m, shown);
     else if (p != NULL)
-        agent_mirrored(s->a, p->uid, shown->uid);
+        mirror_report(s, p, shown);
 }
 
 static void on_again(struct timer *t) { sync(container_of(t, struct mirror, again)); }

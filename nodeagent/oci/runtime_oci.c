@@ -677,6 +677,13 @@ static void container_signal(struct call *c)
     c->w.argv[n++] = c->id;
     const int signal = c->w.request->signal != SIGTERM ? c->w.request->signal
                                                        : runtime_work_stop_signal(runtime_work_attempt_directory(&c->w, c->w.request->attempt));
+    if (runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid) == 0) { /* the runtime's state was in its memory */
+        int pid = 0;
+        if (target_find(c, runtime_work_container(&c->w)->name, &pid, NULL) == 0 && pid > 0)
+            proc_kill(&c->rt->env->proc, pid, signal);
+        finish(c, 0);
+        return;
+    }
     c->w.argv[n++] = arena_printf(&c->w.arena, "%d", signal);
     c->w.argv[n] = NULL;
     c->w.run = (struct proc_run){.argv = c->w.argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = c->rt->request_ms,
@@ -730,12 +737,15 @@ static void pod_limit(struct call *c) { finish(c, runtime_work_cgroup_limit(&c->
 static void on_exec_done(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct call *c = run->data;
+    const bool has_begun = runtime_oci_pid(c->folder, "pid") > 0;
     (void)host_remove_tree(c->folder, NULL); /* else it goes with the container's folder */
     loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     if (c->w.canceled && (status == 0 || status == ERR_CANCELED))
         status = err_set(&c->w.err, ERR_TIMEOUT, "command timed out");
     else if (status < 0)
         c->w.err = run->err;
+    else if (!has_begun && exit->code != 0) /* the code is the runtime's own */
+        status = err_set(&c->w.err, ERR_UNAVAILABLE, "cannot start the command: %.400s", arena_strdup(&c->w.arena, runtime_words(&run->errors)));
     else
         c->w.request->exit_code = exit->signal != 0 ? 128 + exit->signal : exit->code;
     if (run->output.size + run->errors.size > 0)

@@ -42,7 +42,7 @@ static void on_exec(struct runtime_call *call, int status, const struct err *why
         (void)snprintf(h->message, sizeof h->message, "%.*s", SLICE_ARGS(call->output));
     if (status == 0 && call->exit_code == 0)
         h->message[0] = '\0';
-    h->unknown = status == ERR_CONNECT;
+    h->unknown = status < 0 && status != ERR_TIMEOUT;
     finish(h, status == 0 && call->exit_code == 0);
 }
 
@@ -183,14 +183,25 @@ static bool headers_fill(struct handler *h, const struct json *asked, bool is_ho
     return true;
 }
 
+/* A kubelet accepts a whole URL as the path, and ignores its scheme and host. */
+static const char *path_of(const char *text)
+{
+    const char *end = text + strcspn(text, ":/?#");
+    if (end == text || strncmp(end, "://", 3) != 0)
+        return text;
+    return end + 3 + strcspn(end + 3, "/?#");
+}
+
 static void http_start(struct handler *h, const struct handler_options *o)
 {
     const struct pod_handler *what = o->what;
     const char *host = what->host == NULL ? o->address : what->host;
+    const char *path = path_of(what->path);
     const char *url = arena_printf(&h->arena, "%s://%s%s%s", what->https ? "https" : "http", addresses_port(&h->arena, host, what->port),
-                                   what->path[0] == '/' ? "" : "/", url_escaped(h, slice_str(what->path)));
+                                   path[0] == '/' ? "" : "/", url_escaped(h, slice_str(path)));
     if (what->port == 0 || !is_plain(slice_str(url)) || !headers_fill(h, what->headers, o->is_hook)) {
         (void)snprintf(h->message, sizeof h->message, "httpGet has an invalid port, path or header");
+        h->unknown = what->port == 0;
         finish(h, false);
         return;
     }
@@ -232,6 +243,7 @@ static void tcp_start(struct handler *h, const struct handler_options *o)
     struct net_connect_options to = {.timeout_ms = o->timeout_ms};
     if (o->what->port == 0) {
         (void)snprintf(h->message, sizeof h->message, "tcpSocket names a port that the container does not have");
+        h->unknown = true;
         finish(h, false);
         return;
     }

@@ -28,7 +28,7 @@ struct handler {
     /* Exactly once, never inside start or cancel. `message` says why it failed; after a success it is empty or a warning. */
     void (*done)(struct handler *h, bool ok, const char *message);
     void *data; /* of the caller */
-    bool unknown; /* in `done`, after a failure that does not count: the runtime is down, or a body is incomplete */
+    bool unknown; /* in `done`, after a failure that does not count: it could not run, or a body is incomplete */
 
     bool open;  /* this and all that follows is of this file */
     bool ok, canceled, is_hook;

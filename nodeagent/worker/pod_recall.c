@@ -134,18 +134,49 @@ static void recall_container(const struct pod_container *spec, const struct json
         pod_doubt_success(spec, c);
 }
 
-/* Otherwise a pod that is over would start its sidecars again. */
+/* The phase is Pending while a new sandbox is initialized, so in the phase Running an exit of this boot counts too. */
+static bool has_later_run(const struct pod *p, const struct pod_observed *o, size_t index)
+{
+    const bool is_running = slice_is(json_string_at(p->tree, "status.phase"), "Running");
+    for (const struct pod_observed_container *c = o->containers + index + 1; c < o->containers + p->own_count; c++)
+        if (!c->of_earlier_boot && (c->state == POD_CONTAINER_RUNNING || (is_running && c->attempts > 0)))
+            return true;
+    return false;
+}
+
+/* A pod that is over must not start its sidecars again, and one that runs must not wait for them again. */
 static void recall_initialization(const struct pod *p, struct pod_observed *o)
 {
-    for (size_t i = 0; i < p->init_count && i + 1 < p->own_count; i++)
-        o->containers[i].initialized = p->containers[i].sidecar && o->containers[i + 1].attempts > 0;
+    for (size_t i = 0; i < p->init_count && i + 1 < p->own_count; i++) {
+        struct pod_observed_container *c = &o->containers[i];
+        const bool has_passed = p->containers[i].sidecar || (c->state == POD_CONTAINER_ENDED && c->exit->code == 0);
+        c->initialized = has_passed && o->containers[i + 1].attempts > 0;
+    }
 
     const bool is_over = pod_is_over(p, o) && pod_init_done(p, o);
     for (size_t i = 0; i < p->init_count && o->sandbox == POD_SANDBOX_READY && !is_over; i++) {
         struct pod_observed_container *c = &o->containers[i];
-        c->initialized = false;
-        if (c->of_earlier_boot && c->state == POD_CONTAINER_ENDED) /* it has not run in this sandbox */
+        c->initialized &= has_later_run(p, o, i);
+        if (!c->initialized && c->of_earlier_boot && c->state == POD_CONTAINER_ENDED) /* not in this sandbox */
             c->state = POD_CONTAINER_NEW;
+    }
+}
+
+void pod_recall_probes(const struct pod *p, const struct json *status, struct pod_observed *o)
+{
+    for (size_t i = 0; i < p->container_count; i++) {
+        const struct pod_container *spec = &p->containers[i];
+        const struct json *own = status_of(status, spec);
+        struct pod_observed_container *c = &o->containers[i];
+        if (c->state != POD_CONTAINER_RUNNING)
+            continue;
+
+        if (!slice_is(json_string_at(own, "containerID"), c->container_id))
+            own = NULL;
+        c->started |=
+            spec->probes[POD_PROBE_STARTUP].handler.kind == POD_HANDLER_NONE || json_bool_at(own, "started", false);
+        c->ready |=
+            spec->probes[POD_PROBE_READINESS].handler.kind == POD_HANDLER_NONE || json_bool_at(own, "ready", false);
     }
 }
 
@@ -154,6 +185,7 @@ static void join(const struct pod *p, const struct json *status, struct pod_obse
     for (size_t i = 0; i < p->container_count && (status != NULL || !p->is_static); i++)
         recall_container(&p->containers[i], status_of(status, &p->containers[i]), &o->containers[i], wall_ms);
 
+    pod_recall_probes(p, status, o);
     recall_initialization(p, o);
 }
 

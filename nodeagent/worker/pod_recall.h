@@ -15,6 +15,10 @@ void pod_recall(const struct pod *p, struct pod_observed *o, int64_t wall_ms);
 /* The same with the recorded `status` of a finished pod, which counts more than any other record. */
 void pod_recall_finished(const struct pod *p, const struct json *status, struct pod_observed *o, int64_t wall_ms);
 
+/* A running container keeps the results of its probes in `status`. pod_recall includes this, except for a static pod,
+ * whose status arrives later with its mirror pod. */
+void pod_recall_probes(const struct pod *p, const struct json *status, struct pod_observed *o);
+
 /* For a container that may have ended because the host went down: its exit code 0 no longer completes it. */
 void pod_doubt_success(const struct pod_container *spec, struct pod_observed_container *c);
 

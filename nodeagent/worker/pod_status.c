@@ -2,6 +2,7 @@
 #include "nodeagent/worker/pod_status.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/buf.h"
 #include "common/decimal.h"
@@ -9,6 +10,7 @@
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "common/map.h"
+#include "common/mem.h"
 
 #define POD_MESSAGES_MAX 12288 /* bytes of termination messages */
 
@@ -79,8 +81,11 @@ static void put_waiting(struct builder *b, size_t index, struct json *state)
 static bool is_waiting(const struct pod *p, const struct pod_observed *o, size_t index)
 {
     const struct pod_observed_container *c = &o->containers[index];
+    /* Once the API has an exit that the restart policy calls final, it refuses every status with a successor. */
+    const bool has_other_cause = c->kill_reason[0] != '\0' || (c->exit != NULL && c->exit->oom_killed && c->exit->code == 0);
+    const bool may_look_final = has_other_cause && p->containers[index].restart != POD_RESTART_ALWAYS && !pod_is_over(p, o);
     if (c->state == POD_CONTAINER_ENDED)
-        return !p->deleting && !o->terminal && c->reason[0] != '\0' && pod_may_restart(p, index, c);
+        return !p->deleting && !o->terminal && (c->reason[0] != '\0' || may_look_final) && pod_may_restart(p, index, c);
     return c->state == POD_CONTAINER_NEW;
 }
 
@@ -95,7 +100,11 @@ static const struct runtime_exit lost = {.code = 137, .unknown = true, .message 
 /* A container that was due to start when its pod ended. Those of a pod that got no further than its init containers stay waiting. */
 static bool is_lost(const struct builder *b, size_t index)
 {
-    bool is_initialized = b->pod->init_count == 0;
+    bool is_initialized = index == 0 || b->observed->containers[index].attempts > 0 || b->pod->init_count == 0;
+    if (!is_initialized && pod_init_done(b->pod, b->observed)) { /* unless the pod's end has made the last one exit */
+        const struct pod_observed_container *last = &b->observed->containers[b->pod->init_count - 1];
+        is_initialized = last->initialized || last->stop_at_ms == 0;
+    }
     for (size_t i = b->pod->init_count; i < b->pod->own_count; i++)
         is_initialized |= b->observed->containers[i].attempts > 0;
     return is_initialized && pod_is_abandoned(b->pod, b->observed) && !b->pod->containers[index].ephemeral;
@@ -116,6 +125,14 @@ static const struct json *previous_container(const struct builder *b, size_t ind
 {
     const char *list = index < b->pod->init_count ? "initContainerStatuses" : "containerStatuses";
     return json_find(json_get(b->o->previous, list), "name", slice_str(b->pod->containers[index].name));
+}
+
+/* After a change of the spec, only the previous status has the name with which the container was started. */
+static struct slice image_in_use(const struct builder *b, size_t index)
+{
+    const struct slice before = json_string_at(previous_container(b, index), "image");
+    const bool is_same = before.size > 0 && hash_bytes(before) == b->observed->containers[index].image_hash;
+    return is_same ? before : slice_str(b->pod->containers[index].image);
 }
 
 /* `allocatedResources` are granted, `resources` are in force. */
@@ -172,7 +189,7 @@ static struct json *container_status(struct builder *b, size_t index)
     if (!b->pod->containers[index].ephemeral)
         json_set_bool(b->d, status, "started", c->state == POD_CONTAINER_RUNNING && c->started && !c->post_starting);
     json_set_int(b->d, status, "restartCount", c->attempts > 0 ? (int64_t)c->attempts - 1 : 0);
-    json_set_str(b->d, status, "image", b->pod->containers[index].image);
+    json_set_string(b->d, status, "image", waiting ? slice_str(b->pod->containers[index].image) : image_in_use(b, index));
     json_set_str(b->d, status, "imageID", c->image_id);
     if (c->container_id[0] != '\0')
         json_set_str(b->d, status, "containerID", c->container_id);
@@ -188,19 +205,26 @@ static struct json *container_status(struct builder *b, size_t index)
     return status;
 }
 
+static int order_by_name(const void *a, const void *b)
+{
+    return strcmp((*(const struct pod_container *const *)a)->name, (*(const struct pod_container *const *)b)->name);
+}
+
+/* As under a kubelet, only init containers keep the order of the spec. */
 static void put_containers(struct builder *b, struct json *status)
 {
-    struct json *inits = json_new_array(b->d), *others = json_new_array(b->d);
-    struct json *ephemeral = json_new_array(b->d);
-    for (size_t i = 0; i < b->pod->container_count; i++) {
-        const struct pod_container *c = &b->pod->containers[i];
-        json_append(c->init ? inits : c->ephemeral ? ephemeral : others, container_status(b, i));
+    const struct pod *p = b->pod;
+    const struct pod_container **order = mem_zalloc(p->container_count * sizeof *order);
+    for (size_t i = 0; i < p->container_count; i++)
+        order[i] = &p->containers[i];
+    qsort(order + p->init_count, p->container_count - p->init_count, sizeof *order, order_by_name);
+
+    for (size_t i = 0; i < p->container_count; i++) {
+        const char *list = order[i]->ephemeral ? "ephemeralContainerStatuses" : "containerStatuses";
+        json_append(json_ensure_array(b->d, status, order[i]->init ? "initContainerStatuses" : list),
+                    container_status(b, (size_t)(order[i] - p->containers)));
     }
-    if (json_size(ephemeral) > 0)
-        json_set(b->d, status, "ephemeralContainerStatuses", ephemeral);
-    if (b->pod->init_count > 0)
-        json_set(b->d, status, "initContainerStatuses", inits);
-    json_set(b->d, status, "containerStatuses", others);
+    mem_free(order);
 }
 
 /* --- conditions --- */
@@ -339,7 +363,8 @@ static void put_restarting(struct builder *b, struct json *conditions, const cha
 /* A final phase tells controllers and the scheduler that the pod's claims and devices are free. */
 static bool withholds_outcome(const struct builder *b)
 {
-    return pod_is_over(b->pod, b->observed) && (!pod_is_finished(b->pod, b->observed) || b->observed->devices_held);
+    return b->observed->imposed_phase == NULL && pod_is_over(b->pod, b->observed) &&
+           (!pod_is_finished(b->pod, b->observed) || b->observed->devices_held);
 }
 
 static void put_conditions(struct builder *b, struct json *status, const char *phase)
@@ -348,7 +373,7 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     struct buf message = {0};
     const bool over = strcmp(phase, "Succeeded") == 0, can_restart = pod_can_restart_all(b->pod);
     const bool was_initialized = slice_is(json_string_at(condition_find(b->o->previous, "Initialized"), "status"), "True");
-    const bool initialized = pod_init_done(b->pod, b->observed) || (can_restart && was_initialized);
+    const bool initialized = pod_init_done(b->pod, b->observed) || was_initialized;
     put_condition(b, conditions, "PodReadyToStartContainers", b->observed->sandbox == POD_SANDBOX_READY, "", "");
     unready(b, true, "incomplete", &message);
     put_condition(b, conditions, "Initialized", initialized,

@@ -77,6 +77,9 @@ void pod_observed_release(struct pod_observed_container *c)
 
 static bool has_failed(const struct pod_observed_container *c) { return c->exit != NULL && c->exit->code != 0; }
 
+/* On cgroup v1, a script can exit with 0 although the kernel has killed the program that did its work. */
+static bool has_failed_init(const struct pod_observed_container *c) { return has_failed(c) || (c->exit != NULL && c->exit->oom_killed); }
+
 /* The action of the first of restartPolicyRules that matches the container's last exit; empty: none does. */
 static struct slice rule_action(const struct pod_container *spec, const struct pod_observed_container *c)
 {
@@ -119,7 +122,8 @@ bool pod_can_restart_all(const struct pod *p)
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c)
 {
     const struct pod_container *spec = &p->containers[index];
-    const bool failed = has_failed(c) || strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
+    const bool failed = has_failed(c) || (spec->init && has_failed_init(c)) ||
+                        strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
     if (spec->ephemeral)
         return false;
     if (spec->sidecar || is_replaced(c) || restarts_all(spec, c))
@@ -146,6 +150,7 @@ void pod_observe_container_reset(struct pod_observed_container *c)
     pod_observe_last(c, c);
     TRANSITION(c->state, FROM(POD_CONTAINER_ENDED), POD_CONTAINER_NEW);
     c->initialized = false;
+    c->stop_at_ms = 0;
     (void)snprintf(c->reason, sizeof c->reason, POD_RESET_REASON);
     (void)snprintf(c->message, sizeof c->message, POD_RESET_MESSAGE);
 }
@@ -166,19 +171,21 @@ void pod_observe_reset(const struct pod *p, struct pod_observed *o)
 
 static bool is_complete(const struct pod_observed_container *c)
 {
-    return c->state == POD_CONTAINER_ENDED && !has_failed(c);
+    return c->state == POD_CONTAINER_ENDED && !has_failed_init(c);
 }
 
 void pod_observe_initialized(const struct pod *p, struct pod_observed *o)
 {
     for (size_t i = 0; i < p->init_count; i++) {
         struct pod_observed_container *c = &o->containers[i];
-        c->initialized |= c->state == POD_CONTAINER_RUNNING && c->started && !c->post_starting;
+        c->initialized |= p->containers[i].sidecar && c->state == POD_CONTAINER_RUNNING && c->started && !c->post_starting;
     }
 }
 
 void pod_observe_sandbox(const struct pod *p, struct pod_observed *o)
 {
+    for (size_t i = 0; i < p->container_count; i++)
+        o->containers[i].stop_at_ms = 0;
     for (size_t i = 0; i < p->init_count; i++) {
         o->containers[i].initialized = false;
         if (o->containers[i].state == POD_CONTAINER_ENDED)
@@ -199,7 +206,7 @@ void pod_observe_images(const struct pod *p, const struct pod *next, struct pod_
 
 static bool is_initialized(const struct pod *p, const struct pod_observed *o, size_t i)
 {
-    return p->containers[i].sidecar ? o->containers[i].initialized : is_complete(&o->containers[i]);
+    return o->containers[i].initialized || (!p->containers[i].sidecar && is_complete(&o->containers[i]));
 }
 
 bool pod_init_done(const struct pod *p, const struct pod_observed *o)
@@ -213,7 +220,7 @@ bool pod_init_done(const struct pod *p, const struct pod_observed *o)
 static bool init_failed(const struct pod *p, const struct pod_observed *o)
 {
     for (size_t i = 0; i < p->init_count; i++)
-        if (o->containers[i].state == POD_CONTAINER_ENDED && has_failed(&o->containers[i]) &&
+        if (o->containers[i].state == POD_CONTAINER_ENDED && !is_initialized(p, o, i) &&
             !pod_may_restart(p, i, &o->containers[i]))
             return true;
     return false;
@@ -238,6 +245,8 @@ const char *pod_phase(const struct pod *p, const struct pod_observed *o)
 {
     const bool never = pod_is_abandoned(p, o); /* what has not started never will, and a Job waits for a final phase */
     bool waiting = false, active = false, failed = false;
+    if (o->imposed_phase != NULL)
+        return o->imposed_phase;
     if (o->restarting_all && !o->expired) /* the exits of the killed containers do not count */
         return pod_init_done(p, o) ? "Running" : "Pending";
     if (o->expired || init_failed(p, o))
@@ -260,6 +269,8 @@ bool pod_is_over(const struct pod *p, const struct pod_observed *o)
     const char *phase = pod_phase(p, o);
     return o->terminal || strcmp(phase, "Succeeded") == 0 || strcmp(phase, "Failed") == 0;
 }
+
+bool pod_is_stopping(const struct pod *p, const struct pod_observed *o) { return p->deleting || o->halted || pod_is_over(p, o); }
 
 bool pod_is_finished(const struct pod *p, const struct pod_observed *o) { return has_stopped(p, o) && pod_is_over(p, o); }
 
@@ -290,28 +301,26 @@ static struct pod_action act(enum pod_action_kind kind, size_t index)
 
 static uint64_t left(uint64_t at_ms, uint64_t now_ms) { return at_ms > now_ms ? at_ms - now_ms : 0; }
 
-static bool hook_is_due(const struct pod_container *spec, const struct pod_observed_container *c, uint64_t grace_ms)
+/* `begun_ms` is 0 if the grace period begins now. */
+static uint64_t grace_end(const struct pod_observed *o, uint64_t begun_ms, uint64_t grace_ms, uint64_t now_ms)
 {
-    return spec->pre_stop.kind != POD_HANDLER_NONE && grace_ms > 0 && c->pre_stop == POD_HOOK_NONE && !c->term_sent;
+    return MIN((begun_ms == 0 ? now_ms : begun_ms) + grace_ms, o->stop_by_ms == 0 ? POD_NEVER : o->stop_by_ms);
 }
 
-/* preStop hook, then TERM, then KILL to one that outstays its grace period, which begins with the hook. */
-static struct pod_action stop(const struct pod *p, size_t i, const struct pod_observed *o, uint64_t grace_ms, uint64_t now_ms)
+/* The preStop hook, then TERM, then KILL at `end_ms`. */
+static struct pod_action stop(const struct pod *p, size_t i, const struct pod_observed *o, uint64_t end_ms, uint64_t now_ms)
 {
     const struct pod_observed_container *c = &o->containers[i];
+    const uint64_t kill_ms = MAX(end_ms, c->term_at_ms + POD_TERM_MS_MIN);
     if (c->kill_sent)
         return wait_for(POD_NEVER);
-    bool hooked = p->containers[i].pre_stop.kind != POD_HANDLER_NONE && grace_ms > 0;
-    uint64_t end_ms = c->stop_at_ms + grace_ms;
-    if (hook_is_due(&p->containers[i], c, grace_ms))
+    if (c->term_sent && now_ms < kill_ms)
+        return wait_for(kill_ms - now_ms);
+    if (now_ms < end_ms && c->pre_stop == POD_HOOK_NONE && p->containers[i].pre_stop.kind != POD_HANDLER_NONE)
         return act(POD_PRE_STOP, i);
-    if (hooked && c->pre_stop == POD_HOOK_RUNNING && now_ms < end_ms)
-        return wait_for(left(end_ms, now_ms));
-    if (hooked)
-        end_ms = MAX(end_ms, c->term_at_ms + POD_AFTER_HOOK_MS);
-    struct pod_action signal = act(POD_SIGNAL_CONTAINER, i);
-    signal.signal = grace_ms == 0 || (c->term_sent && now_ms >= end_ms) ? SIGKILL : SIGTERM;
-    return c->term_sent && signal.signal == SIGTERM ? wait_for(left(end_ms, now_ms)) : signal;
+    if (now_ms < end_ms && c->pre_stop == POD_HOOK_RUNNING)
+        return wait_for(end_ms - now_ms);
+    return (struct pod_action){.kind = POD_SIGNAL_CONTAINER, .index = i, .signal = c->term_sent ? SIGKILL : SIGTERM};
 }
 
 static bool stands(const struct pod_observed_container *c) { return c->state == POD_CONTAINER_RUNNING && !c->kill_sent; }
@@ -325,16 +334,14 @@ static bool is_still_needed(const struct pod *p, const struct pod_observed *o, s
     return false;
 }
 
-/* What the others have left of the pod's grace period. */
-static uint64_t grace_of(const struct pod *p, const struct pod_observed *o, size_t i, uint64_t grace_ms, uint64_t now_ms)
+/* A sidecar gets what the others leave of the pod's grace period. An earlier stop for a failed probe is no part of that. */
+static uint64_t stop_begun_ms(const struct pod *p, const struct pod_observed *o, size_t i)
 {
-    uint64_t begun_ms = now_ms, own_ms = o->containers[i].stop_at_ms == 0 ? now_ms : o->containers[i].stop_at_ms;
-    if (!p->containers[i].sidecar || grace_ms == 0)
-        return grace_ms;
-    for (size_t j = 0; j < p->container_count; j++)
-        if (o->containers[j].stop_at_ms > 0)
-            begun_ms = MIN(begun_ms, o->containers[j].stop_at_ms);
-    return MAX(left(begun_ms + grace_ms, own_ms), (uint64_t)POD_SIDECAR_GRACE_MS);
+    uint64_t begun_ms = o->containers[i].stop_at_ms;
+    for (const struct pod_observed_container *c = o->containers; p->containers[i].sidecar && c < o->containers + p->own_count; c++)
+        if (c->stop_at_ms > 0 && c->kill_reason[0] == '\0' && (begun_ms == 0 || c->stop_at_ms < begun_ms))
+            begun_ms = c->stop_at_ms;
+    return begun_ms;
 }
 
 /* All running containers side by side, sidecars behind them; ret_running says whether there are any. */
@@ -347,9 +354,10 @@ static struct pod_action stop_all(const struct pod *p, const struct pod_observed
         if (!stands(&o->containers[i]))
             continue;
         *ret_running = true;
-        if (is_still_needed(p, o, i) && !hook_is_due(&p->containers[i], &o->containers[i], grace_ms)) /* only its signal waits */
-            continue;
-        struct pod_action a = stop(p, i, o, grace_of(p, o, i, grace_ms, now_ms), now_ms);
+        const uint64_t end_ms = grace_end(o, stop_begun_ms(p, o, i), MAX(grace_ms, (uint64_t)POD_GRACE_MS_MIN), now_ms);
+        struct pod_action a = stop(p, i, o, end_ms, now_ms);
+        if (a.kind == POD_SIGNAL_CONTAINER && now_ms < end_ms && is_still_needed(p, o, i))
+            a = wait_for(end_ms - now_ms);
         if (a.kind != POD_WAIT)
             return a;
         wait_ms = MIN(wait_ms, a.wait_ms);
@@ -414,7 +422,7 @@ static struct pod_action advance(const struct pod *p, size_t i, const struct pod
 {
     const struct pod_observed_container *c = &o->containers[i];
     if (c->state == POD_CONTAINER_RUNNING && c->kill_reason[0] != '\0')
-        return stop(p, i, o, (uint64_t)(c->kill_grace_ms < 0 ? p->grace_ms : c->kill_grace_ms), now_ms);
+        return stop(p, i, o, grace_end(o, c->stop_at_ms, (uint64_t)(c->kill_grace_ms < 0 ? p->grace_ms : c->kill_grace_ms), now_ms), now_ms);
     if (!pod_container_is_sized(&p->containers[i], c) && !p->containers[i].ephemeral)
         return now_ms < o->resize.retry_at_ms ? wait_for(left(o->resize.retry_at_ms, now_ms)) : act(POD_RESIZE_CONTAINER, i);
     if (c->state == POD_CONTAINER_RUNNING || (c->state == POD_CONTAINER_ENDED && (o->restarting_all || !pod_may_restart(p, i, c))))
@@ -491,12 +499,17 @@ static bool is_starting_containers(const struct pod *p, const struct pod_observe
 static struct pod_action restart_all(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
 {
     bool running = false;
+    uint64_t wait_ms = POD_NEVER;
     for (size_t i = 0; i < p->own_count; i++) {
-        if (stands(&o->containers[i]))
-            return stop(p, i, o, 0, now_ms);
-        running |= o->containers[i].state == POD_CONTAINER_RUNNING;
+        if (o->containers[i].state != POD_CONTAINER_RUNNING)
+            continue;
+        const struct pod_action a = stop(p, i, o, now_ms, now_ms);
+        if (a.kind != POD_WAIT)
+            return a;
+        running = true;
+        wait_ms = MIN(wait_ms, a.wait_ms);
     }
-    return running ? wait_for(POD_NEVER) : act(POD_RESET_ALL, 0);
+    return running ? wait_for(wait_ms) : act(POD_RESET_ALL, 0);
 }
 
 static struct pod_action run(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
@@ -515,7 +528,7 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
         return terminate(p, gone, o, now_ms);
     if (o->halted && !o->expired)
         return halt(p, o, now_ms);
-    if (o->expired || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o))) { /* sidecars have outlived the others */
+    if (o->expired || o->sandbox == POD_SANDBOX_ENDED || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o))) {
         bool running;
         const int64_t grace_ms = o->evicted[0] == '\0' ? p->grace_ms : MIN(p->grace_ms, o->expired_grace_ms);
         struct pod_action stopping = stop_all(p, o, (uint64_t)grace_ms, now_ms, &running);

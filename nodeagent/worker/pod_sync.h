@@ -12,8 +12,9 @@
 #define POD_BACKOFF_FIRST_MS 10000
 #define POD_BACKOFF_MAX_MS 300000
 #define POD_BACKOFF_RESET_MS 600000
-#define POD_AFTER_HOOK_MS 2000 /* the least a container has between TERM and KILL after its preStop hook */
-#define POD_SIDECAR_GRACE_MS 2000 /* the least a sidecar has, however long the others took */
+#define POD_RETRY_MS 10000 /* after a failure of the node, such as a sandbox without an address; it does not grow */
+#define POD_TERM_MS_MIN 2000 /* between TERM and KILL, whatever is left of the grace period */
+#define POD_GRACE_MS_MIN 1000 /* of a whole pod, so its preStop hooks always begin */
 #define POD_NEW_IMAGE "definition" /* a kill_reason: it is started again whatever the restart policy */
 #define POD_NEW_SIZE "resize"      /* the same, of one whose resizePolicy says so */
 #define POD_NOT_LIVE "liveness probe" /* kill_reasons that count as a failure, whatever the exit code is */
@@ -52,8 +53,8 @@ struct pod_observed_container {
     unsigned attempts; /* started so far; the current or last one is attempts - 1 */
     bool image_ready, fetched, term_sent, kill_sent; /* fetched: what its environment needs */
     bool of_earlier_boot;                    /* as in runtime_found; only pod_recall reads it */
-    bool post_starting;                      /* its postStart hook runs */
-    bool initialized;                        /* of a sidecar: it has started once in this sandbox, those behind it may start */
+    bool post_starting;                      /* its postStart hook has not succeeded yet */
+    bool initialized;                        /* of an init container: those behind it may start in this sandbox, whatever its state is */
     bool started, ready;                     /* as far as its probes say; both hold where it has none */
     uint64_t image_hash;                     /* of the image's name that it was started with; 0: not known */
     struct pod_resources sized;              /* what its cgroup has; without `tree` */
@@ -80,6 +81,7 @@ struct pod_observed {
     struct pod_backoff clean_backoff;
     bool removed; /* nothing of it is left on this node */
     bool terminal; /* the API says Succeeded or Failed: never started again */
+    const char *imposed_phase; /* another writer made it terminal while it ran; else NULL */
     bool volumes_written;    /* all volumes can be had, for the sandbox to come */
     bool refresh_due;        /* and may be out of date */
     bool has_new_volumes;    /* an ephemeral container is the first to use them, and waits until they are written */
@@ -99,6 +101,7 @@ struct pod_observed {
     const char *evicted_reason;    /* of its status: "Evicted", "Terminated", "NodeShutdown" */
     bool is_over_own_limit;        /* that is why it was evicted, so it is no disruption */
     int64_t expired_grace_ms;      /* of one that was evicted */
+    uint64_t stop_by_ms;           /* monotonic: an eviction ends every grace period then; 0: no limit */
     struct pod_observed_container *containers; /* one for each of the pod, in its order */
 };
 
@@ -161,6 +164,7 @@ bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all tha
 bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it was deleted or expired, and nothing of it runs */
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
 bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* it will be Succeeded or Failed, but may still run */
+bool pod_is_stopping(const struct pod *p, const struct pod_observed *o); /* it is deleted, halted or over */
 bool pod_has_running_container(const struct pod *p, const struct pod_observed *o);
 /* It is over, and its containers and sandbox have stopped. Only then does it get its final phase, give up its claims
  * and lose its files. */

@@ -313,10 +313,24 @@ static void on_timer(struct timer *t)
         worker_step(w);
 }
 
+/* A pull or a mount can take minutes, and Services must not wait that long for a change of readiness. */
+static void report_meanwhile(struct pod_worker *w)
+{
+    const enum pod_action_kind kind = w->action.kind;
+    if (w->closing || (kind != POD_GET_IMAGE && kind != POD_WRITE_VOLUMES && kind != POD_FETCH))
+        return;
+
+    pod_observe_rules(w->pod, &w->observed);
+    probes_sync(w->probes, w->pod, &w->observed);
+    worker_status_write(w);
+}
+
 static void on_wake(struct deferred *d)
 {
     struct pod_worker *w = container_of(d, struct pod_worker, deferred);
-    if (w->state != WORKER_OVER)
+    if (w->state == WORKER_ACTING)
+        report_meanwhile(w);
+    else if (w->state == WORKER_IDLE)
         worker_step(w);
     else if (!w->status.writing && !w->closing && handlers_idle(w))
         w->o->forgotten(w->o->arg, w);
@@ -367,7 +381,8 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
         pod_free(w->next);
         w->next = p;
         worker_status_forget_replaced(w);
-        if (p->deleting)
+        worker_status_follow_phase(w);
+        if (p->deleting || w->observed.terminal)
             wait_cancel(w);
     }
     if (!w->told_unsupported && (p->unsupported != NULL || p->unserved != NULL)) {
@@ -383,6 +398,7 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
         return;
     w->observed.expired = true;
     w->observed.expired_grace_ms = grace_ms;
+    w->observed.stop_by_ms = worker_now_ms(w) + (uint64_t)MAX(grace_ms, POD_GRACE_MS_MIN);
     (void)snprintf(w->observed.evicted, sizeof w->observed.evicted, "%s", why);
     w->observed.evicted_reason = reason;
     worker_event(w, NULL, true, reason, "%s", why);
@@ -465,6 +481,8 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
         w->early_exit = mem_dup(exit, sizeof *exit);
     }
     if (container == NULL) {
+        if (w->observed.sandbox == POD_SANDBOX_READY && !w->gone && !pod_is_stopping(w->pod, &w->observed))
+            worker_event(w, NULL, false, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.");
         if (w->observed.sandbox == POD_SANDBOX_READY)
             w->observed.sandbox = POD_SANDBOX_ENDED;
         w->found.is_ready = false;
@@ -472,9 +490,10 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
         struct pod_observed_container *c = worker_container(w, container);
         if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1) {
             const struct pod_container *spec = &w->pod->containers[c - w->observed.containers];
+            const bool is_losing_sandbox = w->observed.sandbox == POD_SANDBOX_ENDED && !pod_is_stopping(w->pod, &w->observed);
             pod_observe_end(c, exit, worker_now_ms(w));
             pod_metrics_container_ended(w->o->metrics, spec, exit);
-            if (w->observed.halted)
+            if (w->observed.halted || (is_losing_sandbox && c->stop_at_ms > 0))
                 pod_doubt_success(spec, c);
         }
         worker_found_ended(w, container, attempt, exit);

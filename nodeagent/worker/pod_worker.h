@@ -13,6 +13,7 @@
 #include "nodeagent/runtime/runtime.h"
 
 struct credential_providers;
+struct object;
 struct pod_worker;
 
 struct pod_worker_options {
@@ -51,6 +52,7 @@ bool pod_worker_name(const struct pod_worker *w, const char **ret_namespace, con
 void pod_worker_found(struct pod_worker *w, const struct runtime_found *f); /* before the first update or gone */
 void pod_worker_update(struct pod_worker *w, struct pod *p);                /* takes `p` */
 void pod_worker_mirrored(struct pod_worker *w, const char *uid);            /* of a static pod: the API's in its place */
+void pod_worker_mirror_changed(struct pod_worker *w, const struct object *mirror); /* each version of that; `w` may be NULL */
 void pod_worker_gone(struct pod_worker *w);                                 /* the API has no such pod */
 void pod_worker_retry(struct pod_worker *w); /* the runtime serves again: what it did not do is tried now */
 void pod_worker_devices_changed(struct pod_worker *w); /* their health, or whether they can be had */

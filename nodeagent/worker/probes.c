@@ -31,9 +31,9 @@ bool probe_wanted(const struct pod *p, const struct pod_observed *o, size_t inde
     if (!exists || waits || c->state != POD_CONTAINER_RUNNING || c->post_starting)
         return false;
     if (kind == POD_PROBE_STARTUP)
-        return !c->started && !p->deleting && c->kill_reason[0] == '\0';
+        return !c->started && !pod_is_stopping(p, o) && c->kill_reason[0] == '\0';
     if (kind == POD_PROBE_LIVENESS)
-        return c->started && !p->deleting && c->kill_reason[0] == '\0';
+        return c->started && !pod_is_stopping(p, o) && c->kill_reason[0] == '\0';
     return c->started; /* readiness counts until the end */
 }
 
@@ -132,8 +132,7 @@ static void on_outcome(struct handler *h, bool ok, const char *message)
     if (!counts)
         return;
     p->outcomes[h->unknown ? 2 : ok]++;
-    /* A container is not to blame for a runtime that is down: it is told, and does not count. */
-    const enum probe_result result = h->unknown ? PROBE_UNDECIDED : probe_tally_add(&p->tally, spec_of(p), ok);
+    const enum probe_result result = h->unknown ? PROBE_ERROR : probe_tally_add(&p->tally, spec_of(p), ok);
     s->o.outcome(s->o.arg, p->index, p->kind, result, ok, message);
 }
 

@@ -7,7 +7,8 @@
 
 /* --- pure --- */
 
-enum probe_result { PROBE_UNDECIDED, PROBE_SUCCESS, PROBE_FAILURE };
+/* PROBE_ERROR: the probe could not run, which says nothing about the container. */
+enum probe_result { PROBE_UNDECIDED, PROBE_SUCCESS, PROBE_FAILURE, PROBE_ERROR };
 
 struct probe_tally {
     bool last_ok;

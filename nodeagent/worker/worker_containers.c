@@ -80,10 +80,8 @@ void worker_containers_started(struct pod_worker *w, int status, const struct er
     }
     bool config = status == ERR_INVALID;
     c->fetched = false;
-    if (config)
-        c->start_backoff.retry_at_ms = worker_now_ms(w) + CONFIG_RETRY_MS;
-    else
-        pod_backoff_failed(&c->start_backoff, worker_now_ms(w), false);
+    c->start_backoff.failed_at_ms = worker_now_ms(w);
+    c->start_backoff.retry_at_ms = worker_now_ms(w) + (config ? CONFIG_RETRY_MS : POD_RETRY_MS);
     worker_containers_set_reason(c, config ? "CreateContainerConfigError" : "CreateContainerError", why->message);
     worker_event(w, spec->name, true, "Failed", "Error: %s", why->message);
 }
@@ -102,6 +100,18 @@ void worker_containers_signalled(struct pod_worker *w, int status, const struct 
         if (c->stop_at_ms == 0)
             c->stop_at_ms = c->term_at_ms;
     }
+}
+
+static void crash_loop_describe(const struct pod_worker *w, size_t index, char text[ERR_MESSAGE_MAX])
+{
+    const struct pod_backoff *b = &w->observed.containers[index].start_backoff;
+    const unsigned delay_s = (unsigned)((b->retry_at_ms - b->failed_at_ms) / 1000);
+    char minutes[16] = "";
+    if (delay_s >= 60)
+        (void)snprintf(minutes, sizeof minutes, "%um", delay_s / 60);
+
+    (void)snprintf(text, ERR_MESSAGE_MAX, "back-off %s%us restarting failed container=%.63s pod=%.63s_%.63s(%s)",
+                   minutes, delay_s % 60, w->pod->containers[index].name, w->pod->name, w->pod->namespace, w->uid);
 }
 
 /* Sets the reasons of containers that back off. Returns the time until the next reason is due. */
@@ -131,9 +141,7 @@ uint64_t worker_containers_show_backoff(struct pod_worker *w)
         }
         if (c->state == POD_CONTAINER_ENDED && (c->reason[0] == '\0' || is_refusal) && pod_may_restart(w->pod, i, c) &&
             c->start_backoff.retry_at_ms > now) {
-            (void)snprintf(text, sizeof text, "back-off %llus restarting failed container=%.63s pod=%.63s_%.63s(%s)",
-                           (unsigned long long)((c->start_backoff.retry_at_ms - now + 999) / 1000), spec->name,
-                           w->pod->name, w->pod->namespace, w->uid);
+            crash_loop_describe(w, i, text);
             worker_containers_set_reason(c, "CrashLoopBackOff", text);
             worker_event(w, spec->name, true, "BackOff", "Back-off restarting failed container %s in pod %s_%s(%s)",
                          spec->name, w->pod->name, w->pod->namespace, w->uid);
@@ -150,11 +158,14 @@ static void on_probed(void *arg, size_t index, enum pod_probe_kind kind, enum pr
     const struct pod_container *spec = &w->pod->containers[index];
     if (c->state != POD_CONTAINER_RUNNING) /* it ended meanwhile */
         return;
-    if (!ok)
+    if (result == PROBE_ERROR)
+        worker_event(w, spec->name, true, "Unhealthy", "%s probe errored and resulted in unknown state: %s",
+                     pod_probe_text(kind), message);
+    else if (!ok)
         worker_event(w, spec->name, true, "Unhealthy", "%s probe failed: %s", pod_probe_text(kind), message);
     else if (message[0] != '\0')
         worker_event(w, spec->name, true, "ProbeWarning", "%s probe warning: %s", pod_probe_text(kind), message);
-    if (result == PROBE_UNDECIDED)
+    if (result == PROBE_UNDECIDED || result == PROBE_ERROR)
         return;
     if (kind == POD_PROBE_READINESS)
         c->ready = result == PROBE_SUCCESS;

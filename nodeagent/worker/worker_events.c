@@ -51,6 +51,9 @@ void worker_events_killing(struct pod_worker *w, size_t index)
         worker_event(w, name, false, "Killing", "Container %s resize requires restart", name);
     else if (strcmp(c->kill_reason, "PostStartHook") == 0)
         worker_event(w, name, false, "Killing", "FailedPostStartHook");
+    else if (w->pod->containers[index].init)
+        worker_event(w, name, false, "Killing", "Init container %s failed %s", name, c->kill_reason);
     else
-        worker_event(w, name, false, "Killing", "Container %s failed %s, will be restarted", name, c->kill_reason);
+        worker_event(w, name, false, "Killing", "Container %s failed %s%s", name, c->kill_reason,
+                     w->pod->containers[index].restart == POD_RESTART_NEVER ? "" : ", will be restarted");
 }

@@ -58,24 +58,6 @@ void worker_found_ended(struct pod_worker *w, const char *container, unsigned at
         }
 }
 
-/* The status has the last results of the probes, so a restart of the agent makes no container unready. */
-static void adopt_probes(struct pod_worker *w, const char *name, struct pod_observed_container *c)
-{
-    const struct pod_container *spec = NULL;
-    for (size_t i = 0; i < w->pod->container_count; i++)
-        if (strcmp(w->pod->containers[i].name, name) == 0)
-            spec = &w->pod->containers[i];
-    c->started = spec->probes[POD_PROBE_STARTUP].handler.kind == POD_HANDLER_NONE;
-    c->ready = spec->probes[POD_PROBE_READINESS].handler.kind == POD_HANDLER_NONE;
-    struct json_iterator at = json_iterate(json_at(w->pod->tree, "status.containerStatuses"));
-    while (json_next(&at))
-        if (slice_is(json_string(json_get(at.value, "name")), name) &&
-            slice_is(json_string(json_get(at.value, "containerID")), c->container_id)) {
-            c->started |= json_bool(json_get(at.value, "started"), false);
-            c->ready |= json_bool(json_get(at.value, "ready"), false);
-        }
-}
-
 static void found_release(struct pod_worker *w)
 {
     for (size_t i = 0; i < w->found.count; i++) {
@@ -100,7 +82,6 @@ static void adopt_found(struct pod_worker *w)
         struct pod_observed_container before = *c;
         *c = w->found.attempts[i].as;
         w->found.attempts[i].as.exit = NULL;
-        adopt_probes(w, w->found.attempts[i].container, c);
         worker_resize_adopt_container(w, c);
         pod_observe_last(c, &before);
         pod_observed_release(&before);
@@ -144,19 +125,46 @@ void worker_found_adopt(struct pod_worker *w, struct pod *p)
     w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
 }
 
+static void stub_add(struct json_doc *d, struct json *containers, const char *name)
+{
+    struct json *container = json_new_object(d);
+    json_set_str(d, container, "name", name);
+    if (json_find(containers, "name", slice_str(name)) == NULL && json_size(containers) < POD_CONTAINERS_MAX)
+        json_append(containers, container);
+}
+
+static void stub_print(const struct pod_worker *w, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = json_new_object(d), *meta = json_ensure_object(d, pod, "metadata");
+    struct json *containers = json_ensure_array(d, json_ensure_object(d, pod, "spec"), "containers");
+    json_set_str(d, meta, "namespace", w->found.namespace);
+    json_set_str(d, meta, "name", w->found.name);
+    json_set_str(d, meta, "uid", w->uid);
+
+    for (size_t i = 0; i < w->found.count; i++)
+        if (w->found.attempts[i].as.state == POD_CONTAINER_RUNNING)
+            stub_add(d, containers, w->found.attempts[i].container);
+    if (json_size(containers) == 0)
+        stub_add(d, containers, "unknown");
+
+    json_print(pod, out);
+    json_doc_free(d);
+}
+
 /* The API no longer has this pod, so a minimal spec serves to remove it. */
 struct pod *worker_found_stub(struct pod_worker *w)
 {
     struct pod *p = NULL;
     struct err err;
-    char *text = mem_printf("{\"metadata\":{\"namespace\":\"%s\",\"name\":\"%s\",\"uid\":\"%s\"},\"spec\":{"
-                            "\"terminationGracePeriodSeconds\":0,\"containers\":[{\"name\":\"unknown\"}]}}",
-                            w->found.namespace, w->found.name, w->uid);
-    if (pod_parse(slice_str(text), &p, &err) < 0)
+    struct buf text = {0};
+
+    stub_print(w, &text);
+    if (pod_parse(buf_slice(&text), &p, &err) < 0)
         log_error(w->o->env->log, "cannot remove an orphaned pod", "uid=%s why=%s", w->uid, err.message);
     else
         p->qos = w->found.qos;
-    mem_free(text);
+    buf_release(&text);
     return p;
 }
 

@@ -12,8 +12,9 @@
 struct worker_hook {
     struct pod_worker *worker;
     size_t index;
-    bool stopping; /* preStop, not postStart */
-    bool pending;  /* it begins when the canceled hook has returned */
+    unsigned attempts; /* the container's, when the hook began */
+    bool stopping;     /* preStop, not postStart */
+    bool pending;      /* it begins when the canceled hook has returned */
     struct handler handler;
 };
 
@@ -21,39 +22,62 @@ static void hook_run(struct worker_hook *h)
 {
     struct pod_worker *w = h->worker;
     const struct pod_container *spec = &w->pod->containers[h->index];
+    const struct pod_observed_container *c = &w->observed.containers[h->index];
+    const int64_t grace_ms = MAX(w->pod->grace_ms, c->kill_grace_ms);
     struct handler_options o = {
         .env = w->o->env,
         .runtime = w->o->runtime,
         .pod = w->pod,
         .index = h->index,
-        .attempt = w->observed.containers[h->index].attempts - 1,
+        .attempt = c->attempts - 1,
         .address = w->observed.address,
         .is_hook = true,
         .what = h->stopping ? &spec->pre_stop : &spec->post_start,
-        .timeout_ms = h->stopping ? (unsigned)MIN(MAX(w->pod->grace_ms, 1000), HOOK_MS_MAX) : HOOK_MS_MAX,
+        .timeout_ms = h->stopping ? (unsigned)MIN(grace_ms + POD_TERM_MS_MIN, HOOK_MS_MAX) : HOOK_MS_MAX,
     };
     h->pending = false;
+    h->attempts = c->attempts;
     handler_start(&h->handler, &o);
+}
+
+/* The output may contain secrets, and more users can read Events than logs. */
+static void failure_report(const struct worker_hook *h, const char *message)
+{
+    struct pod_worker *w = h->worker;
+    const char *name = w->pod->containers[h->index].name, *hook = h->stopping ? "PreStopHook" : "PostStartHook";
+
+    log_warn(w->o->env->log, "a lifecycle hook failed", "pod=%s/%s container=%s hook=%s why=%s", w->pod->namespace,
+             w->pod->name, name, hook, message);
+    worker_event(w, name, true, h->stopping ? "FailedPreStopHook" : "FailedPostStartHook", "%s failed", hook);
+}
+
+/* A hook can outlast its container, and must not affect the successor. */
+static void result_observe(const struct worker_hook *h, bool ok)
+{
+    struct pod_observed_container *c = &h->worker->observed.containers[h->index];
+    if (c->state != POD_CONTAINER_RUNNING || c->attempts != h->attempts || h->handler.canceled)
+        return;
+
+    if (h->stopping)
+        c->pre_stop = POD_HOOK_OVER;
+    else if (ok)
+        c->post_starting = false;
+    else
+        worker_containers_must_stop(h->worker, h->index, "PostStartHook", -1);
 }
 
 static void on_hook(struct handler *handler, bool ok, const char *message)
 {
     struct worker_hook *h = handler->data;
     struct pod_worker *w = h->worker;
-    const struct pod_container *spec = &w->pod->containers[h->index];
-    struct pod_observed_container *c = &w->observed.containers[h->index];
     if (h->pending) {
         hook_run(h);
         return;
     }
+
     if (!ok && !handler->canceled)
-        worker_event(w, spec->name, true, h->stopping ? "FailedPreStopHook" : "FailedPostStartHook", "%s failed: %s",
-                     h->stopping ? "PreStopHook" : "PostStartHook", message);
-    if (h->stopping)
-        c->pre_stop = POD_HOOK_OVER;
-    else if (!ok && !handler->canceled && c->state == POD_CONTAINER_RUNNING)
-        worker_containers_must_stop(w, h->index, "PostStartHook", -1);
-    c->post_starting = false;
+        failure_report(h, message);
+    result_observe(h, ok);
     worker_wake(w);
     worker_check_closed(w);
 }

@@ -77,13 +77,18 @@ void worker_images_got_for_volumes(struct pod_worker *w, int status, const struc
     w->images.unpulled = failed == NULL ? NULL : mem_strdup(failed->path);
 }
 
-/* A container's image can change in the spec, also while the agent is down. */
+/* A container's image can change in the spec, also while the agent is down. An init container finishes its work
+ * with the old one. */
 void worker_images_follow(struct pod_worker *w)
 {
+    if (w->gone || pod_is_stopping(w->pod, &w->observed))
+        return;
+
     for (size_t i = 0; i < w->pod->own_count; i++) {
         struct pod_observed_container *c = &w->observed.containers[i];
         const bool same = c->image_hash == 0 || c->image_hash == hash_bytes(slice_str(w->pod->containers[i].image));
-        if (c->state != POD_CONTAINER_RUNNING || same || c->kill_reason[0] != '\0')
+        const bool runs_once = w->pod->containers[i].init && !w->pod->containers[i].sidecar;
+        if (c->state != POD_CONTAINER_RUNNING || same || runs_once || c->kill_reason[0] != '\0')
             continue;
         worker_containers_must_stop(w, i, POD_NEW_IMAGE, -1);
         c->start_backoff = c->image_backoff = (struct pod_backoff){0};

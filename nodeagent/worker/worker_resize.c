@@ -77,11 +77,12 @@ static void resize_begin(struct pod_worker *w)
             was->cpu_request_milli != has->cpu_request_milli || was->cpu_limit_milli != has->cpu_limit_milli;
         const bool memory = was->memory_request_bytes != has->memory_request_bytes ||
                             was->memory_limit_bytes != has->memory_limit_bytes;
+        if (cpu || memory) /* a lack of resources may have caused its crashes */
+            c->start_backoff = (struct pod_backoff){0};
         if (c->state != POD_CONTAINER_RUNNING || c->size_unknown || c->kill_reason[0] != '\0' ||
             !((cpu && spec->resize_restarts_cpu) || (memory && spec->resize_restarts_memory)))
             continue;
         worker_containers_must_stop(w, i, POD_NEW_SIZE, -1);
-        c->start_backoff = (struct pod_backoff){0};
     }
 }
 

@@ -14,7 +14,7 @@ void worker_sandbox_started(struct pod_worker *w, int status, const struct err *
     if (status == 0 || (status != ERR_CANCELED && status != ERR_INVALID && w->pod->runtime_class == NULL))
         w->o->sandbox_tried(w->o->arg, w->uid, status < 0 ? why : NULL);
     if (status < 0) {
-        pod_backoff_failed(&w->observed.sandbox_backoff, worker_now_ms(w), false);
+        w->observed.sandbox_backoff.retry_at_ms = worker_now_ms(w) + POD_RETRY_MS;
         w->observed.sandbox = POD_SANDBOX_ENDED; /* its remains are removed first */
         worker_event(w, NULL, true, "FailedCreatePodSandBox", "Failed to create pod sandbox: %s", why->message);
         return;
@@ -35,7 +35,7 @@ void worker_sandbox_stopped(struct pod_worker *w, int status, const struct err *
     if (status < 0) {
         log_warn(w->o->env->log, "cannot stop a pod sandbox; retrying later", "uid=%s why=%s", w->uid, why->message);
         worker_event(w, NULL, true, "FailedKillPod", "Cannot stop the pod's sandbox: %s", why->message);
-        pod_backoff_failed(&w->observed.sandbox_backoff, worker_now_ms(w), false);
+        w->observed.sandbox_backoff.retry_at_ms = worker_now_ms(w) + POD_RETRY_MS;
         return;
     }
     w->observed.sandbox = POD_SANDBOX_NONE;
@@ -49,7 +49,7 @@ bool worker_sandbox_waits_for_network(struct pod_worker *w)
     if (problem == NULL || w->pod->host_network || w->pod->is_static)
         return false;
     worker_event(w, NULL, true, "NetworkNotReady", "network is not ready: %s", problem);
-    pod_backoff_failed(&w->observed.sandbox_backoff, worker_now_ms(w), false);
+    w->observed.sandbox_backoff.retry_at_ms = worker_now_ms(w) + POD_RETRY_MS;
     worker_wake(w);
     return true;
 }

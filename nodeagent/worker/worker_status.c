@@ -3,8 +3,10 @@
 #include "nodeagent/worker/worker_status.h"
 
 #include "common/kube/fields.h"
+#include "common/kube/object.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "nodeagent/worker/pod_recall.h"
 #include "nodeagent/worker/worker.h"
 
 #define REPLACEMENT_MS 5000  /* after this, the status shows that a replaced container has no successor yet */
@@ -18,12 +20,15 @@ static void on_write_timer(struct timer *t)
         worker_wake(w);
 }
 
-static const struct json *newest_object(const struct pod_worker *w) { return worker_newest_pod(w)->tree; }
+static const struct json *newest_object(const struct pod_worker *w)
+{
+    return w->pod->is_static ? w->status.mirror_object : worker_newest_pod(w)->tree;
+}
 
 /* The control plane marks the pods of an unreachable node, and a write that was given up can arrive after a later one. */
 void worker_status_forget_replaced(struct pod_worker *w)
 {
-    if (w->status.written == NULL || w->status.writing || w->closing || w->pod->is_static ||
+    if (w->status.written == NULL || w->status.writing || w->closing ||
         !pod_status_is_replaced(newest_object(w), w->status.stored))
         return;
 
@@ -134,9 +139,10 @@ static void hold_status_while_replacing(struct pod_worker *w)
 
 void worker_status_write(struct pod_worker *w)
 {
+    const bool is_settled = w->observed.terminal && w->observed.imposed_phase == NULL;
     hold_status_while_replacing(w);
-    if (w->status.writing || w->closing || w->gone || w->pod == NULL || w->observed.terminal ||
-        timer_armed(&w->status.timer) || (w->pod->is_static && w->status.mirror == NULL) ||
+    if (w->status.writing || w->closing || w->gone || w->pod == NULL || is_settled || timer_armed(&w->status.timer) ||
+        (w->pod->is_static && w->status.mirror == NULL) ||
         (w->status.may_be_stale && pod_status_is_final(newest_object(w))))
         return;
     buf_reset(&w->status.sending);
@@ -168,10 +174,38 @@ void pod_worker_mirrored(struct pod_worker *w, const char *uid)
     worker_wake(w);
 }
 
+void pod_worker_mirror_changed(struct pod_worker *w, const struct object *mirror)
+{
+    if (w == NULL || w->pod == NULL)
+        return;
+
+    const bool is_first = w->status.mirror_doc == NULL;
+    json_doc_free(w->status.mirror_doc);
+    w->status.mirror_doc = json_doc_new();
+    w->status.mirror_object = object_tree(mirror, w->status.mirror_doc);
+
+    if (is_first)
+        pod_recall_probes(w->pod, json_get(w->status.mirror_object, "status"), &w->observed);
+    worker_status_forget_replaced(w);
+    worker_wake(w);
+}
+
+/* Controllers replace a pod with a final phase, so it must stop, whichever writer has set that phase. */
+void worker_status_follow_phase(struct pod_worker *w)
+{
+    const struct json *object = newest_object(w);
+    if (w->pod->is_static || !pod_status_is_final(object) || pod_is_over(w->pod, &w->observed))
+        return;
+
+    w->observed.terminal = true;
+    w->observed.imposed_phase = slice_is(json_string_at(object, "status.phase"), "Failed") ? "Failed" : "Succeeded";
+}
+
 void worker_status_init(struct pod_worker *w) { timer_init(&w->status.timer, on_write_timer); }
 
 void worker_status_release(struct pod_worker *w)
 {
+    json_doc_free(w->status.mirror_doc);
     mem_free(w->status.written);
     buf_release(&w->status.sending);
     mem_free(w->status.mirror);

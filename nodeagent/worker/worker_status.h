@@ -11,6 +11,8 @@ struct pod_worker;
 
 struct worker_status {
     char *mirror; /* the UID of a static pod's mirror pod; NULL: it has none yet */
+    struct json_doc *mirror_doc;
+    const struct json *mirror_object; /* its newest version, or NULL */
     struct kube_call call;
     bool writing;
     bool replacing;                /* the last result of pod_is_replacing */
@@ -26,6 +28,7 @@ struct worker_status {
 
 void worker_status_forget_replaced(struct pod_worker *w);
 struct json *worker_status_build(struct pod_worker *w, struct json_doc *d);
+void worker_status_follow_phase(struct pod_worker *w);
 void worker_status_write(struct pod_worker *w);
 bool worker_status_delays_deletion(const struct pod_worker *w);
 void worker_status_init(struct pod_worker *w);

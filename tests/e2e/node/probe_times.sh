@@ -19,7 +19,13 @@ for kind in liveness startup; do
 done
 pod dead "$(container main "$(probe liveness false 'periodSeconds: 5, failureThreshold: 2')" 'sleep 600')"
 pod delayed "$(container main "$(probe liveness 'touch /tmp/probed' 'initialDelaySeconds: 900')" 'sleep 900')"
-pod flapping "$(container main "$(probe readiness '! rm /tmp/sick 2>/dev/null' 'periodSeconds: 1')" 'sleep 600')"
+is_well='! rm /tmp/sick 2>/dev/null && test ! -e /tmp/down'
+pod flapping "$(container main "$(probe readiness "$is_well" 'periodSeconds: 1')" 'sleep 600')"
+pod lacking "$(container main 'livenessProbe: {exec: {command: [/missing]}, periodSeconds: 5, timeoutSeconds: 60,
+    failureThreshold: 1}' 'sleep 600')"
+passes_once=$(probe startup 'mkdir /tmp/asked' 'failureThreshold: 100')
+pod sidecar "$(container main '' 'sleep 600')" \
+    "initContainers: [$(container side "restartPolicy: Always, $passes_once" 'sleep 600')]"
 
 step "a container that misses its first readiness probe is Ready long before the next period"
 pod quick "$(container main "$(probe readiness '! mkdir /tmp/asked' 'periodSeconds: 60')" 'sleep 600')"
@@ -36,6 +42,10 @@ for kind in liveness startup; do
 done
 until_output 60 "dead is restarted" '^[1-9]' attempt_of dead
 
+step "a probe that cannot run only warns"
+until_output 60 "its Event" '^Unhealthy Liveness probe errored' events lacking
+refuse_output "the Events of lacking" Killing events lacking
+
 step "an Event that is gone returns when its cause repeats"
 runs flapping
 for count in 1 2; do
@@ -46,8 +56,32 @@ done
 expect "its other Events" '^Started ' "$(events flapping)"
 
 ! on_kubelet || exit 0
-step "a restart of the agent keeps initialDelaySeconds"
+step "readiness is reported while the pod waits for a pull"
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+exec_beside "$agent" python3 -c 'import signal, socket
+server = socket.create_server(("127.0.0.1", 5999))
+print("listening", flush=True)
+client = server.accept()
+print("called", flush=True)
+signal.pause()' >"$work/registry" &
+helpers+=("$!")
+until_true 20 "a registry that never responds" grep listening "$work/registry"
+kubectl debug flapping --image 127.0.0.1:5999/slow:1 --profile baseline >/dev/null 2>&1 || fail "debug"
+until_true 30 "the pull begins" grep called "$work/registry"
+inside flapping/main 'touch /tmp/down' || fail "exec"
+until_output 20 "flapping is unready" false get pod/flapping '.status.containerStatuses[0].ready'
+
+step "a pod that was removed while the agent was down gets SIGTERM"
+runs sidecar
+kill -STOP "$agent"
+kubectl delete pod quick --force >/dev/null 2>&1 || fail "delete"
 kill_agent
+# The Event goes with the signal. On a busy machine, a handler might not run within its two seconds.
+until_output 60 "the signal" '^Killing Stopping container main' events quick
+
+step "a restart of the agent keeps initialDelaySeconds, and the results of a sidecar's probes"
 until_true 30 "the new agent serves" inside liveness/main 'rm -f /tmp/passed'
 until_true 30 "the new agent probes" inside liveness/main 'test -s /tmp/passed'
 inside delayed/main 'test ! -e /tmp/probed' || fail "delayed was probed"
+expect "the pod with the sidecar" '^Running true$' \
+    "$(get pod/sidecar '.status.phase} {.status.initContainerStatuses[0].ready')"

@@ -33,6 +33,11 @@ until_true 5 "kubectl logs reads it" says first hello
     fail "the mirror: $(kubectl get pod first-node-1 -o yaml)"
 expect "the broken one is told" "ignoring an invalid static pod manifest.*broken.yaml" "$(cat "$CLUSTER_DIR"/logs/node-1.nodeagent.log)"
 
+step "a mirror that the control plane has marked unready becomes Ready again"
+unready='{"status": {"conditions": [{"type": "Ready", "status": "False"}]}}'
+kubectl patch pod first-node-1 --subresource status -p "$unready" >/dev/null || fail "patch"
+until_output 20 "it is Ready" True kubectl get pod first-node-1 -o 'jsonpath={.status.conditions[?(@.type=="Ready")].status}'
+
 step "deleting the mirror ends nothing"
 read -r _ uid runs <<<"$(shown first)"
 started=$(kubectl get pod first-node-1 -o 'jsonpath={.status.containerStatuses[0].containerID}')

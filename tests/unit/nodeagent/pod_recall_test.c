@@ -114,9 +114,23 @@ static void a_new_sandbox_is_initialized_again(UNUSED void **state)
     assert_int_equal(action.index, 0);
 }
 
+static void a_crashing_sidecar_keeps_the_pod_running(UNUSED void **state)
+{
+    struct pod *p = pod_with("Always", "{'name': 'side', 'image': 'a', 'restartPolicy': 'Always'}", RUNNING);
+    struct pod_observed_container c[] = {found((struct record){3, 1, false}),
+                                         {.state = POD_CONTAINER_RUNNING, .attempts = 1}};
+    struct pod_observed o = {.sandbox = POD_SANDBOX_READY, .containers = c};
+    pod_recall(p, &o, 1);
+    assert_string_equal(pod_phase(p, &o), "Running");
+
+    pod_observed_release(&c[0]);
+    pod_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_crashing_sidecar_keeps_the_pod_running),
         cmocka_unit_test(records_beside_statuses),
         cmocka_unit_test(the_sidecar_of_a_failed_pod_stays_stopped),
         cmocka_unit_test(a_new_sandbox_is_initialized_again),

@@ -252,8 +252,9 @@ static void lost_sandbox_is_made_anew(void **state)
     f->observed.sandbox = POD_SANDBOX_READY;
     run_through(f, 0);
     f->observed.sandbox = POD_SANDBOX_ENDED;
-    expect(f, POD_STOP_SANDBOX, 0);
+    assert_int_equal(next(f, false).signal, SIGTERM);
     ended(f, 0, 137);
+    expect(f, POD_STOP_SANDBOX, 0);
     f->observed.sandbox = POD_SANDBOX_NONE;
     expect(f, POD_START_SANDBOX, 0);
     close_pod(f);
@@ -368,8 +369,8 @@ static void sidecar_stops_last(void **state)
     sent(f, 0);
     a = next(f, false);
     assert_int_equal(a.kind, POD_WAIT);
-    assert_int_equal(a.wait_ms, POD_SIDECAR_GRACE_MS); /* one second of the pod's is left: the least counts */
-    f->now_ms += POD_SIDECAR_GRACE_MS;
+    assert_int_equal(a.wait_ms, POD_TERM_MS_MIN); /* one second of the pod's is left: the least counts */
+    f->now_ms += POD_TERM_MS_MIN;
     assert_int_equal(next(f, false).signal, SIGKILL);
     close_pod(f);
 }
@@ -529,6 +530,9 @@ static void all_containers_restart_in_place(void **state)
     ended(f, 2, 42);
     pod_observe_rules(f->pod, &f->observed);
     expect(f, POD_SIGNAL_CONTAINER, 1);
+    assert_int_equal(next(f, false).signal, SIGTERM);
+    sent(f, 1);
+    f->now_ms += POD_TERM_MS_MIN;
     assert_int_equal(next(f, false).signal, SIGKILL);
     ended(f, 1, 137);
     o.previous = pod_status_build(&o, d);
@@ -625,9 +629,87 @@ static void ephemeral_containers_keep_their_indexes(void **state)
     close_pod(f);
 }
 
+#define DELETED(seconds) ",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\",\"deletionGracePeriodSeconds\":" #seconds
+
+static void term_comes_first_without_a_grace_period(UNUSED void **state)
+{
+    for (int is_evicted = 0; is_evicted < 2; is_evicted++) {
+        struct fixture *f = open_pod(is_evicted ? DELETED(600) : DELETED(0), SIDECAR);
+        f->observed.sandbox = POD_SANDBOX_READY;
+        f->observed.stop_by_ms = is_evicted ? f->now_ms + POD_GRACE_MS_MIN : 0;
+        started(f, 0);
+        started(f, 2);
+        expect(f, POD_SIGNAL_CONTAINER, 2);
+        assert_int_equal(next(f, false).signal, SIGTERM);
+        sent(f, 2);
+
+        assert_int_equal(next(f, false).wait_ms, 1000);
+        f->now_ms += 1000;
+        expect(f, POD_SIGNAL_CONTAINER, 0); /* the sidecar no longer waits for its turn */
+        sent(f, 0);
+
+        assert_int_equal(next(f, false).wait_ms, 1000);
+        f->now_ms += 1000;
+        expect(f, POD_SIGNAL_CONTAINER, 2);
+        assert_int_equal(next(f, false).signal, SIGKILL);
+        close_pod(f);
+    }
+}
+
+static void fail_liveness(struct fixture *f, size_t index)
+{
+    started(f, index);
+    memcpy(f->observed.containers[index].kill_reason, POD_NOT_LIVE, sizeof POD_NOT_LIVE);
+    sent(f, index);
+    ended(f, index, 0);
+}
+
+static void an_earlier_stop_does_not_use_up_the_grace_of_a_sidecar(UNUSED void **state)
+{
+    struct fixture *f = open_pod(DELETED(30), SIDECAR);
+    f->observed.sandbox = POD_SANDBOX_READY;
+    started(f, 0);
+    fail_liveness(f, 2);
+
+    f->now_ms += 100000;
+    sent(f, 0);
+    assert_int_equal(next(f, false).wait_ms, 30000);
+    close_pod(f);
+}
+
+static void statuses_are_sorted_and_no_restarting_container_looks_final(UNUSED void **state)
+{
+    struct fixture *f = open_pod("", "{\"restartPolicy\":\"OnFailure\",\"containers\":[{\"name\":\"z\"},{\"name\":\"a\"}]}");
+    const struct pod_status_options o = {.pod = f->pod, .observed = &f->observed, .host_ip = "1.2.3.4"};
+    struct json_doc *d = json_doc_new();
+    fail_liveness(f, 1);
+
+    const struct json *first = json_element(json_get(pod_status_build(&o, d), "containerStatuses"), 0);
+    assert_slice_equal(json_string_at(first, "name"), "a");
+    assert_null(json_at(first, "state.terminated"));
+    assert_non_null(json_at(first, "lastState.terminated"));
+    json_doc_free(d);
+    close_pod(f);
+}
+
+static void an_init_container_fails_by_any_oom_kill(UNUSED void **state)
+{
+    struct fixture *f = open_pod("", "{\"initContainers\":[{\"name\":\"i\"}],\"containers\":[{\"name\":\"a\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    started(f, 0);
+    pod_observe_initialized(f->pod, &f->observed);
+    pod_observe_end(&f->observed.containers[0], &(struct runtime_exit){.oom_killed = true}, f->now_ms);
+    expect(f, POD_GET_IMAGE, 0);
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(term_comes_first_without_a_grace_period),
+        cmocka_unit_test(an_earlier_stop_does_not_use_up_the_grace_of_a_sidecar),
+        cmocka_unit_test(statuses_are_sorted_and_no_restarting_container_looks_final),
+        cmocka_unit_test(an_init_container_fails_by_any_oom_kill),
         cmocka_unit_test(a_container_has_its_own_policy_and_rules),
         cmocka_unit_test(all_containers_restart_in_place),
         cmocka_unit_test(all_containers_start_before_they_restart),
