@@ -10,7 +10,7 @@ const images = require('./node_images');
 const { observeAll } = require('./node_observe');
 const table = require('./node_pods');
 
-const { RESULTS, FILTER, SHARD, SETTING, WORK } = process.env;
+const { RESULTS, FILTER, SHARD, SETTING, WORK, SEED = '1' } = process.env;
 const sides = process.env.SIDES.split(' ');
 const [shard, shards] = (SHARD ?? '').split('/').map(Number);
 const rows = (SHARD ? table.rows.filter(table.dependsOnHost).filter((_, i) => i % shards === shard - 1) : table.rows).filter(row =>
@@ -20,11 +20,15 @@ const read = name => fs.readFileSync(`${__dirname}/${name}`, 'utf8');
 
 // A result holds until something that it depends on changes.
 const common = images.sha256(JSON.stringify([SETTING, read('node_probe.c'), images.layers, table.sharedObjects]));
-const stamp = (side, row) => images.sha256(JSON.stringify([common, side === 'kubelet' ? '' : process.env.AGENT_DIGEST, row, table.manifest(row)]));
+const seedOf = side => (side === 'restarted' ? SEED : undefined);
+const stamp = (side, row) =>
+  images.sha256(JSON.stringify([common, side === 'kubelet' ? '' : process.env.AGENT_DIGEST, seedOf(side), row, table.manifest(row)]));
 const file = (side, row) => `${RESULTS}/${side}/${row.name}.json`;
 const result = (side, row) => (fs.existsSync(file(side, row)) ? JSON.parse(fs.readFileSync(file(side, row))) : {});
 const timedOut = facts => Object.keys(facts).some(key => key.startsWith('timeout '));
-const missing = side => rows.filter(row => result(side, row).stamp !== stamp(side, row) || timedOut(result(side, row).facts));
+// A restart loses the result of a postStart hook, as under a kubelet.
+const rowsOf = side => rows.filter(row => side !== 'restarted' || !(row.alone || row.main?.lifecycle?.postStart));
+const missing = side => rowsOf(side).filter(row => result(side, row).stamp !== stamp(side, row) || timedOut(result(side, row).facts));
 
 // What has no defined order, or names a thing of one runtime. Key pattern, and the comparable form of the value.
 const sorted = (text, separator) => text.split(separator).sort().join(separator);
@@ -63,6 +67,14 @@ const canonical = [
 const comparable = (key, value) =>
   canonical.reduce((text, [pattern, form]) => (text !== undefined && pattern.test(key) ? form(text) : text), value) ?? 'nothing';
 
+// After a restart, grace periods, back-offs and hooks begin again, and queued Events are lost.
+function agree(side, key, real, ours) {
+  if (side === 'restarted' && /^(ms|Event) /.test(key)) return true;
+  if (side === 'restarted' && key === 'marks of hook') return ours.startsWith(real);
+  if (key.startsWith('ms ')) return Math.abs(real - ours) <= key.split('±')[1] * (process.env.E2E_PATIENCE ?? 1);
+  return real === ours && !key.startsWith('timeout ');
+}
+
 function differences(side, row) {
   const real = result('kubelet', row).facts,
     ours = result(side, row).facts;
@@ -71,7 +83,7 @@ function differences(side, row) {
   return [...new Set([...Object.keys(real), ...Object.keys(ours)])]
     .filter(matters)
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
-    .filter(([key, a, b]) => a !== b || key.startsWith('timeout '))
+    .filter(([key, a, b]) => !agree(side, key, a, b))
     .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));
 }
 
@@ -91,13 +103,13 @@ function compare() {
     failed = 0,
     facts = 0;
   for (const side of sides)
-    for (const row of rows) {
-      const unknown = differences(side, row).filter(difference => !accepted.accepts(difference));
+    for (const row of rowsOf(side)) {
+      const unknown = differences(side, row).filter(difference => !accepted.accepts({ ...difference, where: difference.where.replace(/^restarted/, 'own') }));
       unknown.forEach(difference => console.log(lineOf(difference)));
       facts += Object.keys(result('kubelet', row).facts).length;
       unknown.length === 0 ? passed++ : failed++;
     }
-  for (const message of rows.length === table.rows.length && sides.length === 2 ? accepted.unused() : []) {
+  for (const message of rows.length === table.rows.length && sides.includes('own') && sides.includes('containerd') ? accepted.unused() : []) {
     console.log(message);
     failed++;
   }
@@ -114,7 +126,8 @@ async function main(step, ...words) {
     const [side, pid, cgroup] = words,
       kubeconfig = JSON.parse(fs.readFileSync(`${WORK}/kubeconfig.json`));
     fs.mkdirSync(`${RESULTS}/${side}`, { recursive: true });
-    await observeAll(missing(side), { kubeconfig, kubectl: process.env.KUBECTL, work: WORK, pid, cgroup }, (row, facts) =>
+    const restarts = { keelson: `${WORK}/${side}/bin/keelson`, cluster: process.env.CLUSTER_DIR, seed: seedOf(side) };
+    await observeAll(missing(side), { kubeconfig, kubectl: process.env.KUBECTL, work: WORK, pid, cgroup, ...restarts }, (row, facts) =>
       fs.writeFileSync(file(side, row), JSON.stringify({ stamp: stamp(side, row), facts }, null, 1)),
     );
   }

@@ -4,13 +4,16 @@
 const { execFile, spawn } = require('child_process');
 const fs = require('fs');
 const https = require('https');
+const { promisify } = require('util');
 const { imageName, sha256 } = require('./node_images');
 const { manifest, sharedObjects } = require('./node_pods');
+const { follow } = require('./node_timeline');
 
 const patience = Number(process.env.E2E_PATIENCE ?? 1);
 const PODS_AT_ONCE = Number(process.env.PODS_AT_ONCE ?? 10),
   WAIT_MS = 60000 * patience,
   LOOK_MS = 250 * patience;
+const START_MS = 600; // a pod's start takes about this long beside others
 const pods = '/api/v1/namespaces/default/pods';
 const STAMP = /\.\.\d{4}[\da-f_.]+/; // the directory behind ..data
 const pause = ms => new Promise(resolve => setTimeout(resolve, ms));
@@ -25,7 +28,7 @@ function connect(kubeconfig) {
     cert: pem(user['client-certificate-data']),
     key: pem(user['client-key-data']),
   });
-  return (method, path, body) =>
+  const ask = (method, path, body) =>
     new Promise((resolve, reject) => {
       const text = body === undefined ? '' : JSON.stringify(body);
       const headers = {
@@ -46,6 +49,20 @@ function connect(kubeconfig) {
         .on('error', reject)
         .end(text);
     });
+  // Reports each later version of the pod, until the returned function is called.
+  ask.watch = ({ metadata }, changed) => {
+    const query = `watch=true&fieldSelector=metadata.name=${metadata.name}&resourceVersion=${metadata.resourceVersion}`;
+    const request = https.get(`${cluster.server}${pods}?${query}`, { agent }, response => {
+      let rest = '';
+      response.on('data', part => {
+        const lines = (rest + part).split('\n');
+        rest = lines.pop();
+        for (const line of lines) changed(JSON.parse(line).object);
+      });
+    });
+    return () => request.destroy();
+  };
+  return ask;
 }
 
 // --- when a pod is looked at ---
@@ -243,6 +260,34 @@ async function create(ask, object) {
   const path = `/api/v1/${object.kind === 'PersistentVolume' ? '' : 'namespaces/default/'}${object.kind.toLowerCase()}s`;
   const response = await ask('POST', path, object);
   if (!response.ok) throw new Error(`${object.kind} ${object.metadata.name}: ${response.bytes}`);
+  return response.json();
+}
+
+async function restartAgent(node, ask) {
+  const runs = () => fs.existsSync(`/proc/${node.pid}/exe`);
+  const until = async (what, condition) => {
+    for (const end = Date.now() + WAIT_MS; !(await condition()); await pause(50)) if (Date.now() > end) throw new Error(`timeout: ${what}`);
+  };
+  process.kill(Number(node.pid), 'SIGKILL');
+  await until('the agent exits', () => !runs());
+
+  await promisify(execFile)(node.keelson, ['start', 'node-1', '--dir', node.cluster]);
+  node.pid = Number.parseInt(fs.readFileSync(`${node.cluster}/pids/node-1.nodeagent`, 'utf8'), 10);
+  await until('the agent serves', async () => (await ask('GET', '/api/v1/nodes/node-1/proxy/healthz')).ok);
+}
+
+// Returns the pod as it was at the row's moment.
+async function look(row, run, createPod) {
+  await createPod();
+  await run.node.restarted; // logs and commands need the agent
+  const [moment, argument] = (row.until ?? 'default').split(' ');
+  const came = await run.until(moments[moment], moment, argument);
+  flatten(run.facts, 'status', run.pod.status);
+  for (const { name } of statuses(run.pod).filter(s => s.state.running || (s.state.terminated && s.state.terminated.reason !== 'ContainerStatusUnknown')))
+    readOutput(run.facts, name, (await run.log(name)).bytes);
+  const seen = run.pod;
+  for (const [action, ...values] of came ? (row.then ?? []) : []) await actions[action](run, ...values);
+  return seen;
 }
 
 // A node with one CPU rejects pods if more than two of these run at once, or if a deleted one still counts.
@@ -255,6 +300,10 @@ async function observe(row, node, ask) {
     ask,
     facts: {},
     path: `${pods}/${row.name}`,
+    watch: ask.watch,
+    isTerminated: terminated,
+    pause: ms => pause(ms * patience),
+    restartAgent: () => restartAgent(node, ask),
     filled: object =>
       JSON.parse(
         JSON.stringify(object)
@@ -272,21 +321,29 @@ async function observe(row, node, ask) {
       return false;
     },
   };
-  for (const object of [...(row.objects ?? []), manifest(row)]) await create(ask, run.filled(object));
-  const [moment, argument] = (row.until ?? 'default').split(' ');
-  const came = await run.until(moments[moment], moment, argument);
-  flatten(run.facts, 'status', run.pod.status);
-  for (const { name } of statuses(run.pod).filter(s => s.state.running || (s.state.terminated && s.state.terminated.reason !== 'ContainerStatusUnknown')))
-    readOutput(run.facts, name, (await run.log(name)).bytes);
-  const seen = run.pod;
-  for (const [action, ...values] of came ? (row.then ?? []) : []) await actions[action](run, ...values);
+  for (const object of row.objects ?? []) await create(ask, run.filled(object));
+  const seen = await (row.steps ? follow : look)(row, run, () => create(ask, run.filled(manifest(row))));
   await ask('DELETE', run.path, { gracePeriodSeconds: 1 });
   await ask('PATCH', run.path, { metadata: { finalizers: null } });
   if (requestsCpu(row)) await run.until(pod => pod.code === 404, 'removed');
   return anonymous(run.facts, seen, node);
 }
 
-// Calls record(row, facts) for each row. `node`: {kubeconfig, kubectl, work, pid, cgroup}.
+// The pods of a batch start at different times, so that one restart hits each at its own seeded moment.
+async function observeWithRestart(batch, node, ask, record) {
+  const momentMs = row => (Number.parseInt(sha256(`${node.seed} ${row.name}`).slice(0, 8), 16) % (row.lastsMs ?? START_MS)) * patience;
+  const restartMs = Math.max(...batch.map(momentMs));
+  node.restarted = pause(restartMs).then(() => restartAgent(node, ask));
+  await Promise.all(
+    batch.map(async row => {
+      await pause(restartMs - momentMs(row));
+      record(row, await observe(row, node, ask));
+    }),
+  );
+}
+
+// Calls record(row, facts) for each row. `node`: {kubeconfig, kubectl, work, pid, cgroup, keelson, cluster}, and
+// `seed` if the agent is to be restarted.
 async function observeAll(rows, node, record) {
   const ask = connect(node.kubeconfig),
     together = rows.filter(row => !row.alone);
@@ -295,6 +352,10 @@ async function observeAll(rows, node, record) {
   for (const object of sharedObjects) await create(ask, object);
   while (!(await ask('GET', '/api/v1/namespaces/default/serviceaccounts/default')).ok) await pause(LOOK_MS);
   for (const row of rows.filter(row => row.alone)) record(row, await observe(row, node, ask));
+  while (node.seed !== undefined && withCpu.length + others.length > 0) {
+    const batch = withCpu.splice(0, CPU_PODS_AT_ONCE);
+    await observeWithRestart([...batch, ...others.splice(0, PODS_AT_ONCE - batch.length)], node, ask, record);
+  }
   await Promise.all(
     Array.from({ length: PODS_AT_ONCE }, async (_, worker) => {
       for (let row; (row = (worker < CPU_PODS_AT_ONCE && withCpu.shift()) || others.shift()); ) record(row, await observe(row, node, ask));

@@ -7,7 +7,9 @@
 //   then      what is done with it afterwards, as [action, arguments…] (node_observe.js)
 // "@HOST@" is a directory of the node (tests/differential/node), "@IMAGE@" the row's image, "@SHORT_IMAGE@" that without its registry.
 'use strict';
-const rows = [];
+const { scenarios } = require('./node_scenarios');
+
+const rows = [...scenarios];
 const pod = (name, row = {}) => rows.push({ name, ...row });
 const each = (prefix, table, make) => Object.entries(table).forEach(([name, value]) => pod(`${prefix}-${name}`, make(value, name)));
 const container = (name, probe, more) => ({ name, image: '@IMAGE@', imagePullPolicy: 'Never', env: [{ name: 'PROBE', value: probe }], ...more });
@@ -392,6 +394,7 @@ each(
     'sub-path': [{ emptyDir: {} }, { subPath: 'a/b' }],
     'sub-path-group': [{ emptyDir: {} }, { subPath: 'a' }, grouped],
     'sub-path-expression': [{ emptyDir: {} }, { subPathExpr: '$(A)' }, { main: { env: values({ A: 'a' }) } }],
+    'sub-path-empty': [{ emptyDir: {} }, { subPathExpr: 'logs/$(A)' }, { main: { env: values({ A: '' }) } }],
     'sub-path-unknown': [{ emptyDir: {} }, { subPathExpr: '$(A)' }],
   },
   args => mounted(...args),
@@ -732,6 +735,9 @@ each(
     tcp: { tcpSocket: { port: 'web' } },
     http: get('/'),
     query: get('a b?c=d'),
+    fragment: get('/a#b'),
+    'whole-url': get('http://other.invalid/a'),
+    percent: get('/a%'),
     399: get('/399'),
     'no-location': get('/304'),
     headers: get('/', { httpHeaders: values({ Host: 'example.test', Accept: '', 'User-Agent': 'mine', 'X-A': 'b' }) }),
@@ -863,7 +869,7 @@ each('refused', { selector: { spec: { nodeSelector: { no: 'such' } } }, os: { sp
 // These rows vary only text that the agent computes, or repeat the mounts and credentials of other rows. The virtual machine leaves them out.
 const portable = new RegExp(
   '^(user|accounts|command|directory|image(?!-volume)|run-as|non-root|hostname|dns|env(?!-resources|-storage)|secret|projected|' +
-    'message|(un)?ready(?!-exec)|readiness|scheduling|refused|sequence)(-|$)',
+    'message|(un)?ready(?!-exec)|readiness|scheduling|refused|sequence|time)(-|$)',
 );
 const dependsOnHost = row => !portable.test(row.name);
 

@@ -518,13 +518,19 @@ static void step_serve(const char *port)
     _exit(1);
 }
 
-/* Waits for a signal and names it in the termination message. With "on", waits on for SIGKILL. */
-static void step_wait(const char *word)
+static sigset_t signals_block(void)
 {
     sigset_t all;
     sigfillset(&all);
     sigdelset(&all, SIGCHLD);
     (void)sigprocmask(SIG_BLOCK, &all, NULL);
+    return all;
+}
+
+/* Waits for a signal and names it in the termination message. With "on", waits on for SIGKILL. */
+static void step_wait(const char *word)
+{
+    const sigset_t all = signals_block();
     fact("waiting", "", "yes");
     do {
         char message[64];
@@ -532,6 +538,45 @@ static void step_wait(const char *word)
         (void)snprintf(message, sizeof message, "/dev/termination-log [signal %d]", signal);
         step_append(message);
     } while (strcmp(word, "on") == 0);
+}
+
+static void step_fail_if(const char *path)
+{
+    if (access(path, F_OK) == 0)
+        exit(1);
+}
+
+/* node_timeline.js reads these lines. */
+static void mark(const char *who, const char *what)
+{
+    struct timespec now;
+    char words[256];
+    (void)clock_gettime(CLOCK_REALTIME, &now);
+    (void)snprintf(words, sizeof words, "/marks/marks %lld %s%s\n", now.tv_sec * 1000LL + now.tv_nsec / 1000000, who,
+                   what);
+    step_append(words);
+}
+
+static void step_mark(const char *words) { mark(words, ""); }
+
+/* Marks its start and its first signal. */
+static void step_live(const char *who)
+{
+    char what[32];
+    const sigset_t all = signals_block();
+    mark(who, " starts");
+    (void)snprintf(what, sizeof what, " signal %d", sigwaitinfo(&all, NULL));
+    mark(who, what);
+}
+
+/* The same, and then it runs until SIGKILL. Its last mark has the time of that. */
+static void step_resist(const char *who)
+{
+    step_live(who);
+    for (int i = 0; i < 6000; i++) {
+        mark(who, " killed");
+        step_sleep("100");
+    }
 }
 
 static const struct {
@@ -560,6 +605,10 @@ static const struct {
              {"network", step_network},
              {"serve", step_serve},
              {"wait", step_wait},
+             {"fail-if", step_fail_if},
+             {"mark", step_mark},
+             {"live", step_live},
+             {"resist", step_resist},
              {"own-cgroup", step_own_cgroup},
              {"own-network", step_own_network}};
 
