@@ -18,7 +18,7 @@ for program in dpkg-deb dpkg-shlibdeps; do
     }
 done
 # Packages that the programs run or load, for containers, images, health ports, pod networks and host ports, addresses and routes, and sysctl.
-runs="crun, skopeo, curl, libarchive13 | libarchive13t64, libmicrohttpd12 | libmicrohttpd12t64, zstd, containernetworking-plugins, iptables, iproute2, procps, kmod, ca-certificates, nftables"
+runs="crun, curl, libarchive13 | libarchive13t64, libmicrohttpd12 | libmicrohttpd12t64, zstd, containernetworking-plugins, iptables, iproute2, procps, kmod, ca-certificates, nftables"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 root=$work/root lib=$work/root/usr/lib/keelson doc=$work/root/usr/share/doc/keelson

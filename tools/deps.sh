@@ -32,11 +32,11 @@ build="gcc g++ make pkg-config dpkg-dev patchelf"
 libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libisal-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
-run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
+run="crun umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
-carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
+carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
-debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry valgrind strace \
+debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry skopeo valgrind strace \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in

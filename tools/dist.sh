@@ -13,7 +13,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 command -v patchelf >/dev/null || die "patchelf is missing: run tools/deps.sh run"
 bin=$1 images=$2 version=$3 folder=$4
 name=keelson-$version-linux-$architecture prefix=/usr/local
-helpers="crun skopeo curl zstd ip nft sysctl xtables-nft-multi xtables-legacy-multi"
+helpers="crun curl zstd ip nft sysctl xtables-nft-multi xtables-legacy-multi"
 plugins="bridge host-local loopback portmap bandwidth"
 loaded="libarchive.so.13 libmicrohttpd.so.12 libsodium.so.23 libsystemd.so.0" # with dlopen
 

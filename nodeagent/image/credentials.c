@@ -175,6 +175,17 @@ static struct json *keyring_parse(struct json_doc *d, struct slice text)
     return text.size > 0 && json_parse(d, text, &keyring, NULL) == 0 ? keyring : NULL;
 }
 
+bool credentials_are_none(struct slice keyring)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *k = keyring_parse(d, keyring);
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_LEN(owners); i++)
+        count += json_size(json_get(k, owners[i]));
+    json_doc_free(d);
+    return count == 0;
+}
+
 const struct json *credentials_account(struct json_doc *d, struct slice keyring)
 {
     return json_get(keyring_parse(d, keyring), "account");
@@ -262,6 +273,8 @@ static struct candidates candidates_of(const struct json *keyring, const struct 
         size_t count = matching(json_get(keyring, owners[o]), ref->repository, c.entries + c.count);
         if (count == 0 && strcmp(ref->registry, "docker.io") == 0) /* the key that `docker login` writes */
             count = matching(json_get(keyring, owners[o]), "index.docker.io/", c.entries + c.count);
+        if (count == 0 && strcmp(ref->registry, "docker.io") == 0)
+            count = matching(json_get(keyring, owners[o]), "registry-1.docker.io/", c.entries + c.count);
         c.count += count;
     }
     return c;
@@ -304,6 +317,14 @@ struct json *credentials_proofs_held(struct json_doc *d, struct slice keyring, c
     for (size_t i = 0; i < c.count; i++)
         if (json_get(c.entries[i], "source") != NULL)
             proofs_add(d, proofs, c.entries[i]);
+
+    struct slice last = {0}; /* any Secret may have had the login of a mirror */
+    for (struct json_iterator at = json_iterate(json_get(k, "pod")); json_next(&at);) {
+        const struct slice source = json_string_at(at.value, "source");
+        if (source.size > 0 && !slice_equal(source, last))
+            json_append(proofs, json_new_string(d, source));
+        last = source;
+    }
     if (json_string_at(k, "account.uid").size > 0)
         json_append(proofs, json_copy(d, json_at(k, "account.uid")));
     return proofs;
@@ -324,8 +345,6 @@ struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, con
     return proofs;
 }
 
-/* --- for skopeo --- */
-
 void credentials_basic(const struct json *login, struct buf *out)
 {
     struct buf text = {0};
@@ -334,37 +353,4 @@ void credentials_basic(const struct json *login, struct buf *out)
     buf_append_slice(&text, json_string(json_get(login, "password")));
     base64_append(out, buf_slice(&text));
     buf_release(&text);
-}
-
-static void authfile_add(struct json_doc *d, struct json *auths, struct map *keys, struct slice key,
-                         const struct json *login)
-{
-    if (login == NULL || map_get(keys, key) != NULL)
-        return;
-    struct buf basic = {0};
-    struct json *entry = json_new_object(d);
-    credentials_basic(login, &basic);
-    json_set_string(d, entry, "auth", buf_slice(&basic));
-    if (json_get(login, "identity_token") != NULL)
-        json_set(d, entry, "identitytoken", json_copy(d, json_get(login, "identity_token")));
-    json_add_slice(d, auths, key, entry);
-    (void)map_put(keys, key, entry);
-    buf_release(&basic);
-}
-
-/* skopeo takes the most specific key, and none is more specific than the repository. */
-void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *k = keyring_parse(d, keyring), *file = json_new_object(d),
-                *auths = json_ensure_object(d, file, "auths");
-    struct map keys = {0};
-    authfile_add(d, auths, &keys, slice_str(ref->repository), login);
-    for (size_t i = 0; i < ARRAY_LEN(owners); i++)
-        for (struct json_iterator at = json_iterate(json_get(k, owners[i])); json_next(&at);)
-            authfile_add(d, auths, &keys, key_in(at.value), json_get(at.value, "login"));
-    if (json_size(auths) > 0)
-        json_print(file, out);
-    map_release(&keys);
-    json_doc_free(d);
 }

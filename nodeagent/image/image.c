@@ -10,7 +10,7 @@
  * A pull downloads into a layout of its own, from which each complete blob moves to the store. That layout gets links
  * to the layers that the pull may reuse (image_access.h).
  *
- * A job also unpacks layers ahead of that order: while it pulls, each as soon as skopeo has verified and stored it.
+ * A job also unpacks layers ahead of that order: while it pulls, each as soon as it is verified and stored.
  * This is only an attempt. A layer that inherits from those below it, or that fails, is unpacked in its turn. */
 #include "common/base.h"
 #include "nodeagent/image/image.h"
@@ -30,7 +30,6 @@
 #include "nodeagent/image/image_sync.h"
 
 #define FRESH ".new" /* behind the name of a layer: it is being unpacked */
-#define URLS_MAX 1024
 #define CHAIN_HEX 32
 
 struct image_store {
@@ -41,7 +40,6 @@ struct image_store {
     const char *registries_conf;
     unsigned pull_stall_ms;
     struct credential_providers *providers;
-    struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct fair_pool pulls; /* by namespace */
     struct list jobs;
     struct list unpacks; /* of all jobs */
@@ -258,7 +256,7 @@ static void download_discard(struct image_store *s, const char *path)
     mem_free(gone);
 }
 
-/* Replaces a pulled blob by a link to its unpacked layer. skopeo downloads no blob whose path exists, and this one exists
+/* Replaces a pulled blob by a link to its unpacked layer. A pull downloads no blob whose path exists, and this one exists
  * as long as the layer does. */
 static void blob_release(struct image_store *s, const char *layer)
 {
@@ -498,11 +496,6 @@ static void unpack_next(struct job *j)
 
 /* --- pull --- */
 
-static void urls_release(struct image_store *s)
-{
-    MAP_RELEASE_WITH(&s->urls, mem_free);
-}
-
 /* Puts a link to the store's blob into the pull's layout. */
 static void blob_link(struct job *j, const char *hex)
 {
@@ -548,7 +541,7 @@ static void blob_take(void *job, const char *hex)
     mem_free(path);
 }
 
-/* skopeo skips a layer that has URLs of its own, and the node may have one with that digest. */
+/* If a download did not reach the store, the image must not get another's layer with that digest. */
 static int layers_check(struct job *j, const struct json *manifest)
 {
     int rv = manifest_take(j, manifest, &j->err);
@@ -578,20 +571,14 @@ static int pull_store(struct job *j)
     struct image_store *s = j->store;
     const struct image_pull *p = j->pull;
     struct json_doc *d = json_doc_new();
-    struct json *index = NULL;
     struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
                                       .source = p->digest,
                                       .durability = FILE_WRITE_SOON,
                                       .now_ms = image_layout_later_ms(s->imported, &j->ref, clock_wall_ms(&s->env->clock))};
-    int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
-    a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
-    if (rv == 0)
-        rv = access_record(j, a.entry, d);
+    a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : p->entry;
+    int rv = access_record(j, a.entry, d);
     if (rv == 0 && (!p->unchanged || image_layout_find(s->imported, &j->ref, d) != NULL))
         rv = image_layout_add(s->own, &a, &j->err);
-    if (s->urls.size >= URLS_MAX)
-        urls_release(s);
-    mem_free(map_put(&s->urls, slice_str(j->ref.canonical), mem_strdup(p->url)));
     json_doc_free(d);
     return rv;
 }
@@ -617,7 +604,7 @@ static void on_pulled(struct image_pull *p, int status)
     if (status < 0) /* it may have parts of layers */
         download_discard(s, p->layout);
     else
-        (void)host_remove_tree(p->layout, NULL); /* an index: the next start of the agent clears it away else */
+        (void)host_remove_tree(p->layout, NULL); /* otherwise the agent's next start removes it */
     make_room_for(j, rv);
     LIST_FOR_EACH(at, &s->jobs)
     {
@@ -645,7 +632,6 @@ static void on_pull_layer(struct image_pull *p, const char *layer)
 static void pull_start(struct job *j)
 {
     struct image_store *s = j->store;
-    const char *url = map_get(&s->urls, slice_str(j->ref.canonical));
     (void)find(j); /* what is there by now need not be downloaded; what is damaged is replaced */
     j->pull = arena_alloc(&j->arena, sizeof *j->pull);
     *j->pull = (struct image_pull){.env = s->env,
@@ -663,7 +649,6 @@ static void pull_start(struct job *j)
                                    .on_layer = on_pull_layer,
                                    .done = on_pulled,
                                    .data = j};
-    (void)snprintf(j->pull->url, sizeof j->pull->url, "%s", url == NULL ? "" : url);
     TRANSITION(j->state, FROM(JOB_PULL_WAIT), JOB_PULLING);
     image_pull_start(j->pull);
 }
@@ -941,7 +926,6 @@ void image_store_free(struct image_store *s)
     image_collect_free(s->collect);
     image_sync_free(s->sync);
     mem_free(s->root);
-    urls_release(s);
     mem_free(s->own);
     mem_free(s->imported);
     mem_free(s->layers);

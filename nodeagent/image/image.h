@@ -1,4 +1,4 @@
-/* Images of the node. Three OCI layouts are searched: the node's own, into which skopeo pulls; the one that
+/* Images of the node. Three OCI layouts are searched: the node's own, for pulled images; the one that
  * `nodeagent image import` writes; and the preloaded one. The agent only reads the last two.
  *
  * Layers are unpacked once, with overlayfs marks for what they delete; a rename publishes them. A layer's directory is
@@ -35,7 +35,7 @@ struct image_store_options {
     const char *preloaded;  /* an OCI layout, or NULL */
     const char *self;       /* this program, for its helpers (host.h) */
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
-    const char *registries_conf; /* outlives the store; NULL: skopeo's own */
+    const char *registries_conf; /* outlives the store; NULL: the host's */
     unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */
     unsigned sync_ms;       /* from a layer's unpacking to its sync; 0: IMAGE_SYNC_MS */
     struct credential_providers *providers; /* outlives the store; NULL: none */

@@ -1,33 +1,38 @@
-/* Downloads an image with curl into an OCI layout, one blob after the other. image_pull.c calls this for a manifest
- * that skopeo refuses to copy.
+/* Downloads an image's blobs into an OCI layout, several at a time. image_pull.c calls this.
  *
- *   for each blob that the layout lacks:  GET ──▶ verify its digest ──▶ rename;  then the manifest and the index */
+ *   for each blob that the layout lacks:  IDLE ──▶ GETTING ──▶ VERIFYING ──rename──▶ IDLE */
 #ifndef NODEAGENT_IMAGE_IMAGE_FETCH_H
 #define NODEAGENT_IMAGE_IMAGE_FETCH_H
 
 #include "common/base.h"
+#include "common/map.h"
 #include "common/mem.h"
-#include "nodeagent/image/image_head.h"
+#include "nodeagent/image/registry_client.h"
+
+#define IMAGE_DOWNLOADS_MAX 6
+
+struct image_download {
+    struct image_fetch *fetch;
+    enum { IMAGE_DOWNLOAD_IDLE, IMAGE_DOWNLOAD_GETTING, IMAGE_DOWNLOAD_VERIFYING } state;
+    struct registry_request get;
+    struct proc_run verify;
+    const char *argv[5];
+};
 
 /* The caller embeds it, sets the first group of fields and zeroes the rest. They are borrowed until `done`. */
 struct image_fetch {
-    struct image_head registry; /* a request for the manifest; it is not started */
-    const char *self;           /* the agent's executable */
-    const char *layout;         /* has an empty directory blobs/sha256, or links in it */
-    struct slice text;          /* JSON of the manifest */
+    struct registry_client *client;
+    const char *layout; /* has the directory blobs/sha256 */
     const struct json *manifest;
     struct arena *arena;
     void (*done)(struct image_fetch *f, int status); /* may run inside the call; `err` has the reason */
 
-    struct err err;
-    size_t next; /* 0: the configuration; then the layers */
-    struct image_head get;
-    struct proc_run verify;
-    const char *argv[5];
-    bool verifying, canceled;
+    struct err err; /* the first failure, which stops the other downloads */
+    size_t next;    /* 0: the configuration; then the layers */
+    struct map begun;
+    struct image_download downloads[IMAGE_DOWNLOADS_MAX];
 };
 
-bool image_fetch_is_needed(const struct json *manifest);
 void image_fetch_start(struct image_fetch *f);
 void image_fetch_cancel(struct image_fetch *f); /* `done` follows */
 

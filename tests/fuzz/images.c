@@ -4,6 +4,9 @@
 
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/image/image_layout.h"
+#include "nodeagent/image/image_schema1.h"
+#include "nodeagent/image/registry_http.h"
+#include "nodeagent/image/registry_rules.h"
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_spec.h"
 
@@ -14,7 +17,7 @@ static struct json *line_parse(struct json_doc *d, struct slice *rest)
     return line.size > 0 && json_parse(d, line, &value, NULL) == 0 ? value : NULL;
 }
 
-/* A reference becomes an argument of skopeo, and its canonical form means the same image. */
+/* A reference becomes part of a URL, and its canonical form means the same image. */
 static void reference_check(const struct image_ref *ref)
 {
     struct image_ref again;
@@ -62,13 +65,30 @@ static void process_build(struct json_doc *d, const struct json *config, struct 
 
 static void secret_read(struct json_doc *d, struct slice file, const struct image_ref *ref)
 {
-    struct buf keyring = {0}, authfile = {0};
+    struct buf keyring = {0}, options = {0};
     credentials_build(NULL, NULL, file, &keyring);
     const struct json *logins = credentials_lookup(d, buf_slice(&keyring), ref);
-    credentials_authfile(buf_slice(&keyring), ref, json_element(logins, 0), &authfile);
-    ASSERT(authfile.size == 0 || json_check(buf_slice(&authfile), NULL) == 0);
+    registry_http_token_request(&options, file, ref->repository, json_element(logins, 0));
     buf_release(&keyring);
-    buf_release(&authfile);
+    buf_release(&options);
+}
+
+/* The same text as registries.conf, as a response's headers, and as a manifest of schema 1. */
+static void registry_texts_read(struct json_doc *d, struct slice text, const struct image_ref *ref)
+{
+    struct registry_rules rules = {.doc = d};
+    struct registry_source *sources;
+    struct buf copy = {0};
+    if (registry_rules_add(&rules, text, NULL) == 0 && registry_rules_sources(&rules, ref, &sources, NULL) == 0)
+        reference_check(&sources->ref);
+
+    buf_append_slice(&copy, text);
+    (void)registry_http_response(buf_slice(&copy), ref->registry);
+
+    const struct json *manifest = line_parse(d, &text);
+    image_schema1_strip(d, manifest, &copy);
+    (void)image_schema1_convert(d, manifest, &copy);
+    buf_release(&copy);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -79,6 +99,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (image_ref_parse(name, &ref, NULL) == 0) {
         struct json_doc *d = json_doc_new();
         reference_check(&ref);
+        registry_texts_read(d, rest, &ref);
         index_read(line_parse(d, &rest), &ref);
         ASSERT(image_manifest_size(line_parse(d, &rest)) >= 0);
         const struct json *config = line_parse(d, &rest);

@@ -87,7 +87,7 @@ packages() {
         "$emulator" "$work/deb/usr/lib/keelson/$program" --help >/dev/null || fail "the package's $program"
         QEMU_LD_PREFIX=$work/glibc "$emulator" "$lib/$program" --help >/dev/null || fail "the archive's $program"
     done
-    for program in crun skopeo curl zstd sysctl; do # nft needs a netlink socket that qemu-user lacks
+    for program in crun curl zstd sysctl; do # nft needs a netlink socket that qemu-user lacks
         QEMU_LD_PREFIX=$work/glibc "$emulator" -E "LD_LIBRARY_PATH=$lib/carried/lib" "$lib/carried/bin/$program" --version >/dev/null ||
             fail "the archive's $program"
     done

@@ -3,12 +3,20 @@
 registry.py LAYOUT ADDRESS PORT_FILE [USER:PASSWORD [LOG]]
 
 With LOG it writes each request there and wants a token, which /token gives for the login, as public registries do.
-Large blobs of the repositories slow/… take four seconds; those of stuck/… stop halfway.
+Large blobs of the repositories slow/… take four seconds; those of stuck/… stop halfway. For cut/…, each
+connection breaks off after a third. For whole/…, the first does, and Range is ignored. The blobs of moved/… are at
+another host name, which refuses a login.
+
+These files in LAYOUT have an effect:
+  limited     a manifest's GET returns 429
+  server.pem  a certificate and its key, for TLS. Clients need the same certificate
 """
 
 import base64
 import http.server
 import json
+import os
+import ssl
 import sys
 import threading
 import time
@@ -16,12 +24,27 @@ import time
 layout, address, port_file = sys.argv[1:4]
 login = "Basic " + base64.b64encode(sys.argv[4].encode()).decode() if len(sys.argv) > 4 else None
 log = sys.argv[5] if len(sys.argv) > 5 else None
+broken_off = set()
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
+    def handle(self):
+        # A TLS handshake may have no line end, for which the base class would wait.
+        if self.rfile.peek(1)[:1] != b"\x16":
+            super().handle()
+
+    def do_POST(self):
+        form = self.rfile.read(int(self.headers["Content-Length"])).split(b"&")
+        is_valid = b"grant_type=refresh_token" in form and b"refresh_token=fresh" in form
+        self.answer(200 if is_valid else 401, "application/json", b'{"access_token": "t0k"}' if is_valid else b"")
+
     def do_GET(self):
         wants_token = self.path.startswith("/token?")
-        if login is not None and self.headers.get("Authorization") != (
+        if self.path.startswith("/storage/"):
+            if "Authorization" in self.headers:
+                self.answer(400, "text/plain", b"")
+                return
+        elif login is not None and self.headers.get("Authorization") != (
             "Bearer t0k" if log and not wants_token else login
         ):
             self.answer(401, "application/json", b'{"errors": [{"code": "UNAUTHORIZED"}]}')
@@ -32,7 +55,11 @@ class Handler(http.server.BaseHTTPRequestHandler):
         digest, kind = self.find(self.path.split("/"))
         if self.path == "/v2/":
             self.answer(200, "application/json", b"{}")
-        elif digest is None:
+        elif self.command == "GET" and "/manifests/" in self.path and os.path.exists(f"{layout}/limited"):
+            self.answer(429, "application/json", b'{"errors": [{"code": "TOOMANYREQUESTS"}]}')
+        elif self.path.startswith("/v2/moved/") and "/blobs/" in self.path:
+            self.answer(307, "text/plain", b"moved")
+        elif digest is None or not os.path.exists(f"{layout}/blobs/{digest.replace(':', '/')}"):
             self.answer(404, "application/json", b'{"errors": [{"code": "MANIFEST_UNKNOWN"}]}')
         else:
             with open(f"{layout}/blobs/{digest.replace(':', '/')}", "rb") as blob:
@@ -53,25 +80,33 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return (None, None)
 
     def answer(self, code, kind, body, digest=None):
+        size = len(body)
+        if code == 200 and "Range" in self.headers and "/whole/" not in self.path:
+            code, body = 206, body[int(self.headers["Range"][len("bytes=") :].split("-")[0]) :]
         if log:
             with open(log, "a") as requests:
                 print(self.command, self.path.split("?")[0], code, file=requests)
         self.send_response(code)
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
+        if code == 206:
+            self.send_header("Content-Range", f"bytes {size - len(body)}-{size - 1}/{size}")
+        if code == 307:
+            self.send_header("Location", f"http://localhost:{server.server_port}/storage/cut{self.path}")
         if code == 401:
-            bearer = (
-                f'Bearer realm="http://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
-            )
+            bearer = f'Bearer realm="{scheme}://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
             self.send_header("WWW-Authenticate", bearer if log else 'Basic realm="images"')
         if digest is not None:
             self.send_header("Docker-Content-Digest", digest)
         self.end_headers()
-        if self.command == "GET":
-            self.body_write(body)
+        if self.command != "HEAD":
+            self.body_write(body, size)
 
-    def body_write(self, body):
-        pace = self.path.split("/")[2] if "/blobs/" in self.path and len(body) > 100000 else None
+    def body_write(self, body, size):
+        pace = self.path.split("/")[2] if "/blobs/" in self.path and size > 100000 else None
+        if pace == "cut" or (pace == "whole" and self.path not in broken_off):
+            broken_off.add(self.path)
+            body = body[: size // 3 + 1]
         if pace == "stuck":
             self.wfile.write(body[: len(body) // 2])
             threading.Event().wait()
@@ -86,6 +121,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 server = http.server.ThreadingHTTPServer((address, 0), Handler)
+scheme = "https" if os.path.exists(f"{layout}/server.pem") else "http"
+if scheme == "https":
+    tls = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=f"{layout}/server.pem")
+    tls.load_cert_chain(f"{layout}/server.pem")
+    tls.verify_mode = ssl.CERT_REQUIRED
+    server.socket = tls.wrap_socket(server.socket, server_side=True)
 with open(port_file, "w") as f:
     f.write(str(server.server_port))
 server.serve_forever()

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One namespace's images against another's: their blobs, and the node's pulls. Then forms of images that skopeo alone cannot pull.
+# One namespace's images against another's: their blobs, and the node's pulls. Then unusual forms of images.
 # Needs root.
 # check-all: security
 . tests/e2e/lib/lib.sh
@@ -55,7 +55,7 @@ step "a layer that is another image's configuration"
 manifest open:base:1 | jq ".layers[0] += $(manifest private:app:1 | jq -c '.config | {digest, size}')" >"$work/broken"
 publish broken:1 <"$work/broken" >/dev/null
 becomes default broken "$open/broken:1" ImagePull
-jq '.mediaType = "application/vnd.docker.distribution.manifest.v2+json"' "$work/broken" | publish broken:2 >/dev/null # skopeo would compress it
+jq '.mediaType = "application/vnd.docker.distribution.manifest.v2+json"' "$work/broken" | publish broken:2 >/dev/null
 becomes tenant broken "$open/broken:2" ImagePull
 [ -f "$node/images/$config" ] || fail "the configuration was deleted"
 

@@ -61,13 +61,13 @@ push first
 push second
 
 step "a private CA counts only for its registry"
-is_refused private.example first 'unknown authority'
+is_refused private.example first 'unable to get local issuer'
 install -D -m 644 "$work/ca.crt" "$root/etc/containers/certs.d/private.example/ca.crt" || fail "copy the CA"
 is_pulled private.example first
-is_refused public.example second 'unknown authority'
+is_refused public.example second 'unable to get local issuer'
 
 step "a CA of the system"
 cp "$work/ca.crt" "$root/usr/local/share/ca-certificates/" || fail "copy the CA"
 must update-ca-certificates
-is_refused other.example second 'not other.example'
+is_refused other.example second 'subject name matches.*other.example'
 is_pulled public.example second

@@ -33,13 +33,13 @@ step "install"
 before=$(outside)
 must "/root/$archive/install.sh"
 [ "$(outside)" = "$before" ] || fail "files outside /usr/local have changed: $(diff <(echo "$before") <(outside))"
-for program in crun skopeo curl zstd ip nft iptables sysctl; do
+for program in crun curl zstd ip nft iptables sysctl; do
     ! on sh -c "command -v $program" || fail "the host has $program in its PATH"
     must "/usr/local/lib/keelson/carried/bin/$program" "$([ "$program" = ip ] && echo -V || echo --version)"
 done
 must sh -c 'find /usr/local/lib/keelson -maxdepth 1 -type f -perm -100 ! -name "*.sh" -exec ldd {} + && ldd /usr/local/lib/keelson/carried/bin/*-multi'
 refuse "libraries of the host besides glibc's" . "$(grep ' => ' <<<"$out" | grep -vE '/carried/lib/|lib(c|m|resolv)\.so')"
-for package in crun skopeo iptables libmicrohttpd12 libraft0; do
+for package in crun curl iptables libmicrohttpd12 libraft0; do
     expect "the list of carried packages" "^$package(t64)? .*: source " "$(cat "$root/usr/local/share/doc/keelson/CARRIED")"
     grep -qi 'licen[cs]e' "$root/usr/local/share/doc/keelson/carried/$package"* || fail "the license of $package is missing"
 done

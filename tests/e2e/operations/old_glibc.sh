@@ -36,7 +36,7 @@ for file in "${files[@]}"; do
         { patchelf --force-rpath --set-rpath "$libraries" "$file" && patchelf --set-interpreter "$loader" "$file"; } || fail "patchelf $file"
 done
 bin=$lib
-mkdir "$work/path" && ln -s "$lib"/carried/bin/{crun,skopeo,curl,zstd,ip,nft,sysctl} "$work/path/"
+mkdir "$work/path" && ln -s "$lib"/carried/bin/{crun,curl,zstd,ip,nft,sysctl} "$work/path/"
 out=$(PATH=$work/path:$PATH host 1 init --pods --host alpha 2>&1) || fail "init: $out"
 export KUBECONFIG=$work/1/admin.kubeconfig
 for process in master.raftstore master.apiserver master.controllers master.scheduler node.nodeagent node.netproxy; do

@@ -192,7 +192,7 @@ static void take_pod(void *arg, struct slice json)
     char *directory = log_pod_directory(p->namespace, p->name, p->uid);
     assert_is_file_name(directory);
     assert_is_file_name(p->containers[0].name);                     /* part of the container ID, an argument of crun */
-    if (image_ref_parse(p->containers[0].image, &image, NULL) == 0) /* an argument of skopeo and curl */
+    if (image_ref_parse(p->containers[0].image, &image, NULL) == 0) /* part of curl's configuration */
         assert_true(image.canonical[0] != '-' && strspn(image.canonical, NAME_BYTES "/:@") == strlen(image.canonical));
     check_volumes(p);
     const struct pod_etc_options etc = {.pod = p, .address = "10.244.0.2", .cluster_domain = "cluster.local"};

@@ -1,4 +1,4 @@
-/* References, credentials, layouts and layers of images; pulls with the real skopeo and curl from a registry on the
+/* References, credentials, layouts and layers of images; pulls with the real curl from a registry on the
  * loopback interface of a network namespace of the test's own. Needs root. The test binary is its own helper. */
 #include "tests/test.h"
 #include "tests/support/permissions.h"
@@ -120,6 +120,9 @@ struct fixture {
     struct proc_run registry;
     struct buf address;
     unsigned sync_ms;
+    bool is_secure;
+    const char *host;  /* of the registry; NULL: 127.0.0.1 */
+    char *home, *path; /* the variables before the test */
     int open, status;
 };
 
@@ -165,6 +168,13 @@ static int setup(void **state)
     assert_non_null(mkdtemp(f->root));
     assert_ok(host_self_program(f->self, sizeof f->self, NULL));
     shell(f, "ip link set lo up; tools/images.sh " IMAGES "; cp -r " IMAGES " $1/layout", NULL);
+
+    f->home = mem_strdup(getenv("HOME"));
+    f->path = mem_strdup(getenv("PATH"));
+    char *path = mem_printf("%s:%s", f->root, f->path);
+    assert_ok(setenv("HOME", f->root, 1) | setenv("PATH", path, 1) | setenv("NO_PROXY", "*", 1));
+    assert_ok(unsetenv("REGISTRY_AUTH_FILE") | unsetenv("DOCKER_CONFIG"));
+    mem_free(path);
     *state = f;
     return 0;
 }
@@ -182,6 +192,9 @@ static int teardown(void **state)
     assert_ok(host_remove_tree(f->root, NULL));
     buf_release(&f->registry.output);
     buf_release(&f->address);
+    assert_ok(setenv("PATH", f->path, 1) | (f->home == NULL ? unsetenv("HOME") : setenv("HOME", f->home, 1)));
+    mem_free(f->home);
+    mem_free(f->path);
     mem_free(f);
     return 0;
 }
@@ -192,7 +205,7 @@ static void store_open(struct fixture *f, bool preloaded, unsigned stall_ms)
     const struct image_store_options o = {.root = f->root,
                                           .preloaded = preloaded ? layout : NULL,
                                           .self = f->self,
-                                          .insecure_registry = true,
+                                          .insecure_registry = !f->is_secure,
                                           .pull_stall_ms = stall_ms,
                                           .sync_ms = f->sync_ms};
     image_store_free(f->images);
@@ -204,12 +217,14 @@ static void store_open(struct fixture *f, bool preloaded, unsigned stall_ms)
 static void registry_start(struct fixture *f)
 {
     static const char *argv[] = {
-        "bash", "-c", "exec python3 tests/support/registry.py $0/layout 127.0.0.1 $0/port ann:sesame $0/requests", NULL,
-        NULL};
+        "bash", "-c", "exec python3 tests/support/registry.py $0/layout $1 $0/port ann:sesame $0/requests",
+        NULL,   NULL, NULL};
     argv[3] = f->root;
+    argv[4] = f->host == NULL ? "127.0.0.1" : f->host;
+    buf_append_str(&f->address, argv[4]);
     f->registry = (struct proc_run){.argv = argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_run, .data = f};
     proc_run(&f->env->proc, &f->registry);
-    shell(f, "until [ -s $1/port ]; do sleep 0.02; done; printf 127.0.0.1:%s $(cat $1/port)", &f->address);
+    shell(f, "until [ -s $1/port ]; do sleep 0.02; done; printf :%s $(cat $1/port)", &f->address);
 }
 
 struct get {
@@ -652,6 +667,202 @@ static void other_pods_cannot_use_a_private_image_or_its_layers(void **state)
     assert_int_equal(get(f, &g, "other/more:1", "sesame"), ERR_UNAVAILABLE);
 }
 
+static void a_download_continues_where_it_broke_off(void **state)
+{
+    static const char *const rows[][2] = {{"cut", "2\n"}, {"moved", "2\n"}, {"whole", "0\n"}};
+    struct fixture *f = *state;
+    registry_start(f);
+    store_open(f, false, 0);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct get g;
+        struct buf ranges = {0};
+        char *name = mem_printf("%s/pause:1", rows[i][0]);
+        char *script =
+            mem_printf("cd $1; sed -i 's,[a-z]*/pause:1,%s,' layout/index.json; rm -rf layers/* requests", name);
+        shell(f, script, NULL);
+
+        assert_ok(get(f, &g, name, "sesame"));
+        shell(f, "grep ' 206$' $1/requests | wc -l", &ranges);
+        assert_string_equal(ranges.data, rows[i][1]);
+        buf_release(&ranges);
+        mem_free(script);
+        mem_free(name);
+    }
+}
+
+static void a_rate_limit_does_not_block_a_present_image(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+
+    shell(f, "touch $1/layout/limited", NULL);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+    shell(f, "[ $(grep -cE 'GET .*/manifests/.* (200|429)' $1/requests) = 1 ]", NULL);
+}
+
+static void a_loopback_registry_needs_no_setting(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    f->is_secure = true;
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+}
+
+static void assert_pull_fails(struct fixture *f, const char *password, const char *reason)
+{
+    struct get g;
+    assert_int_equal(get(f, &g, "keelson/pause:1", password), ERR_UNAVAILABLE);
+    assert_non_null(strstr(g.err.message, reason));
+}
+
+/* Its address is in the test's network namespace too, but is not a loopback address. */
+static void remote_registry_start(struct fixture *f)
+{
+    f->is_secure = true;
+    f->host = "192.0.2.1";
+    shell(f, "ip address replace 192.0.2.1/32 dev lo; mkdir -p $1/.config/containers/registries.conf.d", NULL);
+    registry_start(f);
+    store_open(f, false, 0);
+}
+
+static void certs_d_has_the_ca_and_the_client_certificate(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    shell(f,
+          "cd $1; openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=r -keyout a.key "
+          "-out a.cert -addext subjectAltName=IP:192.0.2.1; cat a.cert a.key >layout/server.pem",
+          NULL);
+    remote_registry_start(f);
+    assert_pull_fails(f, "sesame", "certificate");
+
+    shell(f, "install -D -t $1/.config/containers/certs.d/192.0.2.1:$(cat $1/port) $1/a.*", NULL);
+    assert_pull_fails(f, "sesame", "certificate");
+
+    shell(f, "cd $1/.config/containers/certs.d/*; cp a.cert ca.crt", NULL);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+}
+
+/* The pod's Secret has the login for `registry`. */
+static int get_mirrored(struct fixture *f, const char *registry, enum pod_pull pull)
+{
+    struct get g = {.f = f};
+    buf_printf(&g.keyring,
+               "{\"pod\":[{\"key\":\"%s\",\"source\":\"%s\","
+               "\"login\":{\"username\":\"ann\",\"password\":\"%s\"}}]}",
+               registry, registry, strcmp(registry, "other") == 0 ? "other" : "sesame");
+    g.request = (struct image_request){.image = "127.0.0.1:1/pause:1",
+                                       .credentials = buf_slice(&g.keyring),
+                                       .pull = pull,
+                                       .checks_access = true,
+                                       .done = on_got,
+                                       .data = &g};
+
+    f->open++;
+    image_ensure(f->images, &g.request);
+    await(f);
+    return g.status;
+}
+
+static void mirrors_come_first_and_keep_an_image_private(void **state)
+{
+    struct fixture *f = *state;
+    remote_registry_start(f);
+    shell(f,
+          "at=192.0.2.1:$(cat $1/port); exec >$1/.config/containers/registries.conf;"
+          "printf '[[registry]]\nlocation = \"127.0.0.1:1\"\n';"
+          "printf '[[registry.mirror]]\nlocation = \"%s\"\ninsecure = true\n' 127.0.0.1:2 $at/empty $at/keelson",
+          NULL);
+    assert_int_equal(get_mirrored(f, "127.0.0.1:1", POD_PULL_ALWAYS), ERR_UNAVAILABLE);
+    assert_ok(get_mirrored(f, f->address.data, POD_PULL_ALWAYS));
+    assert_ok(get_mirrored(f, f->address.data, POD_PULL_NEVER));
+    assert_int_equal(get_mirrored(f, "other", POD_PULL_NEVER), ERR_NOT_FOUND);
+
+    assert_pull_fails(f, "sesame", "registries.insecure");
+    shell(f, "cd $1/.config/*/*.d; echo 'registry = [{location = \"192.0.2.1\", blocked = true}]' >a.conf", NULL);
+    assert_pull_fails(f, "sesame", "is blocked");
+    shell(f, "cd $1/.config/*/*.d; echo '[' >a.conf", NULL);
+    assert_pull_fails(f, "sesame", "a.conf: line 1");
+}
+
+static void the_agents_user_may_have_the_login(void **state)
+{
+    static const char *const files[] = {"{auths: {($at): {auth: (\"ann:sesame\" | @base64)}}}",
+                                        "{auths: {($at): {auth: (\"0:\" | @base64), identitytoken: \"fresh\"}}}",
+                                        "{credHelpers: {($at): \"test\"}}"};
+    struct fixture *f = *state;
+    struct get g;
+    shell(f,
+          "cd $1; mkdir .docker; jq -n '{Username: \"ann\", Secret: \"sesame\"}' >login;"
+          "printf '#!/bin/sh\ngrep -q 127.0.0.1 && cat ~/login' >docker-credential-test; chmod +x docker-*",
+          NULL);
+    registry_start(f);
+    store_open(f, false, 0);
+
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        char *script = mem_printf("jq -n --arg at %s '%s' >$1/.docker/config.json", f->address.data, files[i]);
+        shell(f, script, NULL);
+        mem_free(script);
+        assert_ok(get(f, &g, "keelson/pause:1", NULL));
+    }
+    assert_int_equal(get(f, &g, "keelson/pause:1", "wrong"), ERR_UNAVAILABLE);
+}
+
+static void an_image_of_schema_1_is_converted(void **state)
+{
+    struct fixture *f = *state;
+    struct buf name = {0};
+    struct get g;
+    shell(f,
+          "cd $1; skopeo copy -q --format v2s1 oci:layout:keelson/pause:1 dir:old;"
+          "d=$(skopeo manifest-digest old/manifest.json); mv old/{manifest.json,${d#*:}}; cp old/* layout/blobs/sha256;"
+          "jq -n --arg d $d '{manifests: [{digest: $d, mediaType: \"application/json\"}]}' >layout/index.json;"
+          "printf old@$d",
+          &name);
+    registry_start(f);
+    store_open(f, false, 0);
+
+    assert_ok(get(f, &g, name.data, "sesame"));
+    shell(f, "find $1/layers -name pause | grep .; grep -rE '(Entrypoint|Cmd)\":.\"[^\"]*pause' $1/images/blobs", NULL);
+    buf_release(&name);
+}
+
+/* "localhost" is another registry than "127.0.0.1". */
+static void a_silent_registry_holds_up_no_other(void **state)
+{
+    static const char *const names[] = {"stuck/pause:1", "stuck/demo:1", "stuck/demo:2", "stuck/waits:1"};
+    struct fixture *f = *state;
+    struct get stuck[ARRAY_LEN(names)], g;
+    shell(f, "sed -i s,keelson/,stuck/,g $1/layout/index.json; umoci tag --image $1/layout:stuck/pause:1 a/b:1", NULL);
+    registry_start(f);
+    store_open(f, false, 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        get_start(f, &stuck[i], names[i], "sesame");
+
+    f->open = 0; /* so that only the next request is awaited */
+    shell(f,
+          "until [ $(grep -cs 'stuck.*manifests.* 200' $1/requests) = 3 ]; do sleep 0.02; done;"
+          "until [ $(grep -c stuck/pause/blobs $1/requests) = 2 ]; do sleep 0.02; done",
+          NULL);
+    memcpy(f->address.data, "localhost", strlen("localhost"));
+    assert_ok(get(f, &g, "a/b:1", "sesame"));
+    assert_ok(get_again(f, &g));
+    assert_false(g.request.pulled);
+
+    f->open = ARRAY_LEN(names);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        image_cancel(f->images, &stuck[i].request);
+    await(f);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        assert_int_equal(stuck[i].status, ERR_CANCELED);
+}
+
 static void a_command_cannot_remove_a_preloaded_image(void **state)
 {
     struct fixture *f = *state;
@@ -674,6 +885,14 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(other_pods_cannot_use_a_private_image_or_its_layers, setup, teardown),
         cmocka_unit_test_setup_teardown(a_command_cannot_remove_a_preloaded_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_download_continues_where_it_broke_off, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_rate_limit_does_not_block_a_present_image, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_loopback_registry_needs_no_setting, setup, teardown),
+        cmocka_unit_test_setup_teardown(certs_d_has_the_ca_and_the_client_certificate, setup, teardown),
+        cmocka_unit_test_setup_teardown(mirrors_come_first_and_keep_an_image_private, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_agents_user_may_have_the_login, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_image_of_schema_1_is_converted, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_silent_registry_holds_up_no_other, setup, teardown),
         cmocka_unit_test(references),
         cmocka_unit_test(logins_are_tried_in_a_kubelets_order),
         cmocka_unit_test_setup_teardown(layers_in_every_format, setup, teardown),

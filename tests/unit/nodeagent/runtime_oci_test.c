@@ -411,70 +411,6 @@ static void layers_of_images(void **state)
     stop_and_remove(f);
 }
 
-/* --- pulls, from a skopeo of the test's own --- */
-
-struct pulls {
-    struct fixture *f;
-    struct image_request requests[6];
-    int done;
-};
-
-static void on_image_done(struct image_request *r, int status, const struct err *why)
-{
-    (void)why;
-    struct pulls *p = r->data;
-    p->done++;
-    assert_int_equal(status == 0, strstr(r->image, "silent") == NULL);
-    buf_release(&r->layers);
-    json_doc_free(r->doc);
-    uv_env_stop(p->f->uv);
-}
-
-static void pulls_wait(struct pulls *p, int count)
-{
-    while (p->done < count)
-        uv_env_run(p->f->uv, NULL, NULL);
-}
-
-static void a_silent_registry_holds_up_nobody(void **state)
-{
-    struct fixture *f = *state;
-    struct pulls p = {.f = f};
-    static const char *const images[] = {"silent.example/a:1", "silent.example/b:1", "silent.example/c:1", "silent.example/d:1",
-                                         "keelson/demo:1", "speaks.example/e:1"};
-    char *path = mem_printf("%s/bin/skopeo", f->root), *folder = mem_printf("%s/bin", f->root);
-    char *script = mem_printf("#!/bin/sh\n"
-                              "for a; do case $a in docker://*) from=$a ;; oci:*) to=${a#oci:} ;; esac; done\n"
-                              "case $from in *silent*) until [ -e %s/bin/speak ]; do sleep 0.05; done; exit 1 ;; esac\n"
-                              "[ -n \"$to\" ] || exit 0\n"
-                              "cp -r " IMAGES "/blobs " IMAGES "/index.json ${to%%:image}\n",
-                              f->root);
-    char *search = mem_printf("%s:%s", folder, getenv("PATH")), *before = mem_strdup(getenv("PATH"));
-    assert_ok(host_mkdirs(folder, 0755, NULL));
-    assert_ok(host_write_file(path, slice_str(script), 0755, NULL));
-    assert_int_equal(setenv("PATH", search, 1), 0);
-    for (size_t i = 0; i < ARRAY_LEN(images); i++) {
-        p.requests[i] = (struct image_request){.image = images[i], .pull = POD_PULL_IF_NOT_PRESENT, .done = on_image_done, .data = &p};
-        image_ensure(f->images, &p.requests[i]);
-    }
-    pulls_wait(&p, 2);
-    assert_true(p.requests[5].pulled);
-    assert_false(p.requests[4].pulled);
-    image_cancel(f->images, &p.requests[0]); /* whose pod is deleted does not wait either */
-    image_cancel(f->images, &p.requests[3]);
-    pulls_wait(&p, 4);
-    char *speak = mem_printf("%s/speak", folder);
-    assert_ok(host_write_file(speak, (struct slice){0}, 0644, NULL));
-    pulls_wait(&p, 6);
-    assert_int_equal(setenv("PATH", before, 1), 0);
-    mem_free(path);
-    mem_free(folder);
-    mem_free(script);
-    mem_free(search);
-    mem_free(before);
-    mem_free(speak);
-}
-
 static void on_collected(void *arg)
 {
     struct fixture *f = arg;
@@ -913,7 +849,6 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(exit_code_and_oom, setup, teardown),
         cmocka_unit_test_setup_teardown(subpaths_stay_in_their_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(layers_of_images, setup_layers, teardown),
-        cmocka_unit_test_setup_teardown(a_silent_registry_holds_up_nobody, setup, teardown),
         cmocka_unit_test_setup_teardown(unused_images_make_room, setup_small, teardown),
         cmocka_unit_test_setup_teardown(the_log_is_the_message, setup, teardown),
         cmocka_unit_test_setup_teardown(image_settings_and_limits_are_seen, setup_configured, teardown),

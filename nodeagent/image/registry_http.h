@@ -1,0 +1,26 @@
+/* Writes curl's configuration, and reads a registry's headers. Pure. registry_client.c calls this. */
+#ifndef NODEAGENT_IMAGE_REGISTRY_HTTP_H
+#define NODEAGENT_IMAGE_REGISTRY_HTTP_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/encoding/json.h"
+
+/* These append lines of curl's configuration. No value can add a line, an option or a header. */
+void registry_http_option(struct buf *out, const char *name, const char *prefix, struct slice value);
+void registry_http_basic(struct buf *out, const struct json *login);
+/* The request for a token that may pull from the repository `path`. `login` may be NULL. */
+void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login);
+
+struct registry_response {
+    int code; /* 0: there was none */
+    struct slice digest;
+    struct slice challenge; /* empty after a redirect to another server, which must not get the login */
+    unsigned retry_after_s;
+};
+
+/* Reads the last of the responses whose headers are in the terminated text. `host` is the registry's HOST:PORT. */
+struct registry_response registry_http_response(struct slice headers, const char *host);
+bool registry_http_is_bearer(struct slice challenge);
+
+#endif

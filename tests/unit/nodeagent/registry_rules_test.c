@@ -1,0 +1,102 @@
+/* registries.conf and a registry's headers. The sources are those of containers-registries.conf(5). */
+#include "tests/test.h"
+
+#include "nodeagent/image/registry_http.h"
+#include "nodeagent/image/registry_rules.h"
+
+#define PINNED "@sha256:0123456789012345678901234567890123456789012345678901234567890123"
+#define TABLE "[[registry]]\n"
+#define R_TABLE TABLE "location = 'r.test'\n"
+#define MIRRORS                                                                                                        \
+    R_TABLE "mirror = [{location = 'd.test', pull-from-mirror = 'digest-only'}, # why\n"                               \
+            "  {location = 't.test', pull-from-mirror = 'tag-only'},\n]"
+
+static void registries_conf_gives_the_sources(void **state)
+{
+    (void)state;
+    /* the files, separated by '|'; the image; the sources, with '!' if insecure, or the error */
+    static const char *const rows[][3] = {
+        {"[aliases]\n\"a\" = \"r.test/a\"", "a", "docker.io/library/a:latest"},
+        {R_TABLE "[[registry.mirror]]\r\nlocation = \"m.test/x/\"\r\ninsecure = true", "r.test/a:1",
+         "m.test/x/a:1! r.test/a:1"},
+        {R_TABLE "insecure = true", "r.test:5000/a:1", "r.test:5000/a:1!"},
+        {R_TABLE "insecure = true", "r.test.other/a:1", "r.test.other/a:1"},
+        {R_TABLE "blocked = true\n" TABLE "prefix = 'r.test/a'\nlocation = 'o.test/b'", "r.test/a/c:1", "o.test/b/c:1"},
+        {TABLE "prefix = '*.test'\nmirror = [{location = 'm.x'}]", "a.r.test/a:1", "m.x/a:1 a.r.test/a:1"},
+        {MIRRORS, "r.test/a:1", "t.test/a:1 r.test/a:1"},
+        {MIRRORS, "r.test/a" PINNED, "d.test/a" PINNED " r.test/a" PINNED},
+        {R_TABLE "mirror-by-digest-only = true\nmirror = [{location = 'm.test'}]", "r.test/a:1", "r.test/a:1"},
+        {R_TABLE "blocked = true\nmirror = [{location = 'm.test'}]", "r.test/a:1", "m.test/a:1"},
+        {R_TABLE "blocked = true\n" TABLE "location = 'o.test'\nmirror = [{location = 'r.test'}]", "o.test/a:1",
+         "o.test/a:1"},
+        {R_TABLE "blocked = true|" R_TABLE, "r.test/a:1", "r.test/a:1"},
+        {R_TABLE "Blocked = true|[aliases]", "r.test/a:1", "its registry is blocked in registries.conf"},
+        {"[registries.block]\nregistries = ['r.test']", "r.test/a:1", "its registry is blocked in registries.conf"},
+        {"[registries.insecure]\nregistries = ['r.test']", "r.test/a:1", "r.test/a:1!"},
+        {R_TABLE "blocked = 'true'", "a", "\"blocked\" has the wrong type"},
+        {"[registry]\nblocked = true", "a", "\"registry\" has the wrong type"},
+        {R_TABLE "blocked = yes", "a", "line 3 is not valid TOML"},
+        {R_TABLE "location = 'twice'", "a", "line 3 is not valid TOML"},
+        {TABLE "location = 'https://r.test'", "a", "remove the scheme from \"https://r.test\""},
+        {R_TABLE "mirror = [{location = 'short'}]", "r.test/a:1",
+         "registries.conf maps it to \"short/a:1\", which is not a full image name"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct registry_rules rules = {.doc = json_doc_new()};
+        struct registry_source *s = NULL;
+        struct image_ref ref;
+        struct buf text = {0};
+        struct err err;
+        int rv = image_ref_parse(rows[i][1], &ref, &err);
+        for (struct slice rest = slice_str(rows[i][0]); rv == 0 && rest.size > 0;)
+            rv = registry_rules_add(&rules, slice_cut(&rest, '|'), &err);
+        if (rv == 0)
+            rv = registry_rules_sources(&rules, &ref, &s, &err);
+
+        for (; s != NULL; s = s->next)
+            buf_printf(&text, "%s%s%s", s->ref.canonical, s->insecure ? "!" : "", s->next == NULL ? "" : " ");
+        assert_string_equal(rv < 0 ? err.message : text.data, rows[i][2]);
+        buf_release(&text);
+        json_doc_free(rules.doc);
+    }
+}
+
+static void only_the_registry_may_ask_for_the_login(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {{"/v2/b", "Bearer realm=x"},
+                                          {"https://r.test/b", "Bearer realm=x"},
+                                          {"http://r.test/b", ""},
+                                          {"https://r.test.other/b", ""},
+                                          {"//other/b", ""}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf text = {0};
+        buf_printf(&text,
+                   "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/2 401 \r\n"
+                   "www-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
+                   rows[i][0]);
+        const struct registry_response r = registry_http_response(buf_slice(&text), "r.test");
+        assert_int_equal(r.code, 401);
+        assert_slice_equal(r.challenge, rows[i][1]);
+        buf_release(&text);
+    }
+}
+
+static void a_value_cannot_add_an_option_of_curl(void **state)
+{
+    (void)state;
+    struct buf text = {0};
+    registry_http_option(&text, "header", "A: ", SLICE("\\n\"\r\nb"));
+    assert_string_equal(text.data, "header = \"A: \\\\n\\\"b\"\n");
+    buf_release(&text);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(registries_conf_gives_the_sources),
+        cmocka_unit_test(only_the_registry_may_ask_for_the_login),
+        cmocka_unit_test(a_value_cannot_add_an_option_of_curl),
+    };
+    return RUN_TESTS(tests);
+}
