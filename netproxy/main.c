@@ -6,7 +6,6 @@
 #include "common/kube/client/process.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
-#include "common/text_file.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/dns/dns_process.h"
@@ -21,10 +20,9 @@ struct process {
     struct runner *runner;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
     const char *master_ip, *health_address, *metrics_address;
-    bool masquerade, open_firewall;
+    bool masquerade, open_firewall, covers_node;
     int64_t dns_port, dns_metrics_port;
     struct conntrack_limits conntrack;
-    struct buf resolv_conf_text;
 };
 
 static bool ready(void *component) { return runner_ready(((struct process *)component)->runner); }
@@ -46,9 +44,6 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--conntrack-max-per-core and --conntrack-min must be from 0 to %d", CONNTRACK_ENTRIES_MAX);
     uv_env_add_proc(p->uv);
     kube_client_multiplex(p->client);
-    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &me->resolv_conf_text, reterr);
-    if (rv != 0)
-        (void)err_wrap(reterr, rv, "--resolv-conf");
     struct netproxy_options o = {
         .client = p->client,
         .uv = p->uv,
@@ -57,8 +52,6 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .cluster_domain = me->cluster_domain,
         .dns_address = me->dns_address,
         .dns_port = (unsigned)me->dns_port,
-        .resolv_conf = buf_slice(&me->resolv_conf_text),
-        .dns_upstreams = slice_str(me->dns_upstream),
         .mode = me->mode,
         .node_ip = me->node_ip,
         .ipvs_scheduler = me->ipvs_scheduler,
@@ -66,8 +59,10 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .master_ip = me->master_ip,
         .masquerade = me->masquerade,
         .open_firewall = me->open_firewall,
+        .covers_node = me->covers_node,
         .conntrack = me->conntrack,
     };
+    const int rv = me->master_ip != NULL ? 0 : dns_upstreams_init(&o.upstreams, me->resolv_conf, slice_str(me->dns_upstream), reterr);
     const struct runner_options all = {p, o, me->health_address, me->metrics_address, (unsigned)me->dns_metrics_port};
     return rv != 0 ? rv : runner_new(&all, &me->runner, reterr);
 }
@@ -140,6 +135,9 @@ int main(int argc, char **argv)
          "masquerade traffic from pods to destinations outside --cluster-cidr; --pod-network implies it", 0, NULL},
         {"open-firewall", FLAG_BOOL, &me.open_firewall,
          "accept pod traffic before the default DROP of an iptables firewall, such as Docker's or ufw's", 0, "KEELSON_OPEN_FIREWALL"},
+        {"policies-cover-node", FLAG_BOOL, &me.covers_node,
+         "apply egress policies to the pod's own node, too; installed hosts follow the setting policiesCoverNode", 0,
+         "KEELSON_POLICIES_COVER_NODE"},
         {"conntrack-max-per-core", FLAG_INT, &me.conntrack.per_core,
          "entries per CPU core to which the connection tracking table is enlarged; 0 leaves its size", 0, NULL},
         {"conntrack-min", FLAG_INT, &me.conntrack.min, "minimum number of entries to which that table is enlarged", 0, NULL},
@@ -173,7 +171,5 @@ int main(int argc, char **argv)
         .metrics = metrics,
         .close = close_proxy,
     };
-    const int code = kube_process_main(&spec, &me, argc, argv);
-    buf_release(&me.resolv_conf_text);
-    return code;
+    return kube_process_main(&spec, &me, argc, argv);
 }

@@ -65,10 +65,9 @@ struct netproxy {
     char *node_name, *cidr, *cidr6, *domain, *dns_address; /* cidr, cidr6: of a family that pods have, else NULL */
     char *former_dns_address; /* with its prefix length, if the DNS is disabled; else NULL */
     unsigned disabled, returning;
-    bool is_provisional;
+    bool is_provisional, covers_node;
     char dns_own[NET_ADDRESS_MAX], dns_listen[NET_ADDRESS_MAX]; /* what clients use; where it listens */
-    char upstreams[DNS_UPSTREAMS_MAX][64];
-    size_t upstream_count;
+    struct dns_upstreams upstreams;
     enum netproxy_state state;
     struct host_settings *settings; /* NULL: a master without pods */
     struct route_changes *links;
@@ -619,6 +618,27 @@ static bool can_probe_dns(const struct netproxy *n)
     return n->dns_probe != NULL && n->dns != NULL && dns_process_serves(n->dns);
 }
 
+static void upstreams_list(const struct netproxy *n, const char *ret[DNS_UPSTREAMS_MAX])
+{
+    const struct dns_servers *all = &n->upstreams.servers;
+    for (size_t i = 0, count = 0; i < all->count; i++)
+        if (strcmp(all->addresses[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
+            ret[count++] = all->addresses[i];
+}
+
+static void follow_resolv_conf(struct netproxy *n)
+{
+    const char *list[DNS_UPSTREAMS_MAX] = {0};
+    if (n->dns == NULL || !dns_process_serves(n->dns) || !dns_upstreams_refresh(&n->upstreams))
+        return;
+
+    upstreams_list(n, list);
+    if (list[0] == NULL) /* the host now relies on the cluster DNS, and so on its former servers */
+        return;
+    log_info(n->env->log, "the host's name servers have changed", "first=%s", list[0]);
+    dns_process_set_upstreams(n->dns, list);
+}
+
 static void inspect_host(struct netproxy *n)
 {
     const bool links_changed = route_changes_take(n->links);
@@ -635,6 +655,7 @@ static void inspect_host(struct netproxy *n)
     if (host_settings_are_due(n->settings))
         host_settings_apply(n->settings);
 
+    follow_resolv_conf(n);
     if (can_probe_dns(n))
         dns_probe_send(n->dns_probe, n->dns_own);
     if (iptables_unload_if_draining(n->iptables))
@@ -671,6 +692,15 @@ static void open_firewall(struct netproxy *n)
 
 /* --- watching the API --- */
 
+static void describe_node(struct netproxy *n)
+{
+    struct policy_node node = {.is_covered = n->covers_node, .relays = n->node_ip != NULL && n->ipvs_scheduler == NULL};
+    if (ip_read(slice_str(n->dns_address), &node.dns)) /* then pods have its family */
+        (void)ip_network_read(slice_str(ip_family(&node.dns) == IP_V6 ? n->cidr6 : n->cidr), &node.pods);
+    if (n->enforcer != NULL)
+        enforcer_set_node(n->enforcer, &node);
+}
+
 static void enforce_policies(struct netproxy *n)
 {
     struct backend *backends[IP_FAMILIES];
@@ -680,12 +710,15 @@ static void enforce_policies(struct netproxy *n)
         backends[i] = n->stacks[i].backend;
     n->enforcer = enforcer_new(n->env, n->client, backends, n->stack_count, n->node_name);
     n->open++;
+    describe_node(n);
 }
 
-void netproxy_confirm(struct netproxy *n)
+void netproxy_confirm(struct netproxy *n, bool covers_node)
 {
     const bool waited = n->is_provisional && n->state == NETPROXY_SERVING;
     n->is_provisional = false;
+    n->covers_node = covers_node;
+    describe_node(n);
     if (!waited)
         return;
     enforce_policies(n);
@@ -755,7 +788,7 @@ static void start_serving(struct netproxy *n)
     n->state = NETPROXY_SERVING;
     n->last = (struct err){0};
     log_info(n->env->log, "serving", "dns=%s upstreams=%zu", n->dns_address[0] == '\0' ? "none" : n->dns_listen,
-             n->upstream_count);
+             n->upstreams.servers.count);
     watch_api(n);
     if (n->dns_address[0] != '\0') {
         n->dns_config = dns_config_new(n->client, n->domain, n->dns_own, dns_configured, n);
@@ -813,9 +846,7 @@ static void serve_dns(struct netproxy *n, unsigned port)
                                     .arg = n};
     struct err why;
     ip_host_port(slice_str(n->dns_address), port, n->dns_listen, sizeof n->dns_listen);
-    for (size_t i = 0, count = 0; i < n->upstream_count; i++)
-        if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
-            o.server.upstreams[count++] = n->upstreams[i];
+    upstreams_list(n, o.server.upstreams);
     n->dns_served = port;
     if (redirect_dns(n, &why) != 0) {
         dns_failed(n, &why);
@@ -1018,12 +1049,8 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
         return err_set(reterr, ERR_BAD_REQUEST, "--ipvs-scheduler '%s' must be rr, lc, sh or another scheduler of ipvsadm", o->ipvs_scheduler);
     struct stack stacks[IP_FAMILIES];
     size_t stack_count = 0;
-    char upstreams[DNS_UPSTREAMS_MAX][64];
-    size_t upstream_count;
     enum route_mode route_mode;
     int rv = route_mode_parse(o->pod_network, &route_mode, reterr);
-    if (rv == 0)
-        rv = dns_upstreams_parse(o->dns_upstreams, upstreams, &upstream_count, reterr);
     if (rv == 0)
         rv = check_families(o, reterr);
     if (rv == 0)
@@ -1060,10 +1087,9 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
         ip_host_port(slice_str(usual), o->dns_port, n->dns_own, sizeof n->dns_own);
     }
     n->opens_firewall = o->open_firewall;
-    n->upstream_count = upstream_count;
-    memcpy(n->upstreams, upstreams, sizeof upstreams);
-    if (upstream_count == 0)
-        n->upstream_count = dns_upstreams_read(o->resolv_conf, n->upstreams);
+    n->upstreams = o->upstreams;
+    (void)dns_upstreams_refresh(&n->upstreams); /* the options are as old as the process */
+    n->covers_node = o->covers_node;
     n->route_mode = route_mode;
     n->cluster_cidr = mem_strdup(o->cluster_cidr);
     n->masquerades = o->masquerade || route_mode != ROUTE_MODE_NONE;

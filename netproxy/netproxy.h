@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "netproxy/dns/dns_upstreams.h"
 #include "netproxy/services/conntrack_limits.h"
 
 struct netproxy;
@@ -22,8 +23,7 @@ struct netproxy_options {
     const char *cluster_domain; /* "cluster.local" */
     const char *dns_address;    /* "10.96.0.10" or "fd00:10:96::a", made an address of this machine; "" : no DNS */
     unsigned dns_port;
-    struct slice resolv_conf;   /* text of the node's own, borrowed for the call */
-    struct slice dns_upstreams; /* "10.0.0.2,10.0.0.3:5353": asked instead of those; empty: none said */
+    struct dns_upstreams upstreams;
     const char *mode;           /* "nftables", "iptables", "ipvs" or "userspace": what has the rules of services */
     const char *node_ip;        /* its own address; userspace and ipvs need it */
     const char *ipvs_scheduler; /* "rr" */
@@ -34,6 +34,7 @@ struct netproxy_options {
     struct conntrack_limits conntrack;
     unsigned disabled, returning; /* sets of enum part: those of other programs; those that were so until now */
     bool is_provisional;          /* Services and policies wait for netproxy_confirm, because `disabled` may be outdated */
+    bool covers_node;             /* egress policies apply to the pod's own node */
     /* Each is called at most once, and may be NULL. */
     void (*has_dns_address)(void *arg);
     void (*is_dns_endpoint)(void *arg, const char *address); /* this node's, in the Service kube-dns */
@@ -42,7 +43,7 @@ struct netproxy_options {
 
 /* Texts are copied. ERR_BAD_REQUEST for what does not parse. */
 int netproxy_new(struct env *env, const struct netproxy_options *o, struct netproxy **ret, struct err *reterr);
-void netproxy_confirm(struct netproxy *n);
+void netproxy_confirm(struct netproxy *n, bool covers_node);
 bool netproxy_ready(const struct netproxy *n); /* the rules in the kernel are those of a complete list */
 void netproxy_waits(const struct netproxy *n, struct buf *out); /* appends why it is not */
 bool netproxy_has_rules(const struct netproxy *n); /* ready, whatever the DNS server does */

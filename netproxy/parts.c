@@ -10,22 +10,26 @@
 struct parts {
     struct informer *informer;
     unsigned disabled;
+    bool was_seen, covers_node;
     void (*learned)(void *arg, unsigned disabled);
     void *arg;
     struct closing close;
 };
 
-static unsigned read_disabled(const struct object *map)
+static void read_settings(struct parts *p, const struct object *map)
 {
     struct json_doc *d = json_doc_new();
     const struct json *data = json_get(object_tree(map, d), "data");
-    const unsigned disabled =
+    p->was_seen = true;
+    p->covers_node = slice_is(json_string(json_get(data, NETWORK_PARTS_COVER_NODE)), "true");
+    p->disabled =
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_DNS)), "true") ? PART_DNS : 0) |
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_SERVICE_PROXY)), "true") ? PART_SERVICE_PROXY : 0) |
         (slice_is(json_string(json_get(data, NETWORK_PARTS_NO_NETWORK_POLICY)), "true") ? PART_NETWORK_POLICY : 0);
     json_doc_free(d);
-    return disabled;
 }
+
+bool parts_cover_node(const struct parts *p, bool fallback) { return p->was_seen ? p->covers_node : fallback; }
 
 static void report(void *arg)
 {
@@ -38,7 +42,7 @@ static void changed(void *arg, struct object *old, struct object *new)
     struct parts *p = arg;
     (void)old;
     if (new != NULL)
-        p->disabled = read_disabled(new);
+        read_settings(p, new);
     report(p);
 }
 

@@ -13,6 +13,8 @@ struct parts;
  * the ConfigMap is missing or forbidden, because a part that returned by accident would delete its successor's rules. */
 struct parts *parts_new(struct kube_client *client, unsigned disabled, void (*learned)(void *arg, unsigned disabled),
                         void *arg);
+bool parts_cover_node(const struct parts *p,
+                      bool fallback); /* the setting policiesCoverNode, if the ConfigMap was seen */
 void parts_close(struct parts *p, void (*closed)(void *arg), void *arg); /* NULL is fine */
 
 #endif

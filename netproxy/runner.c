@@ -144,10 +144,11 @@ static void learned(void *arg, unsigned disabled)
     struct runner *r = arg;
     r->wanted = disabled;
     r->confirmed = true;
+    r->options.proxy.covers_node = parts_cover_node(r->parts, r->options.proxy.covers_node);
     if (r->stopping > 0)
         return;
     if (disabled == r->options.proxy.disabled) {
-        netproxy_confirm(r->proxy);
+        netproxy_confirm(r->proxy, r->options.proxy.covers_node);
         return;
     }
     log_info(r->options.process->env->log, "the disabled parts have changed",

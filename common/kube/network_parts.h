@@ -11,6 +11,7 @@
 #define NETWORK_PARTS_NO_SERVICE_PROXY "disable.serviceProxy"
 #define NETWORK_PARTS_NO_NETWORK_POLICY "disable.networkPolicy"
 #define NETWORK_PARTS_NODE_BALANCER "nodeLoadBalancer"
+#define NETWORK_PARTS_COVER_NODE "policiesCoverNode"
 
 /* The condition of a LoadBalancer Service that the nodes serve on their own addresses, and the label of a Node that
  * does not. */

@@ -151,6 +151,14 @@ void dns_set_forwarding(struct dns *d, const struct dns_forwarding *forwarding)
     dns_cache_release(&d->cache);
 }
 
+void dns_set_upstreams(struct dns *d, const struct dns_servers *servers)
+{
+    group_unref(d->own);
+    d->own = group_new(servers);
+    d->configuration++;
+    dns_cache_release(&d->cache);
+}
+
 void dns_forwarding_release(struct dns_forwarding *f)
 {
     struct map_entry *e;

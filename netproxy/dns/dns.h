@@ -43,6 +43,7 @@ struct dns_forwarding {
 
 /* Copies it, and empties the cache. Queries in flight go on with their servers. */
 void dns_set_forwarding(struct dns *d, const struct dns_forwarding *forwarding);
+void dns_set_upstreams(struct dns *d, const struct dns_servers *servers); /* likewise, for those of dns_options */
 void dns_forwarding_release(struct dns_forwarding *f);
 
 void dns_metrics(const struct dns *d, struct buf *out);

@@ -78,6 +78,13 @@ static void set_forwarding(struct child *c, const struct json *data)
     (void)dns_records_parse(&c->records, unless_null(data), c->zone.domain, NULL); /* the parent reports errors */
 }
 
+static void set_upstreams(struct child *c, struct slice list)
+{
+    struct dns_servers servers;
+    if (dns_upstreams_parse(list, servers.addresses, &servers.count, NULL) == 0) /* the parent has printed them */
+        dns_set_upstreams(c->dns, &servers);
+}
+
 static void serve_cluster(struct timer *t)
 {
     struct child *c = container_of(t, struct child, listen);
@@ -106,6 +113,8 @@ static void take_message(struct child *c, struct slice text)
     } else if (json_get(message, "complete") != NULL) {
         dns_set_zone(c->dns, &c->zone);
         say(c, "complete", "");
+    } else if (json_get(message, "upstreams") != NULL) {
+        set_upstreams(c, json_string_at(message, "upstreams"));
     } else if (json_get(message, "forwarding") != NULL) {
         set_forwarding(c, json_get(message, "forwarding"));
     }

@@ -78,6 +78,16 @@ void dns_process_forward(struct dns_process *p, struct slice data)
     send_message(p, &message);
 }
 
+void dns_process_set_upstreams(struct dns_process *p, const char *const upstreams[DNS_UPSTREAMS_MAX])
+{
+    struct buf message = {0};
+    buf_append_str(&message, "{\"upstreams\":\"");
+    for (size_t i = 0; i < DNS_UPSTREAMS_MAX && upstreams[i] != NULL; i++)
+        buf_printf(&message, "%s%s", i == 0 ? "" : ",", upstreams[i]);
+    buf_append_str(&message, "\"}");
+    send_message(p, &message);
+}
+
 void dns_process_serve_cluster(struct dns_process *p, const char *listen, const char *pods)
 {
     struct buf message = {0};

@@ -6,6 +6,7 @@
  * To the child, on its standard input: a 32-bit big-endian size, then one of these JSON objects.
  *   {"key": "NAMESPACE/NAME", "service": {…} or null, "slices": […]}
  *   {"forwarding": the data of the ConfigMap kube-dns, or null}
+ *   {"upstreams": "ADDRESS:PORT,…"}
  *   {"listen": "ADDRESS:PORT", "pods": CIDR}   for dns_serve_cluster
  *   {"client": ADDRESS, "allowed": true or false}
  *   {"complete": true}      all Services have been sent
@@ -35,9 +36,10 @@ struct dns_process_options {
 
 /* Strings are copied. The program must call dns_child_main when its first argument is DNS_CHILD_FLAG. */
 struct dns_process *dns_process_new(struct env *env, const struct dns_process_options *o);
-/* These five do nothing until the child listens. */
+/* These six do nothing until the child listens. */
 void dns_process_put(struct dns_process *p, struct slice key, const struct changed_service *s);
 void dns_process_forward(struct dns_process *p, struct slice data); /* valid for dns_config_parse; empty: none */
+void dns_process_set_upstreams(struct dns_process *p, const char *const upstreams[DNS_UPSTREAMS_MAX]);
 void dns_process_serve_cluster(struct dns_process *p, const char *listen, const char *pods);
 void dns_process_allow(struct dns_process *p, struct slice address, bool allowed);
 void dns_process_complete(struct dns_process *p);

@@ -9,6 +9,7 @@
 #include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/kube/client/share.h"
+#include "common/kube/network_parts.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/policy/enforcer.h"
@@ -22,6 +23,7 @@
 #define RETRY_MAX_MS 5000
 #define UNUSED_MS 60000                 /* a policy that is replaced must not make every node list all pods again */
 #define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are processed until the kernel has this much */
+#define DNS_POD "built-in DNS"          /* no real pod can have this name */
 
 /* The state of one IP family. */
 struct side {
@@ -242,11 +244,43 @@ static bool more_policies(const struct enforcer *g)
     return g->changed.size > 0 || map_next(&g->round, &at) != NULL;
 }
 
+/* Policies allow DNS by the namespace, label and port names of CoreDNS's pods, so the index gets such a pod. */
+static void add_dns_pod(struct side *s)
+{
+    static const unsigned ports[] = {53, DNS_ENDPOINT_PORT};
+    char address[IP_TEXT_MAX];
+    struct buf text = {0};
+    struct object *pod;
+    ip_print(&s->nft.node.dns, address);
+    buf_printf(&text,
+               "{\"metadata\":{\"namespace\":\"kube-system\",\"name\":\"" DNS_POD "\","
+               "\"labels\":{\"k8s-app\":\"kube-dns\"}},\"status\":{\"podIP\":\"%s\"},"
+               "\"spec\":{\"containers\":[{\"ports\":[",
+               address);
+    for (size_t i = 0; i < ARRAY_LEN(ports); i++)
+        buf_printf(&text,
+                   "{\"name\":\"dns\",\"containerPort\":%u,\"protocol\":\"UDP\"},"
+                   "{\"name\":\"dns-tcp\",\"containerPort\":%u},",
+                   ports[i], ports[i]);
+    buf_printf(&text, "{\"name\":\"metrics\",\"containerPort\":%d}]}]}}", DNS_ENDPOINT_METRICS_PORT);
+
+    const int rv = object_new(buf_slice(&text), &pod, NULL);
+    ASSERT(rv == 0);
+    policy_index_pod(&s->index, pod);
+    object_unref(pod);
+    buf_release(&text);
+}
+
 static bool begin(struct enforcer *g, struct side *s)
 {
     struct err why;
     if (s->begun)
         return true;
+
+    if (s->nft.node.is_covered && s->nft.node.dns.size > 0)
+        add_dns_pod(s);
+    else
+        policy_index_no_pod(&s->index, SLICE("kube-system/" DNS_POD));
     if (policy_nft_begin(&s->nft, &why) != 0) {
         failed(g, s, &why);
         return false;
@@ -309,6 +343,17 @@ static void settle(struct timer *t)
     }
 }
 
+void enforcer_set_node(struct enforcer *g, const struct policy_node *node)
+{
+    for (struct side *s = g->sides; s < g->sides + g->count; s++) {
+        if (s->nft.node.is_covered == node->is_covered)
+            continue;
+        s->nft.node = *node;
+        s->begun = false;
+        wake(g, 0);
+    }
+}
+
 bool enforcer_repair(struct enforcer *g)
 {
     bool any = false;
@@ -365,12 +410,14 @@ struct enforcer *enforcer_new(struct env *env, struct kube_client *client, struc
 
 void enforcer_metrics(const struct enforcer *g, struct buf *out)
 {
+    const struct policy_index *index = &g->sides[0].index;
+    const size_t pods = index->addresses.size - (map_get(&index->pods, SLICE("kube-system/" DNS_POD)) != NULL);
     buf_printf(out,
                "# TYPE keelson_netproxy_policies gauge\nkeelson_netproxy_policies %zu\n"
                "# TYPE keelson_netproxy_policy_pods gauge\nkeelson_netproxy_policy_pods %zu\n"
                "# TYPE keelson_netproxy_policy_sets gauge\nkeelson_netproxy_policy_sets %zu\n"
                "# TYPE keelson_netproxy_policy_failures_total counter\nkeelson_netproxy_policy_failures_total %llu\n",
-               g->sides[0].index.policies.size, g->sides[0].index.addresses.size, g->sides[0].index.set_names.size,
+               g->sides[0].index.policies.size, pods, g->sides[0].index.set_names.size,
                (unsigned long long)(g->failures + g->unread));
 }
 

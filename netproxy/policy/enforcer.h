@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "netproxy/policy/nft.h"
 #include "netproxy/services/backend.h"
 
 struct enforcer;
@@ -13,6 +14,8 @@ struct enforcer;
 /* `backends` has one for each IP family of pods; they must outlive the enforcer. The name is copied. */
 struct enforcer *enforcer_new(struct env *env, struct kube_client *client, struct backend *const *backends,
                               size_t count, const char *node_name);
+/* Only `is_covered` may differ between calls. Until the first one, the node is not covered. */
+void enforcer_set_node(struct enforcer *g, const struct policy_node *node);
 /* Rewrites the tables if another program has changed them, and then returns true. */
 bool enforcer_repair(struct enforcer *g);
 const char *enforcer_problem(const struct enforcer *g); /* why the policies are not enforced, or NULL */

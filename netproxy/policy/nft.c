@@ -6,10 +6,12 @@
  *                                                             └─▶ ingress-asked ─▶ the pod's policies ─▶ accept
  *                                                             └─▶ reject
  *
- * Egress works the same way for the client. The node's own traffic does not pass the forward hook. */
+ * Egress works the same way for the client. The node's own traffic does not pass the forward hook, so
+ * node-guard applies the egress chain at the input hook. */
 #include "common/base.h"
 
 #include "common/buf.h"
+#include "common/kube/network_parts.h"
 #include "netproxy/policy/nft.h"
 
 #include <arpa/inet.h>
@@ -17,6 +19,9 @@
 
 #define PIECE_BYTES 65536 /* about 2 000 elements, which take a few milliseconds */
 #define PLACES 8          /* initial number of policies per pod */
+#define NODE_GUARD "node-guard"
+#define AFTER_IPVS (NFT_AT_SRCNAT + 10) /* which takes the packets for Services out of the input hook */
+#define DNS_PORT 53
 
 enum { NEIGHBOR_SOLICITATION = 135, NEIGHBOR_ADVERTISEMENT = 136 };
 
@@ -75,10 +80,9 @@ static void write_direction(struct nft_batch *b, enum policy_direction direction
 
 /* Invalid and untracked packets have no connection whose ends could be checked, so they are dropped. IPv6 neighbor
  * discovery is untracked too, also on the pods' bridge, and is accepted first. */
-static void write_hook(struct nft_batch *b, enum policy_direction direction)
+static void write_guard(struct nft_batch *b, enum policy_direction direction, const char *chain)
 {
-    const char *chain = parts[direction].guard, *isolated = parts[direction].isolated;
-    nft_add_base_chain(b, chain, "filter", NFT_FORWARD, NFT_AT_FILTER + (int)direction);
+    const char *isolated = parts[direction].isolated;
     nft_rule(b, chain);
     nft_if_in(b, NFT_KEY(guarded[direction]), NFT_IS, isolated);
     nft_then_jump(b, direction_names[direction]);
@@ -93,6 +97,51 @@ static void write_hook(struct nft_batch *b, enum policy_direction direction)
     nft_if_in(b, NFT_KEY(direction == POLICY_INGRESS ? NFT_DADDR : NFT_SADDR), NFT_IS, isolated);
     nft_do_count(b);
     nft_then_drop(b);
+}
+
+static void write_hook(struct nft_batch *b, enum policy_direction direction)
+{
+    nft_add_base_chain(b, parts[direction].guard, "filter", NFT_FORWARD, NFT_AT_FILTER + (int)direction);
+    write_guard(b, direction, parts[direction].guard);
+}
+
+static bool covers_dns(const struct policy_nft *n)
+{
+    return n->node.is_covered && n->node.dns.size > 0 && ip_family(&n->node.dns) == n->batch.family;
+}
+
+static void if_isolated_pod_asks_dns(struct nft_batch *b, const struct ip *dns)
+{
+    nft_rule(b, NODE_GUARD);
+    nft_if_address(b, NFT_SERVER, &(struct ip_range){*dns, *dns});
+    nft_if_in(b, NFT_KEY(NFT_CLIENT), NFT_IS, parts[POLICY_EGRESS].isolated);
+}
+
+/* The host's other servers listen at the DNS address too, and a rule for the DNS must not open them. */
+static void write_dns_guard(struct nft_batch *b, const struct ip *dns)
+{
+    static const uint16_t ports[] = {DNS_PORT, DNS_ENDPOINT_PORT, DNS_ENDPOINT_METRICS_PORT};
+    for (size_t i = 0; i < 2 * ARRAY_LEN(ports); i++) {
+        if_isolated_pod_asks_dns(b, dns);
+        nft_if_number(b, NFT_L4PROTO, NFT_IS, i % 2 == 0 ? NFT_UDP : NFT_TCP);
+        nft_if_between(b, NFT_SERVER_PORT, ports[i / 2], ports[i / 2]);
+        nft_then_jump(b, direction_names[POLICY_EGRESS]);
+    }
+    if_isolated_pod_asks_dns(b, dns);
+    nft_then_drop(b);
+}
+
+static void write_node_hook(const struct policy_nft *n, struct nft_batch *b)
+{
+    nft_add_base_chain(b, NODE_GUARD, "filter", NFT_INPUT, AFTER_IPVS);
+    if (covers_dns(n))
+        write_dns_guard(b, &n->node.dns);
+    if (n->node.relays) {
+        nft_rule(b, NODE_GUARD);
+        nft_if_any_bit(b, NFT_CONNECTION_STATUS, NFT_STATUS_DNAT);
+        nft_then_accept(b);
+    }
+    write_guard(b, POLICY_EGRESS, NODE_GUARD);
 }
 
 static void add_place(struct policy_nft *n, enum policy_direction direction)
@@ -129,6 +178,8 @@ static int take_over(struct policy_nft *n, struct err *reterr)
     b.table = n->name;
     write_hook(&b, POLICY_INGRESS);
     write_hook(&b, POLICY_EGRESS);
+    if (n->node.is_covered)
+        write_node_hook(n, &b);
     const int rv = backend_send(n->backend, &b, reterr);
     n->guards = rv == 0;
     n->table = netfilter_table(backend_kernel(n->backend), n->batch.family, n->name);
@@ -148,7 +199,7 @@ bool policy_nft_is_damaged(const struct policy_nft *n)
     bool damaged = n->guards && netfilter_table(kernel, family, n->name) != n->table;
     for (size_t i = 0; n->guards && !damaged && i < ARRAY_LEN(chains); i++)
         damaged = netfilter_rules(kernel, family, n->name, chains[i]) == 0;
-    return damaged;
+    return damaged || (n->guards && n->node.is_covered && netfilter_rules(kernel, family, n->name, NODE_GUARD) == 0);
 }
 
 bool policy_nft_waits(const struct policy_nft *n)
@@ -269,22 +320,51 @@ static void if_server_in(struct nft_batch *b, const char *name, bool replies)
     nft_if_in(b, replies ? NFT_KEY(NFT_SADDR, NFT_SPORT) : NFT_KEY(NFT_DADDR, NFT_DPORT), NFT_IS, name);
 }
 
+static void write_match(struct nft_batch *b, enum policy_direction direction, const char *name,
+                        const struct policy_match *m)
+{
+    begin_rule(b, direction, name, m);
+    if (m->ports != NULL) {
+        if_server_in(b, m->ports, false);
+        end_rule(b, m);
+        begin_rule(b, direction, name, m);
+        if_server_in(b, m->ports, true);
+    } else if (m->first_port > 0 || m->last_port < UINT16_MAX) {
+        nft_if_between(b, NFT_SERVER_PORT, m->first_port, m->last_port);
+    }
+    end_rule(b, m);
+}
+
+/* The DNS counts as a pod (enforcer.c), but its address is not in the pod network, and its port may be redirected. */
+static void write_dns_matches(struct policy_nft *n, const char *name, struct policy_match m)
+{
+    const struct ip_range block = m.addresses;
+    const bool has_dns = m.peers != NULL || block.first.size == 0 || ip_range_has(&block, &n->node.dns);
+    if (!has_dns && !(ip_range_has(&block, &n->node.pods.first) && ip_range_has(&block, &n->node.pods.last)))
+        return;
+
+    m.addresses = (struct ip_range){n->node.dns, n->node.dns};
+    if (!has_dns)
+        write_match(&n->batch, POLICY_EGRESS, name, &m);
+    if (m.first_port > DNS_PORT || m.last_port < DNS_PORT || m.last_port >= DNS_ENDPOINT_PORT)
+        return;
+
+    begin_rule(&n->batch, POLICY_EGRESS, name, &m);
+    if (m.peers != NULL)
+        nft_if_address(&n->batch, NFT_SERVER, &m.addresses);
+    nft_if_between(&n->batch, NFT_SERVER_PORT, DNS_ENDPOINT_PORT, DNS_ENDPOINT_PORT);
+    end_rule(&n->batch, &m);
+}
+
 static void chain(void *arg, enum policy_direction direction, const char *name, const struct policy_match *rules,
                   size_t count)
 {
-    struct nft_batch *b = &((struct policy_nft *)arg)->batch;
-    nft_add_chain(b, name);
+    struct policy_nft *n = arg;
+    nft_add_chain(&n->batch, name);
     for (const struct policy_match *m = rules; m < rules + count; m++) {
-        begin_rule(b, direction, name, m);
-        if (m->ports != NULL) {
-            if_server_in(b, m->ports, false);
-            end_rule(b, m);
-            begin_rule(b, direction, name, m);
-            if_server_in(b, m->ports, true);
-        } else if (m->first_port > 0 || m->last_port < UINT16_MAX) {
-            nft_if_between(b, NFT_SERVER_PORT, m->first_port, m->last_port);
-        }
-        end_rule(b, m);
+        write_match(&n->batch, direction, name, m);
+        if (direction == POLICY_EGRESS && covers_dns(n))
+            write_dns_matches(n, name, *m);
     }
 }
 

@@ -8,7 +8,16 @@
 #include "netproxy/services/backend.h"
 #include "netproxy/policy/index.h"
 
+/* How egress policies apply to the pod's own node. */
+struct policy_node {
+    bool is_covered;
+    bool relays;          /* the userspace mode: the node itself accepts connections to Services */
+    struct ip dns;        /* address of the built-in DNS; empty: none */
+    struct ip_range pods; /* the pod network of that address's family */
+};
+
 struct policy_nft {
+    struct policy_node node; /* a change needs policy_nft_begin */
     struct backend *backend;
     struct nft_batch batch;
     const char *name, *other; /* table names; NULL: no table was started */

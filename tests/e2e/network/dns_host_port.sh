@@ -2,8 +2,10 @@
 # Pods serve port 53 of their node, and the cluster DNS keeps its queries. Needs root.
 #   tests/e2e/network/dns_host_port.sh [--ipv6]
 #   KEELSON_PROXY_MODE=iptables   OLD=DIRECTORY: the pods start under the netproxy of an earlier release
+own_mounts=1
 . tests/e2e/lib/lib.sh
 needs containers
+: >"$work/resolv.conf" && mount --bind "$work/resolv.conf" /etc/resolv.conf || fail "resolv.conf"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 built=$bin bin=$work/programs
 mkdir "$bin" && ln -s "$built"/* "$bin" && cp --remove-destination "$built/keelson" "$bin" &&
@@ -91,4 +93,20 @@ helpers+=("$!")
 until_output 30 "it responds" '^192.0.2.53$' ask "$node" 127.0.0.1 tcp
 kill -CONT "$netproxy"
 check
+
+step "an egress policy allows the redirected port, too"
+egress() {
+    kubectl apply -f - >/dev/null <<<"---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: dns},
+  spec: {podSelector: {}, policyTypes: [Egress], egress: [$1]}}" || fail "the policy"
+}
+egress ''
+until_output 30 "no rule allows DNS" '^no response' ask "$client" "$dns" udp
+egress '{to: [{namespaceSelector: {}}], ports: [{port: 53, protocol: UDP}, {port: dns-tcp}]}'
+check
+
+step "the host gets its first name server"
+echo 'nameserver 127.0.0.1' >"$work/resolv.conf"
+name=outside.test
+until_output 30 "an outside name" '^192.0.2.53$' ask "$client" "$dns" udp
 until_output 30 "the Node" ' Ready ' kubectl get node node-1

@@ -130,9 +130,28 @@ closes far "$db:8080"
 
 step "what goes out: nothing, then to the cluster's DNS and to one port of one pod"
 resolves() { inside front nslookup db.default.svc.cluster.local | grep "$service"; }
+host=$(kubectl get pod front -o 'jsonpath={.status.hostIP}')
+of_front=$(net_of front) || fail "the pod's process"
+connects() { nsenter -t "$1" -n timeout "$2" bash -c ": </dev/tcp/$3/$4"; } # process, seconds, address, port
+reaches_node() { until_true 10 "front reaches $*" connects "$of_front" 2 "$@"; }
+lacks() { ! connects "$of_front" 0.5 "$@"; }
+ip netns exec "$(tag)-node-1" busybox nc -ll -p 7002 -e true &
+helpers+=($!)
+reaches_node "$host" 7002
 policy out '{"podSelector": {"matchLabels": {"role": "front"}}, "policyTypes": ["Egress"]}'
 closes front "$clerk:8080"
 closes front "$db:8080"
+until_true 10 "its own node is closed" lacks "$host" 7002
+lacks 10.96.0.10 53 || fail "the DNS is open"
+connects "$into" 20 "$host" 7002 || fail "another pod does not reach the node"
+node node-1 curl -sf -m 20 "$front:8080" >/dev/null || fail "the node does not reach the pod: probes would fail"
+
+out_to() { policy out '{"podSelector": {"matchLabels": {"role": "front"}}, "egress": [{"to": ['"$1"']}]}'; }
+out_to '{"ipBlock": {"cidr": "10.244.0.0/16"}}'
+reaches_node 10.96.0.10 53
+lacks 10.96.0.10 7002 || fail "a server of the node is open at the address of the DNS"
+out_to '{"ipBlock": {"cidr": "'"$host"'/32"}}'
+reaches_node "$host" 7002
 policy out '{"podSelector": {"matchLabels": {"role": "front"}}, "policyTypes": ["Egress"], "egress": [{"to": [{"namespaceSelector": {
   "matchLabels": {"kubernetes.io/metadata.name": "kube-system"}}, "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}],
   "ports": [{"port": 53, "protocol": "UDP"}, {"port": 53, "protocol": "TCP"}]}]}'
@@ -142,6 +161,10 @@ policy out '{"podSelector": {"matchLabels": {"role": "front"}}, "policyTypes": [
   "matchLabels": {"role": "db"}}}], "ports": [{"port": "web"}]}]}'
 opens front "$service"
 stopped front "$clerk:8080" || fail "another pod"
+# The ConfigMap of an upgraded cluster.
+kubectl create configmap -n kube-system keelson-network-parts >/dev/null || fail "create"
+reaches_node "$host" 7002
+stopped front "$clerk:8080" || fail "another pod, as in an upgraded cluster"
 kubectl delete networkpolicy out >/dev/null || fail "delete"
 opens front "$clerk:8080"
 

@@ -26,6 +26,7 @@ static const char everything[] =
     "encryptSecrets: true\n"
     "strictRules: true\n"
     "nodeLoadBalancer: true\n"
+    "policiesCoverNode: true\n"
     "defaultAppArmor: true\n"
     "ingress: {nginx: true, gatewayAPI: true}\n"
     "disable: {dns: true, serviceProxy: true, networkPolicy: true}\n"

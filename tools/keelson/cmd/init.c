@@ -42,6 +42,9 @@ static int init(const struct install_options *o, struct err *reterr)
     /* Only here, so that an upgraded or restored cluster opens no ports on its nodes. */
     if (rv == 0 && config_value(o->config, setting_find("nodeLoadBalancer")) == NULL)
         c.node_load_balancer = true;
+    /* The pods of an existing cluster may reach the API or the DNS without an egress rule. */
+    if (rv == 0 && config_value(o->config, setting_find("policiesCoverNode")) == NULL)
+        c.policies_cover_node = true;
     /* The profile denies mounts, which the containers of an existing cluster may rely on. */
     if (rv == 0 && config_value(o->config, setting_find("defaultAppArmor")) == NULL)
         c.default_apparmor = true;

@@ -644,6 +644,8 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
     }
     if (!c->installed) /* `keelson up` creates routes only between its own members */
         arg(p, "--masquerade-pods");
+    if (!c->installed && c->policies_cover_node) /* installed hosts get it from the ConfigMap of network_parts.h */
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_POLICIES_COVER_NODE=true");
     extra_arguments(p, m, c->netproxy_arguments);
 }
 
