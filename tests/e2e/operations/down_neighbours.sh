@@ -66,9 +66,17 @@ mounted_master() {
     umount -l "$data/master"
     [ "$(ls -A "$disk")" = photos ] || fail "left on the disk: $(ls -A "$disk")"
 }
+bound_volume() {
+    local left=$data/node/cni/left
+    init && mount --mkdir --bind "$disk" "$left" && touch "$disk/precious" || fail "mount"
+    succeeds 1 down
+    umount -l "$left"
+    [ -e "$disk/precious" ] || fail "down has deleted through a bind mount"
+    expect "down" "left is kept, because it is mounted" "$out"
+}
 
 all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
-all+=" other_depths similar_names other_roles mounted_master"
+all+=" other_depths similar_names other_roles mounted_master bound_volume"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"

@@ -2,14 +2,15 @@
 #include "common/base.h"
 #include "tools/keelson/state/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include "common/crypto/tls.h"
@@ -20,19 +21,47 @@
 
 #define LOCK_TRIES 60 /* while another keelson command holds the lock */
 #define LOCK_TRY_MS 50
+#define REMOVE_DEPTH_MAX 2048 /* the deepest that a path can name */
 
 /* --- any file --- */
 
-static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
+/* A bind mount has the device of its source, and a Btrfs subvolume is no mount. */
+static bool is_other_mount(int parent, const char *name)
 {
-    (void)st;
-    (void)kind;
-    (void)at;
-    (void)remove(path); /* best effort: whatever fails stays visible in the directory */
-    return 0;
+    struct statx own;
+    struct stat above;
+    if (statx(parent, name, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, STATX_TYPE, &own) != 0 ||
+        fstat(parent, &above) != 0)
+        return true;
+    return (own.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0 ||
+           makedev(own.stx_dev_major, own.stx_dev_minor) != above.st_dev;
 }
 
-void directory_remove(const char *path) { (void)nftw(path, remove_one, 32, FTW_DEPTH | FTW_PHYS | FTW_MOUNT); }
+/* Best effort: whatever fails stays visible in the directory. */
+static void remove_at(int parent, const char *name, const char *path, unsigned depth)
+{
+    if (unlinkat(parent, name, 0) == 0 || errno == ENOENT || depth == REMOVE_DEPTH_MAX)
+        return;
+    if (depth > 0 && is_other_mount(parent, name)) {
+        (void)fprintf(stderr, "%s is kept, because it is mounted\n", path);
+        return;
+    }
+
+    const int fd = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    DIR *directory = fd < 0 ? NULL : fdopendir(fd);
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
+        char *below = mem_printf("%s/%s", path, e->d_name);
+        if (strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0)
+            remove_at(fd, e->d_name, below, depth + 1);
+        mem_free(below);
+    }
+
+    if (fd >= 0)
+        (void)(directory != NULL ? closedir(directory) : close(fd));
+    (void)unlinkat(parent, name, AT_REMOVEDIR);
+}
+
+void directory_remove(const char *path) { remove_at(AT_FDCWD, path, path, 0); }
 
 /* --- the cluster's directory --- */
 

@@ -18,7 +18,7 @@ int file_write_durably(const char *path, struct slice content, unsigned mode, st
 int directories_make_for(const char *path, unsigned mode, struct err *reterr); /* a file's missing parents, durably */
 int directory_sync(const char *path, struct err *reterr);                      /* itself, its entries and its parent */
 int directory_make(const char *path, unsigned mode, struct err *reterr);
-/* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */
+/* Removes as much of the tree as it can, without entering mounts below it. The path need not exist. */
 void directory_remove(const char *path);
 
 /* --- the cluster's directory --- */
