@@ -9,11 +9,14 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/host/host.h"
 
-#define RETRY_MS 60000
+#define RETRY_FIRST_MS 1000U /* doubling */
+#define RETRY_MS 60000U
 #define KILL_MS 1000U
 #define TERMINATED "Pod was terminated in response to imminent node shutdown."
 #define LINES_MAX 4096
-#define SETTLE_MS 5000 /* for the sandboxes and statuses of halted pods, because the API may be gone */
+#define SETTLE_MS 5000   /* for the sandboxes and statuses of halted pods, because the API may be gone */
+#define UNMOUNT_MS 60000 /* instead, if they have CSI volumes */
+#define LOOK_MS 100
 
 static const struct shutdown_plan default_plan = {{{0, 300000}, {SHUTDOWN_CRITICAL, 60000}}, 2};
 
@@ -28,6 +31,9 @@ struct shutdown {
     void *over_arg;
     size_t group;       /* in ENDING, the group of pods that is terminating */
     struct timer timer; /* in ENDING, the group's deadline; otherwise `over`, or the restart of the helper */
+    bool only_users;    /* in ENDING, only the group's pods with CSI volumes are terminating */
+    struct timer look;  /* in ENDING, the next check of those volumes */
+    unsigned retry_ms;
     struct proc_session session;
     bool runs, warned; /* the helper runs; the lack of logind was logged */
     char *self, period[32];
@@ -59,31 +65,66 @@ static void stop_pod(const struct shutdown *s, struct pod_worker *w)
         pod_worker_end(w, "Terminated", TERMINATED, grace_ms);
 }
 
-static void group_begin(struct shutdown *s)
+static bool is_in_stage(const struct shutdown *s, const struct pod_worker *w)
+{
+    const struct pod *p = pod_worker_pod(w);
+    if (p == NULL || shutdown_group_of(&s->plan, p) != s->group)
+        return false;
+    return !s->only_users || csi_holds(s->a->csi, p->uid) || csi_wanted(p, pod_worker_data(w));
+}
+
+static void stage_begin(struct shutdown *s)
 {
     const struct shutdown_group *g = &s->plan.groups[s->group];
     struct map_entry *e;
     size_t count = 0;
     for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;) {
-        const struct pod *p = pod_worker_pod(e->value);
-        if (p == NULL || shutdown_group_of(&s->plan, p) != s->group)
+        if (!is_in_stage(s, e->value))
             continue;
 
         count += !pod_worker_is_over(e->value);
         stop_pod(s, e->value);
     }
-    log_info(s->a->env->log, "the host is shutting down: terminating pods", "priority=%lld pods=%zu grace_ms=%u",
-             (long long)g->priority, count, g->grace_ms);
-    loop_timer_start(&s->a->env->loop, &s->timer, g->grace_ms);
+
+    if (count > 0 || !s->only_users)
+        log_info(s->a->env->log, "the host is shutting down: terminating pods",
+                 "priority=%lld pods=%zu grace_ms=%u only_csi=%d", (long long)g->priority, count, g->grace_ms,
+                 s->only_users);
+    loop_timer_start(&s->a->env->loop, &s->timer, g->grace_ms + (s->only_users ? UNMOUNT_MS : 0));
+    shutdown_pod_ended(s); /* the stage may be empty */
+}
+
+/* Returns whether the stage waits for volumes. A failed pod releases its own, but a halted pod would keep them. */
+static bool volumes_release(struct shutdown *s)
+{
+    struct map_entry *e;
+    bool waits = false, has_pods = false;
+    if (s->halts && !s->only_users)
+        return false;
+
+    for (size_t i = 0; (e = map_next(&s->a->workers, &i)) != NULL;) {
+        const struct pod_worker *w = e->value;
+        if (!is_in_stage(s, w))
+            continue;
+
+        has_pods = true;
+        if (s->halts && !pod_worker_has_sandbox(w))
+            csi_suspend(s->a->csi, pod_worker_uid(w));
+        else
+            waits |= csi_holds(s->a->csi, pod_worker_uid(w));
+    }
+    return ((has_pods || s->group == 0) && csi_hurry(s->a->csi)) || waits;
 }
 
 static void groups_go_on(struct shutdown *s)
 {
-    if (++s->group < s->plan.count) {
-        group_begin(s);
-        shutdown_pod_ended(s); /* the group may be empty */
+    s->group += !s->only_users;
+    s->only_users = s->halts && !s->only_users;
+    if (s->group < s->plan.count) {
+        stage_begin(s);
         return;
     }
+
     s->state = SHUTDOWN_OVER;
     loop_timer_stop(&s->a->env->loop, &s->timer);
     log_info(s->a->env->log, "pods are terminated: the host's shutdown may continue", "%s", "");
@@ -98,12 +139,20 @@ void shutdown_pod_ended(struct shutdown *s)
     if (s == NULL || s->state != SHUTDOWN_ENDING || s->close.begun)
         return;
 
-    const uint64_t settled_ms = clock_monotonic_ms(&s->a->env->clock) + SETTLE_MS;
-    if (!any_pod(s, pod_worker_is_ending))
+    const bool has_volumes = volumes_release(s);
+    const unsigned settle_ms = has_volumes ? UNMOUNT_MS : SETTLE_MS;
+    const uint64_t settled_ms = clock_monotonic_ms(&s->a->env->clock) + settle_ms;
+    if (has_volumes)
+        loop_timer_start(&s->a->env->loop, &s->look, LOOK_MS);
+
+    const bool is_halting = any_pod(s, pod_worker_is_halting);
+    if (!has_volumes && !(s->only_users ? is_halting : any_pod(s, pod_worker_is_ending)))
         groups_go_on(s);
-    else if (s->halts && !any_pod(s, pod_worker_is_halting) && s->timer.deadline_ms > settled_ms)
-        loop_timer_start(&s->a->env->loop, &s->timer, SETTLE_MS);
+    else if (s->halts && !is_halting && s->timer.deadline_ms > settled_ms)
+        loop_timer_start(&s->a->env->loop, &s->timer, settle_ms);
 }
+
+static void on_look(struct timer *t) { shutdown_pod_ended(container_of(t, struct shutdown, look)); }
 
 /* The pod may be running already, if this agent started during the shutdown. */
 void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
@@ -116,16 +165,23 @@ void shutdown_pod_came(struct shutdown *s, struct pod_worker *w)
         pod_worker_end(w, "NodeShutdown", "Pod was rejected as the node is shutting down.", 0);
 }
 
+static void announce(const struct shutdown *s, const char *message)
+{
+    const struct events_subject node = {"Node", "", s->a->name, s->a->name, NULL};
+    events_post(s->a->events, &node, false, "Shutdown", "%s", message);
+    if (s->a->report != NULL)
+        report_changed(s->a->report);
+}
+
 static void begin(struct shutdown *s)
 {
     if (s->state != SHUTDOWN_WATCHING)
         return;
     s->state = SHUTDOWN_ENDING;
     s->group = 0;
-    if (s->a->report != NULL)
-        report_changed(s->a->report);
-    group_begin(s);
-    shutdown_pod_ended(s);
+    s->only_users = s->halts;
+    announce(s, "The host is shutting down");
+    stage_begin(s);
 }
 
 static void cancel(struct shutdown *s)
@@ -135,8 +191,7 @@ static void cancel(struct shutdown *s)
     s->state = SHUTDOWN_WATCHING;
     loop_timer_stop(&s->a->env->loop, &s->timer);
     log_info(s->a->env->log, "the host's shutdown was canceled", "%s", "");
-    if (s->a->report != NULL)
-        report_changed(s->a->report);
+    announce(s, "The host's shutdown was canceled");
 }
 
 void shutdown_now(struct shutdown *s, void (*over)(void *arg), void *arg)
@@ -208,10 +263,11 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
     if (!s->warned)
         log_warn(s->a->env->log, "graceful node shutdown is disabled: logind is not available", "why=%.*s",
                  SLICE_ARGS(why));
+    s->retry_ms = s->warned ? MIN(2 * s->retry_ms, RETRY_MS) : RETRY_FIRST_MS;
     s->warned = true;
     buf_reset(&s->errors);
     if (s->state != SHUTDOWN_ENDING && s->over == NULL) /* otherwise the timer is in use */
-        loop_timer_start(&s->a->env->loop, &s->timer, RETRY_MS);
+        loop_timer_start(&s->a->env->loop, &s->timer, s->retry_ms);
 }
 
 static void helper_start(struct shutdown *s)
@@ -226,7 +282,7 @@ static void on_timer(struct timer *timer)
 {
     struct shutdown *s = container_of(timer, struct shutdown, timer);
     if (s->state == SHUTDOWN_ENDING) {
-        log_warn(s->a->env->log, "pods did not terminate within their grace period; continuing with the next priority",
+        log_warn(s->a->env->log, "pods did not terminate within their grace period, or still have volumes; continuing",
                  "priority=%lld", (long long)s->plan.groups[s->group].priority);
         groups_go_on(s);
     } else if (s->over != NULL) {
@@ -250,6 +306,7 @@ struct shutdown *shutdown_new(const struct shutdown_options *o)
     s->argv[1] = "inhibit";
     s->argv[2] = s->period;
     timer_init(&s->timer, on_timer);
+    timer_init(&s->look, on_look);
     if (!s->halts)
         helper_start(s);
     return s;
@@ -258,6 +315,7 @@ struct shutdown *shutdown_new(const struct shutdown_options *o)
 void shutdown_close(struct shutdown *s, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&s->close, closed, arg);
+    loop_timer_stop(&s->a->env->loop, &s->look);
     loop_timer_stop(&s->a->env->loop, &s->timer);
     if (s->runs)
         proc_session_input_end(&s->a->env->proc, &s->session); /* the helper exits at EOF */

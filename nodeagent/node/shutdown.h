@@ -4,6 +4,9 @@
  * from the flags, the pods fail as under a kubelet. logind then announces the shutdown earlier, and waits. A helper
  * process talks to it (host_linux_logind.c).
  *
+ * A group ends when its pods have stopped and their CSI volumes are unmounted. The default plan takes each group in two
+ * stages, first the pods with such volumes, because the priority of their drivers and servers may be no higher.
+ *
  *   WATCHING ──"shutdown"──▶ ENDING group 0 ─▶ ENDING group 1 ─▶ … ─▶ OVER: logind may continue
  *      ▲                        │                                      │
  *      └───────"canceled"───────┴──────────────────────────────────────┘ */

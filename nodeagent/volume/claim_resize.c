@@ -16,6 +16,23 @@ bool claim_resize_is_due(const struct json *claim, const struct json *spec)
            (state.size == 0 || slice_is(state, "NodeResizePending") || slice_is(state, "NodeResizeInProgress"));
 }
 
+int64_t claim_resize_bytes(const struct json *claim)
+{
+    struct quantity has;
+    return quantity_parse(json_string_at(claim, "status.capacity.storage"), &has, NULL) == 0 ? quantity_value(has) : 0;
+}
+
+bool claim_resize_is_done_elsewhere(const struct json *claim, int64_t bytes)
+{
+    bool is_shared = false;
+    for (struct json_iterator at = json_iterate(json_at(claim, "spec.accessModes")); json_next(&at);)
+        is_shared |= slice_is(json_string(at.value), "ReadWriteMany");
+
+    return is_shared && bytes > 0 && bytes < claim_resize_bytes(claim) &&
+           json_at(claim, "status.allocatedResourceStatuses.storage") == NULL &&
+           json_get(json_at(claim, "metadata.annotations"), "volume.kubernetes.io/node-expansion-not-required") == NULL;
+}
+
 struct json *claim_resize_conditions(struct json_doc *d, const struct json *claim, bool succeeded)
 {
     struct json *kept = json_new_array(d);
@@ -46,6 +63,8 @@ void claim_resize_write(struct kube_client *client, struct kube_call *call, stru
     json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage",
              state == NULL ? json_new_null(d) : json_new_str(d, state));
     json_set(d, body, "status", status);
+    json_set_string(d, json_ensure_object(d, body, "metadata"), "resourceVersion",
+                    json_string_at(claim, "metadata.resourceVersion"));
     json_print(body, &text);
     char *path = kube_path("/api/v1/namespaces/%.*s/persistentvolumeclaims/%.*s/status",
                            SLICE_ARGS(json_string_at(claim, "metadata.namespace")),

@@ -2,7 +2,7 @@
  * Every step is one request to the API, the driver or a helper process. Only one task at a time works on a volume.
  *
  *   next volume ──▶ wait while another task has it ──▶ step ──▶ step … ──▶ next volume … ──▶ finished
- *                                                       └── failed or canceled ────────────▶ finished
+ *                                                       └── failed ─────────▲
  *
  * The record of a volume's last pod stays as "released" until a background task has unstaged the volume. */
 #include "common/base.h"
@@ -14,26 +14,27 @@
 #include "common/crypto/tls.h"
 #include "nodeagent/volume/csi_node.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/volume/claim_resize.h"
+#include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
 #include "nodeagent/volume/volume_metrics.h"
 
 #define STATS_TIMEOUT_MS 30000
-#define PUBLICATION_GRACE_MS 5000  /* after a cancellation: its result decides whether to unpublish */
-#define UNSTAGE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
-#define UNSTAGE_RETRY_MAX_MS 120000
+#define RELEASE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
+#define RELEASE_RETRY_MAX_MS 120000
 
-/* It names its record instead of pointing to it, because the same pod may mount and release the volume again. */
-struct unstaging {
+/* Work in the background. It names its record, because the same pod may mount and release the volume again. */
+struct csi_release {
     struct csi *csi;
     struct list link;
-    char *uid, *volume;
+    char *uid, *volume;   /* to unstage; `volume` is NULL for csi_suspend */
     struct csi_call call; /* `impl` is set while its task runs */
     struct timer retry;
     unsigned delay_ms;
 };
 
 static void go_on(struct csi_task *t);
-static void unstaging_start(struct csi *s, const struct csi_record *record);
+static void release_start(struct csi *s, const char *uid, const char *volume);
 
 /* --- completion --- */
 
@@ -83,7 +84,7 @@ void csi_step_failed(struct csi_task *t, const struct err *why)
                        t->volume.volume, t->volume.driver);
     volume_observe(t, why->code);
     end(t, why->code);
-    t->over = t->steps != csi_refresh_steps || t->canceled; /* a refresh continues with the next volume */
+    t->over = t->steps == csi_unstage_steps || t->canceled; /* otherwise the next volume follows */
 }
 
 static void task_finish(struct csi_task *t)
@@ -126,9 +127,14 @@ static int record_drop(struct csi_task *t, struct csi_record *record, struct err
     return rv;
 }
 
+struct csi_record *csi_volume_record(const struct csi_task *t)
+{
+    return csi_records_find(&t->csi->records, t->volume.uid, t->volume.volume);
+}
+
 void csi_volume_forget(struct csi_task *t)
 {
-    struct csi_record *r = csi_records_find(&t->csi->records, t->volume.uid, t->volume.volume);
+    struct csi_record *r = csi_volume_record(t);
     if (r != NULL)
         (void)record_drop(t, r, NULL); /* a record that stays only causes calls that change nothing */
 }
@@ -145,7 +151,16 @@ static bool volume_find(const struct pod *p, const struct pod_data *fetched, str
     return false;
 }
 
-static bool pick_to_mount(struct csi_task *t)
+/* A claim that the pod names twice is published once. */
+static bool is_claim_written(const struct pod *p, const char *claim)
+{
+    for (const struct pod_volume *v = p->volumes; v < p->volumes + p->volume_count; v++)
+        if (v->kind == POD_VOLUME_CLAIM && strcmp(v->claim, claim) == 0 && volumes_is_used(v) && !v->read_only)
+            return true;
+    return false;
+}
+
+static bool volume_describe(struct csi_task *t)
 {
     const struct pod *p = t->call->pod;
     struct pod_volume real;
@@ -167,19 +182,68 @@ static bool pick_to_mount(struct csi_task *t)
         .ephemeral = ephemeral,
     };
     t->claim = claim == NULL ? NULL : claim->tree;
-    t->v = (struct csi_volume){.spec = real.spec,
-                               .read_only =
-                                   real.read_only || (ephemeral && json_bool_at(real.spec, "csi.readOnly", false))};
+    t->is_exclusive = !ephemeral && volume_claim_is_exclusive(t->call->fetched, own->claim);
+    t->v = (struct csi_volume){.spec = real.spec};
+    t->v.read_only = ephemeral ? json_bool_at(real.spec, "csi.readOnly", false) : !is_claim_written(p, own->claim);
     return true;
+}
+
+static bool may_require_republish(const struct csi *s, const char *driver)
+{
+    if (s->objects == NULL || !informer_synced(s->objects))
+        return true;
+
+    struct object *o = informer_get(s->objects, slice_str(driver));
+    struct json_doc *d = json_doc_new();
+    const bool is_required = o != NULL && json_bool_at(object_tree(o, d), "spec.requiresRepublish", false);
+    json_doc_free(d);
+    return is_required;
+}
+
+/* NULL: the volume needs nothing, so its pod waits neither for the driver nor for other pods. */
+static const struct csi_step *steps_of(const struct csi_task *t, const struct csi_record *r)
+{
+    if (t->steps == csi_mount_steps || t->call->pod->volumes[t->next_volume].is_new)
+        return r != NULL && r->publication == CSI_READY ? NULL : csi_mount_steps;
+    return csi_needs_expansion(t) || may_require_republish(t->csi, t->volume.driver) ? csi_refresh_steps : NULL;
+}
+
+static bool pick_to_mount(struct csi_task *t)
+{
+    for (; volume_describe(t); t->next_volume++) {
+        struct csi_record *r = csi_volume_record(t);
+        if (r != NULL && r->size_bytes == 0)
+            r->size_bytes = claim_resize_bytes(t->claim);
+
+        t->volume_steps = steps_of(t, r);
+        if (t->volume_steps != NULL)
+            return true;
+    }
+    return false;
+}
+
+static struct csi_record *next_to_unpublish(const struct csi *s, const char *uid, uint64_t task_id, bool with_inline)
+{
+    LIST_FOR_EACH(at, (struct list *)&s->records.all)
+    {
+        struct csi_record *r = container_of(at, struct csi_record, link);
+        if (strcmp(r->uid, uid) == 0 && !r->released && r->visited_by < task_id && (with_inline || !r->ephemeral))
+            return r;
+    }
+    return NULL;
 }
 
 static bool pick_to_unmount(struct csi_task *t)
 {
-    const struct unstaging *u = t->steps == csi_unstage_steps ? t->call->data : NULL;
-    t->record = u != NULL ? csi_records_find(&t->csi->records, u->uid, u->volume)
-                          : csi_records_of(&t->csi->records, t->call->pod->uid);
-    if (t->record == NULL || t->record->released != (u != NULL))
+    const struct csi_release *u = t->release;
+    const bool unstages = t->steps == csi_unstage_steps;
+    const char *uid = u != NULL ? u->uid : t->call->pod->uid;
+    t->record = u != NULL && unstages ? csi_records_find(&t->csi->records, uid, u->volume)
+                                      : next_to_unpublish(t->csi, uid, t->id, u == NULL);
+    if (t->record == NULL || t->record->released != unstages)
         return false;
+
+    t->volume_steps = t->steps;
     t->volume = *t->record;
     t->v = (struct csi_volume){0};
     return true;
@@ -220,6 +284,8 @@ static void volume_begin(struct csi_task *t)
         end(t, err_set(&t->why, ERR_BUSY, "another pod is staging the volume"));
         return;
     }
+    if (t->record != NULL)
+        t->record->visited_by = t->id;
     t->has_volume = true;
     t->began_ns = clock_monotonic_ns(&t->csi->env->clock);
     t->doc = json_doc_new();
@@ -229,7 +295,6 @@ static void volume_begin(struct csi_task *t)
     t->v.pod = t->call->pod;
     t->v.handle = t->volume.handle;
     t->v.ephemeral = t->volume.ephemeral;
-    t->v.target = csi_records_target(&t->arena, t->csi->records.directory, t->volume.uid, t->volume.volume);
     go_on(t);
 }
 
@@ -239,7 +304,11 @@ static void volume_done(struct csi_task *t)
     if (t->steps == csi_unmount_steps && csi_needs_unstaging(t)) {
         t->record->released = true;
         t->record->staged = false; /* after a failed NodeUnstageVolume, that is not known */
-        unstaging_start(t->csi, t->record);
+        release_start(t->csi, t->record->uid, t->record->volume);
+    } else if (t->volume_steps == csi_mount_steps) {
+        struct csi_record *r = csi_volume_record(t);
+        r->publication = CSI_READY;
+        r->size_bytes = MAX(r->size_bytes, claim_resize_bytes(t->claim));
     } else if (t->record != NULL && record_drop(t, t->record, &err) < 0) {
         csi_step_failed(t, &err);
         return;
@@ -248,6 +317,18 @@ static void volume_done(struct csi_task *t)
     t->next_volume++;
     volume_leave(t);
     volume_begin(t);
+}
+
+void csi_volume_locate(struct csi_task *t)
+{
+    const struct csi_record *r = &t->volume;
+    const char *directory = t->csi->records.directory;
+    struct arena *arena = &t->arena;
+
+    t->v.target = csi_records_follow(arena, csi_records_target(arena, directory, r->uid, r->volume));
+    t->v.staging = csi_driver_can(t->v.driver, CSI_STAGES) && !r->ephemeral
+                       ? csi_records_follow(arena, csi_records_staging(arena, directory, r->driver, r->handle))
+                       : NULL;
 }
 
 /* A driver may register or disappear between two steps. */
@@ -266,10 +347,7 @@ static void go_on(struct csi_task *t)
         csi_step_failed(t, &err);
         return;
     }
-    bool can_stage = csi_driver_can(t->v.driver, CSI_STAGES) && !t->volume.ephemeral;
-    t->v.staging = can_stage
-                       ? csi_records_staging(&t->arena, t->csi->records.directory, t->volume.driver, t->volume.handle)
-                       : NULL;
+    csi_volume_locate(t);
     t->v.object = t->objects[CSI_OBJECT_DRIVER];
     t->v.attachment = t->objects[CSI_OBJECT_ATTACHMENT];
     if (t->v.object != NULL && !csi_needs_attachment(t))
@@ -280,8 +358,7 @@ static void go_on(struct csi_task *t)
         return;
     }
 
-    const bool is_new = t->steps == csi_refresh_steps && t->call->pod->volumes[t->next_volume].is_new;
-    const struct csi_step *steps = is_new ? csi_mount_steps : t->steps;
+    const struct csi_step *steps = t->volume_steps;
     while (steps[t->step].begin != NULL && !steps[t->step].wanted(t))
         t->step++;
     if (steps[t->step].begin != NULL)
@@ -295,7 +372,7 @@ static void go_on(struct csi_task *t)
 static void on_turn(struct deferred *d)
 {
     struct csi_task *t = container_of(d, struct csi_task, deferred);
-    if (!t->over && t->has_volume) { /* its refresh has failed */
+    if (!t->over && t->has_volume) { /* that volume has failed */
         t->next_volume++;
         volume_leave(t);
     }
@@ -305,9 +382,11 @@ static void on_turn(struct deferred *d)
         volume_begin(t);
 }
 
-static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *steps)
+static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *steps, const struct csi_release *u)
 {
     struct csi_task *t = NEW(struct csi_task);
+    t->id = ++s->last_task_id;
+    t->release = u;
     t->csi = s;
     t->call = c;
     t->steps = steps;
@@ -318,21 +397,36 @@ static void task_new(struct csi *s, struct csi_call *c, const struct csi_step *s
     task_wake(t);
 }
 
-void csi_mount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_mount_steps); }
-void csi_refresh(struct csi *s, struct csi_call *c) { task_new(s, c, csi_refresh_steps); }
-void csi_unmount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_unmount_steps); }
+void csi_mount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_mount_steps, NULL); }
+void csi_refresh(struct csi *s, struct csi_call *c) { task_new(s, c, csi_refresh_steps, NULL); }
+void csi_unmount(struct csi *s, struct csi_call *c) { task_new(s, c, csi_unmount_steps, NULL); }
+
+static void mark_canceled(struct csi_task *t)
+{
+    t->canceled = true;
+    (void)err_set(&t->why, ERR_CANCELED, "the operation was canceled");
+}
 
 void csi_cancel(struct csi_call *c)
 {
     struct csi_task *t = c->impl;
-    if (t == NULL || t->over || t->canceled)
+    if (t != NULL && t->steps == csi_mount_steps && t->waits_for == CSI_FOR_DRIVER)
+        mark_canceled(t);
+    else
+        csi_abort(c);
+}
+
+void csi_abort(struct csi_call *c)
+{
+    struct csi_task *t = c->impl;
+    if (t == NULL || t->over || t->aborted)
         return;
-    t->canceled = true;
-    (void)err_set(&t->why, ERR_CANCELED, "the operation was canceled");
+
+    t->aborted = true;
+    mark_canceled(t);
     switch (t->waits_for) {
     case CSI_FOR_API: kube_cancel(t->csi->client, &t->kube); break;
     case CSI_FOR_DRIVER: grpc_query_cancel(&t->query); break;
-    case CSI_FOR_PUBLICATION: loop_timer_start(&t->csi->env->loop, &t->timer, PUBLICATION_GRACE_MS); break;
     case CSI_FOR_GROUP: proc_run_kill(&t->csi->env->proc, &t->run); break;
     default: loop_timer_stop(&t->csi->env->loop, &t->timer); end(t, ERR_CANCELED);
     }
@@ -378,11 +472,11 @@ struct json *csi_in_use(const struct csi *s, struct json_doc *d)
     return list;
 }
 
-/* --- unstaging in the background --- */
+/* --- releases in the background --- */
 
 static void close_if_idle(struct csi *s);
 
-static void unstaging_free(struct unstaging *u)
+static void release_free(struct csi_release *u)
 {
     loop_timer_stop(&u->csi->env->loop, &u->retry);
     list_remove(&u->link);
@@ -391,37 +485,59 @@ static void unstaging_free(struct unstaging *u)
     mem_free(u);
 }
 
-static void on_unstaged(struct csi_call *call, int status, const struct err *why)
+static void on_released(struct csi_call *call, int status, const struct err *why)
 {
-    struct unstaging *u = call->data;
+    struct csi_release *u = call->data;
     struct csi *s = u->csi;
     if (status == 0 || s->close.begun) {
-        unstaging_free(u);
+        release_free(u);
         close_if_idle(s);
         return;
     }
-    log_warn(s->env->log, "cannot unstage a volume; retrying later", "volume=%s why=%s", u->volume, why->message);
+    log_warn(s->env->log, "cannot release a volume; retrying later", "uid=%s why=%s", u->uid, why->message);
     loop_timer_start(&s->env->loop, &u->retry, u->delay_ms);
-    u->delay_ms = MIN(2 * u->delay_ms, (unsigned)UNSTAGE_RETRY_MAX_MS);
+    u->delay_ms = MIN(2 * u->delay_ms, (unsigned)RELEASE_RETRY_MAX_MS);
 }
 
-static void unstaging_try(struct timer *t)
+static void release_try(struct timer *t)
 {
-    struct unstaging *u = container_of(t, struct unstaging, retry);
-    u->call = (struct csi_call){.done = on_unstaged, .data = u};
-    task_new(u->csi, &u->call, csi_unstage_steps);
+    struct csi_release *u = container_of(t, struct csi_release, retry);
+    u->call = (struct csi_call){.done = on_released, .data = u};
+    task_new(u->csi, &u->call, u->volume != NULL ? csi_unstage_steps : csi_unmount_steps, u);
 }
 
-static void unstaging_start(struct csi *s, const struct csi_record *record)
+static void release_start(struct csi *s, const char *uid, const char *volume)
 {
-    struct unstaging *u = NEW(struct unstaging);
-    *u = (struct unstaging){.csi = s,
-                            .uid = mem_strdup(record->uid),
-                            .volume = mem_strdup(record->volume),
-                            .delay_ms = UNSTAGE_RETRY_FIRST_MS};
-    timer_init(&u->retry, unstaging_try);
-    list_push_back(&s->unstagings, &u->link);
-    unstaging_try(&u->retry);
+    struct csi_release *u = NEW(struct csi_release);
+    *u = (struct csi_release){
+        .csi = s, .uid = mem_strdup(uid), .volume = mem_strdup(volume), .delay_ms = RELEASE_RETRY_FIRST_MS};
+    timer_init(&u->retry, release_try);
+    list_push_back(&s->releases, &u->link);
+    release_try(&u->retry);
+}
+
+void csi_suspend(struct csi *s, const char *uid)
+{
+    LIST_FOR_EACH(at, &s->releases)
+    {
+        const struct csi_release *u = container_of(at, struct csi_release, link);
+        if (u->volume == NULL && strcmp(u->uid, uid) == 0)
+            return;
+    }
+    if (next_to_unpublish(s, uid, UINT64_MAX, false) != NULL)
+        release_start(s, uid, NULL);
+}
+
+bool csi_hurry(struct csi *s)
+{
+    const uint64_t soon_ms = clock_monotonic_ms(&s->env->clock) + 2 * RELEASE_RETRY_FIRST_MS;
+    LIST_FOR_EACH(at, &s->releases)
+    {
+        struct csi_release *u = container_of(at, struct csi_release, link);
+        if (timer_armed(&u->retry) && u->retry.deadline_ms > soon_ms)
+            loop_timer_start(&s->env->loop, &u->retry, RELEASE_RETRY_FIRST_MS);
+    }
+    return !list_empty(&s->releases);
 }
 
 /* --- life cycle --- */
@@ -478,7 +594,7 @@ struct csi *csi_new(const struct csi_options *o)
     s->metrics = o->metrics;
     s->arg = o->arg;
     list_init(&s->tasks);
-    list_init(&s->unstagings);
+    list_init(&s->releases);
     csi_records_init(&s->records, o->directory, on_odd_record, s);
     s->drivers = csi_drivers_new(&drivers);
     s->publisher = csi_node_new(s->env, s->client, s->node, s->drivers);
@@ -511,7 +627,7 @@ static void on_publisher_closed(void *arg)
 
 static void close_if_idle(struct csi *s)
 {
-    if (!s->close.begun || !list_empty(&s->unstagings))
+    if (!s->close.begun || !list_empty(&s->releases))
         return;
     ASSERT(list_empty(&s->tasks));
     csi_node_close(s->publisher, on_publisher_closed, s);
@@ -520,13 +636,13 @@ static void close_if_idle(struct csi *s)
 void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&s->close, closed, arg);
-    LIST_FOR_EACH(at, &s->unstagings)
+    LIST_FOR_EACH(at, &s->releases)
     {
-        struct unstaging *u = container_of(at, struct unstaging, link);
+        struct csi_release *u = container_of(at, struct csi_release, link);
         if (u->call.impl != NULL)
-            csi_cancel(&u->call);
+            csi_abort(&u->call);
         else
-            unstaging_free(u);
+            release_free(u);
     }
     close_if_idle(s);
 }
@@ -545,7 +661,8 @@ bool csi_query_stats(struct csi *s, struct grpc_query *query, const char *uid, c
         struct json_doc *d = json_doc_new();
         struct json *request = json_new_object(d);
         json_set_str(d, request, "volume_id", r->handle);
-        json_set_str(d, request, "volume_path", csi_records_target(&arena, s->records.directory, uid, volume));
+        json_set_str(d, request, "volume_path",
+                     csi_records_follow(&arena, csi_records_target(&arena, s->records.directory, uid, volume)));
         grpc_query_start(s->env, query, driver->socket, &csi_volume_stats, request, STATS_TIMEOUT_MS);
         json_doc_free(d);
         arena_clear(&arena);

@@ -41,14 +41,22 @@ struct csi_call {
 struct csi *csi_new(const struct csi_options *o);
 void csi_close(struct csi *s, void (*closed)(void *arg), void *arg); /* after the last `done`; frees it */
 
-/* Errors name the volume and its driver, in the kubelet's words. After an error, earlier volumes stay mounted until
- * csi_unmount. */
+/* Errors name the volume and its driver, in the kubelet's words. In each of these calls, the other volumes follow
+ * after one has failed. A volume is mounted once, and stays so until csi_unmount. */
 void csi_mount(struct csi *s, struct csi_call *c);
-/* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown. A volume
- * that fails does not hold up the others. One with `is_new` is mounted. */
+/* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown.
+ * One with `is_new` is mounted. */
 void csi_refresh(struct csi *s, struct csi_call *c);
 void csi_unmount(struct csi *s, struct csi_call *c);
-void csi_cancel(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */
+void csi_abort(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */
+/* The same, but csi_mount first awaits the driver's response: it may be formatting a disk. */
+void csi_cancel(struct csi_call *c);
+
+/* For a pod that has stopped until the next boot: unmounts its PersistentVolumes in the background. Inline volumes
+ * stay, because unpublishing deletes them. It may be called repeatedly. */
+void csi_suspend(struct csi *s, const char *uid);
+/* Ends the back-off of volumes that are being released in the background, and returns whether there are any. */
+bool csi_hurry(struct csi *s);
 
 bool csi_wanted(const struct pod *p, const struct pod_data *fetched); /* the pod has CSI volumes */
 bool csi_holds(const struct csi *s, const char *uid); /* the pod has volumes that are at least partly published */

@@ -21,37 +21,35 @@ struct csi {
     struct csi_node *publisher;
     struct informer *objects; /* watches CSIDrivers; NULL until a driver has registered */
     struct csi_records records;
-    struct list tasks, unstagings;
+    struct list tasks, releases;
+    uint64_t last_task_id;
     struct closing close;
 };
 
 enum csi_object {
     CSI_OBJECT_DRIVER,
     CSI_OBJECT_ATTACHMENT,
+    CSI_OBJECT_NODE,
     CSI_OBJECT_STAGE_SECRET,
     CSI_OBJECT_PUBLISH_SECRET,
     CSI_OBJECT_EXPAND_SECRET,
     CSI_OBJECT_COUNT
 };
-enum csi_waits_for {
-    CSI_FOR_NOTHING,
-    CSI_FOR_VOLUME,
-    CSI_FOR_API,
-    CSI_FOR_DRIVER,
-    CSI_FOR_PUBLICATION,
-    CSI_FOR_TIMER,
-    CSI_FOR_GROUP
-};
+enum csi_waits_for { CSI_FOR_NOTHING, CSI_FOR_VOLUME, CSI_FOR_API, CSI_FOR_DRIVER, CSI_FOR_TIMER, CSI_FOR_GROUP };
 
 struct csi_task {
     struct csi *csi;
     struct csi_call *call;
+    const struct csi_release *release; /* NULL: the call is a worker's */
+    uint64_t id;
     struct list link;
     struct deferred deferred;
-    const struct csi_step *steps; /* one of the tables below */
+    const struct csi_step *steps;        /* one of the tables below */
+    const struct csi_step *volume_steps; /* a refresh mounts a new volume */
     size_t step;
     size_t next_volume; /* index in the pod's volumes; unused when unmounting */
-    bool has_volume, canceled, over;
+    bool has_volume, canceled, aborted, over;
+    bool is_exclusive;         /* the current volume is ReadWriteOncePod */
     struct csi_record volume;  /* the current one; strings are in `arena`, or in the record being removed */
     struct csi_record *record; /* being removed */
     struct csi_volume v;
@@ -79,13 +77,16 @@ struct csi_step {
 };
 
 extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[], csi_unstage_steps[];
-/* The timer of a task that waits for an attachment, for fsGroup, or for a canceled publication. */
+/* The timer of a task that waits for an object to change, or for fsGroup. */
 void csi_on_timer(struct timer *timer);
 bool csi_needs_attachment(const struct csi_task *t);
 bool csi_needs_unstaging(
     const struct csi_task *t); /* the record that is being removed is the last of a staged volume */
+bool csi_needs_expansion(const struct csi_task *t);
 
 /* Defined in csi.c. */
+struct csi_record *csi_volume_record(const struct csi_task *t); /* of the current volume, or NULL */
+void csi_volume_locate(struct csi_task *t);                     /* sets the paths that the driver gets */
 void csi_volume_forget(struct csi_task *t); /* the volume that is being mounted needs no unmounting */
 void csi_step_done(struct csi_task *t);
 void csi_step_failed(struct csi_task *t, const struct err *why);

@@ -4,9 +4,11 @@
 
 #include "common/crypto/tls.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 
 #define RECORD_BYTES_MAX 65536
 #define RECORD_FILE "vol_data.json"
+#define DEVICES "/plugins/kubernetes.io/csi/volumeDevices/"
 
 /* --- paths --- */
 
@@ -25,6 +27,21 @@ char *csi_records_staging(struct arena *arena, const char *directory, const char
     char hash[TLS_SHA256_TEXT];
     tls_sha256_text(slice_str(handle), hash);
     return arena_printf(arena, "%s/plugins/kubernetes.io/csi/%s/%s/globalmount", directory, driver, hash);
+}
+
+char *csi_records_follow(struct arena *arena, char *path)
+{
+    struct buf target = {0};
+    if (host_entry_at(path) == HOST_ENTRY_PLAIN && host_read_link(path, &target) == 0 &&
+        strstr(target.data, DEVICES) != NULL) /* a driver may publish a link of its own */
+        path = arena_strdup(arena, buf_slice(&target));
+    buf_release(&target);
+    return path;
+}
+
+static char *parent_of(struct arena *arena, const char *path)
+{
+    return arena_strdup(arena, slice_of(path, (size_t)(strrchr(path, '/') - path)));
 }
 
 /* --- in memory --- */
@@ -119,12 +136,46 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     return rv;
 }
 
+static int link_make(struct arena *arena, char *path, const char *target, struct err *reterr)
+{
+    int rv = host_mkdirs(parent_of(arena, path), 0750, reterr);
+    if (rv == 0 && host_entry_at(path) == HOST_ENTRY_ABSENT)
+        rv = host_symlink(target, path, reterr);
+    return rv < 0 ? rv : host_mkdirs(parent_of(arena, csi_records_follow(arena, path)), 0750, reterr);
+}
+
+int csi_records_link_device(const struct csi_records *r, const struct csi_record *record, bool stages,
+                            struct err *reterr)
+{
+    struct arena arena = {0};
+    const char *target = arena_printf(&arena, "%s" DEVICES "publish/%s/%s", r->directory, record->volume, record->uid);
+    const char *staging = arena_printf(&arena, "%s" DEVICES "staging/%s", r->directory, record->volume);
+
+    int rv = link_make(&arena, csi_records_target(&arena, r->directory, record->uid, record->volume), target, reterr);
+    if (rv == 0 && stages)
+        rv = link_make(&arena, csi_records_staging(&arena, r->directory, record->driver, record->handle), staging,
+                       reterr);
+    arena_clear(&arena);
+    return rv;
+}
+
+static int target_remove(struct arena *arena, char *path, struct err *reterr)
+{
+    const char *real = csi_records_follow(arena, path);
+    const int rv = host_remove_empty(real, reterr);
+    if (rv < 0 || real == path)
+        return rv;
+
+    (void)host_remove_empty(parent_of(arena, real), NULL); /* other pods may have the device */
+    return host_remove_empty(path, reterr);
+}
+
 /* The record's file is removed last, so that after a crash the next agent still knows the volume. */
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr)
 {
     struct arena arena = {0};
     const char *directory = directory_of(&arena, r->directory, record->uid, record->volume);
-    int rv = host_remove_empty(arena_printf(&arena, "%s/mount", directory), reterr);
+    int rv = target_remove(&arena, arena_printf(&arena, "%s/mount", directory), reterr);
     if (rv == 0)
         rv = host_remove_empty(arena_printf(&arena, "%s/" RECORD_FILE, directory), reterr);
     if (rv == 0)
@@ -145,10 +196,12 @@ int csi_records_unstaged(const struct csi_records *r, const char *driver, const 
 {
     struct arena arena = {0};
     char *directory = csi_records_staging(&arena, r->directory, driver, handle);
-    int rv = host_remove_empty(directory, reterr);
-    *strrchr(directory, '/') = '\0';
-    if (rv == 0)
+    const char *real = csi_records_follow(&arena, directory);
+    int rv = host_remove_empty(real, reterr);
+    if (real != directory && host_entry_at(real) != HOST_ENTRY_MOUNT) /* a block volume's driver may leave files */
         rv = host_remove_empty(directory, reterr);
+    if (rv == 0)
+        rv = host_remove_empty(parent_of(&arena, directory), reterr);
     arena_clear(&arena);
     return rv;
 }
@@ -189,7 +242,7 @@ static bool discard_if_emptied(struct reading *r, const char *directory, const c
     if (host_stat(path, &st) != 0 || st.size_bytes > 0)
         return false;
 
-    return host_remove_empty(arena_printf(&r->arena, "%s/mount", directory), NULL) == 0 &&
+    return target_remove(&r->arena, arena_printf(&r->arena, "%s/mount", directory), NULL) == 0 &&
            host_remove_empty(path, NULL) == 0 && host_remove_empty(directory, NULL) == 0;
 }
 

@@ -2,7 +2,10 @@
  * in the kubelet's format, so that a later agent can unmount it. The paths are also the kubelet's:
  *
  *   DIRECTORY/pods/UID/volumes/kubernetes.io~csi/VOLUME/mount, vol_data.json     published for a pod
- *   DIRECTORY/plugins/kubernetes.io/csi/DRIVER/HASH/globalmount                  staged for the node */
+ *   DIRECTORY/plugins/kubernetes.io/csi/DRIVER/HASH/globalmount                  staged for the node
+ *
+ * Some drivers recognize a block volume by its paths. There these two are symbolic links, and the driver gets their
+ * targets below DIRECTORY/plugins/kubernetes.io/csi/volumeDevices. A volume of an older agent has no links. */
 #ifndef NODEAGENT_VOLUME_CSI_RECORDS_H
 #define NODEAGENT_VOLUME_CSI_RECORDS_H
 
@@ -22,10 +25,14 @@ struct csi_record {
     bool
         released; /* the pod no longer has it, but it is not unstaged yet; not stored: a later agent unpublishes again */
     enum {
-        CSI_UNCERTAIN, /* no NodePublishVolume has had a final result */
-        CSI_REFUSED,   /* none has succeeded and the last had a final error, so there is nothing to unpublish */
-        CSI_PUBLISHED, /* also assumed for the records of an earlier agent */
+        CSI_UNPUBLISHED, /* NodePublishVolume was not called, or had a final error and never a success */
+        CSI_UNCERTAIN,   /* it has had no final result */
+        CSI_PUBLISHED,   /* also assumed for the records of an earlier agent */
+        CSI_READY,       /* fsGroup and expansion have followed */
     } publication;
+    int64_t size_bytes;   /* that this node has last seen or made it; 0: unknown */
+    bool expands_offline; /* the driver has refused to expand it while it is in use */
+    uint64_t visited_by;  /* the last task that tried to unpublish it */
 };
 
 struct csi_records {
@@ -40,6 +47,9 @@ void csi_records_release(struct csi_records *r);
 
 /* Copies the strings. If a record of that pod and volume exists, only `staged` and `released` are updated. */
 int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr);
+/* Creates the links of a block volume, unless something is at their place. */
+int csi_records_link_device(const struct csi_records *r, const struct csi_record *record, bool stages,
+                            struct err *reterr);
 /* Call it after the volume was unmounted. Removes its directory, which must be empty. */
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr);
 
@@ -54,5 +64,6 @@ size_t csi_records_users(const struct csi_records *r, const char *driver, const 
 
 char *csi_records_target(struct arena *arena, const char *directory, const char *uid, const char *volume);
 char *csi_records_staging(struct arena *arena, const char *directory, const char *driver, const char *handle);
+char *csi_records_follow(struct arena *arena, char *path); /* what the driver gets for one of these two */
 
 #endif

@@ -3,6 +3,7 @@
 #include "nodeagent/volume/csi_parts.h"
 
 #include "common/env/http.h"
+#include "common/kube/attachment.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
@@ -39,6 +40,11 @@ static void fetch_attachment(struct csi_task *t)
 {
     object_ask(t, CSI_OBJECT_ATTACHMENT,
                arena_printf(&t->arena, STORAGE "/volumeattachments/%s", t->volume.attachment));
+}
+
+static void fetch_node(struct csi_task *t)
+{
+    object_ask(t, CSI_OBJECT_NODE, arena_printf(&t->arena, "/api/v1/nodes/%s", t->csi->node));
 }
 
 static const struct json *secret_ref(const struct csi_task *t, enum csi_object which)
@@ -95,11 +101,7 @@ void csi_on_timer(struct timer *timer)
 {
     struct csi_task *t = container_of(timer, struct csi_task, timer);
     if (t->waits_for == CSI_FOR_TIMER) {
-        fetch_attachment(t);
-        return;
-    }
-    if (t->waits_for == CSI_FOR_PUBLICATION) {
-        grpc_query_cancel(&t->query);
+        (t->asked == CSI_OBJECT_NODE ? fetch_node : fetch_attachment)(t);
         return;
     }
 
@@ -113,11 +115,39 @@ void csi_on_timer(struct timer *timer)
 static void attachment_check_limit(struct csi_task *t)
 {
     const struct csi_driver *driver = csi_drivers_find(t->csi->drivers, slice_str(t->volume.driver));
-    t->call->exceeds_limit =
+    const bool exceeds =
         json_int_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.errorCode", 0) == GRPC_RESOURCE_EXHAUSTED &&
         json_int_at(t->objects[CSI_OBJECT_DRIVER], "spec.nodeAllocatableUpdatePeriodSeconds", 0) > 0;
-    if (t->call->exceeds_limit && driver != NULL)
+    t->call->exceeds_limit |= exceeds;
+    if (exceeds && driver != NULL)
         csi_drivers_update_limit(driver);
+}
+
+static bool poll_again(struct csi_task *t)
+{
+    if (t->polls++ >= ATTACH_POLLS_MAX)
+        return false;
+
+    t->waits_for = CSI_FOR_TIMER;
+    loop_timer_start(&t->csi->env->loop, &t->timer, ATTACH_POLL_MS);
+    return true;
+}
+
+static void use_await(struct csi_task *t)
+{
+    struct err err;
+    bool is_listed = false;
+    const char *name = attachment_volume(&t->arena, slice_str(t->volume.driver), slice_str(t->volume.handle));
+    const struct json *names = json_at(t->objects[CSI_OBJECT_NODE], "status.volumesInUse");
+    for (struct json_iterator at = json_iterate(names); json_next(&at);)
+        is_listed |= slice_is(json_string(at.value), name);
+
+    if (is_listed) {
+        csi_step_done(t);
+    } else if (!poll_again(t)) {
+        (void)err_set(&err, ERR_UNAVAILABLE, "the Node's status does not list the volume in volumesInUse yet");
+        csi_step_failed(t, &err);
+    }
 }
 
 /* Polls, because the controllers and the driver's attacher take some time. */
@@ -127,12 +157,9 @@ static void attachment_wait(struct csi_task *t)
     struct slice given = json_string_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.message");
     if (given.size > 0)
         (void)err_set(&err, ERR_UNAVAILABLE, "the volume cannot be attached: %.*s", SLICE_ARGS(given));
-    else if (t->polls < ATTACH_POLLS_MAX) {
-        t->polls++;
-        t->waits_for = CSI_FOR_TIMER;
-        loop_timer_start(&t->csi->env->loop, &t->timer, ATTACH_POLL_MS);
+    else if (poll_again(t))
         return;
-    } else
+    else
         (void)err_set(&err, ERR_UNAVAILABLE, "the volume is not attached to this node yet");
     attachment_check_limit(t);
     csi_step_failed(t, &err);
@@ -155,6 +182,8 @@ static void on_object(struct kube_call *call, int status, struct slice body, con
         csi_step_failed(t, t->canceled ? &t->why : &err);
     else if (which == CSI_OBJECT_ATTACHMENT && !is_attached(t))
         attachment_wait(t);
+    else if (which == CSI_OBJECT_NODE)
+        use_await(t);
     else
         csi_step_done(t);
 }
@@ -224,11 +253,6 @@ static void driver_call(struct csi_task *t, const struct grpc_method *method, co
     grpc_query_start(t->csi->env, &t->query, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
 }
 
-static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
-{
-    driver_call(t, method, request, on_requested);
-}
-
 /* After the other errors the driver may still be working on the request. */
 static bool is_final(enum grpc_status code)
 {
@@ -236,26 +260,76 @@ static bool is_final(enum grpc_status code)
            code != GRPC_RESOURCE_EXHAUSTED && code != GRPC_ABORTED;
 }
 
+static bool step_succeeds(struct csi_task *t, int status, const struct err *why)
+{
+    if (status < 0)
+        csi_step_failed(t, why);
+    return status == 0;
+}
+
+static int record_add(struct csi_task *t, struct err *reterr)
+{
+    const bool is_new = csi_volume_record(t) == NULL;
+    const int rv = csi_records_add(&t->csi->records, &t->volume, reterr);
+    if (rv == 0 && is_new && t->csi->changed != NULL)
+        t->csi->changed(t->csi->arg);
+    return rv;
+}
+
+/* Only volumesInUse keeps the volume attached if its pod is deleted by force. */
+static void use_announce(struct csi_task *t)
+{
+    struct err err;
+    t->polls = 0;
+    if (csi_volume_record(t) != NULL || step_succeeds(t, record_add(t, &err), &err))
+        fetch_node(t);
+}
+
 /* Writes the record first, because from here on the volume may be mounted, whatever the driver responds. */
 static bool is_noted(struct csi_task *t)
 {
     struct err err;
-    bool is_new = csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 0;
-    int rv = csi_records_add(&t->csi->records, &t->volume, &err);
+    int rv = record_add(t, &err);
+    if (rv == 0 && slice_is(json_string_at(t->v.spec, "volumeMode"), "Block")) {
+        rv = csi_records_link_device(&t->csi->records, &t->volume, t->v.staging != NULL, &err);
+        csi_volume_locate(t);
+    }
+
     if (rv == 0 && t->v.staging != NULL && host_entry_at(t->v.staging) == HOST_ENTRY_ABSENT)
         rv = host_mkdirs(t->v.staging, 0750, &err);
-    if (rv < 0)
-        csi_step_failed(t, &err);
-    else if (is_new && t->csi->changed != NULL)
-        t->csi->changed(t->csi->arg);
-    return rv == 0;
+    return step_succeeds(t, rv, &err);
 }
 
-/* A volume that the driver has refused for good is not unstaged. */
+/* The workers compare running pods and their claims. A volume stays taken until it is unpublished, by any claim. */
+static bool is_published_for_other(const struct csi_task *t)
+{
+    bool found = false;
+    LIST_FOR_EACH(at, &t->csi->records.all)
+    {
+        const struct csi_record *r = container_of(at, struct csi_record, link);
+        if (r->publication == CSI_UNPUBLISHED || strcmp(r->driver, t->volume.driver) != 0 ||
+            strcmp(r->handle, t->volume.handle) != 0)
+            continue;
+        if (strcmp(r->uid, t->volume.uid) == 0) /* after a restart, two pods must not wait for each other */
+            return false;
+        found = true;
+    }
+    return found;
+}
+
+static void refuse_second_pod(struct csi_task *t)
+{
+    struct err err;
+    (void)err_set(&err, ERR_UNAVAILABLE,
+                  "volume uses the ReadWriteOncePod access mode and is already in use by another pod");
+    csi_step_failed(t, &err);
+}
+
+/* A volume that the driver has refused for good is not unstaged, unless an earlier agent may have staged it. */
 static void on_staged(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
-    if (status < 0 && is_final(a->call.code) && host_entry_at(t->v.target) == HOST_ENTRY_ABSENT)
+    if (status < 0 && is_final(a->call.code) && csi_volume_record(t)->publication == CSI_UNPUBLISHED)
         csi_volume_forget(t);
     on_requested(a, status, why);
 }
@@ -271,18 +345,16 @@ static void stage(struct csi_task *t)
 static void on_published(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
-    struct csi_record *r = csi_records_find(&t->csi->records, t->volume.uid, t->volume.volume);
+    struct csi_record *r = csi_volume_record(t);
     ASSERT(r != NULL);
-    loop_timer_stop(&t->csi->env->loop, &t->timer);
 
-    if (status == 0 || r->publication == CSI_PUBLISHED)
+    if (status == 0 && r->publication < CSI_PUBLISHED)
         r->publication = CSI_PUBLISHED;
-    else if (is_final(a->call.code) && host_remove_empty(t->v.target, NULL) == 0)
-        r->publication = CSI_REFUSED;
-    else
-        r->publication = CSI_UNCERTAIN;
+    else if (r->publication < CSI_PUBLISHED)
+        r->publication =
+            is_final(a->call.code) && host_remove_empty(t->v.target, NULL) == 0 ? CSI_UNPUBLISHED : CSI_UNCERTAIN;
 
-    if (r->publication == CSI_REFUSED && t->v.staging == NULL)
+    if (r->publication == CSI_UNPUBLISHED && t->v.staging == NULL)
         csi_volume_forget(t);
     on_requested(a, status, why);
 }
@@ -295,7 +367,19 @@ static void publish(struct csi_task *t)
         return;
 
     driver_call(t, &csi_publish, csi_publish_request(t->doc, &t->v), on_published);
-    t->waits_for = CSI_FOR_PUBLICATION;
+}
+
+/* Removing the mount point fails if the driver has left its mount, and ends the copies in other mount namespaces. */
+static void on_unpublished(struct grpc_query *a, int status, const struct err *why)
+{
+    struct csi_task *t = a->data;
+    struct err err;
+    t->record->publication = CSI_PUBLISHED;
+    if (!step_succeeds(t, status, why) || !step_succeeds(t, host_remove_empty(t->v.target, &err), &err))
+        return;
+
+    t->record->publication = CSI_UNPUBLISHED;
+    csi_step_done(t);
 }
 
 static void unpublish(struct csi_task *t)
@@ -303,7 +387,7 @@ static void unpublish(struct csi_task *t)
     struct json *request = json_new_object(t->doc);
     json_set_str(t->doc, request, "volume_id", t->volume.handle);
     json_set_str(t->doc, request, "target_path", t->v.target);
-    driver_ask(t, &csi_unpublish, request);
+    driver_call(t, &csi_unpublish, request, on_unpublished);
 }
 
 static void unstage(struct csi_task *t)
@@ -311,7 +395,7 @@ static void unstage(struct csi_task *t)
     struct json *request = json_new_object(t->doc);
     json_set_str(t->doc, request, "volume_id", t->volume.handle);
     json_set_str(t->doc, request, "staging_target_path", t->v.staging);
-    driver_ask(t, &csi_unstage, request);
+    driver_call(t, &csi_unstage, request, on_requested);
 }
 
 /* --- volumes that have grown --- */
@@ -321,13 +405,22 @@ static bool size_at(const struct json *v, const char *path, struct quantity *ret
     return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
 }
 
-static bool is_larger(const struct csi_task *t)
+bool csi_needs_expansion(const struct csi_task *t)
 {
-    return csi_driver_can(t->v.driver, CSI_EXPANDS) && claim_resize_is_due(t->claim, t->v.spec);
+    const struct csi_record *r = csi_volume_record(t);
+    return r != NULL && !r->expands_offline && !t->v.read_only &&
+           (claim_resize_is_due(t->claim, t->v.spec) || claim_resize_is_done_elsewhere(t->claim, r->size_bytes));
 }
 
-static bool has_grown(const struct csi_task *t) { return is_larger(t) && !t->v.read_only; }
-static bool has_grown_read_only(const struct csi_task *t) { return is_larger(t) && t->v.read_only; }
+static bool has_grown(const struct csi_task *t)
+{
+    return csi_driver_can(t->v.driver, CSI_EXPANDS) && csi_needs_expansion(t);
+}
+
+static bool has_grown_read_only(const struct csi_task *t)
+{
+    return csi_driver_can(t->v.driver, CSI_EXPANDS) && claim_resize_is_due(t->claim, t->v.spec) && t->v.read_only;
+}
 
 /* The pod gets the volume with its old size. */
 static void expansion_skip(struct csi_task *t, const char *cause)
@@ -336,7 +429,7 @@ static void expansion_skip(struct csi_task *t, const char *cause)
     (void)err_set(&why, ERR_UNAVAILABLE, "MountVolume.NodeExpandVolume failed for volume \"%s\" : %.400s",
                   t->volume.volume, cause);
     warn(t, "FileSystemResizeFailed", &why);
-    t->claim = NULL; /* no later step reports the new size */
+    csi_volume_record(t)->expands_offline = true;
     csi_step_done(t);
 }
 
@@ -351,10 +444,10 @@ static bool is_resize_pending(const struct csi_task *t)
 static void on_claim_written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct csi_task *t = call->data;
-    (void)body;
-    if (status < 0)
-        csi_step_failed(t, why);
-    else
+    struct json *claim;
+    if (status == 0 && json_parse(t->doc, body, &claim, NULL) == 0) /* the next write needs its resourceVersion */
+        t->claim = claim;
+    if (step_succeeds(t, status, why))
         csi_step_done(t);
 }
 
@@ -410,10 +503,14 @@ static void report_failure(struct csi_task *t, enum grpc_status code, const stru
 static void on_expanded(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
+    struct quantity size;
+    if (status == 0 && size_at(t->v.spec, "capacity.storage", &size))
+        csi_volume_record(t)->size_bytes = MAX(quantity_value(size), claim_resize_bytes(t->claim));
+
     /* FailedPrecondition: the driver expands only volumes that are not in use. */
     if (status < 0 && a->call.code == GRPC_FAILED_PRECONDITION)
         expansion_skip(t, why->message);
-    else if (status < 0 && !t->canceled && is_final(a->call.code))
+    else if (status < 0 && !t->canceled && is_final(a->call.code) && claim_resize_is_due(t->claim, t->v.spec))
         report_failure(t, a->call.code, why);
     else
         on_requested(a, status, why);
@@ -421,8 +518,8 @@ static void on_expanded(struct grpc_query *a, int status, const struct err *why)
 
 static void expand(struct csi_task *t)
 {
-    struct quantity size;
-    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has validated it */
+    struct quantity size = {0};
+    (void)size_at(t->v.spec, "capacity.storage", &size); /* the API server has validated it */
     t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
     driver_call(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)), on_expanded);
 }
@@ -480,6 +577,13 @@ bool csi_needs_attachment(const struct csi_task *t)
 {
     return !t->v.ephemeral && json_bool_at(t->objects[CSI_OBJECT_DRIVER], "spec.attachRequired", true);
 }
+/* A record from before its CSIDriver required attachments is never listed. */
+static bool is_listed_in_use(const struct csi_task *t)
+{
+    const struct csi_record *r = csi_volume_record(t);
+    return csi_needs_attachment(t) && (r == NULL || *r->attachment != '\0');
+}
+static bool is_second_pod(const struct csi_task *t) { return t->is_exclusive && is_published_for_other(t); }
 static bool stages(const struct csi_task *t) { return t->v.staging != NULL; }
 /* A volume is staged once for all pods of the node. */
 static bool is_first_user(const struct csi_task *t)
@@ -499,7 +603,7 @@ static bool has_expand_secret(const struct csi_task *t)
 }
 static bool has_tokens(const struct csi_task *t) { return token_wish(t) != NULL; }
 static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v); }
-static bool may_be_published(const struct csi_task *t) { return t->record->publication != CSI_REFUSED; }
+static bool may_be_published(const struct csi_task *t) { return t->record->publication != CSI_UNPUBLISHED; }
 bool csi_needs_unstaging(const struct csi_task *t)
 {
     return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1 &&
@@ -513,13 +617,17 @@ static bool is_repeated(const struct csi_task *t)
 static bool is_repeated_attached(const struct csi_task *t) { return is_repeated(t) && csi_needs_attachment(t); }
 static bool is_repeated_with_secret(const struct csi_task *t) { return is_repeated(t) && has_publish_secret(t); }
 static bool is_repeated_with_tokens(const struct csi_task *t) { return is_repeated(t) && has_tokens(t); }
+static bool is_repeated_with_group(const struct csi_task *t) { return is_repeated(t) && has_group(t); }
 
 const struct csi_step csi_mount_steps[] = {
     {always, fetch_driver},
+    {is_second_pod, refuse_second_pod},
     {csi_needs_attachment, fetch_attachment},
     {has_stage_secret, fetch_stage_secret},
     {has_publish_secret, fetch_publish_secret},
     {has_tokens, fetch_token},
+    {is_listed_in_use, use_announce},
+    {is_listed_in_use, fetch_attachment}, /* it may have been detached meanwhile */
     {is_first_user, stage},
     {always, publish},
     {has_group, give_to_group},
@@ -536,6 +644,7 @@ const struct csi_step csi_refresh_steps[] = {
     {is_repeated_with_secret, fetch_publish_secret},
     {is_repeated_with_tokens, fetch_token},
     {is_repeated, publish},
+    {is_repeated_with_group, give_to_group},
     {has_expand_secret, fetch_expand_secret},
     {is_resize_pending, report_start},
     {has_grown, expand},

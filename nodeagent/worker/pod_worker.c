@@ -533,7 +533,7 @@ void pod_worker_close(struct pod_worker *w, void (*closed)(void *arg), void *arg
     if (w->data.fetching)
         pod_fetch_cancel(&w->data.fetch);
     if (w->volumes.asking_drivers)
-        csi_cancel(&w->volumes.csi);
+        csi_abort(&w->volumes.csi);
     wait_cancel(w);
     handlers_stop(w);
     worker_check_closed(w);
