@@ -10,6 +10,7 @@
 #include "nodeagent/cri/messages.h"
 #include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/pod/resources.h"
+#include "nodeagent/volume/volume_claim.h"
 
 int cri_config_check(const struct pod *p, struct err *reterr)
 {
@@ -230,6 +231,7 @@ static int put_user(struct json_doc *d, struct json *security, const struct cri_
         json_append(groups, json_new_int(d, json_int_or(at.value, 0)));
     if (o->pod->fs_group >= 0)
         json_append(groups, json_new_int(d, o->pod->fs_group));
+    volume_claim_groups_append(d, groups, o->pod, o->data);
     oci_device_groups_append(d, groups, o->facts.edits);
     json_set(d, security, "supplemental_groups", groups);
     json_set_int(d, security, "supplemental_groups_policy", o->pod->strict_groups);

@@ -17,6 +17,7 @@
 #include "nodeagent/host/host_linux_parts.h"
 
 #define BLKID_FOUND_NOTHING 2
+#define FSCK_LEFT_ERRORS 4
 
 /* Returns the program's exit code, or -1. Its errors go to ours. */
 static int run(const char *const *argv)
@@ -29,8 +30,23 @@ static int run(const char *const *argv)
     return rv == 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
+static bool is_unused(const char *device)
+{
+    const int fd SCOPED_FD = open(device, O_RDONLY | O_EXCL | O_CLOEXEC);
+    return fd >= 0;
+}
+
+/* The kernel would write to a file system that is marked as damaged. A check that cannot run prevents no mount. */
+static bool repair(const char *device)
+{
+    if (!is_unused(device) || run((const char *[]){"fsck", "-a", device, NULL}) != FSCK_LEFT_ERRORS)
+        return true;
+    (void)fprintf(stderr, "%s has errors that fsck -a does not repair: run fsck on the node\n", device);
+    return false;
+}
+
 /* blkid also finds partition tables, RAID members and encrypted volumes, which must stay. */
-static bool format_if_empty(const char *device, const char *type, bool read_only)
+static bool format_or_repair(const char *device, const char *type, bool read_only)
 {
     char first;
     /* The lock keeps two pods from formatting at once. blkid reports an unreadable device as empty, too. */
@@ -42,7 +58,7 @@ static bool format_if_empty(const char *device, const char *type, bool read_only
     const int found =
         run((const char *[]){"blkid", "--probe", "--no-part-details", "--match-tag", "none", device, NULL});
     if (found != BLKID_FOUND_NOTHING)
-        return found == 0;
+        return found == 0 && (read_only || repair(device));
     if (read_only) {
         (void)fprintf(stderr, "%s has no file system, and a read-only volume is not formatted\n", device);
         return false;
@@ -104,7 +120,7 @@ int host_disk_main(int argc, char **argv)
         return 1;
     }
     if (!host_is_mount_point(target) &&
-        (!format_if_empty(device, type, strcmp(argv[4], "ro") == 0) || !disk_mount(device, type, argv[5], target)))
+        (!format_or_repair(device, type, strcmp(argv[4], "ro") == 0) || !disk_mount(device, type, argv[5], target)))
         return 1;
     return argc == 7 ? 0 : host_own_main(4, (char *[]){argv[0], argv[7], argv[8], target, NULL});
 }

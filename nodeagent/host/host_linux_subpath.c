@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <linux/openat2.h>
 #include <sched.h>
 #include <stdio.h>
@@ -38,10 +39,25 @@ static int open_resolving(int root, const char *path, int flags, unsigned resolv
     return -EAGAIN;
 }
 
-/* Opens `path` below `root`, following only links that stay below it. */
-static int open_below(int root, const char *path, int flags)
+/* Opens `path` below `root`, following only links that end below it. The kernel refuses every absolute link, so those
+ * are resolved by name first. It still confines the result, whatever has changed meanwhile. */
+static int open_below(int root, const char *root_path, const char *path)
 {
-    return open_resolving(root, path, flags, RESOLVE_BENEATH);
+    char base[PATH_MAX], real[PATH_MAX];
+    char *whole SCOPED_TEXT = mem_printf("%s/%s", root_path, path);
+    const int fd = open_resolving(root, path, 0, RESOLVE_BENEATH);
+    if (fd != -EXDEV || realpath(root_path, base) == NULL)
+        return fd;
+    if (realpath(whole, real) == NULL) {
+        struct stat st;
+        return lstat(whole, &st) != 0 && errno == ENOENT ? -ENOENT : fd;
+    }
+
+    const size_t size = strcmp(base, "/") == 0 ? 0 : strlen(base);
+    if (strncmp(real, base, size) != 0 || (real[size] != '/' && real[size] != '\0'))
+        return fd;
+    char *relative SCOPED_TEXT = mem_printf(".%s", real + size);
+    return open_resolving(root, relative, 0, RESOLVE_BENEATH);
 }
 
 /* The type is checked before the file is really opened, because opening a device has effects. O_NONBLOCK keeps a
@@ -84,7 +100,7 @@ static int make_directory(int parent, const char *name, mode_t mode)
 
 /* Opens `path` below `root` and creates missing directories. Each prefix is resolved from the root, because a link
  * may point upward. */
-static int reach(int root, const char *path)
+static int reach(int root, const char *root_path, const char *path)
 {
     struct stat volume; /* as under a kubelet, new directories get the volume's mode */
     if (fstat(root, &volume) != 0)
@@ -97,7 +113,7 @@ static int reach(int root, const char *path)
         end = strchrnul(part, '/');
         char after = *end;
         *end = '\0';
-        int next = open_below(root, copy, 0);
+        int next = open_below(root, root_path, copy);
         if (next == -ENOENT && *part != '\0')
             next = make_directory(at, part, volume.st_mode & 07777);
         (void)close(at);
@@ -120,7 +136,7 @@ static int mount_get(const char *root, const char *path, struct err *reterr)
     int volume SCOPED_FD = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
     if (volume < 0)
         return err_set_errno(reterr, errno, "open %s", root);
-    int place SCOPED_FD = reach(volume, path);
+    int place SCOPED_FD = reach(volume, root, path);
     if (place == -EXDEV || place == -ELOOP)
         return err_set(reterr, ERR_INVALID, "a symbolic link in the path points outside the volume");
     if (place < 0)

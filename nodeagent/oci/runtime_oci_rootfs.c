@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
+#include "nodeagent/volume/volume_claim.h"
 
 #define UPGRADED_FILE "user-lookup-since" /* in the agent's directory: runtime_oci.upgraded_ms */
 
@@ -44,6 +45,7 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
         json_append(volumes, volume);
     }
     json_set(d, wanted, "volumes", volumes);
+    volume_claim_groups_append(d, json_get(wanted, "groups"), b->pod, b->fetched);
     oci_device_groups_append(d, json_get(wanted, "groups"), b->facts.edits);
     if (rt->upgraded_ms > 0)
         json_set(d, wanted, "former", former_group(d, rt, b));

@@ -294,18 +294,25 @@ static bool take_copy(struct pod_fetch *f, struct pod_ref *r, uint64_t ticket)
     return true;
 }
 
-static void take_previous(struct pod_fetch *f, struct pod_ref *r)
+static void take_previous(const struct pod_data *before, struct pod_ref *r)
 {
-    const struct pod_ref *old = find(f->before, r->kind, r->name, r->expiration_s);
+    const struct pod_ref *old = find(before, r->kind, r->name, r->expiration_s);
     if (old == NULL || old->copy == NULL)
         return;
 
+    object_copy_unref(r->copy);
     r->copy = old->copy;
     r->copy->references++;
     r->tree = old->tree;
     r->renew_at_ms = old->renew_at_ms;
     r->bytes = old->bytes;
     r->status = 0;
+}
+
+void pod_data_revert(struct pod_data *d, const struct pod_data *before, enum pod_ref_kind kind, const char *name)
+{
+    if (add(d, kind, name, 0))
+        take_previous(before, find(d, kind, name, 0));
 }
 
 /* Without a response, the newest known state is better than none. It may have arrived too late for an earlier fetch. */
@@ -317,7 +324,7 @@ static void keep_old(struct pod_fetch *f, struct pod_ref *r)
     if (is_service(r))
         services_recall(f, r);
     if (r->tree == NULL)
-        take_previous(f, r);
+        take_previous(f->before, r);
 }
 
 /* A claim names its volume. Where there is no room for that, whoever looks for it is told that it was not fetched. */
@@ -458,7 +465,7 @@ static void request_all(struct pod_fetch *f)
     for (size_t i = 0; i < f->result->count; i++) {
         struct pod_ref *r = &f->result->refs[i];
         if (token_is_fresh(f, r)) {
-            take_previous(f, r);
+            take_previous(f->before, r);
             continue;
         }
 

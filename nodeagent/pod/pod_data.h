@@ -56,6 +56,8 @@ struct pod_data {
 int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr);
 void pod_data_add_account(struct pod_data *d, const struct pod *p, const char *audience); /* and a token of it */
 void pod_data_free(struct pod_data *d); /* NULL is fine */
+/* Replaces an object with its version in `before`, which must have one. */
+void pod_data_revert(struct pod_data *d, const struct pod_data *before, enum pod_ref_kind kind, const char *name);
 /* Who starts no container has no use for the namespace's Services, which may be thousands. */
 void pod_data_drop_services(struct pod_data *d); /* NULL is fine */
 struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, const char *name);

@@ -6,6 +6,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/device_binds.h"
 #include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
 
 static const struct pod_volume *volume_named(const struct pod *p, const char *name)
@@ -74,6 +75,20 @@ bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real
     return m->read_only || real->read_only || real->kind == POD_VOLUME_FILES;
 }
 
+/* crun would mount it without the options that the administrator gave the file system or the PersistentVolume. */
+static unsigned restrictions_of(const struct pod_volume *real, const struct json *found)
+{
+    if (real->kind == POD_VOLUME_IMAGE)
+        return HOST_NO_EXEC;
+    if (real->kind == POD_VOLUME_EMPTY_DIR || real->kind == POD_VOLUME_FILES)
+        return 0;
+
+    return (unsigned)json_int_at(found, "restrictions", 0) |
+           (volume_claim_has_option(real, "noexec") ? HOST_NO_EXEC : 0) |
+           (volume_claim_has_option(real, "nosuid") ? HOST_NO_SUID : 0) |
+           (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
+}
+
 static int bind_volume(struct binds *b, const struct volumes *volumes, const struct pod_mount *m, struct err *reterr)
 {
     struct pod_volume real;
@@ -81,11 +96,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     int rv = volume_get(volumes, m->volume, false, &real, reterr);
     if (rv == 0)
         rv = volumes_source(volumes, &real, &source, reterr);
-    /* crun would mount it without the options that the administrator gave the filesystem. */
-    const bool is_of_node =
-        rv == 0 && (real.kind == POD_VOLUME_HOST_PATH || real.kind == POD_VOLUME_LOCAL || real.kind == POD_VOLUME_CSI);
     const struct json *found = json_get(b->found, m->volume);
-    const unsigned restrictions = is_of_node ? (unsigned)json_int_at(found, "restrictions", 0) : 0;
     const char *whole = source;
     if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
         rv = err_set(
@@ -110,7 +121,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
                                              .read_only = binds_is_read_only(m, &real),
                                              .propagation = m->propagation,
                                              .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
-                                             .restrictions = is_image ? HOST_NO_EXEC : restrictions,
+                                             .restrictions = restrictions_of(&real, found),
                                              .has_pod_owners = is_image};
     if (!is_image && real.kind != POD_VOLUME_FILES)
         b->written[b->written_count++] = source;

@@ -136,7 +136,6 @@ static int device_link(const struct volumes *v, const struct pod_volume *real, s
 /* Adds the volume to `list`, unless it is mounted already. */
 static int mount_list(const struct volumes *v, const struct pod_volume *real, struct json *list, struct err *reterr)
 {
-    struct host_stat st;
     const bool is_empty_dir = real->kind == POD_VOLUME_EMPTY_DIR,
                is_own = is_empty_dir || real->kind == POD_VOLUME_FILES;
     const char *source = volumes_data(v, real);
@@ -146,8 +145,7 @@ static int mount_list(const struct volumes *v, const struct pod_volume *real, st
                : host_entry_at(target) == HOST_ENTRY_MOUNT)
         return 0;
     int rv = is_own ? ready_mark(v, real, reterr) : 0;
-    /* This also applies fsGroup, which must not change a directory that containers already use. */
-    if (rv == 0 && is_empty_dir && (real->in_memory || host_stat(source, &st) < 0))
+    if (rv == 0 && is_empty_dir)
         rv = volumes_source(v, real, &source, reterr);
     if (rv < 0)
         return rv;

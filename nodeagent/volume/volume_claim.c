@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/volume/volume_claim.h"
 
+#include "common/decimal.h"
 #include "common/kube/host_names.h"
 #include "common/kube/node_selector.h"
 
@@ -51,18 +52,34 @@ static int volume_check(const struct pod *p, const struct pod_data *data, const 
     return 0;
 }
 
-static const char *mount_options(const struct json *list, struct arena *arena)
+static struct slice annotation_of(const struct json *volume, const char *name)
 {
-    const char *all = "";
-    struct json_iterator at = json_iterate(list);
+    return json_string(json_get(json_at(volume, "metadata.annotations"), name));
+}
+
+static const char *mount_options(const struct json *volume, struct arena *arena)
+{
+    const char *older = annotation_of(volume, "volume.beta.kubernetes.io/mount-options").data, *all = "";
+    if (older != NULL)
+        return older;
+
+    struct json_iterator at = json_iterate(json_at(volume, "spec.mountOptions"));
     while (json_next(&at))
         all = arena_printf(arena, "%s%s%.*s", all, *all == '\0' ? "" : ",", SLICE_ARGS(json_string(at.value)));
     return all;
 }
 
+bool volume_claim_has_option(const struct pod_volume *real, const char *option)
+{
+    for (struct slice rest = slice_str(real->options == NULL ? "" : real->options); rest.size > 0;)
+        if (slice_is(slice_cut(&rest, ','), option))
+            return true;
+    return false;
+}
+
 static int source_take(const struct json *volume, struct arena *arena, struct pod_volume *ret, struct err *reterr)
 {
-    struct slice provisioner = json_string(json_get(json_at(volume, "metadata.annotations"), VOLUME_PROVISIONED_BY));
+    struct slice provisioner = annotation_of(volume, VOLUME_PROVISIONED_BY);
     const char *name = json_string_at(volume, "metadata.name").data;
     if (!pod_volume_source(json_get(volume, "spec"), arena, ret))
         return err_set(reterr, ERR_INVALID, "PV %s has an unsupported volume type", name);
@@ -74,9 +91,10 @@ static int source_take(const struct json *volume, struct arena *arena, struct po
         ret->path_type = "BlockDevice";
     ret->spec_name = name;
     if (ret->options != NULL)
-        ret->options = mount_options(json_at(volume, "spec.mountOptions"), arena);
+        ret->options = mount_options(volume, arena);
+    ret->read_only |= !ret->is_block && volume_claim_has_option(ret, "ro");
     ret->is_provisioned = slice_is(provisioner, LOCAL_PATH_PROVISIONER);
-    ret->volumes_id = json_string(json_get(json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION)).data;
+    ret->volumes_id = annotation_of(volume, HOST_VOLUMES_ID_ANNOTATION).data;
     if (ret->is_provisioned)
         ret->default_mode = LOCAL_PATH_MODE;
     return 0;
@@ -104,21 +122,65 @@ int volume_claim_resolve(const struct pod *p, const struct pod_volume *v, const 
     return 0;
 }
 
+void volume_claims_keep(const struct pod *p, struct pod_data *data, const struct pod_data *before)
+{
+    struct arena arena = {0};
+    for (const struct pod_volume *v = p->volumes; v < p->volumes + p->volume_count; v++) {
+        struct pod_volume had, has;
+        if (v->kind != POD_VOLUME_CLAIM || !(v->is_mounted || v->is_device) ||
+            volume_claim_resolve(p, v, before, &arena, &had, NULL) < 0)
+            continue;
+        if (volume_claim_resolve(p, v, data, &arena, &has, NULL) == 0 && strcmp(has.spec_name, had.spec_name) == 0)
+            continue;
+
+        pod_data_revert(data, before, POD_REF_CLAIM, v->claim);
+        pod_data_revert(data, before, POD_REF_VOLUME, had.spec_name);
+        pod_data_revert(data, before, POD_REF_NODE, p->node_name);
+    }
+    arena_clear(&arena);
+}
+
 int volume_claim_is_open(const struct pod *p, const struct pod_volume *v, const struct pod_data *data,
                          struct err *reterr)
 {
     const struct pod_ref *claim = pod_data_find(data, POD_REF_CLAIM, v->claim);
     if (claim == NULL || json_at(claim->tree, "metadata.deletionTimestamp") == NULL)
         return 0;
+
+    for (struct json_iterator at = json_iterate(json_at(claim->tree, "metadata.finalizers")); json_next(&at);)
+        if (slice_is(json_string(at.value), "kubernetes.io/pvc-protection"))
+            return 0;
     return err_set(reterr, ERR_UNAVAILABLE, "error processing PVC %s/%s: can't start pod because PVC is being deleted",
                    p->namespace, v->claim);
 }
 
-bool volume_claim_is_exclusive(const struct pod_data *data, const char *claim)
+static const struct json *volume_of(const struct pod_data *data, const char *claim)
 {
     const struct pod_ref *r = pod_data_find(data, POD_REF_CLAIM, claim);
     const char *name = r == NULL ? NULL : json_string_at(r->tree, "spec.volumeName").data;
     const struct pod_ref *volume = name == NULL ? NULL : pod_data_find(data, POD_REF_VOLUME, name);
-    const struct json *modes = volume == NULL ? NULL : json_at(volume->tree, "spec.accessModes");
+    return volume == NULL ? NULL : volume->tree;
+}
+
+void volume_claim_groups_append(struct json_doc *d, struct json *groups, const struct pod *p,
+                                const struct pod_data *data)
+{
+    for (const struct pod_volume *v = p->volumes; v < p->volumes + p->volume_count; v++) {
+        if (v->kind != POD_VOLUME_CLAIM || !(v->is_mounted || v->is_device))
+            continue;
+
+        const struct slice text = annotation_of(volume_of(data, v->claim), "pv.beta.kubernetes.io/gid");
+        const int64_t gid = text.size == 0 ? -1 : decimal_parse(text, INT32_MAX);
+        bool is_new = gid >= 0;
+        for (struct json_iterator at = json_iterate(groups); json_next(&at);)
+            is_new &= json_int_or(at.value, -1) != gid;
+        if (is_new)
+            json_append(groups, json_new_int(d, gid));
+    }
+}
+
+bool volume_claim_is_exclusive(const struct pod_data *data, const char *claim)
+{
+    const struct json *modes = json_at(volume_of(data, claim), "spec.accessModes");
     return json_size(modes) == 1 && slice_is(json_string(json_element(modes, 0)), "ReadWriteOncePod");
 }

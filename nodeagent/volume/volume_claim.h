@@ -15,11 +15,21 @@
 int volume_claim_resolve(const struct pod *p, const struct pod_volume *v, const struct pod_data *data,
                          struct arena *arena, struct pod_volume *ret, struct err *reterr);
 
-/* ERR_UNAVAILABLE: the PVC is being deleted. It stays until its pods are gone, but no new pod may use it. */
+/* For a pod whose volumes are mounted: where a PVC no longer resolves to the same PersistentVolume, `data` gets the
+ * objects of `before`. So containers can restart after a deletion, or a change of the Node's labels. */
+void volume_claims_keep(const struct pod *p, struct pod_data *data, const struct pod_data *before);
+
+/* ERR_UNAVAILABLE: the PVC is being deleted, and no finalizer keeps it until its pods are gone. */
 int volume_claim_is_open(const struct pod *p, const struct pod_volume *v, const struct pod_data *data,
                          struct err *reterr);
 
 /* True if the only access mode of the PVC's volume is ReadWriteOncePod. */
 bool volume_claim_is_exclusive(const struct pod_data *data, const char *claim);
+
+/* Appends the groups that the annotations of the pod's PersistentVolumes give to its processes. */
+void volume_claim_groups_append(struct json_doc *d, struct json *groups, const struct pod *p,
+                                const struct pod_data *data);
+
+bool volume_claim_has_option(const struct pod_volume *real, const char *option); /* among its mount options */
 
 #endif

@@ -103,7 +103,7 @@ static int put_object(struct volume_files *v, const struct pod_volume *volume, c
     if (rv < 0)
         return rv;
     const struct pod_ref *r = pod_data_find(data, kind, s->object);
-    if (s->items == NULL)
+    if (json_size(s->items) == 0)
         return put_every_key(v, volume, r, reterr);
     struct json_iterator at = json_iterate(s->items);
     while (rv == 0 && json_next(&at)) {
@@ -301,6 +301,18 @@ static int link_heads(const struct volume_files *v, const char *folder, struct e
     return rv;
 }
 
+static int names_update(const struct volume_files *v, const char *folder, const char *current, struct err *reterr)
+{
+    struct sweep sweep = {.folder = folder, .current = current, .reterr = reterr};
+    heads_collect(v, &sweep.heads);
+
+    int rv = link_heads(v, folder, reterr);
+    if (rv == 0)
+        rv = host_list(folder, sweep_one, &sweep, reterr);
+    map_release(&sweep.heads);
+    return rv < 0 ? rv : sweep.status;
+}
+
 /* The directory's name is ..STAMP_BYTES.DIGEST. Earlier releases wrote no BYTES. */
 size_t volume_files_held(const char *folder)
 {
@@ -332,16 +344,9 @@ int volume_files_write(const struct volume_files *v, const char *folder, const c
             rv = host_symlink(name, data, reterr);
         if (rv < 0) /* otherwise each retry would leave a copy */
             (void)host_remove_tree(fresh, NULL);
-        if (rv == 0)
-            rv = link_heads(v, folder, reterr);
-        struct sweep sweep = {.folder = folder, .current = name, .reterr = reterr};
-        heads_collect(v, &sweep.heads);
-        if (rv == 0)
-            rv = host_list(folder, sweep_one, &sweep, reterr);
-        if (rv == 0)
-            rv = sweep.status;
-        map_release(&sweep.heads);
     }
+    if (rv == 0) /* also if the files are current: an agent may have died after it switched ..data */
+        rv = names_update(v, folder, same ? now.data : name, reterr);
     for (size_t i = 0; i < v->mount_point_count && rv == 0; i++) {
         char *path = mem_printf("%s/%s", folder, v->mount_points[i]);
         (void)host_mkdirs(path, 0755, NULL); /* a file may be there, for a volume that is a file */

@@ -47,16 +47,27 @@ static int empty_prepare(const struct volumes *v, const struct pod_volume *volum
     return volume->huge_medium == NULL ? 0 : huge_pages_of_medium(v->pod, volume->huge_medium, &page_bytes, reterr);
 }
 
+/* fsGroup applies once, because containers may change the directory. The rename makes that atomic. */
+static int empty_make(const struct volumes *v, const char *path, int64_t group, struct err *reterr)
+{
+    if (group < 0 || host_entry_at(path) != HOST_ENTRY_ABSENT)
+        return host_mkdirs(path, 0777, reterr);
+
+    const char *fresh = arena_printf(v->arena, "%s.new", path);
+    int rv = host_mkdirs(fresh, 0777, reterr);
+    if (rv == 0)
+        rv = host_give_group(fresh, group, false, reterr);
+    return rv < 0 ? rv : host_rename(fresh, path, reterr);
+}
+
 static int empty_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     *ret = volumes_own_directory(v, volume);
     int rv = empty_prepare(v, volume, reterr);
     if (rv == 0)
-        rv = host_mkdirs(*ret, 0777, reterr);
+        rv = empty_make(v, *ret, volume->in_memory ? -1 : v->pod->fs_group, reterr);
     if (rv == 0 && volume->in_memory)
         memory_list(v, volume, *ret);
-    if (rv == 0 && !volume->in_memory && v->pod->fs_group >= 0)
-        rv = host_give_group(*ret, v->pod->fs_group, false, reterr);
     return rv;
 }
 
@@ -141,12 +152,21 @@ static int nfs_prepare(const struct volumes *v, const struct pod_volume *volume,
     return volume->path[0] != '-' ? 0 : err_set(reterr, ERR_INVALID, "the NFS server must not begin with '-'");
 }
 
+/* mount.nfs needs an IPv6 address in brackets. The export's path is absolute. */
+static const char *nfs_export(const struct volumes *v, const char *given)
+{
+    const char *path = strstr(given, ":/");
+    if (*given == '[' || path == NULL || path == strchr(given, ':'))
+        return given;
+    return arena_printf(v->arena, "[%.*s]%s", (int)(path - given), given, path);
+}
+
 /* Without a sandbox this is only a trial mount. mount.nfs need not retry, because the pod's worker does. */
 static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     const char *options = arena_printf(v->arena, "%s,retry=0%s%s", volume->read_only ? "ro" : "rw",
                                        *volume->options == '\0' ? "" : ",", volume->options);
-    const char *mount[] = {"mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path,
+    const char *mount[] = {"mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", nfs_export(v, volume->path),
                            options, volumes_own_directory(v, volume)};
     memcpy(argv, mount, sizeof mount);
     return ARRAY_LEN(mount);
@@ -166,6 +186,8 @@ static int csi_source(const struct volumes *v, const struct pod_volume *volume, 
 {
     (void)reterr;
     *ret = csi_records_target(v->arena, HOST_KUBELET, v->pod->uid, volume->spec_name);
+    if (volume->is_block)
+        *ret = csi_records_follow(v->arena, (char *)*ret);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/map.h"
 #include "nodeagent/image/credential_providers.h"
+#include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/worker/worker.h"
 
 void worker_data_drop_services(const struct pod_worker *w, struct pod_data *d)
@@ -19,6 +20,8 @@ static void on_fetched(struct pod_fetch *f)
 {
     struct pod_worker *w = f->data;
     w->data.fetching = false;
+    if (w->observed.sandbox == POD_SANDBOX_READY)
+        volume_claims_keep(w->pod, f->result, w->data.fetched);
     pod_data_free(w->data.fetched);
     w->data.fetched = f->result;
     if (w->action.kind == POD_START_SANDBOX && !w->closing) {

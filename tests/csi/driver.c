@@ -1,6 +1,8 @@
 /* A storage driver for stories: volumes are folders below DATA, staged and published as bind mounts. What it was asked
  * stands in DATA/calls, a line each ("NodeStageVolume a {…}"). A volume whose attribute `fail` names a method is
  * refused there. So is every call of a method while the file DATA/METHOD exists, with the status code in that file.
+ * DATA/METHOD.HANDLE does that for one volume. With "+" before the code, the call has its effect first.
+ * NodeStageVolume waits while DATA/hold exists.
  * A volume that is a link to a block device is staged as ext4. Unstaging it fails if the file system stays alive.
  *
  *   csi-driver NAME DATA SOCKET REGISTRATION_SOCKET
@@ -15,8 +17,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
 #include <stdio.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -29,13 +34,6 @@ static const char *name, *data, *endpoint; /* of the command line */
 /* --- messages --- */
 
 /* clang-format off */
-static const struct protobuf_field stage_fields[] = {
-    {.number = 1, .name = "volume_id"},
-    {.number = 3, .name = "path"},
-    {.number = 5, .name = "secrets", .type = PROTOBUF_MAP},
-    {.number = 6, .name = "context", .type = PROTOBUF_MAP},
-    {0},
-};
 static const struct protobuf_field none_fields[] = {{0}};
 static const struct protobuf_message none = {"nothing", none_fields};
 static const struct protobuf_field capability_fields[] = {
@@ -43,6 +41,14 @@ static const struct protobuf_field capability_fields[] = {
     {0},
 };
 static const struct protobuf_message capability = {"VolumeCapability", capability_fields};
+static const struct protobuf_field stage_fields[] = {
+    {.number = 1, .name = "volume_id"},
+    {.number = 3, .name = "path"},
+    {.number = 4, .name = "capability", .type = PROTOBUF_MESSAGE, .message = &capability},
+    {.number = 5, .name = "secrets", .type = PROTOBUF_MAP},
+    {.number = 6, .name = "context", .type = PROTOBUF_MAP},
+    {0},
+};
 static const struct protobuf_field publish_fields[] = {
     {.number = 1, .name = "volume_id"},
     {.number = 3, .name = "staged"},
@@ -107,6 +113,14 @@ static int disk_check_unused(const char *path)
     return fd >= 0 && close(fd) == 0 ? 0 : errno;
 }
 
+static int mount_once(const char *from, const char *to, const char *type, unsigned long flags)
+{
+    struct statx st;
+    if (statx(AT_FDCWD, to, 0, 0, &st) == 0 && (st.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0)
+        return 0;
+    return mount(from, to, type, flags, NULL) == 0 ? 0 : errno;
+}
+
 static int do_stage(const struct json *r, struct buf *answer)
 {
     char *folder = mem_printf("%s/%s", data, json_string_at(r, "volume_id").data);
@@ -114,7 +128,7 @@ static int do_stage(const struct json *r, struct buf *answer)
     int rv = mkdir(folder, 0750) == 0 || errno == EEXIST ? 0 : errno;
     const char *path = json_string_at(r, "path").data;
     if (is_disk(folder))
-        rv = mount(folder, path, "ext4", 0, NULL) == 0 ? 0 : errno;
+        rv = json_at(r, "capability.block") != NULL ? 0 : mount_once(folder, path, "ext4", 0);
     else if (rv == 0)
         rv = bind_mount(folder, path, false);
     mem_free(folder);
@@ -125,14 +139,15 @@ static int do_stage(const struct json *r, struct buf *answer)
 static int do_publish(const struct json *r, struct buf *answer)
 {
     const char *staged = json_string_at(r, "staged").data, *path = json_string_at(r, "path").data;
-    if (json_at(r, "capability.block") != NULL) /* a disk of the machine stands for all of them */
-        return mknod(path, S_IFREG | 0600, 0) != 0 && errno != EEXIST ? errno
-               : mount("/dev/loop0", path, NULL, MS_BIND, NULL) != 0  ? errno
-                                                                      : 0;
     char *folder = mem_printf("%s/%s", data, json_string_at(r, "volume_id").data);
     (void)answer;
     int rv = staged != NULL || mkdir(folder, 0750) == 0 || errno == EEXIST ? 0 : errno;
-    rv = rv == 0 ? bind_mount(staged == NULL ? folder : staged, path, json_bool_at(r, "readonly", false)) : rv;
+    if (json_at(r, "capability.block") != NULL) {
+        (void)mknod(path, S_IFREG | 0600, 0); /* the mount reports a failure */
+        rv = mount_once(is_disk(folder) ? folder : "/dev/loop0", path, NULL, MS_BIND);
+    } else if (rv == 0) {
+        rv = bind_mount(staged == NULL ? folder : staged, path, json_bool_at(r, "readonly", false));
+    }
     mem_free(folder);
     return rv;
 }
@@ -241,16 +256,26 @@ static void note(const char *method, const struct json *request)
 }
 
 /* NULL: the method is not to fail. */
-static const char *fault_of(const char *method)
+static const char *fault_of(const char *method, struct slice handle)
 {
     static char code[8];
-    char *file = mem_printf("%s/%s", data, method);
+    char *file = mem_printf("%s/%s%s%s", data, method, handle.size > 0 ? "." : "", handle.size > 0 ? handle.data : "");
     FILE *fault = fopen(file, "r");
     const bool is_set = fault != NULL && fscanf(fault, "%7s", code) == 1;
     if (fault != NULL)
         (void)fclose(fault);
     mem_free(file);
-    return is_set ? code : NULL;
+    if (is_set)
+        return code;
+    return handle.size > 0 ? fault_of(method, SLICE("")) : NULL;
+}
+
+static void hold(void)
+{
+    char *file = mem_printf("%s/hold", data);
+    while (access(file, F_OK) == 0)
+        (void)poll(NULL, 0, 50);
+    mem_free(file);
 }
 
 static void method_run(size_t index, struct slice message, struct grpc_answer *ret)
@@ -259,9 +284,16 @@ static void method_run(size_t index, struct slice message, struct grpc_answer *r
     struct json *request = NULL;
     const char *method = strrchr(methods[index].path, '/') + 1;
     int rv = protobuf_read(d, methods[index].request, message, &request, NULL) < 0 ? EPROTO : 0;
-    const char *fault = fault_of(method); /* before the note, after which a test may remove it */
+    /* This comes before the note, after which a test may remove the file. */
+    const char *fault = fault_of(method, json_string_at(request, "volume_id"));
     if (rv == 0 && json_get(request, "volume_id") != NULL)
         note(method, request);
+    if (methods[index].run == do_stage)
+        hold();
+    if (rv == 0 && fault != NULL && *fault == '+') {
+        rv = methods[index].run(request, &ret->body);
+        fault++;
+    }
     bool fails = fault != NULL || slice_is(json_string_at(request, "context.fail"), method);
     if (fails)
         (void)snprintf(ret->message, sizeof ret->message, "the shelf is empty");
@@ -299,5 +331,10 @@ int main(int argc, char **argv)
         (void)fprintf(stderr, "csi-driver: listen at %s: %s\n", argv[i], strerror(rv));
         return 1;
     }
+
+    /* Each socket gets a process, because a kubelet calls the driver while its registration is connected. */
+    server.sockets[0] = server.sockets[fork() == 0];
+    server.count = 1;
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0);
     grpc_server_run(&server);
 }

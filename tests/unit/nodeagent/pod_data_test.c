@@ -232,7 +232,11 @@ static void files_are_swapped(void **state)
     (void)snprintf(path, sizeof path, "%s/..data", folder);
     assert_ok(volume_files_write(&v, folder, "t1", &err));
     assert_ok(host_read_link(path, &link));
+    char visible[128];
+    (void)snprintf(visible, sizeof visible, "%s/a", folder);
+    assert_ok(host_remove_empty(visible, &err)); /* as if the agent had died before it made this link */
     assert_ok(volume_files_write(&v, folder, "t2", &err));
+    assert_ok(host_stat(visible, &(struct host_stat){0}));
     assert_ok(host_read_link(path, &again));
     assert_true(slice_equal(buf_slice(&link), buf_slice(&again))); /* the same content: nothing moves */
     v = (struct volume_files){.files = two, .count = 1, .gid = -1};

@@ -113,7 +113,7 @@ static void refusals(void **state)
                    "PVC ns/p-d was not created for pod ns/p (pod is not owner)");
 }
 
-/* Who has the volume keeps it, whoever comes later waits. */
+/* A deleted claim gets new pods only while its finalizer keeps it. */
 static void claims_that_go(void **state)
 {
     (void)state;
@@ -134,6 +134,12 @@ static void claims_that_go(void **state)
     assert_ok(volumes_resolve(&v, &p->volumes[0], &real, &err));
     assert_true(volumes_prepare(&v, &err) < 0);
     assert_string_equal(err.message, "error processing PVC ns/mine: can't start pod because PVC is being deleted");
+
+    claim_answer(
+        pod_data_find(d, POD_REF_CLAIM, "mine"),
+        "{\"metadata\":{\"uid\":\"c\",\"deletionTimestamp\":\"x\",\"finalizers\":[\"kubernetes.io/pvc-protection\"]},"
+        "\"spec\":{\"volumeName\":\"v\"},\"status\":{\"phase\":\"Bound\"}}");
+    assert_ok(volumes_prepare(&v, &err));
     arena_clear(&arena);
     pod_data_free(d);
     pod_free(p);
@@ -180,6 +186,10 @@ static void slow_work(void **state)
     expect_slow(
         "", "\"mountOptions\":[\"hard\",\"nfsvers=4.1\"],\"nfs\":{\"server\":\"s\",\"path\":\"/x\",\"readOnly\":true}",
         7, "mount 7 nfs s:/x ro,retry=0,hard,nfsvers=4.1 /p/volumes/d");
+    expect_slow("", "\"nfs\":{\"server\":\"fd00::\",\"path\":\"/x\"}", 0,
+                "mount 0 nfs [fd00::]:/x rw,retry=0 /p/volumes/d");
+    expect_slow("", "\"nfs\":{\"server\":\"[fd00::1]\",\"path\":\"/x\"}", 0,
+                "mount 0 nfs [fd00::1]:/x rw,retry=0 /p/volumes/d");
 }
 
 static void nfs_server_is_no_option(void **state)

@@ -1,0 +1,229 @@
+#!/usr/bin/env bash
+# Rules of the kubelet's volume manager and volume plugins, with real mounts. STEPS names the parts to run.
+# E2E_AGENT=kubelet confirms the expected values of those in `common`. Needs root.
+# check-all: kubelet
+# shellcheck disable=SC2016 # scripts for containers
+common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk"
+own="options slow_staging false_unpublish in_use shutdown"
+. tests/e2e/lib/devices.bash
+. tests/e2e/lib/storage.bash
+. tests/e2e/lib/csi.bash
+! on_kubelet || own=
+
+idle='trap exit TERM; sleep 1000 & wait'
+fails() { echo "$2" >"$work/data/$1"; } # METHOD.HANDLE, gRPC code
+works() { rm "$work/data/$1"; }
+count() { grep -c "^$1 $2 " "$work/data/calls"; }
+is_retried() { [ "$(count "$@")" -ge 3 ]; }
+story() { sed -nE "s/^Node([A-Za-z]+)Volume $1 .*/\1/p" "$work/data/calls" | uniq | xargs; }
+runs() { until_true 40 "$1 runs" phase_is "pod/$1" Running; }
+local_claim() { mkdir "$work/$1" && claim "$1" "local: {path: $work/$1}${2:+, $2}"; }
+
+separate_volumes() {
+    step "each volume of a pod is mounted once, and unmounted on its own"
+    fails NodePublishVolume.b 14
+    must create -f <(access=ReadWriteOncePod csi_claim a && csi_claim b && user both "$idle" a b)
+    until_true 60 "the second is retried" is_retried NodePublishVolume b
+    works NodePublishVolume.b
+    runs both
+    expect "publications of the first" '^1$' "$(count NodePublishVolume a)"
+
+    fails NodeUnpublishVolume.a 14
+    must delete pod both --wait=false
+    until_output 40 "the second is released" 'Unstage$' story b
+
+    step "a ReadWriteOncePod volume is taken until it is unpublished"
+    must create -f <(user heir "$idle" a)
+    until_true 40 "the next pod waits" told "FailedMount +pod/heir .*ReadWriteOncePod"
+    works NodeUnpublishVolume.a
+    runs heir
+    remove heir
+}
+
+block_paths() {
+    local uid devices=/var/lib/kubelet/plugins/kubernetes.io/csi/volumeDevices
+    step "a block volume has its own paths, also for a later agent"
+    disk_make "$work/data/block"
+    must create -f <(mode=Block csi_claim block && user raw "$idle" block)
+    runs raw
+    uid=$(kubectl get pod raw -o 'jsonpath={.metadata.uid}')
+    must exec raw -- test -b /block
+    on_kubelet || kill_agent
+    remove raw
+
+    until_output 40 "it is released" 'Unstage$' story block
+    expect "the paths" "^$devices/publish/block/$uid $devices/staging/block$" \
+        "$(sed -nE 's/^Node[A-Za-z]+Volume block //p' "$work/data/calls" | jq -r .path | sort -u | xargs)"
+    until_output 20 "nothing is left" '^$' find "$CLUSTER_DIR" -path '*/csi/volumeDevices/*/block'
+}
+
+shared_growth() {
+    step "every node expands a ReadWriteMany volume"
+    must create -f <(csi_claim shared && user sharer "$idle" shared)
+    runs sharer
+    must patch pvc shared --subresource status \
+        -p '{"status": {"capacity": {"storage": "2Gi"}, "allocatedResources": {"storage": "2Gi"}}}'
+    must patch pv shared -p '{"spec": {"capacity": {"storage": "2Gi"}}}'
+    must label pod sharer refresh=now
+    until_output 50 "the call" 'Expand$' story shared
+    remove sharer
+}
+
+deleted_claim() {
+    step "a pod starts while a finalizer keeps its deleted claim"
+    must create -f <(local_claim going && user keeper "$idle" going)
+    runs keeper
+    must delete pvc going --wait=false
+    must create -f <(user later "$idle" going)
+    runs later
+    remove keeper later
+}
+
+groups() {
+    local mounts='{name: e, mountPath: /e},'
+    step "a PersistentVolume adds its group, and fsGroup changes an emptyDir only once"
+    must create -f <(
+        annotations='pv.beta.kubernetes.io/gid: "4321"' local_claim grouped
+        volumes='{name: e, emptyDir: {}},' spec="securityContext: {fsGroup: 44}, initContainers: [{name: init,
+          image: 'keelson/demo:1', command: [sh, -c, 'chgrp 7 /e; chmod 00700 /e'], volumeMounts: [$mounts]}]," \
+            user member "$idle" grouped
+    )
+    runs member
+    expect "the groups, and the directory" ' 4321\b.* 7:700$' \
+        "$(kubectl exec member -c main -- sh -c 'id -G; stat -c %g:%a /e' | xargs)"
+    remove member
+}
+
+# The tests' kubelet has its own mount namespace, from which the flags of a remount do not propagate.
+options() {
+    step "a local directory gets its mount options"
+    must create -f <(
+        local_claim inert 'mountOptions: [noexec, nosuid]'
+        annotations='volume.beta.kubernetes.io/mount-options: ro' local_claim fixed
+        user limited "$idle" inert fixed
+    )
+    runs limited
+    out=$(kubectl exec limited -- grep -E ' /(inert|fixed) ' /proc/mounts)
+    on_containerd || expect "mountOptions" '/inert [^ ]+ rw,nosuid.*,noexec' "$out"
+    expect "the older annotation" '/fixed [^ ]+ ro,' "$out"
+    remove limited
+}
+
+sub_paths() {
+    step "a subPath may pass an absolute link within its volume, and may be mounted inside a ConfigMap"
+    mkdir -p "$work/tree/real" && ln -s "$work/tree/real" "$work/tree/link" || fail "mkdir"
+    must create configmap outer --from-literal key=value
+    must create -f <(
+        volumes="{name: h, hostPath: {path: $work/tree}}, {name: c, configMap: {name: outer, items: []}}," \
+            mounts='{name: c, mountPath: /c}, {name: h, mountPath: /c/inner, subPath: link/new},' \
+            user linked "cp /c/key /c/inner; $idle"
+    )
+    until_output 30 "the pod writes there" '^value$' cat "$work/tree/real/new/key"
+    remove linked
+}
+
+changed_label() {
+    step "a container restarts after its volumes have lost their node affinity or their claim"
+    must label node node-1 rack=a
+    must create -f <(
+        label=rack local_claim racked && local_claim lost
+        user steady 'trap exit TERM; echo >>/lost/starts; until rm /racked/exit; do sleep 1; done' racked lost
+    )
+    runs steady
+    must label node node-1 rack-
+    must delete pvc lost --wait=false
+    must patch pvc lost -p '{"metadata": {"finalizers": null}}'
+    touch "$work/racked/exit"
+    until_output 40 "it starts again" '^2 ' wc -l "$work/lost/starts"
+    remove steady
+}
+
+damaged_disk() {
+    step "a local disk is repaired before it is mounted"
+    disk_make "$work/damaged"
+    debugfs -w -R 'ssv state 2' "$work/damaged" 2>/dev/null || fail "mark it as damaged"
+    must create -f <(claim damaged "local: {path: $work/damaged}" && user repaired "$idle" damaged)
+    runs repaired
+    remove repaired
+    expect "its state" 'state: +clean$' "$(dumpe2fs -h "$work/damaged" 2>&1 | grep state:)"
+}
+
+slow_staging() {
+    step "a pod's deletion does not interrupt NodeStageVolume"
+    touch "$work/data/hold"
+    fails NodeStageVolume.slow 3
+    must create -f <(csi_claim slow && user impatient "$idle" slow)
+    until_true 40 "the driver works" count NodeStageVolume slow
+    must delete pod impatient --wait=false
+    must create -f <(user bystander "$idle")
+    runs bystander
+    works hold
+    remove impatient bystander --ignore-not-found
+    expect "its final error left nothing to undo" '^Stage$' "$(story slow)"
+}
+
+false_unpublish() {
+    step "a volume that is still mounted for a pod is not unstaged"
+    fails NodeUnpublishVolume.stuck 0
+    must create -f <(csi_claim stuck && user deceived "$idle" stuck)
+    runs deceived
+    must delete pod deceived --wait=false
+    until_true 30 "the Event" told "FailedUnMount +pod/deceived "
+    expect "the calls" 'Publish Unpublish$' "$(story stuck)"
+    works NodeUnpublishVolume.stuck
+    until_output 30 "it is released" 'Unstage$' story stuck
+}
+
+in_use() {
+    local saved attachment
+    step "a volume is mounted only after the Node lists it as in use"
+    saved=$(kubectl get csidriver "$driver" -o json | jq 'del(.metadata.resourceVersion)')
+    must delete csidriver "$driver"
+    trap 'kubectl create -f - <<<"$saved" >/dev/null' EXIT
+    must create -f - <<END
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: unused}, spec: {
+  matchConstraints: {resourceRules:
+    [{apiGroups: [''], apiVersions: [v1], operations: [UPDATE], resources: [nodes/status]}]},
+  validations: [{expression: '!has(object.status.volumesInUse)'}]}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: unused},
+  spec: {policyName: unused, validationActions: [Deny]}}
+END
+    until_output 20 "the status is refused" denied \
+        kubectl patch node node-1 --subresource status --dry-run=server -p '{"status": {"volumesInUse": ["x"]}}'
+
+    must create -f <(csi_claim far && user careful "$idle" far)
+    attachment=csi-$(printf %s "far${driver}node-1" | sha256sum | cut -c -64)
+    until_true 30 "it is attached" \
+        kubectl patch volumeattachment "$attachment" --subresource status -p '{"status": {"attached": true}}'
+    until_true 30 "the Event" told "FailedMount +pod/careful .*volumesInUse"
+    expect "the calls" '^$' "$(story far)"
+    must delete validatingadmissionpolicybinding unused
+    runs careful
+    remove careful
+    exit # the trap needs the local variable
+}
+
+shutdown() {
+    step "a shutdown unmounts a disk before it stops the driver, which has the same priority"
+    disk_make "$work/data/disk"
+    must create -f <(
+        csi_claim disk
+        volumes="{name: own, csi: {driver: $driver}}," mounts='{name: own, mountPath: /own},' user writer \
+            'trap "echo last >/disk/file; exit" TERM; echo ready $(cat /disk/file); sleep 1000 & wait' disk
+    )
+    until_output 40 "the pod runs" '^ready$' kubectl logs writer
+    agent_signal PWR
+    agent_await_exit
+    expect "the disk" '^last$' "$(debugfs -R 'cat file' "$work/data/disk.img" 2>&1)"
+    expect "the inline volume keeps its data" '^Publish$' "$(story 'csi-[0-9a-f]+')"
+
+    keelson start node-1 >/dev/null || fail "start node-1"
+    until_output 60 "the pod has its disk again" '^ready last$' kubectl logs writer
+    remove writer
+}
+
+failed=''
+for part in ${STEPS:-$common $own}; do ("$part") || failed+=" $part"; done
+[ -z "$failed" ] || fail "these parts:$failed"
