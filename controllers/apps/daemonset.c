@@ -8,6 +8,7 @@
 #include "controllers/framework/pods.h"
 #include "controllers/apps/revisions.h"
 #include "controllers/framework/shared.h"
+#include "controllers/framework/streaks.h"
 #include "controllers/framework/template.h"
 
 #include <stdlib.h>
@@ -17,7 +18,8 @@
 #define GENERATION_LABEL "pod-template-generation"
 #define GENERATION_ANNOTATION "deprecated.daemonset.template.generation"
 #define BURST 250              /* pods created or deleted in one plan */
-#define FAILED_REST_US 5000000 /* the age at which a failed pod is replaced, to slow a crash loop */
+#define FAILED_REST_US 5000000 /* the lowest age at which a failed pod is replaced, to slow a crash loop */
+#define FAILED_REST_MAX_US 900000000
 
 struct daemon_pod {
     struct object *object;
@@ -184,10 +186,25 @@ static void delete_surplus(struct daemons *s, const struct object *pod)
 
 /* --- one node --- */
 
+/* The age doubles with each failure on the node, from a second for the second one. A new template starts again. */
+static int64_t replacement_us(struct daemons *s, const struct object *pod)
+{
+    const int64_t created_us = view_since_us(s->view, pod, pod->created_us);
+    if (pod->succeeded)
+        return created_us + FAILED_REST_US;
+
+    const char *key =
+        arena_printf(&s->plan->arena, "%.*s/%.*s/%.*s", SLICE_ARGS(json_string_at(s->set, "metadata.uid")),
+                     SLICE_ARGS(s->hash), SLICE_ARGS(pod->node));
+    streak_note_failure(s->view, key, pod, created_us);
+    const int64_t age_us = (INT64_C(1000000) << streak_length(s->view, key, NULL)) / 4;
+    return created_us + MIN(MAX(age_us, (int64_t)FAILED_REST_US), (int64_t)FAILED_REST_MAX_US);
+}
+
 /* Deletes terminated pods, so that they are replaced. */
 static void replace_ended(struct daemons *s, const struct object *pod)
 {
-    int64_t rest_us = view_since_us(s->view, pod, pod->created_us) + FAILED_REST_US - s->view->wall_us;
+    int64_t rest_us = replacement_us(s, pod) - s->view->wall_us;
     if (rest_us > 0) {
         const uint64_t rest_ms = (uint64_t)rest_us / 1000 + 1;
         s->plan->again_ms = s->plan->again_ms == 0 ? rest_ms : MIN(s->plan->again_ms, rest_ms);

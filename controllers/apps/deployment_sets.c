@@ -219,12 +219,23 @@ static bool name_taken(const struct rollout *r, const char *name)
     return view_get(r->view, "replicasets.apps", slice_str(key)) != NULL;
 }
 
+#define SET_NAME_MAX 253
+
+/* A long name is cut to leave space for the hash. No hyphen may follow a dot. */
+static char *name_with_hash(struct rollout *r, const char *hash)
+{
+    struct slice base = json_string_at(r->deployment, "metadata.name");
+    base.size = MIN(base.size, SET_NAME_MAX - strlen(hash) - 1);
+    base.size -= slice_has_suffix(base, SLICE("."));
+    return arena_printf(&r->plan->arena, "%.*s-%s", SLICE_ARGS(base), hash);
+}
+
 void rollout_create_set(struct rollout *r)
 {
     char hash[TEMPLATE_HASH_BYTES];
     template_hash(template_stable(r->plan->doc, json_at(r->deployment, "spec.template")),
                   json_int_at(r->deployment, "status.collisionCount", 0), hash);
-    char *name = arena_printf(&r->plan->arena, "%.*s-%s", SLICE_ARGS(json_string_at(r->deployment, "metadata.name")), hash);
+    char *name = name_with_hash(r, hash);
     if (name_taken(r, name)) { /* another template, or another owner, has this name: count up and try once more */
         json_set_int(r->plan->doc, r->status, "collisionCount",
                      saturate_int32(json_int_at(r->status, "collisionCount", 0) + 1));

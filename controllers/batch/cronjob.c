@@ -1,5 +1,5 @@
 /* The cronjob controller creates a Job at each scheduled time. The Job's name contains its time, so a retry never
- * creates a second Job. Of several missed times only the last is run. A CronJob that missed several before its first
+ * creates a second Job. Of several missed times only the last is run. An unchanged CronJob that missed several before its first
  * Job runs none of them, because earlier releases stored CronJobs without running them. The annotation SINCE records
  * from when its times count. */
 #include "common/base.h"
@@ -179,7 +179,8 @@ static int64_t counts_from(struct cron_jobs *c, const struct object *o)
     if (time_parse(since, &since_us) == 0)
         return MAX(created, since_us / 1000000);
     const int64_t first = next_until(c, created);
-    if (first == 0 || next_until(c, first) == 0)
+    const bool changed = json_int_at(c->tree, "metadata.generation", 1) > 1; /* as by resuming it */
+    if (changed || first == 0 || next_until(c, first) == 0)
         return created;
     struct json *annotations = json_copy(c->plan->doc, json_at(c->tree, "metadata.annotations"));
     annotations = annotations != NULL ? annotations : json_new_object(c->plan->doc);

@@ -224,6 +224,7 @@ static void reconcile(struct job *j)
     }
     if (!j->suspended && (json_get(j->status, "startTime") == NULL || has(j, "Suspended")))
         json_set_time(j->plan->doc, j->status, "startTime", j->view->wall_us);
+    job_pods_note_results(j);
     job_count(j);
     job_decide_end(j);
     if (j->object->deleting || job_ends_as(j, "Complete"))

@@ -56,6 +56,7 @@ int64_t job_pod_restarts(const struct object *pod); /* sum over all containers, 
 /* Deletes active pods beyond `wanted`, and those whose index is invalid or taken. They do not count as failures. False
  * if there are none. */
 bool job_pods_remove(struct job *j, int64_t wanted);
+void job_pods_note_results(const struct job *j); /* for the back-off, before they can vanish */
 void job_pods_create(struct job *j, int64_t n);
 void job_pods_end(struct job *j); /* deletes all active pods of a finished Job */
 

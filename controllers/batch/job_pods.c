@@ -9,6 +9,7 @@
 #include "controllers/framework/claim.h"
 #include "controllers/batch/job.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/streaks.h"
 #include "controllers/framework/template.h"
 
 #include <stdlib.h>
@@ -171,43 +172,75 @@ bool job_pods_remove(struct job *j, int64_t wanted)
 
 /* --- making --- */
 
-/* When the pod's last container exited. Without that, when it became unready or was created. */
+/* When the pod's deletion began; 0: it has not. */
+static int64_t deleted_us(const struct object *pod)
+{
+    static const char *const paths[] = {"metadata.deletionTimestamp", "metadata.deletionGracePeriodSeconds"};
+    struct slice v[ARRAY_LEN(paths)];
+    int64_t us;
+    if (!pod->deleting || json_pick(bytes_slice(pod->json), paths, ARRAY_LEN(paths), v, NULL) != 0 ||
+        time_parse(json_unquoted(v[0]), &us) != 0)
+        return 0;
+    return us - (v[1].size > 0 ? saturate_us(strtoll(v[1].data, NULL, 10)) : 0);
+}
+
+/* When the pod's last container exited. Without that, when it became unready, was deleted or was created. */
 static int64_t finished_us(const struct object *pod)
 {
     static const char *const list[] = {"status.containerStatuses"}, *const path[] = {"state.terminated.finishedAt"};
     struct slice statuses = {0}, one, text;
     int64_t last = 0, us;
     (void)json_pick(bytes_slice(pod->json), list, 1, &statuses, NULL); /* a cached object is valid */
-    for (size_t at = 0; json_pick_element(statuses, &at, &one);)
+    for (size_t at = 0; pod->ended && json_pick_element(statuses, &at, &one);)
         if (json_pick(one, path, 1, &text, NULL) == 0 && time_parse(json_unquoted(text), &us) == 0)
             last = MAX(last, us);
-    return last > 0 ? last : MAX(pod->ready_since_us, pod->created_us);
+    if (last > 0)
+        return last;
+    const bool unready = pod->ready == OBJECT_NOT_READY && pod->ready_since_us > 0;
+    return MAX(unready ? pod->ready_since_us : deleted_us(pod), pod->created_us);
 }
 
-static int64_t unready_us(const struct job *j, const struct object *pod)
+static int64_t failed_us(const struct job *j, const struct object *pod)
 {
-    return view_since_us(j->view, pod, pod->ready_since_us);
+    return view_since_us(j->view, pod, finished_us(pod));
 }
 
-/* The backoff after consecutive failures: the time to wait, or 0. */
-static uint64_t back_off(const struct job *j, int64_t index)
+/* A pod that the controller deleted itself, as for a suspension, has lost its finalizer before, and is no failure. */
+void job_pods_note_results(const struct job *j)
 {
-    int64_t last_success = 0, last_failure = 0, failures = 0;
-    for (size_t i = 0; i < j->count; i++)
-        if (j->pods[i].state == JOB_POD_SUCCEEDED && (index < 0 || j->pods[i].index == index))
-            last_success = MAX(last_success, unready_us(j, j->pods[i].object));
-    for (size_t i = 0; i < j->count; i++) {
+    const char *key = j->object->uid;
+    int64_t success_us = 0;
+    for (size_t i = 0; i < j->count && j->index_limit < 0; i++) {
         const struct job_pod *p = &j->pods[i];
-        if (p->state != JOB_POD_FAILED || (index >= 0 && p->index != index) || unready_us(j, p->object) < last_success)
-            continue;
-        failures++;
-        last_failure = MAX(last_failure, view_since_us(j->view, p->object, finished_us(p->object)));
+        if (p->state == JOB_POD_SUCCEEDED)
+            success_us = MAX(success_us, view_since_us(j->view, p->object, p->object->ready_since_us));
+        else if (p->state == JOB_POD_FAILED &&
+                 (p->tracked || !p->object->deleting || streak_has(j->view, key, p->object)))
+            streak_note_failure(j->view, key, p->object, failed_us(j, p->object));
     }
-    if (failures == 0)
+    streak_note_success(j->view, key, success_us);
+}
+
+/* The time to wait after consecutive failures, or 0. */
+static uint64_t back_off(const struct job *j, int64_t failures, int64_t last_us)
+{
+    if (failures <= 0)
         return 0;
     int64_t wait_ms = MIN((int64_t)BACK_OFF_MS << MIN(failures - 1, (int64_t)10), (int64_t)BACK_OFF_MAX_MS);
-    int64_t left_ms = wait_ms - (j->view->wall_us - last_failure) / 1000;
+    int64_t left_ms = wait_ms - (j->view->wall_us - last_us) / 1000;
     return left_ms > 0 ? (uint64_t)left_ms : 0;
+}
+
+/* With backoffLimitPerIndex, the last failed pod has the count, and stays until it has a successor. */
+static uint64_t index_back_off(const struct job *j, int64_t index)
+{
+    uint64_t wait_ms = 0;
+    for (size_t i = 0; i < j->count; i++) {
+        const struct job_pod *p = &j->pods[i];
+        if (p->state == JOB_POD_FAILED && p->index == index)
+            wait_ms = MAX(wait_ms, back_off(j, p->failures + p->ignored + 1, failed_us(j, p->object)));
+    }
+    return wait_ms;
 }
 
 static void notify_index(struct json_doc *d, struct json *containers)
@@ -300,7 +333,7 @@ static void create_indexed(struct job *j, int64_t n)
     for (int64_t index = 0; index < j->completions && n > 0 && has_capacity(j); index++) {
         if (index_set_has(&busy, index) || index_set_has(&j->completed, index) || index_set_has(&j->given_up, index))
             continue;
-        uint64_t wait_ms = j->index_limit >= 0 ? back_off(j, index) : 0;
+        uint64_t wait_ms = j->index_limit >= 0 ? index_back_off(j, index) : 0;
         if (wait_ms > 0)
             again_in(j, wait_ms);
         else
@@ -312,7 +345,9 @@ static void create_indexed(struct job *j, int64_t n)
 
 void job_pods_create(struct job *j, int64_t n)
 {
-    uint64_t wait_ms = j->index_limit >= 0 ? 0 : back_off(j, -1);
+    int64_t last_us;
+    const int64_t failures = streak_length(j->view, j->object->uid, &last_us);
+    const uint64_t wait_ms = back_off(j, failures, last_us);
     if (wait_ms > 0) {
         again_in(j, wait_ms);
         return;

@@ -15,7 +15,15 @@
 #define DEFAULT_TOLERATIONS "[" DEFAULT_TOLERATION(TAINT_NOT_READY) "," DEFAULT_TOLERATION(TAINT_UNREACHABLE) "]"
 #define DEFAULT_MARKER "true"
 
-enum { FAILED = 1, DUAL_STACK = 2, AFFINITY_MATTERS = 4, EPHEMERAL = 8, DATA_MATTERS = 16, RESIZING = 32 };
+enum {
+    FAILED = 1,
+    DUAL_STACK = 2,
+    AFFINITY_MATTERS = 4,
+    EPHEMERAL = 8,
+    DATA_MATTERS = 16,
+    RESIZING = 32,
+    TOLERATES = 64
+};
 
 static const char *const annotations[] = {"controller.kubernetes.io/pod-deletion-cost",
                                           "batch.kubernetes.io/job-index-failure-count",
@@ -72,7 +80,7 @@ static const struct reduction volume_table = {REDUCE_FIELDS(volume_fields), .tra
 static unsigned condition_traits(const struct reduce_source *s)
 {
     const struct slice type = reduce_value(s, "type");
-    if (slice_is(type, "\"Ready\""))
+    if (slice_is(type, "\"Ready\"") || (slice_is(type, "\"PodScheduled\"") && reduce_inherits(s, TOLERATES)))
         return 0;
     return slice_is(type, "\"DisruptionTarget\"") || slice_is(type, "\"PodResizePending\"") ? REDUCE_WHOLE
                                                                                             : REDUCE_DROP;
@@ -129,7 +137,11 @@ static unsigned pod_traits(const struct reduce_source *s)
 {
     const bool affinity =
         json_unquoted(reduce_value(s, "spec.nodeName")).size == 0 || reduce_contains(s, "spec.affinity", "\"namespace");
-    return (affinity ? AFFINITY_MATTERS : 0) | (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0) |
+    /* tolerationSeconds count from the binding. The default tolerations do not get a pod bound to a tainted node. */
+    const bool tolerates = !slice_is(reduce_value(s, "spec.tolerations"), DEFAULT_TOLERATIONS) &&
+                           reduce_contains(s, "spec.tolerations", "\"tolerationSeconds\"");
+    return (tolerates ? TOLERATES : 0u) | (affinity ? AFFINITY_MATTERS : 0) |
+           (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0) |
            (slice_is(reduce_value(s, "status.phase"), "\"Failed\"") ? FAILED : 0) | (may_be_resizing(s) ? RESIZING : 0);
 }
 

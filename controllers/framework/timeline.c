@@ -3,14 +3,17 @@
 
 #include "controllers/framework/timeline.h"
 
+#include "common/mem.h"
 #include "common/saturate.h"
 #include "common/table_hash.h"
+#include "controllers/framework/streaks.h"
 #include "controllers/framework/view.h"
 
 #define SIGHTINGS_MAX 200000 /* beyond it, a future time counts from its object's last change */
 
 void timeline_release(struct timeline *t)
 {
+    MAP_RELEASE_WITH(&t->streaks, mem_free);
     map_release(&t->sightings);
     map_release(&t->older_sightings);
 }
@@ -20,6 +23,7 @@ void timeline_sweep(struct timeline *t)
     map_release(&t->older_sightings);
     t->older_sightings = t->sightings;
     t->sightings = (struct map){0};
+    streaks_sweep(&t->streaks);
 }
 
 int64_t view_sighting_us(const struct view *v, int64_t monotonic_us)

@@ -146,6 +146,8 @@ static void write_endpoints(const struct view *v, struct plan *plan, struct obje
     labels = labels == NULL ? json_new_object(d) : labels;
     if (service_is_headless(service))
         json_set_str(d, labels, HEADLESS_LABEL, "");
+    else
+        json_remove(labels, HEADLESS_LABEL);
     json_set_str(d, labels, ENDPOINTS_MANAGER_LABEL, "endpoint-controller");
     json_set(d, metadata, "labels", labels);
     bool truncated;
@@ -188,6 +190,13 @@ static void delete_manual(const struct view *v, struct slice key, struct plan *p
     plan_if_gone(plan, service, 1);
 }
 
+/* A Service that only waits for a finalizer, such as a load balancer's, still has Endpoints. */
+static bool sheds_dependents(const struct view *v, const struct object *service)
+{
+    const struct object *namespace = view_get(v, "namespaces", service->namespace);
+    return service->deleting && (service->foreground || service->orphan || (namespace != NULL && namespace->deleting));
+}
+
 static void endpoints_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     if (slice_has_prefix(key, SLICE(DELETED))) {
@@ -199,7 +208,7 @@ static void endpoints_reconcile(const struct view *v, struct slice key, struct p
     if (o == NULL)
         return; /* its Endpoints belong to it and go with it */
     const struct json *service = object_tree(o, plan->doc);
-    if (!service_selects(service) || (old != NULL ? old->deleting : o->deleting))
+    if (!service_selects(service) || (old != NULL ? old->deleting : sheds_dependents(v, o)))
         return;
     service_pods_collect(&pods, v, plan, o, service, json_bool_at(service, "spec.publishNotReadyAddresses", false));
     keep_family(&pods, service_families(service).first);

@@ -383,6 +383,8 @@ static struct json *labels_of(struct slicing *s)
     json_set_str(d, labels, MANAGER_LABEL, MANAGER);
     if (service_is_headless(s->service))
         json_set_str(d, labels, HEADLESS_LABEL, "");
+    else
+        json_remove(labels, HEADLESS_LABEL);
     return labels;
 }
 

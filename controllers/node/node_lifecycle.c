@@ -47,7 +47,9 @@ static uint64_t time_left(const struct view *v, const struct object *o, struct p
         since = o->ready == OBJECT_READY ? MAX(view_seen_us(v, lease), view_seen_us(v, o)) : view_seen_us(v, lease);
     } else {
         grace_us = (int64_t)(v->node_startup_grace_ms > 0 ? v->node_startup_grace_ms : NODE_STARTUP_GRACE_MS) * 1000;
-        since = view_since_us(v, o, o->created_us);
+        const struct json *ready = condition_find(json_get(object_tree(o, plan->doc), "status"), "Ready");
+        const bool reports = o->ready != OBJECT_READY_UNKNOWN && json_string_at(ready, "lastHeartbeatTime").size > 0;
+        since = reports ? view_seen_us(v, o) : view_since_us(v, o, o->created_us);
     }
     int64_t left = since + grace_us - v->wall_us;
     return left <= 0 ? 0 : (uint64_t)left / 1000 + 1;

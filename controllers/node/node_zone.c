@@ -40,11 +40,12 @@ static void count(void *arg, struct object *node)
 {
     struct zone *z = arg;
     bool ready = node->ready == OBJECT_READY;
-    z->any_ready = z->any_ready || ready;
+    const bool counts = object_label(node, SLICE("node.kubernetes.io/exclude-disruption")).data == NULL;
+    z->any_ready = z->any_ready || (counts && ready);
     if (!slice_equal(zone_of(node), z->name) || !slice_equal(region_of(node), z->region))
         return;
-    z->ready += ready;
-    z->silent += !ready;
+    z->ready += counts && ready;
+    z->silent += counts && !ready;
     if (node->silenced_us != 0)
         z->last_us = MAX(z->last_us, view_since_us(z->view, node, node->silenced_us));
     z->ahead += !ready && node->silenced_us == 0 && waits_longer(node, z->node);

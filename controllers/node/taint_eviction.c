@@ -36,8 +36,15 @@ static int64_t tainted_us(const struct view *v, const struct object *node, const
     return view_sighting_us(v, object_taint_since(node, taint));
 }
 
+static int64_t bound_us(const struct view *v, const struct object *o, const struct json *pod)
+{
+    const struct json *scheduled = condition_find(json_get(pod, "status"), "PodScheduled");
+    int64_t us;
+    return view_since_us(v, o, time_parse(json_string_at(scheduled, "lastTransitionTime"), &us) == 0 ? us : o->created_us);
+}
+
 /* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */
-static int64_t deadline(const struct view *v, const struct object *node, const struct object *pod, const struct tolerations *tolerations, const struct json *taint)
+static int64_t deadline(const struct view *v, const struct object *node, int64_t arrived_us, const struct tolerations *tolerations, const struct json *taint)
 {
     const struct json *toleration = tolerations_find(tolerations, taint);
     int64_t seconds = 0;
@@ -45,7 +52,7 @@ static int64_t deadline(const struct view *v, const struct object *node, const s
         return INT64_MAX;
     if (toleration != NULL)
         seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
-    return MAX(tainted_us(v, node, taint), view_since_us(v, pod, pod->created_us)) + saturate_us(seconds);
+    return MAX(tainted_us(v, node, taint), arrived_us) + saturate_us(seconds);
 }
 
 static void evict(const struct view *v, struct plan *plan, struct object *o, const struct object *node)
@@ -69,6 +76,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     const struct json *pod = object_tree(o, plan->doc);
     if (o->deleting && slice_is(json_string_at(condition_find(json_get(pod, "status"), POD_DISRUPTION), "status"), "True"))
         return; /* a pod that is terminating for another cause still gets the condition */
+    const int64_t arrived_us = bound_us(v, o, pod);
     int64_t when = INT64_MAX;
     const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
     struct json_iterator i = json_iterate(taints);
@@ -76,7 +84,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     tolerations_init(&tolerations, reduced_tolerations(pod, plan->doc), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
-            when = MIN(when, deadline(v, node, o, &tolerations, i.value));
+            when = MIN(when, deadline(v, node, arrived_us, &tolerations, i.value));
     tolerations_release(&tolerations);
     if (when <= v->wall_us)
         evict(v, plan, o, node);

@@ -339,9 +339,30 @@ static void two_volumes_of_one_disk_are_decided_together(void **state)
     plan_free(p);
 }
 
+static void the_access_mode_limits_the_nodes(void **state)
+{
+    static const struct {
+        const char *mode;
+        size_t further;
+    } cases[] = {{"ReadWriteOnce", 0}, {"ReadWriteOncePod", 0}, {"ReadOnlyMany", 1}, {"ReadWriteMany", 1}};
+    struct fake_view *v = *state;
+    add_node(v, "n", "", "");
+    add_node(v, "m", "", "");
+    add_pod(v, "a", "n", "Running");
+    add_pod(v, "b", "m", "Pending");
+    add_attachment(v, "n", "\"attached\":true");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        add_volume(v, cases[i].mode, SOURCE);
+        struct plan *p = reconcile(v, "disk/d.e^h");
+        assert_int_equal(fake_plan_count(p, PLAN_CREATE), cases[i].further);
+        plan_free(p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_access_mode_limits_the_nodes, fake_view_setup, fake_view_teardown),
         cmocka_unit_test(names_are_those_of_kubernetes),
         cmocka_unit_test_setup_teardown(the_first_pod_attaches, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(others_are_not_attached, fake_view_setup, fake_view_teardown),

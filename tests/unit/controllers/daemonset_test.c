@@ -1,6 +1,7 @@
 /* A DaemonSet among its nodes: where it runs, and how an update goes from node to node. */
 #include "tests/test.h"
 
+#include "common/env/clock.h"
 #include "controllers/apps/daemonset.h"
 #include "tests/support/fake_view.h"
 
@@ -228,9 +229,36 @@ static void an_adopted_pod_is_replaced(void **state)
     plan_free(p);
 }
 
+static void failed_pods_are_replaced_ever_later(void **state)
+{
+    static const int64_t pauses_s[] = {5, 5, 5, 5, 8, 16, 32, 64, 128, 256, 512, 900, 900};
+    struct fake_view *v = *state;
+    char hash[32], now[TIME_TEXT_MAX];
+    add_node(v, "n1", "", "");
+    add_set(v, "a:1", "", "");
+    for (size_t i = 0; i < ARRAY_LEN(pauses_s); i++) {
+        time_format(v->view.wall_us, 0, now);
+        fake_view_add(
+            v, "pods",
+            "{\"metadata\":{\"name\":\"p\",\"namespace\":\"ns\",\"uid\":\"u%zu\",\"creationTimestamp\":\"%s\","
+            "\"labels\":{\"app\":\"logs\"},\"ownerReferences\":[{\"uid\":\"d1\",\"controller\":true}]},"
+            "\"spec\":{\"nodeName\":\"n1\"},\"status\":{\"phase\":\"Failed\"}}",
+            i, now);
+        struct plan *p = reconcile(v, hash);
+        assert_int_equal(p->again_ms / 1000, pauses_s[i]);
+        plan_free(p);
+
+        v->view.wall_us += pauses_s[i] * 1000000;
+        p = reconcile(v, hash);
+        assert_true(deletes(p, "ns/p"));
+        plan_free(p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(failed_pods_are_replaced_ever_later, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(one_on_each_node_that_fits, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(waits_for_its_node, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(updates_one_after_the_other, fake_view_setup, fake_view_teardown),

@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "controllers/batch/job.h"
 #include "tests/support/fake_view.h"
 
@@ -295,9 +296,59 @@ static void sets_of_indexes(void **state)
     buf_release(&text);
 }
 
+static void assert_pause(struct fixture *f, int64_t seconds, const char *then)
+{
+    f->v.view.wall_us += (seconds - 1) * 1000000;
+    assert_string_equal(run(f), "");
+    f->v.view.wall_us += 1000000;
+    assert_string_equal(run(f), then);
+}
+
+/* Begins the deletion of a pod that has reported nothing. The fixture removes it with its finalizer. */
+static void evict_pod(struct fixture *f, const char *key)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = tree_of(f, d, "pods", key);
+    json_set_time(d, json_get(pod, "metadata"), "deletionTimestamp", f->v.view.wall_us + 30000000);
+    json_set_int(d, json_get(pod, "metadata"), "deletionGracePeriodSeconds", 30);
+    put(f, "pods", pod);
+    json_doc_free(d);
+    assert_string_equal(run(f), "");
+}
+
+static void the_back_off_outlasts_deleted_pods(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"completions\":2,\"backoffLimit\":6,");
+    run(f);
+    evict_pod(f, "ns/p0");
+    assert_null(view_get(&f->v.view, "pods", SLICE("ns/p0")));
+    assert_pause(f, 10, "+p1 ");
+    evict_pod(f, "ns/p1");
+    assert_pause(f, 20, "+p2 ");
+
+    end_pod(f, "p2", 0);
+    assert_string_equal(run(f), "+p3 ");
+    evict_pod(f, "ns/p3");
+    assert_pause(f, 10, "+p4 ");
+}
+
+static void the_back_off_of_an_index_outlasts_deleted_pods(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"completionMode\":\"Indexed\",\"completions\":1,\"backoffLimitPerIndex\":6,");
+    run(f);
+    evict_pod(f, "ns/p0");
+    assert_pause(f, 10, "+p1 ");
+    evict_pod(f, "ns/p1");
+    assert_pause(f, 20, "+p2 ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_back_off_outlasts_deleted_pods, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_back_off_of_an_index_outlasts_deleted_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(runs_to_completion, setup, teardown),
         cmocka_unit_test_setup_teardown(counts_once, setup, teardown),
         cmocka_unit_test_setup_teardown(fails_after_the_limit, setup, teardown),

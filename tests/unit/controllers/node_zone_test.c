@@ -97,11 +97,27 @@ static void most_of_a_large_zone_goes_slowly(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fake_view_setup, fake_view_teardown)
 
+static void excluded_nodes_do_not_halt_evictions(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, "a", 0, -1, -1);
+    for (int i = 1; i <= 3; i++)
+        fake_view_add(v, "nodes",
+                      "{\"metadata\":{\"name\":\"a-%d\",\"labels\":{\"topology.kubernetes.io/zone\":\"a\","
+                      "\"node.kubernetes.io/exclude-disruption\":\"\"}}}",
+                      i);
+    assert_int_equal(wait_of(v, "a-1"), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(one_node_goes_after_the_other), CASE(nobody_goes_when_no_node_is_ready), CASE(most_of_a_small_zone_stays),
-        CASE(two_of_three_are_few),          CASE(most_of_a_large_zone_goes_slowly),
+        CASE(excluded_nodes_do_not_halt_evictions),
+        CASE(one_node_goes_after_the_other),
+        CASE(nobody_goes_when_no_node_is_ready),
+        CASE(most_of_a_small_zone_stays),
+        CASE(two_of_three_are_few),
+        CASE(most_of_a_large_zone_goes_slowly),
     };
     return RUN_TESTS(tests);
 }

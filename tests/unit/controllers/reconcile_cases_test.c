@@ -89,6 +89,10 @@
     "{'key':'node.kubernetes.io/" key "','operator':'Exists','effect':'NoExecute','tolerationSeconds':300}"
 #define WITH_GPU POD("a", "", "'containers':[{'resources':{'requests':{'a.com/gpu':'1'}}}]", "")
 
+#define FIVE(text) text text text text text
+#define LONG_NAME FIVE(FIVE("abcdefghij"))
+#define FALSELY_HEADLESS NEAR(",'labels':{'service.kubernetes.io/headless':''}", "PreferClose")
+
 struct row {
     const char *name;
     const struct controller *controller;
@@ -114,6 +118,30 @@ static const struct row rows[] = {
     {"a larger allocation counts", &controller_resourcequota, "ns/q",
      .objects = {QUOTA("'requests.storage':'9Gi'"), PVC("", SIZED, "'allocatedResources':{'storage':'3Gi'}")},
      .has = {"'used':{'requests.storage':'3Gi'}"}},
+    {"a toleration counts from the binding", &controller_taint_eviction, "ns/a", .later_s = 299,
+     .objects = {NODE("n", "'taints':[{'key':'node.kubernetes.io/unreachable','effect':'NoExecute',"
+                           "'timeAdded':'2023-11-14T20:00:00Z'}]"),
+                 POD("a", "", "'nodeName':'n','tolerations':[" TOLERATES("unreachable") "]",
+                     "'conditions':[{'type':'PodScheduled','lastTransitionTime':'2023-11-14T22:13:20Z'}]")},
+     .lacks = "delete"},
+    {"a status is a heartbeat without a Lease", &controller_node_lifecycle, "n", .later_s = 30,
+     .objects = {"nodes {'metadata':{'name':'n'},'status':{'conditions':[{'type':'Ready','status':'True',"
+                 "'lastHeartbeatTime':'2023-11-14T22:13:20Z'}]}}"},
+     .lacks = "Unknown"},
+    {"a resumed CronJob runs its last missed time", &controller_cronjob, "ns/c",
+     .objects = {OBJECT("cronjobs.batch", "batch/v1", "CronJob", "c",
+                        ",'generation':2,'creationTimestamp':'2023-11-14T10:00:00Z'",
+                        "'spec':{'schedule':'0 * * * *','jobTemplate':{'spec':{}}}")},
+     .has = {"create", "22:00:00Z"}},
+    {"a long name leaves space for the hash", &controller_deployment, "ns/" LONG_NAME,
+     .objects = {APP("deployments", "Deployment", LONG_NAME, "", "'replicas':1," TEMPLATE(""), "")}, .has = {"create"},
+     .lacks = LONG_NAME "-"},
+    {"Endpoints get no false headless label", &controller_endpoints, "ns/s", .objects = {FALSELY_HEADLESS, BACKEND},
+     .has = {"create"}, .lacks = "headless"},
+    {"nor do EndpointSlices", &controller_endpointslice, "ns/s", .objects = {FALSELY_HEADLESS, BACKEND, ZONED},
+     .has = {"create"}, .lacks = "headless"},
+    {"a Service that waits for a finalizer has Endpoints", &controller_endpoints, "ns/s",
+     .objects = {NEAR(GOING ",'finalizers':['a.com/b']", "PreferClose"), BACKEND}, .has = {"create"}},
     {"the default tolerations last 300 seconds", &controller_taint_eviction, "ns/a",
      .objects = {UNREACHABLE,
                  POD("a", "", "'nodeName':'n','tolerations':[" TOLERATES("not-ready") "," TOLERATES("unreachable") "]",

@@ -232,9 +232,22 @@ static void the_partition_counts_from_the_first_ordinal(void **state)
     assert_plan(p, "+db-5");
 }
 
+static void an_unhealthy_pod_waits_for_unhealthy_ones_below_it(void **state)
+{
+    struct fixture *f = *state;
+    set_spec(f, "a:1", "\"replicas\":1");
+    add_pod(f, "db-0", "x", "Running", false);
+    add_pod(f, "db-1", "x", "Pending", false);
+    add_pod(f, "db-2", "x", "Pending", false);
+    assert_plan(reconcile(f, f->new), "");
+    add_pod(f, "db-1", "x", "Running", false);
+    assert_plan(reconcile(f, f->new), "-db-2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(an_unhealthy_pod_waits_for_unhealthy_ones_below_it, setup, teardown),
         cmocka_unit_test_setup_teardown(the_partition_counts_from_the_first_ordinal, setup, teardown),
         cmocka_unit_test_setup_teardown(comes_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(comes_at_once_where_told, setup, teardown),
