@@ -71,6 +71,7 @@ bool cycle_fits_uncached(struct cycle *c, const struct node_info *node)
             now.skips[i] = p->pre_filter(&now, &now.state[i], &now.obstacle) == PRE_FILTER_SKIP;
     }
     const bool affordable = cycle_spend_on_node(c->pod, node);
+    c->trial_work += left.work + cycle_work_ordinary(c->snapshot) - budget->work;
     budget->work = MIN(budget->work, left.work);
     budget->bytes = left.bytes; /* the counts are freed below */
     const uint8_t before = c->verdicts[node->slot];
@@ -137,6 +138,7 @@ bool cycle_filter(struct cycle *c, struct snapshot *s, struct pod_info *pod)
     const uint32_t used = s->table.used;
     *c = (struct cycle){.snapshot = s, .table = &s->table, .pod = pod};
     c->verdicts = arena_alloc(&c->memory, used + 1);
+    snapshot_hide_nominees(s, pod->priority, true);
     domains_begin(s);
     cycle_work_begin(s, pod);
     if (!look_at_pod(c))
@@ -175,6 +177,13 @@ const struct plugin *cycle_refused_by(const struct cycle *c, const struct node_i
     return cycle_refused_at(c, node->slot);
 }
 
+bool cycle_eviction_helps(struct cycle *c, uint32_t slot)
+{
+    const struct plugin *p = cycle_refused_at(c, slot);
+    return p != NULL && p->eviction_helps &&
+           (p->is_final == NULL || !p->is_final(c, c->state[c->verdicts[slot] - 1], c->snapshot->by_slot[slot]));
+}
+
 size_t cycle_why(struct cycle *c, const struct node_info *node, const char *ret[WHY_MAX])
 {
     const struct plugin *p = cycle_refused_by(c, node);
@@ -200,20 +209,17 @@ static void rate_one_by_one(struct cycle *c, size_t place, int32_t *rates)
 static struct rated scale(const struct cycle *c, enum rating rating, const int32_t *rates)
 {
     int32_t lowest = INT32_MAX, highest = INT32_MIN;
-    int64_t have = 0;
     for (uint32_t i = 0; rating != RATING_PERCENT && i < c->table->used; i++) {
         if (c->verdicts[i] == 0 && (rates[i] > highest || rates[i] < lowest)) {
             highest = MAX(highest, rates[i]);
             lowest = MIN(lowest, rates[i]);
         }
     }
-    for (uint32_t i = 0; rating == RATING_BY_HOW_MANY && i < c->table->used; i++)
-        have += c->verdicts[i] != VERDICT_ABSENT && rates[i] > 0;
     const int64_t least = lowest, most = highest;
     switch (rating) {
     case RATING_PERCENT: return (struct rated){.rates = rates, .times = 1, .by = 1};
-    case RATING_BY_HOW_MANY: return (struct rated){.rates = rates, .times = have, .by = (int64_t)c->snapshot->known};
-    case RATING_FROM_LEAST: return (struct rated){.rates = rates, .less = least, .times = 100, .by = most - least};
+    case RATING_FROM_LEAST:
+        return (struct rated){.rates = rates, .less = least, .times = 100, .by = most - least, .inexact = true};
     case RATING_MORE_IS_BETTER:
     case RATING_LESS_IS_BETTER: break;
     }
@@ -222,7 +228,9 @@ static struct rated scale(const struct cycle *c, enum rating rating, const int32
 
 static int32_t weighted(const struct rated *r, uint32_t slot)
 {
-    const int32_t score = (int32_t)((r->rates[slot] - r->less) * r->times / r->by);
+    const int64_t rate = r->rates[slot] - r->less;
+    const int32_t score =
+        r->inexact ? (int32_t)((double)rate / (double)r->by * (double)r->times) : (int32_t)(rate * r->times / r->by);
     return r->weight * (r->reversed ? 100 - score : score);
 }
 
@@ -237,6 +245,12 @@ static void add_scores(const struct cycle *c, size_t place, const int32_t *rates
         return;
     const uint8_t *verdicts = c->verdicts;
     const uint32_t used = c->table->used;
+    if (p->rating == RATING_PERCENT) {
+        for (uint32_t i = 0; i < used; i++)
+            total[i] += r.weight * rates[i];
+        return;
+    }
+
     int64_t rate = INT64_MIN; /* most nodes have the rate of the one before, and a score costs a division */
     int32_t score = 0;
     for (uint32_t i = 0; i < used; i++) {
@@ -333,4 +347,9 @@ const struct node_info *cycle_best(struct cycle *c, uint64_t random)
     return c->snapshot->by_slot[slot];
 }
 
-void cycle_release(struct cycle *c) { arena_clear(&c->memory); }
+void cycle_release(struct cycle *c)
+{
+    if (c->snapshot != NULL)
+        snapshot_hide_nominees(c->snapshot, c->pod->priority, false);
+    arena_clear(&c->memory);
+}

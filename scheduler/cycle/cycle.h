@@ -24,6 +24,7 @@ struct rated {
     int64_t less, times, by;
     int32_t weight;
     bool reversed; /* less is better */
+    bool inexact;  /* it divides first, in floating point, and so rounds like kube-scheduler */
 };
 
 struct cycle {
@@ -39,10 +40,11 @@ struct cycle {
     struct rated *rated;           /* one for each plugin, by its place; once there are scores */
     uint32_t leaders[LEADERS_MAX]; /* slots of the highest scores, the highest first */
     size_t leader_count;           /* below LEADERS_MAX: no other node is feasible */
+    size_t trial_work;             /* what preemption has cost, including the part that the budget is not charged for */
     struct arena memory;           /* for this struct's arrays and for plugins */
 };
 
-/* Runs PreFilter and Filter of all plugins. True if a node is feasible. Call cycle_release in either case. */
+/* Runs PreFilter and Filter of all plugins. True if a node is feasible. Call cycle_release in either case, before the snapshot changes: until then it hides the nominated pods of lower priority. */
 bool cycle_filter(struct cycle *c, struct snapshot *s, struct pod_info *pod);
 /* The best feasible node; `random` breaks ties. NULL if there is none. */
 const struct node_info *cycle_best(struct cycle *c, uint64_t random);
@@ -58,6 +60,7 @@ const struct plugin *cycle_refused_by(const struct cycle *c, const struct node_i
 /* Does the plugin at that place refuse the node? */
 bool cycle_refuses(struct cycle *c, size_t place, const struct node_info *node);
 const struct plugin *cycle_refused_at(const struct cycle *c, uint32_t slot); /* the same; also NULL for an empty slot */
+bool cycle_eviction_helps(struct cycle *c, uint32_t slot); /* the node is refused because of its pods */
 /* True if the pod fits on the node after pods were added or removed since the cycle began. */
 bool cycle_fits_uncached(struct cycle *c, const struct node_info *node);
 bool cycle_minds_pods(const struct cycle *c); /* true if cycle_fits_uncached must recount the pod's neighbours */

@@ -440,4 +440,5 @@ const struct plugin plugin_extender = {
     .why = why,
     .rate = rate,
     .weight = 1,
+    .newcomers_help = true, /* it may count what pods use */
 };

@@ -32,7 +32,7 @@ static void count_reasons(struct cycle *c, struct decision *ret)
         if (p == NULL)
             continue;
         ret->refused_by |= UINT32_C(1) << (c->verdicts[i] - 1);
-        ret->eviction_helps += p->eviction_helps;
+        ret->eviction_helps += cycle_eviction_helps(c, i);
         ret->storage_helps |= p->storage_helps;
         ret->newcomers_help |= p->newcomers_help;
         why[0] = p->reason;
@@ -41,32 +41,29 @@ static void count_reasons(struct cycle *c, struct decision *ret)
     }
 }
 
-/* The pod's nominated node while pods of lower priority terminate there, or NULL. */
-static const struct node_info *awaited_node(const struct snapshot *s, const struct pod_info *pod)
+static bool has_victims(const struct node_info *node, const struct pod_info *pod)
 {
-    const struct node_info *promised = map_get(&s->nodes, json_string_at(pod->tree, "status.nominatedNodeName"));
-    if (promised == NULL || !promised->known)
-        return NULL;
-    LIST_FOR_EACH(at, &promised->pods) {
+    LIST_FOR_EACH(at, &node->pods) {
         const struct placed_pod *p = container_of(at, struct placed_pod, link);
-        if (p->deleting && p->priority < pod->priority)
-            return promised;
+        if (p->preempted && p->priority < pod->priority)
+            return true;
     }
-    return NULL;
+    return false;
 }
 
+/* A pod waits for its victims only while that can help. The node may have failed, or gone to a more important pod. */
 static void look_for_victims(struct cycle *c, struct decision *ret)
 {
-    struct preemption p;
+    const struct node_info *nominated = c->pod->nominated;
+    struct preemption p = {.node = NULL};
     if (!ret->may_preempt)
         return;
-    const struct node_info *awaited = awaited_node(c->snapshot, c->pod);
-    if (awaited != NULL) {
-        preemption_on(c, awaited, &p); /* a pod of higher priority may have taken its place */
-        ret->awaited = p.node != NULL ? awaited->name : NULL;
-        return;
-    }
-    if (c->pod->advice != NULL && c->pod->advice->victims != NULL)
+    if (nominated != NULL && cycle_eviction_helps(c, nominated->slot) && has_victims(nominated, c->pod))
+        preemption_on(c, nominated, &p);
+
+    if (p.node != NULL)
+        ret->awaits = true;
+    else if (c->pod->advice != NULL && c->pod->advice->victims != NULL)
         preemption_among(c, c->pod->advice->victims, &p);
     else
         preemption_find(c, &p, NULL, NULL);
@@ -95,11 +92,12 @@ void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, s
 {
     struct cycle c;
     size_t place = 0;
-    *ret = (struct decision){.nodes = s->known,
-                             .may_preempt = (pod->profile == NULL || !pod->profile->without_preemption) &&
-                                            !slice_is(json_string_at(pod->tree, "spec.preemptionPolicy"), "Never")};
+    *ret = (struct decision){.nodes = s->known, .without_preemption = pod->profile != NULL && pod->profile->without_preemption};
+    ret->may_preempt = !ret->without_preemption && !slice_is(json_string_at(pod->tree, "spec.preemptionPolicy"), "Never");
     if (cycle_filter(&c, s, pod)) {
         const struct node_info *best = cycle_best(&c, random);
+        if (pod->nominated != NULL && cycle_stands(&c, pod->nominated))
+            best = pod->nominated; /* its victims have gone for it, or its volumes are being prepared there */
         ret->node = best->name;
         mem_free(pod->choice);
         pod->choice = choice_of(&c, best);
@@ -149,7 +147,11 @@ void decision_text(const struct decision *d, struct buf *out)
         buf_printf(out, ": %s.", d->obstacle);
     else
         append_sorted(out, texts, d->reason_count);
-    if (!d->may_preempt && d->obstacle == NULL) {
+    if (d->awaits)
+        buf_append_str(out, " preemption: not eligible due to a terminating pod on the nominated node.");
+    if (d->nominated != NULL || d->without_preemption)
+        return;
+    if (!d->may_preempt) {
         buf_append_str(out, " preemption: not eligible due to preemptionPolicy=Never.");
         return;
     }

@@ -25,11 +25,12 @@ struct decision {
     uint32_t refused_by; /* plugins that turned it down, a set of their places */
     bool storage_helps, newcomers_help; /* some plugin said so that turned it down */
     bool may_preempt;   /* its policy lets others go for it */
+    bool without_preemption; /* by its profile */
     /* Where it could be, if some pods of a lower priority went; NULL: nowhere. Keys and namespaces are borrowed. */
     const char *nominated;
     struct placed_pod **victims; /* decision_release */
     size_t victim_count;
-    const char *awaited; /* instead of `nominated`: the node of an earlier nomination, whose victims still terminate */
+    bool awaits; /* the victims of an earlier cycle still terminate there, so no further pod is evicted */
 };
 void decision_release(struct decision *d);
 

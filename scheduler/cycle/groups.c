@@ -21,6 +21,7 @@ void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat)
     c->slots[c->count] = p->node->slot;
     c->pods[c->count++] = p;
     c->deleting += p->deleting;
+    c->nominated += p->nominated;
 }
 
 /* The last pod moves into the free position. */
@@ -30,6 +31,7 @@ void crowd_leave(struct crowd *c, struct placed_pod *p, unsigned seat)
     ASSERT(at < c->count && c->pods[at] == p);
     c->count--;
     c->deleting -= p->deleting;
+    c->nominated -= p->nominated;
     c->slots[at] = c->slots[c->count];
     c->pods[at] = c->pods[c->count];
     c->pods[at]->seats[seat] = (uint32_t)at;
@@ -175,7 +177,7 @@ struct pod_group *groups_find(struct groups *g, const char *key, const struct js
     const struct json *own = shared_part(tree, group->doc);
     group->labels = json_at(own, "metadata.labels");
     group->namespace = json_string_at(own, "metadata.namespace");
-    group->terms = pod_terms_read(own, group->doc);
+    group->terms = pod_terms_read(own);
     (void)map_put(&g->all, slice_str(key), group); /* it was not there */
     change_lists(g, group, list_add);
     return group;

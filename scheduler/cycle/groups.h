@@ -12,9 +12,10 @@ struct placed_pod;
 struct crowd {
     uint32_t *slots; /* the node of each pod */
     struct placed_pod **pods;
-    size_t count, capacity, deleting; /* deleting: the number of terminating pods */
+    size_t count, capacity;
+    size_t deleting, nominated; /* the numbers of such pods */
 };
-enum { SEAT_GROUP, SEAT_OWNER, SEATS };
+enum { SEAT_GROUP, SEAT_OWNER, SEAT_NOMINEE, SEATS };
 void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat);
 void crowd_leave(struct crowd *c, struct placed_pod *p, unsigned seat);
 void crowd_release(struct crowd *c);

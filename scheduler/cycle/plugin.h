@@ -39,8 +39,7 @@ enum rating {
     RATING_PERCENT,
     RATING_MORE_IS_BETTER,
     RATING_LESS_IS_BETTER,
-    RATING_FROM_LEAST, /* the least one is 0, the largest 100; rates may be negative */
-    RATING_BY_HOW_MANY /* per cent, times the share of nodes that have any */
+    RATING_FROM_LEAST /* the least one is 0, the largest 100; rates may be negative */
 };
 
 /* Why a node was refused, for people. */
@@ -94,7 +93,8 @@ struct plugin {
                               struct err *reterr);
     void (*post_bind)(struct snapshot *s, struct pod_info *pod); /* the pod is bound */
     bool eviction_helps; /* its reasons would go away with pods of the node: what preemption asks */
-    bool newcomers_help; /* its reasons may go away with pods that come to some node */
+    bool (*is_final)(struct cycle *c, void *state, const struct node_info *node); /* except on this refused node */
+    bool newcomers_help; /* its reasons may go away with pods that come to some node, or leave it */
     bool storage_helps;  /* its reasons may go away with changes of the pod's claims and their classes and volumes */
 };
 

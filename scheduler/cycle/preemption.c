@@ -6,15 +6,16 @@
 
 #include <stdlib.h>
 
-/* The number of candidate nodes is a tenth of all and at least 100, as in kube-scheduler. It is lower for a pod
- * whose neighbours matter, because each try recounts them. */
-#define CANDIDATES_LEAST 100
-#define CANDIDATES_OF_NEIGHBOURS 16
-#define PODS_MAX 1024 /* pods per node */
+#define CANDIDATES_LEAST 100 /* or a tenth of all nodes, as in kube-scheduler */
+#define SPARING_FACTOR 4     /* the search takes so many times longer to spare a disruption budget */
+#define POD_WORK 256
+#define BUDGET_WORK 32 /* for each pod */
+#define PODS_MAX 1024  /* pods per node */
 
 /* The cost of preempting on a node. Fields are compared in order, and smaller is better. */
 struct cost {
     int64_t violations, highest, sum, count, newest; /* newest: the negated start time of the most important victim */
+    int64_t running;                                 /* victims that are not terminating yet */
 };
 
 struct trial {
@@ -30,7 +31,9 @@ static int by_importance(const void *a, const void *b)
     const struct placed_pod *x = *(struct placed_pod *const *)a, *y = *(struct placed_pod *const *)b;
     if (x->priority != y->priority)
         return x->priority > y->priority ? -1 : 1;
-    return x->created_us != y->created_us ? (x->created_us < y->created_us ? -1 : 1) : strcmp(x->key, y->key);
+    if (x->started_us != y->started_us)
+        return x->started_us < y->started_us ? -1 : 1;
+    return x->deleting != y->deleting ? x->deleting - y->deleting : strcmp(x->key, y->key);
 }
 
 static bool fits(struct trial *t) { return cycle_fits_uncached(t->c, t->node); }
@@ -58,13 +61,11 @@ static bool could_fit(const struct cycle *c, uint32_t slot)
         const struct need *n = &wanted->all[i];
         const bool counts = n->value > 0 && !pod_gets_devices(c->pod, i, c->table, slot);
         missing[i] = counts ? n->value - table_free(c->table, slot, n->kind) : 0;
-        if (counts && n->value > table_room(c->table, slot, n->kind))
-            return false; /* not even on an empty node */
     }
     LIST_FOR_EACH(at, &c->snapshot->by_slot[slot]->pods)
     {
         const struct placed_pod *p = container_of(at, struct placed_pod, link);
-        if (p->priority >= c->pod->priority)
+        if (p->priority >= c->pod->priority || p->lifted)
             continue;
         lower++;
         for (size_t i = 0; i < wanted->count; i++)
@@ -83,7 +84,7 @@ static void take_lower(struct trial *t)
     LIST_FOR_EACH(at, &t->node->pods)
     {
         struct placed_pod *p = container_of(at, struct placed_pod, link);
-        if (p->priority < t->c->pod->priority && t->count < PODS_MAX)
+        if (p->priority < t->c->pod->priority && !p->lifted && t->count < PODS_MAX)
             t->lower[t->count++] = p;
     }
     if (t->count > 1)
@@ -94,28 +95,29 @@ static void take_lower(struct trial *t)
     }
 }
 
-/* Terminating pods must be gone too, but cost nothing. */
+/* A terminating pod costs as much as another, because its grace period may be long. */
 static struct cost cost_of(const struct trial *t)
 {
     struct cost cost = {.highest = INT64_MIN};
     for (size_t i = 0; i < t->count; i++) {
         const struct placed_pod *p = t->lower[i];
-        if (t->stays[i] || p->deleting)
+        if (t->stays[i])
             continue;
         if (p->priority > cost.highest)
-            cost.newest = -p->created_us;
+            cost.newest = -p->started_us;
         cost.highest = MAX(cost.highest, p->priority);
-        cost.sum += p->priority + INT32_MAX; /* every victim adds, also with a negative priority */
+        cost.sum += p->priority - INT32_MIN; /* every victim adds, also with a negative priority */
         cost.violations += t->violates[i];
         cost.count++;
+        cost.running += !p->deleting;
     }
     return cost;
 }
 
 static bool is_less(const struct cost *a, const struct cost *b)
 {
-    const int64_t x[] = {a->violations, a->highest, a->sum, a->count, a->newest},
-                  y[] = {b->violations, b->highest, b->sum, b->count, b->newest};
+    const int64_t x[] = {a->violations, a->highest, a->sum, a->count, a->newest, a->running},
+                  y[] = {b->violations, b->highest, b->sum, b->count, b->newest, b->running};
     for (size_t i = 0; i < ARRAY_LEN(x); i++)
         if (x[i] != y[i])
             return x[i] < y[i];
@@ -128,9 +130,10 @@ static bool look_at(struct trial *t, struct cost *ret)
     const struct map *budgets = &t->c->snapshot->budgets;
     take_lower(t);
     const bool helps = t->count > 0 && fits(t);
+    t->c->trial_work += t->count * (POD_WORK + budgets->size * BUDGET_WORK);
     budgets_begin(budgets);
     for (size_t i = 0; helps && i < t->count; i++)
-        t->violates[i] = budgets_take(budgets, t->lower[i]->group->namespace, t->lower[i]->group->labels);
+        t->violates[i] = budgets_take(budgets, slice_str(t->lower[i]->key), t->lower[i]->group->labels);
     if (helps) {
         reprieve(t, true);
         reprieve(t, false);
@@ -152,19 +155,35 @@ static void keep(const struct trial *t, const struct cost *cost, struct preempti
             ret->victims[ret->count++] = t->lower[i];
 }
 
+/* Ties go to the first node, so a nomination stays. Pods begin at different nodes if not all nodes are examined. */
+static uint32_t first_slot(const struct cycle *c)
+{
+    if (c->pod->nominated != NULL)
+        return c->pod->nominated->slot;
+    return c->table->used <= CANDIDATES_LEAST ? 0 : (uint32_t)(hash_bytes(slice_str(c->pod->uid)) % c->table->used);
+}
+
+static bool has_seen_enough(const struct cycle *c, size_t candidates, const struct cost *best)
+{
+    if (candidates == 0)
+        return false;
+    if (best->violations > 0)
+        return c->trial_work > SPARING_FACTOR * c->pod->work_max;
+    return candidates >= MAX((size_t)CANDIDATES_LEAST, c->snapshot->known / 10) || c->trial_work > c->pod->work_max;
+}
+
 void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn *each, void *arg)
 {
-    const size_t most =
-        cycle_minds_pods(c) ? CANDIDATES_OF_NEIGHBOURS : MAX((size_t)CANDIDATES_LEAST, c->snapshot->known / 10);
+    const uint32_t first = first_slot(c);
     struct trial *t = NEW(struct trial);
     struct cost best = {0}, cost;
     size_t tried = 0;
     *ret = (struct preemption){.node = NULL};
     t->c = c;
-    for (uint32_t i = 0; i < c->table->used && tried < most && !c->pod->budget.exceeded; i++) {
-        const struct plugin *p = cycle_refused_at(c, i);
+    for (uint32_t n = 0; n < c->table->used && !has_seen_enough(c, tried, &best) && !c->pod->budget.exceeded; n++) {
+        const uint32_t i = (first + n) % c->table->used;
         t->node = c->snapshot->by_slot[i];
-        if (p == NULL || !p->eviction_helps || !could_fit(c, i) || !look_at(t, &cost))
+        if (!cycle_eviction_helps(c, i) || !could_fit(c, i) || !look_at(t, &cost))
             continue;
         tried++;
         if (each != NULL) {
@@ -189,7 +208,7 @@ static void take_named(struct trial *t, const struct json *pods)
         struct placed_pod *p = container_of(at, struct placed_pod, link);
         struct json_iterator i = json_iterate(pods);
         while (json_next(&i) && t->count < PODS_MAX)
-            if (slice_is(json_string_at(i.value, "UID"), p->uid)) {
+            if (slice_is(json_string_at(i.value, "UID"), p->uid) && !p->nominated) {
                 t->stays[t->count] = t->violates[t->count] = false;
                 t->lower[t->count++] = p;
                 break;

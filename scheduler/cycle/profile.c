@@ -63,7 +63,7 @@ static void change(struct profile *p, size_t place, int of, bool enabled, int32_
     if (of & OF_FILTERS)
         p->without_filter[place] = !enabled;
     if (of & OF_SCORES)
-        p->weights[place] = !enabled ? 0 : weight > 0 ? weight : MAX(scheduler_plugins()[place]->weight, 1);
+        p->weights[place] = enabled ? MAX(weight, 1) : 0;
 }
 
 static int change_one(struct profile *p, const struct json *one, const struct point *point, bool enabled,
@@ -79,12 +79,15 @@ static int change_one(struct profile *p, const struct json *one, const struct po
             change(p, i, point->of, false, 0);
         return 0;
     }
-    if (slice_is(name, "DefaultPreemption"))
+    const bool always_on =
+        slice_is(name, "PrioritySort") || slice_is(name, "SchedulingGates") || slice_is(name, "DefaultBinder");
+    if (slice_is(name, "DefaultPreemption") || (enabled && always_on))
         return 0;
     if (scheduler_plugins()[place] == NULL)
         return err_set(reterr, ERR_INVALID, "profile %s: plugins.%s: unknown plugin \"%.*s\"", p->name, point->name,
                        SLICE_ARGS(name));
-    change(p, place, point->of, enabled, weight);
+    if (!enabled || strcmp(point->name, "preScore") != 0) /* it has no weights */
+        change(p, place, point->of, enabled, weight);
     return 0;
 }
 
@@ -167,6 +170,7 @@ static int read_arguments(struct profile *p, const struct json *one, struct err 
     if (slice_is(plugin, "NodeResourcesFit"))
         return read_strategy(p, plugin, args, reterr);
     if (slice_is(plugin, "InterPodAffinity")) {
+        p->own_preferences_only = json_bool_at(args, "ignorePreferredTermsOfExistingPods", false);
         p->hard_affinity_weight =
             (int32_t)MIN(MAX(json_int_at(args, "hardPodAffinityWeight", 1), (int64_t)0), (int64_t)100);
         return 0;

@@ -1,6 +1,8 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/env/clock.h"
+#include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "common/mem.h"
 #include "common/table_hash.h"
@@ -12,9 +14,47 @@
 
 /* Containers that say nothing count a little for scores, so that they spread as well. */
 static const struct little {
-    const char *name;
+    const char *name, *text;
     int64_t value;
-} little[2] = {{"cpu", 100}, {"memory", 200 * 1024 * 1024}};
+} little[2] = {{"cpu", "100m", 100}, {"memory", "200Mi", 200 * 1024 * 1024}};
+
+static void fill_in_requests(struct json_doc *d, struct json *containers)
+{
+    for (struct json_iterator i = json_iterate(containers); json_next(&i);) {
+        struct json *requests = json_ensure_object(d, i.value, "resources.requests");
+        for (size_t k = 0; k < ARRAY_LEN(little); k++)
+            if (json_get(requests, little[k].name) == NULL)
+                json_set_str(d, requests, little[k].name, little[k].text);
+    }
+}
+
+/* The pod's requests with those defaults. Without init containers they are a plain sum, which needs no copy. */
+static void read_felt(struct snapshot *s, struct pod_info *ret)
+{
+    if (json_size(json_at(ret->tree, "spec.initContainers")) == 0) {
+        for (uint32_t k = 0; k < ARRAY_LEN(little); k++) {
+            ret->felt[k] = needs_of(&ret->requests, k);
+            for (struct json_iterator i = json_iterate(json_at(ret->tree, "spec.containers")); json_next(&i);)
+                if (json_get(json_at(i.value, "resources.requests"), little[k].name) == NULL)
+                    ret->felt[k] += little[k].value;
+        }
+        return;
+    }
+
+    struct json_doc *d = json_doc_new();
+    struct json *copy = json_copy(d, ret->tree);
+    fill_in_requests(d, json_at(copy, "spec.containers"));
+    fill_in_requests(d, json_at(copy, "spec.initContainers"));
+
+    struct arena memory = {0};
+    struct needs needs;
+    const struct amounts all = pod_takes(&memory, copy);
+    needs_read(&s->table, &all, &needs);
+    for (uint32_t k = 0; k < ARRAY_LEN(little); k++)
+        ret->felt[k] = needs_of(&needs, k);
+    arena_clear(&memory);
+    json_doc_free(d);
+}
 
 static void read_requests(struct snapshot *s, struct pod_info *ret)
 {
@@ -33,15 +73,10 @@ static void read_requests(struct snapshot *s, struct pod_info *ret)
             ret->device_backed |= UINT32_C(1) << i;
     arena_clear(&memory);
     const bool of_pod = json_size(json_at(ret->tree, "spec.resources.requests")) > 0;
-    for (uint32_t k = 0; k < 2; k++) {
-        struct json_iterator i = json_iterate(json_at(ret->tree, "spec.containers"));
-        ret->felt[k] = needs_of(&ret->requests, k);
-        if (of_pod && ret->felt[k] > 0) /* its containers share what the pod requests */
-            continue;
-        while (json_next(&i))
-            if (json_get(json_at(i.value, "resources.requests"), little[k].name) == NULL)
-                ret->felt[k] += little[k].value;
-    }
+    read_felt(s, ret);
+    for (uint32_t k = 0; of_pod && k < ARRAY_LEN(little); k++)
+        if (needs_of(&ret->requests, k) > 0) /* its containers share what the pod requests */
+            ret->felt[k] = needs_of(&ret->requests, k);
 }
 
 static struct node_info *node_of(struct snapshot *s, struct slice name)
@@ -170,6 +205,8 @@ bool snapshot_set_node(struct snapshot *s, struct object *node)
     n->labels = json_get(tree, "labels");
     n->taints = json_get(tree, "taints");
     n->images = json_get(tree, "images");
+    image_counts_change(&s->images, n->images, true);
+    image_counts_change(&s->images, before.images, false);
     n->known = true;
     n->restarts_all = json_has(json_get(tree, "declaredFeatures"), FEATURE_RESTART_ALL);
     n->changed_at = ++s->devices.clock;
@@ -195,6 +232,8 @@ void snapshot_remove_node(struct snapshot *s, struct slice name)
         return;
     s->known -= n->known;
     n->known = false;
+    image_counts_change(&s->images, n->images, false);
+    n->images = NULL;
     object_unref(n->object);
     n->object = NULL;
     s->table.there[n->slot] = 0;
@@ -303,7 +342,20 @@ void snapshot_put_back(struct snapshot *s, struct placed_pod *p)
     count_claims(s, p, true);
 }
 
-static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, struct slice node_name, bool assumed)
+void snapshot_hide_nominees(struct snapshot *s, int64_t priority, bool hidden)
+{
+    for (size_t i = 0; priority > s->nominees_floor && i < s->nominees.count; i++) {
+        struct placed_pod *p = s->nominees.pods[i];
+        if (p->priority >= priority || p->lifted == hidden)
+            continue;
+        (hidden ? snapshot_lift : snapshot_put_back)(s, p);
+        shapes_forget(&s->shapes, p->node->slot);
+    }
+}
+
+enum standing { BOUND, ASSUMED, NOMINATED };
+
+static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, struct slice node_name, enum standing is)
 {
     struct node_info *n = node_of(s, node_name);
     const size_t key_bytes = strlen(pod->key) + 1, uid_bytes = strlen(pod->uid) + 1;
@@ -316,8 +368,9 @@ static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, 
     p->generation = pod->generation;
     p->owner = pod->owner;
     p->priority = pod->priority;
-    p->created_us = pod->created_us;
-    p->assumed = assumed;
+    p->started_us = INT64_MAX;
+    p->assumed = is != BOUND;
+    p->nominated = is == NOMINATED;
     if (pod->claim_count > 0)
         p->claims = mem_alloc(pod->claim_count * sizeof p->claims[0]);
     for (size_t i = 0; i < pod->claim_count; i++)
@@ -343,6 +396,8 @@ void snapshot_remove_pod(struct snapshot *s, struct slice key)
     shapes_forget(&s->shapes, n->slot);
     count_claims(s, p, false);
     leave_crowds(s, p);
+    if (p->nominated)
+        crowd_leave(&s->nominees, p, SEAT_NOMINEE);
     drop_empty_crowds(s, p);
     pod_requests_unref(&s->loads, p->load);
     placed_free(p);
@@ -384,14 +439,15 @@ static struct slice only_node(const struct json *required)
 }
 
 /* Over all that plugins look at which are of_node. */
-static uint64_t shape_of(const struct pod_info *pod, const struct object *o)
+static uint64_t shape_of(const struct snapshot *s, const struct pod_info *pod, const struct object *o)
 {
     static const char *const paths[] = {"spec.tolerations", "spec.nodeSelector", "spec.affinity.nodeAffinity",
                                         "spec.nodeName"};
     uint64_t sum = content_at(o, paths, ARRAY_LEN(paths));
-    struct json_iterator i = json_iterate(json_at(pod->tree, "spec.containers"));
-    while (json_next(&i))
-        sum = mix(sum, table_hash(json_string_at(i.value, "image")));
+    for (size_t i = 0; i < pod->images.count; i++) {
+        sum = mix(mix(sum, table_hash(slice_str(pod->images.all[i].name))), pod->images.all[i].nodes);
+        sum = mix(mix(sum, s->known), pod->images.containers);
+    }
     for (size_t r = 0; r < pod->requests.count; r++)
         sum = mix(mix(sum, pod->requests.all[r].kind), (uint64_t)pod->requests.all[r].value);
     sum = mix(sum, (uint64_t)pod->device_backed * 2 + pod->restarts_all);
@@ -407,16 +463,16 @@ static char *group_of(const struct object *pod)
                       SLICE_ARGS(v[2]));
 }
 
-/* Pods without a controller belong together if they have the same labels, apart from those that their binding adds. */
-static uint64_t owner_of(const struct object *pod)
+static bool is_replica(const struct object *pod)
 {
-    uint64_t sum = 0;
-    if (pod->controller_uid != NULL)
-        return hash_bytes(slice_str(pod->controller_uid));
-    for (const struct object_label *l = pod->labels; pod->label_count > 0 && l < pod->labels + pod->label_count; l++)
-        if (!slice_is(l->key, "topology.kubernetes.io/zone") && !slice_is(l->key, "topology.kubernetes.io/region"))
-            sum += mix(mix(hash_bytes(pod->namespace), hash_bytes(l->key)), hash_bytes(l->value));
-    return sum;
+    for (size_t i = 0; i < pod->owner_count; i++) {
+        const struct object_owner *o = &pod->owners[i];
+        if (o->controller && slice_is(o->api_version, "apps/v1"))
+            return slice_is(o->kind, "ReplicaSet") || slice_is(o->kind, "StatefulSet");
+        if (o->controller)
+            return slice_is(o->api_version, "v1") && slice_is(o->kind, "ReplicationController");
+    }
+    return false;
 }
 
 static bool restarts_all(const struct json *containers)
@@ -436,13 +492,12 @@ static void read_occupant(struct snapshot *s, struct pod_info *ret, const struct
         .key = pod->key,
         .uid = pod->uid,
         .version = strtoull(pod->resource_version, NULL, 10),
-        .owner = owner_of(pod),
+        .owner = pod->controller_uid == NULL ? 0 : hash_bytes(slice_str(pod->controller_uid)),
         .namespace = pod->namespace,
         .labels = json_get(metadata, "labels"),
         .generation = json_int_or(json_get(metadata, "generation"), 0),
         .group = group_of(pod),
         .deleting = pod->deleting,
-        .created_us = pod->created_us,
         .priority = json_int_or(json_get(spec, "priority"), 0),
     };
     read_requests(s, ret);
@@ -463,7 +518,12 @@ void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object
     ret->required_affinity = json_get(affinity, "requiredDuringSchedulingIgnoredDuringExecution");
     ret->preferred_affinity = json_get(affinity, "preferredDuringSchedulingIgnoredDuringExecution");
     ret->only_node = only_node(ret->required_affinity);
-    ret->shape = shape_of(ret, pod);
+    ret->is_replica = is_replica(pod);
+    ret->images = wanted_images_read(&s->images, spec);
+    ret->shape = shape_of(s, ret, pod);
+
+    const struct node_info *nominated = map_get(&s->nodes, json_string_at(tree, "status.nominatedNodeName"));
+    ret->nominated = nominated != NULL && nominated->known ? nominated : NULL;
 }
 
 void pod_devices_free(struct pod_devices *p)
@@ -478,6 +538,7 @@ void pod_devices_free(struct pod_devices *p)
 void pod_info_release(struct pod_info *pod)
 {
     pod_devices_free(pod->devices);
+    wanted_images_release(&pod->images);
     for (size_t i = 0; i < pod->claim_count; i++) {
         mem_free(pod->claims[i].key);
         mem_free(pod->claims[i].fits);
@@ -488,6 +549,19 @@ void pod_info_release(struct pod_info *pod)
     mem_free(pod->awaited_claim);
     mem_free(pod->choice);
     json_doc_free(pod->doc);
+}
+
+static int64_t start_of(const struct object *pod)
+{
+    int64_t us;
+    return time_parse(storage_text(pod, "status.startTime"), &us) == 0 ? us : INT64_MAX;
+}
+
+static bool is_preempted(const struct json *pod)
+{
+    const struct json *condition = condition_find(json_get(pod, "status"), "DisruptionTarget");
+    return slice_is(json_string_at(condition, "status"), "True") &&
+           slice_is(json_string_at(condition, "reason"), "PreemptionByScheduler");
 }
 
 void snapshot_set_pod(struct snapshot *s, const struct object *pod)
@@ -501,15 +575,21 @@ void snapshot_set_pod(struct snapshot *s, const struct object *pod)
         strcmp(before->uid, pod->uid) == 0) {
         before->assumed = false;
         before->version = strtoull(pod->resource_version, NULL, 10);
+        if (before->started_us == INT64_MAX)
+            before->started_us = start_of(pod);
         return;
     }
+    const bool was_preempted = before != NULL && before->preempted && strcmp(before->uid, pod->uid) == 0;
     snapshot_remove_pod(s, slice_str(pod->key));
     if (!takes_room)
         return;
     struct json_doc *d = json_doc_new();
     struct pod_info info;
     read_occupant(s, &info, pod, object_tree(pod, d));
-    place(s, &info, pod->node, false)->content = content;
+    struct placed_pod *p = place(s, &info, pod->node, BOUND);
+    p->content = content;
+    p->started_us = start_of(pod);
+    p->preempted = was_preempted || (pod->deleting && is_preempted(info.tree));
     pod_info_release(&info);
     json_doc_free(d);
 }
@@ -517,13 +597,14 @@ void snapshot_set_pod(struct snapshot *s, const struct object *pod)
 void snapshot_assume(struct snapshot *s, const struct pod_info *pod, const char *node_name)
 {
     snapshot_remove_pod(s, slice_str(pod->key));
-    (void)place(s, pod, slice_str(node_name), true);
+    (void)place(s, pod, slice_str(node_name), ASSUMED);
 }
 
 void snapshot_nominate(struct snapshot *s, const struct pod_info *pod, const char *node_name)
 {
     snapshot_remove_pod(s, slice_str(pod->key));
-    place(s, pod, slice_str(node_name), true)->nominated = true;
+    s->nominees_floor = s->nominees.count == 0 ? pod->priority : MIN(s->nominees_floor, pod->priority);
+    crowd_join(&s->nominees, place(s, pod, slice_str(node_name), NOMINATED), SEAT_NOMINEE);
 }
 
 void snapshot_forget(struct snapshot *s, struct slice key)
@@ -543,6 +624,9 @@ void snapshot_release(struct snapshot *s)
         mem_free(e->value);
     }
     map_release(&s->owners);
+    crowd_release(&s->nominees);
+    map_release(&s->images);
+    service_selectors_release(&s->services);
     groups_release(&s->groups);
     pod_requests_pool_release(&s->loads);
     domains_release(&s->domains);

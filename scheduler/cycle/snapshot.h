@@ -13,8 +13,10 @@
 #include "scheduler/state/devices.h"
 #include "scheduler/cycle/domains.h"
 #include "scheduler/cycle/groups.h"
+#include "scheduler/state/images.h"
 #include "scheduler/state/pod_requests.h"
 #include "scheduler/cycle/shapes.h"
+#include "scheduler/state/services.h"
 #include "scheduler/state/storage.h"
 #include "scheduler/state/table.h"
 
@@ -81,18 +83,21 @@ struct pod_info {
     const char *key, *uid;
     uint64_t version; /* its resourceVersion */
     int64_t generation;
-    uint64_t owner; /* hash of its controller's uid, or else of its namespace and labels; 0: it has neither */
+    uint64_t owner; /* hash of its controller's uid; 0: it has none */
+    bool is_replica; /* that is a ReplicaSet, StatefulSet or ReplicationController */
+    const struct node_info *nominated; /* its node of an earlier cycle; NULL: none, or it is gone */
+    struct wanted_images images;
     struct slice namespace;
     const struct json *labels; /* NULL: none */
     char *group;               /* key of its group (groups.h) */
     uint64_t shape; /* hash of all that it asks of a node's object (shapes.h) */
     struct slice only_node; /* by affinity to a name, as a DaemonSet's pods have it; empty: any */
-    int64_t priority, created_us;
+    int64_t priority;
     bool deleting;
     bool restarts_all; /* it needs FEATURE_RESTART_ALL */
     bool unfinished;   /* a plugin ran out of time in its cycle */
     struct work_budget budget;                   /* of its cycle; see work.h */
-    size_t work_max, node_work, container_count; /* node_work: of its node selector and affinity, on one node */
+    size_t work_max, node_work; /* node_work: of its node selector and affinity, on one node */
     struct needs requests;
     uint32_t device_backed; /* the set of requests that a DeviceClass provides on the nodes that have none */
     const struct json *resource_claims; /* NULL: none */
@@ -120,13 +125,15 @@ struct placed_pod {
     uint64_t owner;   /* as in pod_info */
     uint64_t content; /* hash of what its room was counted from */
     uint64_t version; /* its resourceVersion */
-    int64_t priority, created_us, generation;
+    int64_t priority, generation;
+    int64_t started_us; /* INT64_MAX: it has not started */
     char **claims; /* keys */
     uint32_t claim_count;
     bool assumed, deleting;
     bool nominated; /* it is not there: the room is kept for it while others make it */
+    bool preempted; /* it terminates because of a preemption, or its deletion has been sent */
     bool lifted; /* it is thought to be gone, for a moment */
-    uint32_t seats[SEATS]; /* in its group, and among its owner's pods */
+    uint32_t seats[SEATS]; /* in its group, among its owner's pods, and among the nominees */
     struct list link;      /* in node_info.pods */
     char names[];
 };
@@ -157,6 +164,10 @@ struct snapshot {
     struct groups groups;
     struct pod_requests_pool loads;
     struct map owners;            /* hash of an owner's uid → struct crowd *, its pods */
+    struct crowd nominees;
+    int64_t nominees_floor;       /* no nominee has a lower priority */
+    struct map images;            /* images.h */
+    struct service_selectors services;
     struct map budgets;           /* budgets.h */
     const struct map *namespaces; /* name → struct object *; the owner's cache; NULL: none is known */
     struct map claim_users; /* claim key → how many placed pods have it, as a pointer */
@@ -188,6 +199,9 @@ const char *placed_pod_shown(const struct placed_pod *other, const struct pod_in
  * kept of its node (shapes.h) stays true. */
 void snapshot_lift(struct snapshot *s, struct placed_pod *p);
 void snapshot_put_back(struct snapshot *s, struct placed_pod *p);
+
+/* Lifts the nominated pods below that priority, or puts them back. They reserve nothing against a more important pod. */
+void snapshot_hide_nominees(struct snapshot *s, int64_t priority, bool hidden);
 
 /* Pods of one owner that have a node; NULL: none has. */
 const struct crowd *snapshot_owned(const struct snapshot *s, uint64_t owner);

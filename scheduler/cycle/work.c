@@ -30,7 +30,6 @@ void cycle_work_begin(const struct snapshot *s, struct pod_info *pod)
     pod->work_max = CYCLE_WORK + s->known * ALLOWED_FOR_NODE + s->placed.size * ALLOWED_FOR_POD;
     pod->budget = (struct work_budget){.work = pod->work_max, .bytes = CYCLE_BYTES};
     pod->node_work = work_of(pod->required_affinity) + work_of(pod->preferred_affinity) + work_of(pod->node_selector);
-    pod->container_count = json_size(json_at(pod->tree, "spec.containers"));
 }
 
 size_t cycle_work_spent(const struct pod_info *pod) { return pod->work_max - pod->budget.work; }
@@ -46,8 +45,8 @@ bool cycle_spend_on_node(struct pod_info *pod, const struct node_info *node)
     const size_t images = node->images == NULL ? 0 : json_size(node->images);
     const size_t tolerations = taints == 0 ? 0 : taints * json_size(pod->tolerations);
     return work_budget_spend(
-        &pod->budget,
-        pod->node_work + tolerations * REQUIREMENT_WORK + pod->container_count * (images + 1) * IMAGE_WORK, 0);
+        &pod->budget, pod->node_work + tolerations * REQUIREMENT_WORK + pod->images.count * (images + 1) * IMAGE_WORK,
+        0);
 }
 
 bool cycle_spend_on_tree(struct pod_info *pod, const struct object *o)

@@ -5,6 +5,11 @@
 #include "common/mem.h"
 #include "scheduler/loop/backlog.h"
 
+#include <stdlib.h>
+
+/* During a pod's backoff, newer pods would take what it waits for. So it applies only beyond this rate of retries. */
+#define EARLY_EVERY_MS 5
+#define EARLY_BURST 1000
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 10000
 #define COSTLY_MS 5
@@ -12,7 +17,8 @@
 
 struct waiting {
     char *reason; /* as last reported */
-    uint64_t not_before_ms;
+    uint64_t arrival, not_before_ms;
+    bool erred; /* `tries` counts errors, and not cycles without a node */
     unsigned tries, continuations;
     bool woken; /* it is in the queue, or will be after its backoff */
     struct told told;
@@ -69,7 +75,7 @@ static void note_help(struct waiting *w, const struct decision *d, const struct 
 {
     w->storage_count = 0;
     w->nodes = d != NULL && d->obstacle == NULL;
-    w->room = d != NULL && d->eviction_helps > 0;
+    w->room = d != NULL && (d->eviction_helps > 0 || d->newcomers_help);
     w->newcomers = d != NULL && d->newcomers_help;
     w->devices = d != NULL && pod != NULL && pod->devices != NULL;
     if (d == NULL)
@@ -92,6 +98,7 @@ static struct waiting *waiting_of(struct backlog *b, const char *key)
     struct waiting *w = map_get(&b->pods, slice_str(key));
     if (w == NULL) {
         w = NEW(struct waiting);
+        w->arrival = b->arrivals++;
         map_put(&b->pods, slice_str(key), w);
     }
     return w;
@@ -137,7 +144,8 @@ bool backlog_put(struct backlog *b, const char *key, const char *text, const str
     struct waiting *w = waiting_of(b, key);
     const bool same_spec = pod == NULL || pod->generation == w->generation;
     w->generation = pod == NULL ? w->generation : pod->generation;
-    w->tries++;
+    w->tries = w->erred == (d == NULL) ? w->tries + 1 : 1;
+    w->erred = d == NULL;
     w->woken = d == NULL;
     w->priority = pod == NULL ? w->priority : pod->priority;
     w->not_before_ms = now_ms + backoff_ms(b, w->tries);
@@ -230,19 +238,45 @@ static bool is_helped(const struct backlog *b, const struct waiting *w)
     return false;
 }
 
+static int by_turn(const void *a, const void *b)
+{
+    const struct waiting *x = (*(struct map_entry *const *)a)->value, *y = (*(struct map_entry *const *)b)->value;
+    if (x->priority != y->priority)
+        return x->priority > y->priority ? -1 : 1;
+    return (x->arrival > y->arrival) - (x->arrival < y->arrival);
+}
+
+static void enqueue(struct backlog *b, const struct map_entry *e, struct workqueue *q, uint64_t now_ms)
+{
+    struct waiting *w = e->value;
+    if (w->not_before_ms > now_ms && !w->erred && rate_limit_take(&b->early, now_ms, EARLY_EVERY_MS, EARLY_BURST))
+        w->not_before_ms = now_ms;
+
+    w->woken = true;
+    workqueue_rank(q, map_key(e), w->priority);
+    if (w->not_before_ms > now_ms)
+        workqueue_add_after(q, map_key(e), w->not_before_ms - now_ms);
+    else
+        workqueue_add(q, map_key(e));
+}
+
 size_t backlog_wake(struct backlog *b, bool all, struct workqueue *q, uint64_t now_ms)
 {
-    struct map_entry *e;
-    size_t woken = 0;
+    struct map_entry *e, **helped = mem_alloc((b->pods.size + 1) * sizeof(struct map_entry *));
+    size_t count = 0, woken = 0;
     for (size_t at = 0; (e = map_next(&b->pods, &at)) != NULL;) {
-        struct waiting *w = e->value;
+        const struct waiting *w = e->value;
         if (!all && !is_helped(b, w))
             continue;
         woken += !w->woken;
-        w->woken = true;
-        workqueue_rank(q, map_key(e), w->priority);
-        workqueue_add_after(q, map_key(e), backlog_delay_ms(b, e->key, now_ms));
+        helped[count++] = e;
     }
+
+    qsort(helped, count, sizeof(struct map_entry *), by_turn);
+    for (size_t i = 0; i < count; i++)
+        enqueue(b, helped[i], q, now_ms);
+    mem_free(helped);
+
     b->room = b->nodes = b->pods_came = b->devices = false;
     map_release(&b->storage);
     return woken;

@@ -1,5 +1,5 @@
 /* Tracks unschedulable pods and what may help them: free capacity, a node that accepts more, or a change of their
- * claims, classes, volumes and devices. A pod is retried only for its own causes, with a growing backoff. session.c calls it. */
+ * claims, classes, volumes and devices. A pod is retried only for its own causes, with a growing backoff while retries are frequent. session.c calls it. */
 #ifndef SCHEDULER_LOOP_BACKLOG_H
 #define SCHEDULER_LOOP_BACKLOG_H
 
@@ -7,6 +7,7 @@
 #include "common/kube/object.h"
 #include "common/kube/client/workqueue.h"
 #include "common/map.h"
+#include "common/rate_limit.h"
 #include "scheduler/cycle/framework.h"
 
 /* What was last reported about a pending pod, for report.h. Zeroed: nothing. */
@@ -25,6 +26,8 @@ struct backlog {
     struct map storage;                      /* hashes of the storage objects that changed since the last wake-up */
     bool room, nodes, pods_came; /* since then: a pod left its node; a node accepts more; pods count differently */
     bool devices;                /* since then: devices were published or freed, or a DeviceClass changed */
+    uint64_t arrivals;           /* pods that have entered so far */
+    struct rate_limit early;     /* retries that skipped their backoff */
     struct map rests;            /* namespace → the end of its rest, as a pointer */
     uint64_t rested_ms;          /* the end of the last one */
 };
@@ -55,7 +58,7 @@ void backlog_given_back(struct backlog *b, const struct pod_info *pod);
 
 /* Counts the pods that wait for an event, and those that only wait for their backoff. */
 void backlog_count(const struct backlog *b, uint64_t now_ms, size_t *ret_waiting, size_t *ret_delayed);
-/* Queues the pods that a change may have helped, or all pods. Returns their number. */
+/* Queues the pods that a change may have helped, or all pods, by priority and then by arrival. Returns their number. */
 size_t backlog_wake(struct backlog *b, bool all, struct workqueue *q, uint64_t now_ms);
 
 #endif

@@ -84,7 +84,9 @@ static void fail(struct flight *f, int status, const struct err *why)
     leave_waiting(f);
     loop_timer_stop(&s->env->loop, &f->limit);
     framework_unreserve(s->snapshot, &f->pod);
-    snapshot_forget(s->snapshot, key);
+    const struct placed_pod *assumed = map_get(&s->snapshot->placed, key);
+    if (assumed != NULL && strcmp(assumed->uid, f->binding.pod->uid) == 0) /* else a new pod has its name */
+        snapshot_forget(s->snapshot, key);
     bindings_look(s); /* other bindings may depend on its writes */
     s->ended(s->arg, &f->binding, status, why);
     LIST_FOR_EACH(node, &f->writes)
@@ -353,6 +355,15 @@ void bindings_forget(struct bindings *s, struct slice pod_key)
     struct flight *f = map_get(&s->waiting, pod_key);
     if (f != NULL)
         fail(f, ERR_CANCELED, &(struct err){ERR_CANCELED, "the pod is gone"});
+}
+
+bool bindings_preempt(struct bindings *s, struct slice pod_key)
+{
+    struct flight *f = map_get(&s->waiting, pod_key);
+    if (f == NULL)
+        return false;
+    fail(f, ERR_CONFLICT, &(struct err){ERR_CONFLICT, "preempted before its binding by a pod of higher priority"});
+    return true;
 }
 
 void bindings_cancel(struct bindings *s)

@@ -42,8 +42,9 @@ void bindings_release(struct bindings *s); /* no binding may be in progress */
 /* Takes the contents of `pod`, and `d`, which holds its tree. The pod must be assumed on the node, with everything
  * reserved. True if the binding must wait; the caller should then release the pod's slot in the queue. */
 bool binding_start(struct bindings *s, struct object *o, struct pod_info *pod, struct json_doc *d, const char *node);
-void bindings_look(struct bindings *s);                         /* claims or volumes have changed, or a node is gone */
-void bindings_forget(struct bindings *s, struct slice pod_key); /* the pod is deleted or terminating */
-void bindings_cancel(struct bindings *s);                       /* `idle` follows if any was in progress */
+void bindings_look(struct bindings *s);                          /* claims or volumes have changed, or a node is gone */
+void bindings_forget(struct bindings *s, struct slice pod_key);  /* the pod is deleted or terminating */
+bool bindings_preempt(struct bindings *s, struct slice pod_key); /* fails it in PreBind; false: it is not there */
+void bindings_cancel(struct bindings *s);                        /* `idle` follows if any was in progress */
 
 #endif

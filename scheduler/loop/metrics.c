@@ -76,7 +76,7 @@ void scheduler_metrics_decided(struct scheduler_metrics *m, struct slice pod, co
     p->refused_by = d->refused_by;
     observe(&m->algorithm_ns, &of_attempt, seconds(begun_ns, now_ns));
     m->preemptions += d->node == NULL && d->nodes > 0;
-    if (d->nominated != NULL)
+    if (d->nominated != NULL && !d->awaits)
         observe(&m->victims, &of_victims, (double)d->victim_count);
 }
 

@@ -1,4 +1,4 @@
-/* Reduces pods for the scheduler's cache; see reduce.h. */
+/* Reduces pods and Services for the scheduler's cache; see reduce.h. */
 #include "common/base.h"
 
 #include "scheduler/loop/reduce.h"
@@ -6,7 +6,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/reduce.h"
 
-enum { RESIZING = 1, EPHEMERAL = 2 };
+enum { RESIZING = 1, EPHEMERAL = 2, TERMINATING = 4 };
 
 static unsigned owner_traits(const struct reduce_source *s)
 {
@@ -56,7 +56,8 @@ static const struct reduction volume_table = {REDUCE_FIELDS(volume_fields), .tra
 
 static unsigned condition_traits(const struct reduce_source *s)
 {
-    return slice_is(reduce_value(s, "type"), "\"PodResizePending\"") ? 0 : REDUCE_DROP;
+    const struct slice type = json_unquoted(reduce_value(s, "type"));
+    return slice_is(type, "PodResizePending") || slice_is(type, "DisruptionTarget") ? 0 : REDUCE_DROP;
 }
 
 static const struct reduce_field condition_fields[] = {
@@ -75,7 +76,8 @@ static unsigned pod_traits(const struct reduce_source *s)
     const bool resizing = (generation.size > 0 && !slice_is(generation, "1")) ||
                           json_unquoted(reduce_value(s, "status.resize")).size > 0 ||
                           reduce_contains(s, "status.conditions", "\"PodResizePending\"");
-    return resizing ? RESIZING : 0;
+    const bool terminating = reduce_value(s, "metadata.deletionTimestamp").size > 0;
+    return (resizing ? RESIZING : 0u) | (terminating ? TERMINATING : 0u);
 }
 
 static const struct reduce_field pod_fields[] = {
@@ -83,7 +85,6 @@ static const struct reduce_field pod_fields[] = {
     {.path = "metadata.generation"},
     {.path = "metadata.ownerReferences", .of = &owner_table},
     {.path = "metadata.labels"},
-    {.path = "metadata.creationTimestamp"},
     {.path = "metadata.deletionTimestamp"},
     {.path = "spec.nodeName"},
     {.path = "spec.priority"},
@@ -94,7 +95,8 @@ static const struct reduce_field pod_fields[] = {
     {.path = "spec.resources"},
     {.path = "spec.volumes", .of = &volume_table},
     {.path = "status.phase"},
-    {.path = "status.conditions", .when = RESIZING, .of = &condition_table},
+    {.path = "status.startTime"},
+    {.path = "status.conditions", .when = RESIZING | TERMINATING, .of = &condition_table},
     {.path = "status.resize", .when = RESIZING},
     {.path = "status.allocatedResources", .when = RESIZING},
     {.path = "status.resources", .when = RESIZING},
@@ -104,3 +106,8 @@ static const struct reduce_field pod_fields[] = {
 static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .traits = pod_traits};
 
 void scheduler_reduce(struct slice json, struct buf *out) { reduce_write(&pod_table, json, out); }
+
+static const struct reduce_field service_fields[] = {REDUCE_IDENTITY, {.path = "spec.selector"}};
+static const struct reduction service_table = {REDUCE_FIELDS(service_fields)};
+
+void scheduler_reduce_service(struct slice json, struct buf *out) { reduce_write(&service_table, json, out); }

@@ -8,6 +8,7 @@
 
 /* For struct informer_options. */
 void scheduler_reduce(struct slice json, struct buf *out);
+void scheduler_reduce_service(struct slice json, struct buf *out);
 void scheduler_reduce_storage(struct slice json, struct buf *out);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reduces claims, volumes and classes; see reduce.h. */
+/* Reduces claims, volumes, classes and attachments; see reduce.h. */
 #include "common/base.h"
 
 #include "common/kube/client/reduce.h"
@@ -26,6 +26,9 @@ static const struct reduce_field storage_fields[] = {
     {.path = "spec.volumeName"},
     {.path = "spec.volumeAttributesClassName"},
     {.path = "spec.csi.driver"},
+    {.path = "spec.csi.volumeHandle"},
+    {.path = "spec.nodeName"},
+    {.path = "spec.source.persistentVolumeName"},
     {.path = "status.phase"},
 };
 static const struct reduction storage_table = {REDUCE_FIELDS(storage_fields)};

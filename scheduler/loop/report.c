@@ -26,6 +26,7 @@ struct report {
     bool of_claim;          /* a write of PostFilter */
     char *deletes;          /* the path of a victim to delete afterwards; NULL: none */
     char *uid;              /* the victim's */
+    char *key;              /* the pod for `failed`; NULL: none */
     char *pending;          /* the UID of a pod that gets its condition; NULL: none */
     char *creates, *event;  /* path and text to re-create an expired event; NULL: none */
 };
@@ -90,6 +91,7 @@ static void report_free(struct report *report)
     list_remove(&report->turn);
     mem_free(report->deletes);
     mem_free(report->uid);
+    mem_free(report->key);
     mem_free(report->pending);
     mem_free(report->creates);
     mem_free(report->event);
@@ -116,7 +118,7 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
         return;
     }
     if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND &&
-        !(report->of_claim && status == ERR_CONFLICT))
+        !((report->of_claim || report->pending != NULL) && status == ERR_CONFLICT))
         log_warn(r->env->log,
                  report->of_claim ? "cannot release a resource claim" : "cannot write an event or pod status",
                  "reason=\"%s\"", why->message);
@@ -124,6 +126,8 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
         delete_victim(report);
         return;
     }
+    if (report->key != NULL && status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND)
+        r->failed(r->arg, slice_str(report->key), status);
     r->patient_active -= report->patient;
     report_free(report);
     begin_patient(r);
@@ -168,7 +172,7 @@ static void send_patch(struct reporter *r, struct kube_call *call, const struct 
 }
 
 /* A stub with the fields of a pod that events and paths need. */
-static struct object *named(const struct placed_pod *p)
+static struct object *named(const struct placed_pod *p, struct slice scheduler)
 {
     struct slice name = slice_str(p->key), namespace = slice_cut(&name, '/');
     struct object *ret = NULL;
@@ -179,7 +183,10 @@ static struct object *named(const struct placed_pod *p)
     json_print_string(name, &text);
     buf_append_str(&text, ",\"uid\":");
     json_print_string(slice_str(p->uid), &text);
-    buf_printf(&text, ",\"resourceVersion\":\"%" PRIu64 "\",\"generation\":%" PRId64 "}}", p->version, p->generation);
+    buf_printf(&text, ",\"resourceVersion\":\"%" PRIu64 "\",\"generation\":%" PRId64 "}", p->version, p->generation);
+    buf_append_str(&text, ",\"spec\":{\"schedulerName\":");
+    json_print_string(scheduler, &text);
+    buf_append_str(&text, "}}");
     const int rv = object_new(buf_slice(&text), &ret, NULL);
     ASSERT(rv == 0); /* object_new has accepted these values before */
     buf_release(&text);
@@ -201,17 +208,20 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
         return;
 
     struct json_doc *d = json_doc_new();
-    struct object *victim = named(placed);
+    const struct slice scheduler = storage_text(by, "spec.schedulerName");
+    struct object *victim = named(placed, scheduler);
+    char *message = mem_printf("%.*s: preempting to accommodate a higher priority pod", SLICE_ARGS(scheduler));
     struct report *report = begin_report(r);
     char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
     report->deletes =
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(placed->uid);
+    report->key = mem_strdup(placed->key);
     map_put(&r->victims, slice_str(report->uid), report);
     report->call.is_urgent = r->victims.size <= URGENT_VICTIMS_MAX;
     report_event(r, victim, "Normal", "Preempted", text, NULL);
-    struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
-                                         "default-scheduler: preempting to accommodate a higher priority pod");
+    struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler", message);
+    mem_free(message);
     send_patch(r, &report->call, victim, patch);
     mem_free(text);
     object_unref(victim);
@@ -221,7 +231,10 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
 static struct json *new_event(struct json_doc *d, const struct object *pod, const struct event_facts *facts,
                               const char *decision)
 {
-    struct json *event = event_new(d, object_tree(pod, d), facts);
+    const struct json *tree = object_tree(pod, d);
+    struct event_facts own = *facts;
+    own.component = json_string_at(tree, "spec.schedulerName").data;
+    struct json *event = event_new(d, tree, &own);
     if (decision != NULL)
         json_set_str(d, json_ensure_object(d, event, "metadata.annotations"), SCHEDULER_DECISION, decision);
     return event;
@@ -230,7 +243,6 @@ static struct json *new_event(struct json_doc *d, const struct object *pod, cons
 static struct event_facts facts_now(const struct reporter *r, const char *type, const char *reason, const char *message)
 {
     return (struct event_facts){
-        .component = "default-scheduler",
         .type = type,
         .reason = reason,
         .message = message,
@@ -338,15 +350,28 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = condition_patch(r, d, pod, "PodScheduled", "False", reason, message);
-    if (nominated != NULL)
-        json_set(d, json_get(patch, "status"), "nominatedNodeName",
-                 nominated[0] != '\0' ? json_new_str(d, nominated) : json_new_null(d));
+    struct json *status = json_get(patch, "status");
+    json_set_str(d, json_get(patch, "metadata"), "resourceVersion", pod->resource_version);
+    json_set(d, status, "nominatedNodeName", nominated != NULL ? json_new_str(d, nominated) : json_new_null(d));
+
+    const struct json *before = condition_find(json_get(object_tree(pod, d), "status"), "PodScheduled");
+    if (slice_is(json_string_at(before, "status"), "False") && json_string_at(before, "lastTransitionTime").size > 0)
+        json_remove(condition_find(status, "PodScheduled"), "lastTransitionTime");
 
     struct report *report = begin_report(r);
     report->pending = mem_strdup(pod->uid);
+    report->key = mem_strdup(pod->key);
     map_count(&r->conditions, slice_str(pod->uid), true);
     send_patch(r, &report->call, pod, patch);
     json_doc_free(d);
+}
+
+bool report_is_shown(const struct json *pod, const char *message, const char *nominated)
+{
+    const struct json *status = json_get(pod, "status"), *condition = condition_find(status, "PodScheduled");
+    return slice_is(json_string_at(condition, "message"), message) &&
+           json_int_at(condition, "observedGeneration", INT64_MAX) >= json_int_at(pod, "metadata.generation", 0) &&
+           slice_is(json_string_at(status, "nominatedNodeName"), nominated != NULL ? nominated : "");
 }
 
 bool report_is_open(const struct reporter *r, const struct object *pod)

@@ -1,4 +1,4 @@
-/* Reports on pods through events and the condition PodScheduled, for session.c. A failed write is only logged. */
+/* Reports on pods through events and the condition PodScheduled, for session.c. A lost event is only logged. */
 #ifndef SCHEDULER_LOOP_REPORT_H
 #define SCHEDULER_LOOP_REPORT_H
 
@@ -38,6 +38,8 @@ struct reporter {
     size_t patient_count, patient_active; /* queued; in flight */
     const struct workqueue_stats *pods;   /* the queue that has priority; set by the owner */
     struct rate_limit updates;
+    /* A condition was not written, or a victim not deleted. The owner sets it. */
+    void (*failed)(void *arg, struct slice pod_key, int status);
     void (*idle)(void *arg); /* after the last response */
     void *arg;
 };
@@ -56,10 +58,12 @@ void report_waiting(struct reporter *r, const struct object *pod, const char *me
 bool report_may_be_old(const struct reporter *r, const struct told *told);
 void report_waiting_still(struct reporter *r, const struct object *pod, const char *message, const char *decision,
                           struct told *told);
-/* Sets the condition with a reason such as "Unschedulable", and the nominated node, which NULL keeps and "" removes. */
+/* Sets the condition with a reason such as "Unschedulable", and the nominated node, which NULL removes. The write is
+ * conditional on the pod's version, so that it cannot follow the binding. */
 void report_unschedulable(struct reporter *r, const struct object *pod, const char *reason, const char *message,
                           const char *nominated);
-bool report_is_open(const struct reporter *r, const struct object *pod); /* that write */
+bool report_is_shown(const struct json *pod, const char *message, const char *nominated); /* by the pod's status */
+bool report_is_open(const struct reporter *r, const struct object *pod);                  /* that write */
 /* Sends the writes of PostFilter. */
 void report_writes(struct reporter *r, const struct api_writes *writes);
 /* Preempts a pod: sets its condition DisruptionTarget, and then deletes it. Does nothing while that is in progress. */

@@ -24,11 +24,12 @@
 /* A pod that fits nowhere is looked at again soon after something that may help it, and, should that have been
  * overlooked, at least so often. */
 #define SCHEDULER_WAKE_MS 200
+#define SCHEDULER_WAKE_PODS_PER_MS 100 /* limits the passes over a large backlog that new pods cause */
 #define SCHEDULER_FLUSH_MS 300000
 
 #define CONTINUATION_REST 4 /* a cycle that ran out of time continues after so many times its duration */
 
-enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, DEVICE_CLAIMS, DEVICE_CLASSES, DEVICE_SLICES, INFORMERS };
+enum { PODS, NODES, NAMESPACES, BUDGETS, SERVICES, ATTACHMENTS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, DEVICE_CLAIMS, DEVICE_CLASSES, DEVICE_SLICES, INFORMERS };
 
 struct scheduler_session {
     struct env *env;
@@ -46,7 +47,8 @@ struct scheduler_session {
     struct scheduler_metrics metrics;
     struct timer wake, flush;
     uint64_t quiet_until_ms; /* for warn_of_overrun */
-    bool leads;
+    uint64_t woken_ms;
+    bool leads, has_begun; /* has_begun: its caches have been ready in this term */
     uint64_t term_version; /* the caches must have reached it before the first decision */
     size_t informers_open;
     size_t replacing; /* caches that hold a part of a new list */
@@ -69,6 +71,7 @@ static uint64_t now_ns(const struct scheduler_session *s) { return clock_monoton
 static void wake(struct timer *t)
 {
     struct scheduler_session *s = container_of(t, struct scheduler_session, wake);
+    s->woken_ms = now_ms(s);
     s->metrics.incoming[INCOMING_CHANGE] += backlog_wake(&s->backlog, false, s->queue, now_ms(s));
 }
 
@@ -79,41 +82,100 @@ static void wake_soon(struct scheduler_session *s)
         loop_timer_start(&s->env->loop, &s->wake, SCHEDULER_WAKE_MS);
 }
 
+/* Before a new pod is queued, so that it does not take what older ones have waited for. */
+static void wake_now(struct scheduler_session *s)
+{
+    if (!timer_armed(&s->wake) || now_ms(s) - s->woken_ms < s->backlog.pods.size / SCHEDULER_WAKE_PODS_PER_MS)
+        return;
+    loop_timer_stop(&s->env->loop, &s->wake);
+    wake(&s->wake);
+}
+
+static int64_t priority_of(const struct object *pod)
+{
+    static const char *const paths[] = {"spec.priority"};
+    struct slice text = {NULL, 0};
+    return json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10)
+                                                                                          : 0;
+}
+
+/* NULL: the pod is gone or bound, or the session is closing. */
+static struct object *unbound_pod(const struct scheduler_session *s, struct slice key)
+{
+    struct object *pod = s->close.begun ? NULL : informer_get(s->informers[PODS], key);
+    return pod != NULL && pod->node.size == 0 ? pod : NULL;
+}
+
+static void queue_after(struct scheduler_session *s, const struct object *pod, uint64_t delay_ms)
+{
+    workqueue_add_after(s->queue, slice_str(pod->key), delay_ms);
+    workqueue_rank(s->queue, slice_str(pod->key), priority_of(pod));
+}
+
+/* The pods below that priority that are nominated for the node get another cycle. */
+static void retry_nominees(struct scheduler_session *s, const char *node, int64_t priority)
+{
+    if (s->snapshot.nominees.count == 0)
+        return;
+    const struct node_info *n = map_get(&s->snapshot.nodes, slice_str(node));
+    LIST_FOR_EACH(at, &n->pods) {
+        const struct placed_pod *p = container_of(at, struct placed_pod, link);
+        const struct object *pod = p->nominated && p->priority < priority ? unbound_pod(s, slice_str(p->key)) : NULL;
+        if (pod != NULL)
+            queue_after(s, pod, backlog_delay_ms(&s->backlog, p->key, now_ms(s)));
+    }
+}
+
+/* Another cycle repeats the write if it is still needed. */
+static void report_failed(void *arg, struct slice key, int status)
+{
+    struct scheduler_session *s = arg;
+    struct placed_pod *victim = map_get(&s->snapshot.placed, key);
+    const struct object *pod = unbound_pod(s, key);
+    if (victim != NULL && victim->preempted && !victim->deleting) {
+        victim->preempted = false;
+        retry_nominees(s, victim->node->name, INT64_MAX);
+    } else if (pod != NULL) {
+        queue_after(s, pod, status == ERR_CONFLICT ? s->config->backoff_min_ms : backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
+    }
+}
+
 /* Tells once per reason, and keeps what it told up to date. */
 static void tell_why(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
                      const char *text, const struct decision *d, bool news)
 {
     struct told *told = backlog_told(&s->backlog, pod->key);
-    if (d->nominated == NULL && report_is_open(&s->reporter, pod)) { /* bindings would wait behind outdated reasons */
+    if ((d->nominated == NULL || d->awaits) && report_is_open(&s->reporter, pod)) { /* bindings would wait behind outdated reasons */
         told->is_outdated = told->is_outdated || news;
         if (told->is_outdated)
-            workqueue_add_after(s->queue, slice_str(pod->key), backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
+            queue_after(s, pod, s->config->backoff_min_ms);
         return;
     }
     news = news || told->is_outdated;
-    if (!news && !report_may_be_old(&s->reporter, told))
-        return;
-    const char *why = why_tell(&s->teller, pod, info, d, now_ms(s));
-    if (news) {
-        report_waiting(&s->reporter, pod, text, why, told);
+    if (news)
+        report_waiting(&s->reporter, pod, text, why_tell(&s->teller, pod, info, d, now_ms(s)), told);
+    else if (report_may_be_old(&s->reporter, told))
+        report_waiting_still(&s->reporter, pod, text, why_tell(&s->teller, pod, info, d, now_ms(s)), told);
+    if (news || !report_is_shown(info->tree, text, d->nominated))
         report_unschedulable(&s->reporter, pod, d->failed ? "SchedulerError" : "Unschedulable", text, d->nominated);
-    } else {
-        report_waiting_still(&s->reporter, pod, text, why, told);
-    }
 }
 
-/* Room is kept for the pod while others leave. Who was only to come there himself looks for another node. */
+/* Reserves the node while the victims terminate. A victim that still waits in PreBind only loses its node. */
 static void preempt(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
                     const struct decision *d)
 {
+    snapshot_nominate(&s->snapshot, info, d->nominated);
+    if (d->awaits)
+        return;
+
     for (size_t i = 0; i < d->victim_count; i++) {
         struct placed_pod *victim = d->victims[i];
-        if (victim->nominated)
-            snapshot_remove_pod(&s->snapshot, slice_str(victim->key));
-        else if (!victim->deleting)
-            report_preempted(&s->reporter, victim, pod, d->nominated);
+        if (victim->deleting || victim->preempted || bindings_preempt(&s->bindings, slice_str(victim->key)))
+            continue;
+        victim->preempted = true;
+        report_preempted(&s->reporter, victim, pod, d->nominated);
     }
-    snapshot_nominate(&s->snapshot, info, d->nominated);
+    retry_nominees(s, d->nominated, info->priority);
 }
 
 /* The writes may get lost, so the pod is tried again even if nothing changes. */
@@ -140,21 +202,23 @@ static void give_up_for_now(struct scheduler_session *s, const struct object *po
         preempt(s, pod, info, d);
     else
         post_filter(s, info);
-    if (d->awaited != NULL) /* work() has released the reservation for this cycle */
-        snapshot_nominate(&s->snapshot, info, d->awaited);
     buf_release(&text);
 }
 
 /* It had a node, and lost it before it was bound: another cycle decides anew. */
-static void try_again(struct scheduler_session *s, const struct object *pod, const char *reason, bool nominated)
+static void try_again(struct scheduler_session *s, const struct object *tried, const char *reason)
 {
+    const struct object *pod = unbound_pod(s, slice_str(tried->key));
+    if (pod == NULL || strcmp(pod->uid, tried->uid) != 0)
+        return;
+
     scheduler_metrics_ended(&s->metrics, slice_str(pod->key), ATTEMPT_ERROR, now_ns(s));
     const bool news = backlog_put(&s->backlog, pod->key, reason, NULL, NULL, now_ms(s));
     if (news)
         report_event(&s->reporter, pod, "Warning", "FailedScheduling", reason, NULL);
-    if (news || nominated)
-        report_unschedulable(&s->reporter, pod, "SchedulerError", reason, nominated ? "" : NULL);
-    workqueue_add_after(s->queue, slice_str(pod->key), backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
+    if (!report_is_open(&s->reporter, pod) || news)
+        report_unschedulable(&s->reporter, pod, "SchedulerError", reason, NULL);
+    queue_after(s, pod, backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
 }
 
 static void tell_bound(struct scheduler_session *s, const struct binding *b)
@@ -181,19 +245,20 @@ static void awaits_devices(void *arg, const struct binding *b)
 static void binding_ended(void *arg, const struct binding *b, int status, const struct err *why)
 {
     struct scheduler_session *s = arg;
-    /* Gone or bound by somebody else: the cache will show it, there is nothing to try again. */
+    /* Gone or bound by somebody else: the cache will show it. A webhook may refuse with these codes too. */
     const bool over = b->prepared && (status == ERR_NOT_FOUND || status == ERR_CONFLICT);
     const bool failed = status != 0 && status != ERR_CANCELED && !over;
     if (status == 0) {
         tell_bound(s, b);
-    } else if (failed && b->waited) {
-        try_again(s, b->pod, why->message, b->nominated);
     } else if (failed) {
-        scheduler_metrics_ended(&s->metrics, slice_str(b->pod->key), ATTEMPT_ERROR, now_ns(s));
-        log_warn(s->env->log, "binding failed", "pod=%s node=%s reason=\"%s\"", b->pod->key, b->node, why->message);
+        if (!b->waited)
+            log_warn(s->env->log, "binding failed", "pod=%s node=%s reason=\"%s\"", b->pod->key, b->node, why->message);
+        try_again(s, b->pod, why->message);
+    } else if (over) {
+        queue_after(s, b->pod, s->config->backoff_max_ms);
     }
     if (!b->waited)
-        workqueue_done(s->queue, slice_str(b->pod->key), !failed);
+        workqueue_done(s->queue, slice_str(b->pod->key), true);
     if (status != 0 && !s->close.begun) {
         backlog_given_back(&s->backlog, b->info);
         wake_soon(s);
@@ -228,7 +293,7 @@ static void warn_of_overrun(struct scheduler_session *s)
 
 /* True when the pod's key is held by its binding, or by who is asked about it, from now on. Takes `d` and `advice`. */
 static bool place(struct scheduler_session *s, struct object *pod, struct json_doc *d, const struct json *tree,
-                  struct advice *advice)
+                  struct advice *advice, const struct node_info *nominated)
 {
     struct pod_info info;
     struct decision decision;
@@ -238,6 +303,8 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     info.profile = scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName"));
     info.shape = info.shape * 31 + (uint64_t)(info.profile - s->config->profiles);
     info.advice = advice;
+    if (nominated != NULL && nominated->known) /* the status may not show it yet */
+        info.nominated = nominated;
     const uint32_t held_by = framework_pre_enqueue(&s->snapshot, &info);
     if (held_by != 0) {
         backlog_hold(&s->backlog, &info);
@@ -248,6 +315,8 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
         return false;
     }
     if (advice == NULL && consult(&s->consultations, &s->snapshot, &info)) {
+        if (nominated != NULL) /* other pods have their cycles meanwhile */
+            snapshot_nominate(&s->snapshot, &info, nominated->name);
         pod_info_release(&info);
         json_doc_free(d);
         return true;
@@ -255,7 +324,7 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     schedule_cycle(&s->snapshot, &info, random_u64(&s->env->random), &decision);
     backlog_charge(&s->backlog, &info, now_ms(s));
     warn_of_overrun(s);
-    if (decision.nominated != NULL && advice != NULL && advice->victims == NULL &&
+    if (decision.nominated != NULL && !decision.awaits && advice != NULL && advice->victims == NULL &&
         consult_victims(&s->consultations, &s->snapshot, &info, advice)) {
         decision_release(&decision);
         pod_info_release(&info);
@@ -266,6 +335,7 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     const char *reason = decision.node == NULL ? NULL : framework_reserve(&s->snapshot, &info, decision.node);
     if (decision.node != NULL && reason == NULL) {
         snapshot_assume(&s->snapshot, &info, decision.node);
+        retry_nominees(s, decision.node, info.priority);
         info.advice = NULL; /* it has been followed */
         advice_free(advice);
         return !binding_start(&s->bindings, pod, &info, d, decision.node);
@@ -275,7 +345,7 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     else if (decision.node == NULL)
         give_up_for_now(s, pod, &info, &decision);
     else
-        try_again(s, pod, reason, false);
+        try_again(s, pod, reason);
     decision_release(&decision); /* its texts may be the advice's */
     advice_free(advice);
     pod_info_release(&info);
@@ -295,14 +365,6 @@ static void forget(struct scheduler_session *s, struct slice key, const struct j
         scheduler_metrics_forget(&s->metrics, key);
 }
 
-static int64_t priority_of(const struct object *pod)
-{
-    static const char *const paths[] = {"spec.priority"};
-    struct slice text = {NULL, 0};
-    return json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10)
-                                                                                          : 0;
-}
-
 /* True if the pod's namespace rests. The pod is then queued for later. */
 static bool postpone(struct scheduler_session *s, const struct object *pod)
 {
@@ -310,8 +372,7 @@ static bool postpone(struct scheduler_session *s, const struct object *pod)
     const uint64_t rest_ms = backlog_rest_ms(&s->backlog, pod->namespace, now_ms(s));
     if (rest_ms == 0 || map_get(&s->advice, key) != NULL)
         return false;
-    workqueue_add_after(s->queue, key, rest_ms);
-    workqueue_rank(s->queue, key, priority_of(pod));
+    queue_after(s, pod, rest_ms);
     workqueue_done(s->queue, key, true);
     return true;
 }
@@ -337,7 +398,7 @@ static void work(void *arg, struct slice key)
     if (!ours)
         forget(s, key, tree);
     if (ours && !placed) {
-        held = place(s, pod, d, tree, advice);
+        held = place(s, pod, d, tree, advice, nominated == UINT32_MAX ? NULL : s->snapshot.by_slot[nominated]);
     } else {
         json_doc_free(d);
         advice_free(advice);
@@ -361,7 +422,7 @@ static void advised(void *arg, const char *pod, struct advice *advice, const str
         return;
     }
     if (o != NULL)
-        try_again(s, o, why->message, false);
+        try_again(s, o, why->message);
     workqueue_done(s->queue, slice_str(pod), true);
 }
 
@@ -377,7 +438,7 @@ static bool asks_anew(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec", "status.resourceClaimStatuses"};
     struct slice before[ARRAY_LEN(paths)], now[ARRAY_LEN(paths)];
-    if (old == NULL || old->labels_hash != new->labels_hash || old->deleting != new->deleting)
+    if (old == NULL || strcmp(old->uid, new->uid) != 0 || old->labels_hash != new->labels_hash || old->deleting != new->deleting)
         return true;
     return json_pick(bytes_slice(old->json), paths, ARRAY_LEN(paths), before, NULL) != 0 ||
            json_pick(bytes_slice(new->json), paths, ARRAY_LEN(paths), now, NULL) != 0 || !slice_equal(before[0], now[0]) ||
@@ -445,6 +506,7 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
     if (has_node(new)) {
         unqueue(s, slice_str(new->key));
     } else if (asks_anew(old, new)) {
+        wake_now(s);
         scheduler_metrics_queued(&s->metrics, slice_str(new->key), now_ns(s));
         workqueue_rank(s->queue, slice_str(new->key), priority_of(new));
         workqueue_add(s->queue, slice_str(new->key));
@@ -469,10 +531,27 @@ static void budget_changed(void *arg, struct object *old, struct object *new)
         budgets_remove(&s->snapshot.budgets, old);
 }
 
+static void service_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    service_selectors_changed(&s->snapshot.services, old, new);
+}
+
+static void attachment_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    drivers_attachment_changed(&s->snapshot.storage.drivers, old, new);
+    if (new == NULL) {
+        s->backlog.room = true;
+        wake_soon(s);
+    }
+}
+
 static void node_changed(void *arg, struct object *old, struct object *new)
 {
     struct scheduler_session *s = arg;
     if (new == NULL) {
+        retry_nominees(s, old->key, INT64_MAX);
         snapshot_remove_node(&s->snapshot, old->name);
         bindings_look(&s->bindings); /* some may be bound for it */
         s->backlog.pods_came = true; /* its pods and its topology domain no longer count */
@@ -559,6 +638,25 @@ static void device_slice_changed(void *arg, struct object *old, struct object *n
     wake_soon(s);
 }
 
+/* The former leader's nominations count from the first cycle on, and not only after their pods' own cycles. */
+static void restore_nominations(struct scheduler_session *s)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(informer_objects(s->informers[PODS]), &at)) != NULL;) {
+        const struct object *pod = e->value;
+        if (has_node(pod) || storage_text(pod, "status.nominatedNodeName").size == 0)
+            continue;
+
+        struct json_doc *d = json_doc_new();
+        struct pod_info info;
+        pod_info_read(&s->snapshot, &info, pod, object_tree(pod, d));
+        if (info.nominated != NULL && pending(s, pod, info.tree))
+            snapshot_nominate(&s->snapshot, &info, info.nominated->name);
+        pod_info_release(&info);
+        json_doc_free(d);
+    }
+}
+
 /* A cache is up to date, or its resource is not served. Devices are allocated only when all allocations are known. */
 static void synced(void *arg)
 {
@@ -573,6 +671,9 @@ static void synced(void *arg)
     s->snapshot.devices.served = served;
     if (!ready)
         return;
+    if (!s->has_begun)
+        restore_nominations(s);
+    s->has_begun = true;
     s->backlog.devices |= served;
     s->backlog.nodes |= served;
     wake_soon(s);
@@ -614,6 +715,11 @@ static void start_informers(struct scheduler_session *s)
         [NODES] = {.path = "/api/v1/nodes", .changed = node_changed},
         [NAMESPACES] = {.path = "/api/v1/namespaces", .changed = namespace_changed},
         [BUDGETS] = {.path = "/apis/policy/v1/poddisruptionbudgets", .changed = budget_changed},
+        [SERVICES] = {.path = "/api/v1/services", .reduce = scheduler_reduce_service, .changed = service_changed},
+        [ATTACHMENTS] = {.path = "/apis/storage.k8s.io/v1/volumeattachments",
+                         .reduce = scheduler_reduce_storage,
+                         .changed = attachment_changed,
+                         .absent = synced},
         [CLAIMS] = {.path = "/api/v1/persistentvolumeclaims",
                     .reduce = scheduler_reduce_storage,
                     .changed = claim_changed},
@@ -675,6 +781,7 @@ struct scheduler_session *scheduler_session_new_standby(struct env *env, struct 
                                               .arg = s};
     list_init(&s->consultations.open);
     reporter_init(&s->reporter, env, client, end_if_closed, s);
+    s->reporter.failed = report_failed;
     timer_init(&s->wake, wake);
     timer_init(&s->flush, flush);
     deferred_init(&s->closed_turn, session_free);

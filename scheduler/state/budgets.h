@@ -9,9 +9,10 @@
 
 struct budget {
     struct selector pods;
-    bool nobody;     /* it has no selector */
-    int64_t allowed; /* disruptions that are still allowed */
-    int64_t left;    /* what remains of them while victims are chosen */
+    bool nobody;          /* it has no selector */
+    struct map disrupted; /* names of the pods that an eviction has already charged to it */
+    int64_t allowed;      /* disruptions that are still allowed */
+    int64_t left;         /* what remains of them while victims are chosen */
 };
 
 /* `all`: key → struct budget *; zero-initialised is empty. */
@@ -20,6 +21,6 @@ void budgets_remove(struct map *all, const struct object *budget);
 void budgets_release(struct map *all);
 void budgets_begin(const struct map *all); /* resets `left` to `allowed` */
 /* Decrements every budget that matches the pod. True if one of them was exhausted. */
-bool budgets_take(const struct map *all, struct slice namespace, const struct json *labels);
+bool budgets_take(const struct map *all, struct slice pod_key, const struct json *labels);
 
 #endif

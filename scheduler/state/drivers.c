@@ -6,6 +6,7 @@
 #include "common/kube/selector.h"
 #include "common/list.h"
 #include "common/mem.h"
+#include "scheduler/state/storage.h"
 
 struct capacity {
     struct list link; /* in its shelf */
@@ -57,6 +58,35 @@ int64_t drivers_limit(const struct drivers *s, const char *node, struct slice dr
     const int64_t limit = (int64_t)(uintptr_t)map_get(&s->limits, slice_str(key)) - 1;
     mem_free(key);
     return limit;
+}
+
+static void volumes_free(struct map *volumes)
+{
+    map_release(volumes);
+    mem_free(volumes);
+}
+
+static void count_attachment(struct drivers *s, const struct object *attachment, bool up)
+{
+    const struct slice node = storage_text(attachment, "spec.nodeName");
+    const struct slice volume = storage_text(attachment, "spec.source.persistentVolumeName");
+    if (volume.size == 0)
+        return;
+
+    struct map *volumes = map_get(&s->attached, node);
+    if (volumes == NULL) {
+        volumes = NEW(struct map);
+        map_put(&s->attached, node, volumes);
+    }
+    map_count(volumes, volume, up);
+    if (volumes->size == 0)
+        volumes_free(map_remove(&s->attached, node));
+}
+
+void drivers_attachment_changed(struct drivers *s, const struct object *old, const struct object *new)
+{
+    count_attachment(s, new, true);
+    count_attachment(s, old, false);
 }
 
 /* --- capacities --- */
@@ -164,4 +194,5 @@ void drivers_release(struct drivers *s)
     map_release(&s->shelves);
     map_release(&s->tracking);
     map_release(&s->limits);
+    MAP_RELEASE_WITH(&s->attached, volumes_free);
 }

@@ -11,6 +11,7 @@
 /* Zero-initialised is empty. */
 struct drivers {
     struct map limits;     /* "node\ndriver" → its number of volumes plus one, as a pointer */
+    struct map attached;   /* node → a map that counts its VolumeAttachments by the name of their volume */
     struct map tracking;   /* names of the drivers that report their capacity */
     struct map capacities; /* key of a CSIStorageCapacity → struct capacity * */
     struct map shelves;    /* "class\nlabel\nvalue" → struct list * of the capacities that need that node label */
@@ -20,6 +21,7 @@ void drivers_release(struct drivers *s);
 
 /* `old` or `new` may be NULL, as in an informer's callback. The first returns whether a limit has changed. */
 bool drivers_node_changed(struct drivers *s, const struct object *old, const struct object *new);
+void drivers_attachment_changed(struct drivers *s, const struct object *old, const struct object *new);
 void drivers_driver_changed(struct drivers *s, const struct object *old, const struct object *new);
 void drivers_capacity_changed(struct drivers *s, const struct object *old, const struct object *new);
 

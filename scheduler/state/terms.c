@@ -6,7 +6,7 @@
 #include "scheduler/state/terms.h"
 
 const struct json *selector_with_own(const struct json *selector, const struct json *keys, const struct json *labels,
-                                     const char *operator, struct json_doc * d)
+                                     struct json_doc *d)
 {
     struct json *all = NULL;
     struct json_iterator i = json_iterate(keys);
@@ -21,7 +21,7 @@ const struct json *selector_with_own(const struct json *selector, const struct j
         }
         struct json *one = json_new_object(d), *values = json_new_array(d);
         json_set_string(d, one, "key", json_string(i.value));
-        json_set_str(d, one, "operator", operator);
+        json_set_str(d, one, "operator", "In");
         json_append(values, json_copy(d, own));
         json_set(d, one, "values", values);
         json_append(json_get(all, "matchExpressions"), one);
@@ -29,12 +29,10 @@ const struct json *selector_with_own(const struct json *selector, const struct j
     return all != NULL ? all : selector;
 }
 
-/* An invalid selector matches every pod for anti-affinity, and no pod for affinity. */
-static struct pod_term read_term(const struct json *tree, const struct json *term, bool apart, struct json_doc *d)
+/* An invalid selector matches every pod for anti-affinity, and no pod for affinity. matchLabelKeys is not read: the API server has merged it into the selector, with the labels that the pod had at its creation. */
+static struct pod_term read_term(const struct json *tree, const struct json *term, bool apart)
 {
-    const struct json *labels = json_at(tree, "metadata.labels"), *selector = json_get(term, "labelSelector");
-    selector = selector_with_own(selector, json_get(term, "matchLabelKeys"), labels, "In", d);
-    selector = selector_with_own(selector, json_get(term, "mismatchLabelKeys"), labels, "NotIn", d);
+    const struct json *selector = json_get(term, "labelSelector");
     struct pod_term t = {
         .key = json_string_at(term, "topologyKey"),
         .own_namespace = json_string_at(tree, "metadata.namespace"),
@@ -49,7 +47,7 @@ static struct pod_term read_term(const struct json *tree, const struct json *ter
     return t;
 }
 
-static void read_terms(const struct json *tree, const char *path, bool apart, struct json_doc *d, struct pod_terms *to)
+static void read_terms(const struct json *tree, const char *path, bool apart, struct pod_terms *to)
 {
     const struct json *both = json_at(tree, path);
     struct json_iterator required = json_iterate(json_get(both, "requiredDuringSchedulingIgnoredDuringExecution"));
@@ -59,19 +57,19 @@ static void read_terms(const struct json *tree, const char *path, bool apart, st
         return;
     to->all = mem_realloc(to->all, (to->count + more) * sizeof to->all[0]);
     while (json_next(&required))
-        to->all[to->count++] = read_term(tree, required.value, apart, d);
+        to->all[to->count++] = read_term(tree, required.value, apart);
     while (json_next(&preferred)) {
         struct pod_term *t = &to->all[to->count++];
-        *t = read_term(tree, json_get(preferred.value, "podAffinityTerm"), apart, d);
+        *t = read_term(tree, json_get(preferred.value, "podAffinityTerm"), apart);
         t->weight = (int32_t)MIN(json_int_at(preferred.value, "weight", 1), (int64_t)100);
     }
 }
 
-struct pod_terms pod_terms_read(const struct json *tree, struct json_doc *d)
+struct pod_terms pod_terms_read(const struct json *tree)
 {
     struct pod_terms t = {0};
-    read_terms(tree, "spec.affinity.podAffinity", false, d, &t);
-    read_terms(tree, "spec.affinity.podAntiAffinity", true, d, &t);
+    read_terms(tree, "spec.affinity.podAffinity", false, &t);
+    read_terms(tree, "spec.affinity.podAntiAffinity", true, &t);
     return t;
 }
 

@@ -26,8 +26,8 @@ struct pod_terms {
     size_t count;
 };
 
-/* The result points into `tree` and `d`. */
-struct pod_terms pod_terms_read(const struct json *tree, struct json_doc *d);
+/* The result points into `tree`. */
+struct pod_terms pod_terms_read(const struct json *tree);
 void pod_terms_release(struct pod_terms *t);
 /* `namespaces`: name → struct object * of the Namespaces; NULL: none is known. */
 bool pod_term_matches(const struct pod_term *t, const struct map *namespaces, struct slice namespace,
@@ -41,6 +41,6 @@ size_t pod_term_work(const struct pod_term *t);
 
 /* Returns the LabelSelector plus the pod's own values of `keys`, as matchLabelKeys defines it. */
 const struct json *selector_with_own(const struct json *selector, const struct json *keys, const struct json *labels,
-                                     const char *operator, struct json_doc * d);
+                                     struct json_doc *d);
 
 #endif

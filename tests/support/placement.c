@@ -159,12 +159,12 @@ static bool selects(const struct json *selector, const struct json *object)
 }
 
 /* Of the keys that `own` has: does the other have the same values, or none of them? */
-static bool agrees(const struct json *keys, const struct json *own, const struct json *other, bool same)
+static bool agrees(const struct json *keys, const struct json *own, const struct json *other)
 {
     struct json_iterator i = json_iterate(keys);
     while (json_next(&i)) {
         struct slice mine = label(own, json_string(i.value)), theirs = label(other, json_string(i.value));
-        if (mine.data != NULL && (theirs.data != NULL && slice_equal(mine, theirs)) != same)
+        if (mine.data != NULL && (theirs.data == NULL || !slice_equal(mine, theirs)))
             return false;
     }
     return true;
@@ -189,9 +189,7 @@ static bool in_namespaces(const struct placement *p, const struct json *term, co
 static bool term_means(const struct placement *p, const struct json *term, const struct json *asks,
                        const struct json *other)
 {
-    return selects(json_get(term, "labelSelector"), other) &&
-           agrees(json_get(term, "matchLabelKeys"), asks, other, true) &&
-           agrees(json_get(term, "mismatchLabelKeys"), asks, other, false) && in_namespaces(p, term, asks, other);
+    return selects(json_get(term, "labelSelector"), other) && in_namespaces(p, term, asks, other);
 }
 
 static const struct json *required_terms(const struct json *pod, const char *sort)
@@ -228,7 +226,7 @@ static bool has_company(const struct placement *p, const struct json *pod, const
             return false;
         for (size_t n = 0; n < p->pod_count; n++) {
             const struct json *there = p->pods[n].node;
-            if (there == NULL || !means_all(p, terms, pod, p->pods[n].pod))
+            if (there == NULL || p->pods[n].nominated || !means_all(p, terms, pod, p->pods[n].pod))
                 continue;
             anybody |= label(there, key).data != NULL;
             beside |= in_one_place(node, there, key);
@@ -253,7 +251,7 @@ static bool gets_along(const struct placement *p, const struct json *pod, const 
                        struct placement_reasons *why)
 {
     if (!has_company(p, pod, node))
-        return refuse(why, false, "node(s) didn't match pod affinity rules");
+        return refuse(why, true, "node(s) didn't match pod affinity rules");
     for (size_t i = 0; i < p->pod_count; i++)
         if (wants_apart(p, pod, node, p->pods[i].pod, p->pods[i].node))
             return refuse(why, false, "node(s) didn't match pod anti-affinity rules");
@@ -283,21 +281,24 @@ static bool counts_node(const struct json *constraint, const struct json *pod, c
 }
 
 static int64_t matching_in(const struct placement *p, const struct json *constraint, const struct json *pod,
-                           const struct json *place)
+                           const struct json *place, bool nominees)
 {
     int64_t count = 0;
     for (size_t i = 0; i < p->pod_count; i++) {
         const struct json *other = p->pods[i].pod, *there = p->pods[i].node;
-        count += in_one_place(place, there, json_string_at(constraint, "topologyKey")) &&
+        const bool is_empty =
+            json_size(json_get(constraint, "labelSelector")) + json_size(json_get(constraint, "matchLabelKeys")) == 0;
+        count += !is_empty && (nominees || !p->pods[i].nominated) &&
+                 in_one_place(place, there, json_string_at(constraint, "topologyKey")) &&
                  counts_node(constraint, pod, there) && slice_equal(namespace_of(pod), namespace_of(other)) &&
                  json_at(other, "metadata.deletionTimestamp") == NULL &&
                  selects(json_get(constraint, "labelSelector"), other) &&
-                 agrees(json_get(constraint, "matchLabelKeys"), pod, other, true);
+                 agrees(json_get(constraint, "matchLabelKeys"), pod, other);
     }
     return count;
 }
 
-static int64_t smallest(const struct placement *p, const struct json *constraint, const struct json *pod)
+static int64_t smallest(const struct placement *p, const struct json *constraint, const struct json *pod, bool nominees)
 {
     struct slice key = json_string_at(constraint, "topologyKey");
     int64_t least = INT64_MAX, domains = 0;
@@ -306,7 +307,7 @@ static int64_t smallest(const struct placement *p, const struct json *constraint
         for (size_t n = 0; n < i && is_new; n++)
             is_new = !counts_node(constraint, pod, p->nodes[n]) || !in_one_place(p->nodes[n], p->nodes[i], key);
         if (is_new)
-            least = MIN(least, matching_in(p, constraint, pod, p->nodes[i]));
+            least = MIN(least, matching_in(p, constraint, pod, p->nodes[i], nominees));
         domains += is_new;
     }
     return domains < json_int_at(constraint, "minDomains", 1) ? 0 : least;
@@ -322,8 +323,10 @@ static bool spreads(const struct placement *p, const struct json *pod, const str
         if (label(node, json_string_at(i.value, "topologyKey")).data == NULL)
             return refuse(why, true, "node(s) didn't match pod topology spread constraints (missing required label)");
         const int64_t self = selects(json_get(i.value, "labelSelector"), pod);
-        if (matching_in(p, i.value, pod, node) + self - smallest(p, i.value, pod) > json_int_at(i.value, "maxSkew", 1))
-            return refuse(why, false, "node(s) didn't match pod topology spread constraints");
+        for (int nominees = 0; nominees < 2; nominees++)
+            if (matching_in(p, i.value, pod, node, nominees) + self - smallest(p, i.value, pod, nominees) >
+                json_int_at(i.value, "maxSkew", 1))
+                return refuse(why, false, "node(s) didn't match pod topology spread constraints");
     }
     return true;
 }
@@ -348,18 +351,29 @@ bool placement_fits(const struct placement *p, const struct json *pod, const str
 }
 
 /* Containers that ask for nothing count a little, so that they spread as well. */
-static double free_share(const struct placement *p, const struct json *pod, const struct json *node, const char *path,
-                         struct slice resource, int64_t little)
+static int64_t counts_as(const struct json *pod, struct slice resource, const char *little)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    struct json_doc *d = json_doc_new();
+    struct json *copy = json_copy(d, pod);
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++)
+        for (struct json_iterator c = json_iterate(json_at(copy, lists[l])); json_next(&c);)
+            if (json_get_slice(json_at(c.value, "resources.requests"), resource) == NULL)
+                json_set_str(d, json_ensure_object(d, c.value, "resources.requests"), resource.data, little);
+    const int64_t value = asks_for(copy, resource);
+    json_doc_free(d);
+    return value;
+}
+
+static double free_share(const struct placement *p, const struct json *pod, const struct json *node,
+                         struct slice resource, const char *little)
 {
     int64_t taken = 0;
     for (size_t i = 0; i <= p->pod_count; i++) {
         const struct json *one = i == p->pod_count ? pod : p->pods[i].pod;
         if (i < p->pod_count && p->pods[i].node != node)
             continue;
-        taken += asks_for(one, resource);
-        struct json_iterator c = json_iterate(json_at(one, "spec.containers"));
-        while (json_next(&c))
-            taken += json_at(c.value, path) == NULL ? little : 0;
+        taken += counts_as(one, resource, little);
     }
     const int64_t room = has_free(&(struct placement){.pod_count = 0}, node, resource);
     return taken >= room ? 0 : (double)(room - taken) * 100 / (double)room;
@@ -367,9 +381,7 @@ static double free_share(const struct placement *p, const struct json *pod, cons
 
 double placement_free_share(const struct placement *p, const struct json *pod, const struct json *node)
 {
-    return (free_share(p, pod, node, "resources.requests.cpu", SLICE("cpu"), 100) +
-            free_share(p, pod, node, "resources.requests.memory", SLICE("memory"), 200 << 20)) /
-           2;
+    return (free_share(p, pod, node, SLICE("cpu"), "100m") + free_share(p, pod, node, SLICE("memory"), "200Mi")) / 2;
 }
 
 int64_t placement_node_preference(const struct json *pod, const struct json *node)
@@ -393,15 +405,28 @@ static bool is_image(struct slice stored, struct slice name)
     return slice_is(stored, whole);
 }
 
-int64_t placement_image_bytes(const struct json *pod, const struct json *node)
+static int64_t image_bytes(const struct json *container, const struct json *node)
 {
-    int64_t sum = 0;
-    struct json_iterator c = json_iterate(json_at(pod, "spec.containers"));
-    while (json_next(&c)) {
-        struct json_iterator i = json_iterate(json_at(node, "status.images"));
-        while (json_next(&i))
-            if (is_image(json_string(json_element(json_get(i.value, "names"), 0)), json_string_at(c.value, "image")))
-                sum += json_int_at(i.value, "sizeBytes", 0);
+    const struct slice image = json_string_at(container, "image");
+    for (struct json_iterator i = json_iterate(json_at(node, "status.images")); image.size > 0 && json_next(&i);)
+        if (is_image(json_string(json_element(json_get(i.value, "names"), 0)), image))
+            return json_int_at(i.value, "sizeBytes", 0);
+    return 0;
+}
+
+int64_t placement_image_score(const struct placement *p, const struct json *pod, const struct json *node)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    const int64_t least = 23 << 20;
+    int64_t sum = 0, most = 0;
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
+        for (struct json_iterator c = json_iterate(json_at(pod, lists[l])); json_next(&c);) {
+            double holders = 0;
+            for (size_t n = 0; n < p->node_count; n++)
+                holders += image_bytes(c.value, p->nodes[n]) > 0;
+            sum += (int64_t)((double)image_bytes(c.value, node) * (holders / (double)p->node_count));
+            most += 1000 << 20;
+        }
     }
-    return sum;
+    return (MIN(MAX(sum, least), most) - least) * 100 / (most - least);
 }

@@ -8,6 +8,7 @@
 
 struct placement_pod {
     const struct json *pod, *node; /* node NULL: the pod names one that is not there */
+    bool nominated;
 };
 
 struct placement {
@@ -33,7 +34,7 @@ bool placement_fits(const struct placement *p, const struct json *pod, const str
 double placement_free_share(const struct placement *p, const struct json *pod, const struct json *node);
 /* The weights of the pod's preferred node affinity that the node has. */
 int64_t placement_node_preference(const struct json *pod, const struct json *node);
-/* Bytes of the pod's images that the node has. */
-int64_t placement_image_bytes(const struct json *pod, const struct json *node);
+/* The score of ImageLocality. */
+int64_t placement_image_score(const struct placement *p, const struct json *pod, const struct json *node);
 
 #endif

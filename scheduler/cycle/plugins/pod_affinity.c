@@ -12,6 +12,7 @@ struct tally {
     struct slice key; /* the topology label */
     const struct domains *domains;
     int32_t *counts; /* by domain */
+    bool repels;     /* it is of required anti-affinity. Only that counts nominated pods, which may never come */
 };
 
 struct affinity {
@@ -25,6 +26,7 @@ struct affinity {
     size_t repelling_count;
     struct tally preferences[TALLIES_MAX]; /* weights of preferred terms, of both sides */
     size_t preference_count;
+    bool unrated; /* by ignorePreferredTermsOfExistingPods */
 };
 
 struct looking {
@@ -56,7 +58,8 @@ static struct tally *tally_by(struct cycle *c, struct tally *all, size_t *count,
 static void count(const struct crowd *crowd, const struct tally *into, int32_t weight)
 {
     for (size_t i = 0; i < crowd->count; i++)
-        into->counts[into->domains->of[crowd->slots[i]]] += weight;
+        if (crowd->nominated == 0 || into->repels || !crowd->pods[i]->nominated)
+            into->counts[into->domains->of[crowd->slots[i]]] += weight;
     into->counts[0] = 0;
 }
 
@@ -123,6 +126,7 @@ static void look_at_own_terms(struct cycle *c, struct affinity *a)
             t->weight != 0 ? tally_by(c, a->preferences, &a->preference_count, t->key) : &a->apart[a->apart_count++];
         if (t->weight == 0)
             *l.into = new_tally(c, t->key);
+        l.into->repels = t->weight == 0;
         if (!t->nobody)
             groups_matching(&c->snapshot->groups, &t->pods, &c->pod->budget, count_meant, &l);
     }
@@ -149,23 +153,26 @@ static void look_at_their_term(void *arg, const struct pod_group *group, const s
     struct affinity *a = l->state;
     if (!pod_term_matches(t, l->cycle->snapshot->namespaces, l->cycle->pod->namespace, l->cycle->pod->labels))
         return;
-    if (t->apart && t->weight == 0)
-        count(&group->crowd, tally_by(l->cycle, a->unwelcome, &a->repelling_count, t->key), 1);
-    else
-        count(&group->crowd, tally_by(l->cycle, a->preferences, &a->preference_count, t->key),
-              t->apart        ? -t->weight
-              : t->weight > 0 ? t->weight
-                              : hard_weight(l->cycle->pod));
+    if (t->apart && t->weight == 0) {
+        struct tally *into = tally_by(l->cycle, a->unwelcome, &a->repelling_count, t->key);
+        into->repels = true;
+        count(&group->crowd, into, 1);
+        return;
+    }
+    count(&group->crowd, tally_by(l->cycle, a->preferences, &a->preference_count, t->key),
+          t->apart        ? -t->weight
+          : t->weight > 0 ? t->weight
+                          : hard_weight(l->cycle->pod));
 }
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
     (void)ret_why;
     struct affinity *a = *ret_state = arena_alloc(&c->memory, sizeof *a);
-    c->pod->doc = c->pod->doc != NULL ? c->pod->doc : json_doc_new();
-    a->terms = pod_terms_read(c->pod->tree, c->pod->doc);
+    a->terms = pod_terms_read(c->pod->tree);
     if (a->terms.count > 0)
         look_at_own_terms(c, a);
+    a->unrated = a->preference_count == 0 && c->pod->profile != NULL && c->pod->profile->own_preferences_only;
     groups_requesting(&c->snapshot->groups, c->pod->namespace, c->pod->labels, &c->pod->budget, look_at_their_term,
                       &(struct looking){.cycle = c, .state = a});
     pod_terms_release(&a->terms);
@@ -264,6 +271,17 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
         say_pods(ret, &a->unwelcome[i], node->slot, "cannot run beside this pod");
 }
 
+static bool lacks_neighbour(struct cycle *c UNUSED, void *state, const struct node_info *node)
+{
+    return !has_required_affinity(state, node->slot);
+}
+
+static bool has_rates(const void *state)
+{
+    const struct affinity *a = state;
+    return a->preference_count > 0 && !a->unrated;
+}
+
 static void rate_all(struct cycle *c, void *state, int32_t *ret)
 {
     const struct affinity *a = state;
@@ -280,9 +298,11 @@ const struct plugin plugin_pod_affinity = {
     .why = why,
     .miss = miss,
     .explain = explain,
+    .has_rates = has_rates,
     .rate_all = rate_all,
     .rating = RATING_FROM_LEAST,
     .weight = 2,
     .eviction_helps = true,
+    .is_final = lacks_neighbour,
     .newcomers_help = true,
 };

@@ -7,12 +7,14 @@ static double share(const struct cycle *c, uint32_t kind, uint32_t slot, int64_t
 {
     const int64_t room = c->table->room[kind] == NULL ? 0 : c->table->room[kind][slot];
     const int64_t taken = room - table_free(c->table, slot, kind) + more;
-    return room <= 0 ? 1 : MIN((double)taken / (double)room, 1.0);
+    return MIN((double)taken / (double)room, 1.0);
 }
 
 /* From 50 to 100. The standard deviation of two values is half their distance. */
 static int32_t balance(const struct cycle *c, uint32_t slot, int64_t more_cpu, int64_t more_memory)
 {
+    if (table_room(c->table, slot, RESOURCE_CPU) <= 0 || table_room(c->table, slot, RESOURCE_MEMORY) <= 0)
+        return 100;
     const double cpu = share(c, RESOURCE_CPU, slot, more_cpu), memory = share(c, RESOURCE_MEMORY, slot, more_memory);
     return (int32_t)((1 - (cpu > memory ? cpu - memory : memory - cpu) / 2) * 100);
 }

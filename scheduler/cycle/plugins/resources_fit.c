@@ -110,14 +110,27 @@ static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
 {
     (void)state;
     const bool packs = c->pod->profile != NULL && c->pod->profile->packs;
-    double sum = 0;
+    int32_t sum = 0, kinds = 0;
     for (uint32_t k = 0; k < 2; k++) {
-        const int64_t room = c->table->room[k] == NULL ? 0 : c->table->room[k][node->slot];
-        const int64_t left = (int64_t)MAX(room - c->table->felt[k][node->slot] - c->pod->felt[k], (__int128)-1);
-        const double free = left <= 0 ? 0 : (double)left * 100 / (double)room;
-        sum += packs && room > 0 && left >= 0 ? 100 - free : packs ? 0 : free;
+        const __int128 room = table_room(c->table, node->slot, k);
+        if (room <= 0)
+            continue;
+        const __int128 taken = MIN(c->table->felt[k][node->slot] + c->pod->felt[k], room);
+        sum += (int32_t)((packs ? taken : room - taken) * 100 / room);
+        kinds++;
     }
-    return (int32_t)(sum / 2);
+    return kinds == 0 ? 0 : sum / kinds;
+}
+
+static bool is_too_small(struct cycle *c, void *state, const struct node_info *node)
+{
+    (void)state;
+    for (size_t i = 0; i < c->pod->requests.count; i++) {
+        const struct need *want = &c->pod->requests.all[i];
+        if (want->kind != RESOURCE_PODS && want->value > table_room(c->table, node->slot, want->kind) && lacks(c, node, want))
+            return true;
+    }
+    return false;
 }
 
 const struct plugin plugin_resources_fit = {
@@ -130,4 +143,5 @@ const struct plugin plugin_resources_fit = {
     .rate = rate,
     .weight = 1,
     .eviction_helps = true,
+    .is_final = is_too_small,
 };

@@ -1,6 +1,7 @@
 /* PodTopologySpread: pods of a kind spread evenly over zones, nodes, or whatever a label of nodes tells. A constraint
  * counts the pods that its selector means in each domain; the pod may go where it leaves the counts within maxSkew of the
- * smallest one, or better goes there. A pod without constraints spreads among those of its owner. */
+ * smallest one, or better goes there. A pod without constraints spreads among the replicas of its owner, or else among
+ * the pods of its Services. */
 #include "common/base.h"
 
 #include "common/kube/list_limits.h"
@@ -8,6 +9,9 @@
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/plugins/plugins.h"
 
+#include <math.h>
+
+#define HOSTNAME "kubernetes.io/hostname"
 #define TOLERATION_WORK 48
 #define READING_FACTOR 4 /* reading a selector takes so many times the work of matching it */
 
@@ -18,11 +22,14 @@ struct constraint {
     int32_t *counts; /* by domain; −1: no node that counts is in it */
     int32_t least, skew, self; /* self: the pod is one of those that are counted */
     bool hard;
+    bool with_nominees;            /* nominated pods are counted */
+    const struct constraint *firm; /* the same without them, which must hold too, as they may never come; NULL: none */
 };
 
 struct spread {
     struct constraint *all;
     size_t count;
+    bool rates;
 };
 
 static bool honors(const struct json *constraint, const char *policy, bool by_default)
@@ -67,23 +74,31 @@ static void find_domains(struct cycle *c, struct constraint *t)
 }
 
 struct counting {
-    struct cycle *cycle;
+    struct slice namespace;
+    struct work_budget *budget;
     struct constraint *of;
 };
 
 static void count_crowd(const struct crowd *crowd, struct constraint *t)
 {
+    const bool all = crowd->deleting + crowd->nominated == 0;
     for (size_t i = 0; i < crowd->count; i++) {
         const uint32_t d = t->of[crowd->slots[i]];
-        t->counts[d] += d != 0 && (crowd->deleting == 0 || !crowd->pods[i]->deleting);
+        t->counts[d] += d != 0 && (all || (!crowd->pods[i]->deleting && (t->with_nominees || !crowd->pods[i]->nominated)));
     }
 }
 
 static void count_group(void *arg, const struct pod_group *group)
 {
     const struct counting *n = arg;
-    if (slice_equal(group->namespace, n->cycle->pod->namespace) && work_budget_spend(&n->cycle->pod->budget, group->crowd.count, 0))
+    if (slice_equal(group->namespace, n->namespace) && work_budget_spend(n->budget, group->crowd.count, 0))
         count_crowd(&group->crowd, n->of);
+}
+
+static void count_selected(struct cycle *c, const struct selector *s, struct work_budget *budget, struct constraint *t)
+{
+    if (work_budget_spend(budget, READING_FACTOR * pod_selector_work(s), 0))
+        groups_matching(&c->snapshot->groups, s, budget, count_group, &(struct counting){c->pod->namespace, budget, t});
 }
 
 static void find_least(struct constraint *t, int64_t domains_wanted)
@@ -102,39 +117,24 @@ static void count_pods(struct cycle *c, const struct json *json, const struct sp
 {
     struct selector s = {0};
     const struct json *selector = selector_with_own(json_get(json, "labelSelector"), json_get(json, "matchLabelKeys"),
-                                                    c->pod->labels, "In", d);
+                                                    c->pod->labels, d);
     const bool any = selector_from_json_or_all(selector, &s);
     t->skew = (int32_t)MIN(json_int_at(json, "maxSkew", 1), (int64_t)INT32_MAX / 2);
     t->self = any && selector_matches_json(&s, c->pod->labels);
     t->of = nodes_that_count(c, json, state, t);
-    find_domains(c, t);
-    if (any && work_budget_spend(&c->pod->budget, READING_FACTOR * pod_selector_work(&s), 0))
-        groups_matching(&c->snapshot->groups, &s, &c->pod->budget, count_group, &(struct counting){c, t});
-    find_least(t, t->hard ? json_int_at(json, "minDomains", 1) : 1);
-    selector_release(&s);
-}
 
-/* By nodes, and by zones a little less, among the pods of the same owner. */
-static void read_defaults(struct cycle *c, struct spread *state)
-{
-    static const struct {
-        struct slice key;
-        int32_t skew;
-    } defaults[] = {{{"kubernetes.io/hostname", 22}, 3}, {{"topology.kubernetes.io/zone", 27}, 5}};
-    const struct crowd *crowd = snapshot_owned(c->snapshot, c->pod->owner);
-    if (crowd == NULL)
-        return;
-    state->all = arena_alloc(&c->memory, ARRAY_LEN(defaults) * sizeof state->all[0]);
-    for (size_t i = 0; i < ARRAY_LEN(defaults); i++) {
-        struct constraint *t = &state->all[state->count];
-        *t = (struct constraint){.domains = domains_by(c->snapshot, defaults[i].key), .skew = defaults[i].skew};
-        if (t->domains->live == 0)
-            continue;
-        t->of = t->domains->of;
-        t->counts = arena_alloc(&c->memory, (t->domains->count + 1) * sizeof t->counts[0]);
-        count_crowd(crowd, t);
-        state->count++;
+    /* As in Kubernetes, an empty selector counts no pod. */
+    const bool counts = json_size(json_get(selector, "matchLabels")) + json_size(json_get(selector, "matchExpressions")) > 0;
+    const int passes = t->hard && c->snapshot->nominees.count > 0 ? 2 : 1;
+    for (int pass = 0; pass < passes; pass++) {
+        t->firm = pass == 0 ? NULL : arena_dup(&c->memory, t, sizeof *t);
+        t->with_nominees = pass > 0;
+        find_domains(c, t);
+        if (counts)
+            count_selected(c, &s, &c->pod->budget, t);
+        find_least(t, t->hard ? json_int_at(json, "minDomains", 1) : 1);
     }
+    selector_release(&s);
 }
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
@@ -144,7 +144,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     struct json_iterator i = json_iterate(constraints);
     bool hard = false;
     if (json_size(constraints) == 0) {
-        read_defaults(c, state);
+        state->rates = c->pod->only_node.size == 0 && (c->pod->is_replica || c->snapshot->services.by_label.size > 0);
         return PRE_FILTER_SKIP;
     }
     if (json_size(constraints) > SPREAD_CONSTRAINTS_MAX) {
@@ -162,6 +162,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
         t->domains = domains_by(c->snapshot, t->key);
         t->hard = !slice_is(json_string_at(i.value, "whenUnsatisfiable"), "ScheduleAnyway");
         hard |= t->hard;
+        state->rates |= !t->hard;
     }
     i = json_iterate(constraints);
     for (size_t n = 0; json_next(&i) && cycle_spend_on_column(c->pod, c->snapshot); n++)
@@ -173,15 +174,21 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
 /* By how much the pod would go beyond maxSkew there. */
 static int32_t excess(const struct constraint *t, uint32_t slot)
 {
-    return MAX(t->counts[t->domains->of[slot]], 0) + t->self - t->least - t->skew;
+    const uint32_t d = t->domains->of[slot];
+    int32_t lead = MAX(t->counts[d], 0) - t->least;
+    if (t->firm != NULL)
+        lead = MAX(lead, MAX(t->firm->counts[d], 0) - t->firm->least);
+    return lead + t->self - t->skew;
 }
+
+static const char unlabelled[] = "node(s) didn't match pod topology spread constraints (missing required label)";
 
 static const char *obstacle(const struct spread *state, uint32_t slot)
 {
     for (size_t i = 0; i < state->count; i++) {
         const struct constraint *t = &state->all[i];
         if (t->hard && t->domains->of[slot] == 0)
-            return "node(s) didn't match pod topology spread constraints (missing required label)";
+            return unlabelled;
         if (t->hard && excess(t, slot) > 0)
             return "node(s) didn't match pod topology spread constraints";
     }
@@ -242,20 +249,152 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
     }
 }
 
-/* How crowded a node's domains are. A constraint over many domains weighs more, as each count is small then. */
+static bool lacks_label(struct cycle *c UNUSED, void *state, const struct node_info *node)
+{
+    return obstacle(state, node->slot) == unlabelled;
+}
+
+/* --- scores --- */
+
+/* The domains of the nodes that match the pod's node affinity. The filters have found that out for most nodes. */
+static const uint32_t *within_affinity(struct cycle *c, const struct domains *domains, struct work_budget *budget)
+{
+    if (c->pod->node_selector == NULL && c->pod->required_affinity == NULL)
+        return domains->of;
+
+    uint32_t *of = arena_dup(&c->memory, domains->of, c->table->used * sizeof of[0]);
+    for (uint32_t i = 0; i < c->table->used; i++) {
+        const struct plugin *p = cycle_refused_at(c, i);
+        const bool unknown = p == &plugin_node_unschedulable || p == &plugin_taint_toleration;
+        if (p == &plugin_node_affinity || (unknown && work_budget_spend(budget, c->pod->node_work, 0) &&
+                                           !plugin_node_affinity.fits(c, NULL, c->snapshot->by_slot[i])))
+            of[i] = 0;
+    }
+    return of;
+}
+
+/* The constraints of a pod that has none. They have their own budget, so that they never keep it from a node. */
+static struct spread read_defaults(struct cycle *c)
+{
+    static const struct {
+        const char *key;
+        int32_t skew;
+    } defaults[] = {{HOSTNAME, 3}, {"topology.kubernetes.io/zone", 5}};
+    const struct pod_info *pod = c->pod;
+    struct work_budget budget = {.work = pod->work_max / 4};
+    struct selector services = {0};
+    if (!pod->is_replica) {
+        struct json_doc *d = json_doc_new();
+        const bool any = selector_from_json_or_all(
+            service_selectors_of_pod(&c->snapshot->services, pod->namespace, pod->labels, &budget, d), &services);
+        json_doc_free(d);
+        if (!any)
+            return (struct spread){0};
+    }
+
+    const struct crowd *replicas = snapshot_owned(c->snapshot, pod->owner);
+    struct spread s = {.all = arena_alloc(&c->memory, ARRAY_LEN(defaults) * sizeof s.all[0]), .rates = true};
+    for (size_t i = 0; i < ARRAY_LEN(defaults); i++) {
+        const struct slice key = slice_str(defaults[i].key);
+        struct constraint t = {.key = key, .domains = domains_by(c->snapshot, key), .skew = defaults[i].skew};
+        if (t.domains->live == 0)
+            continue;
+        t.of = slice_is(key, HOSTNAME) ? t.domains->of : within_affinity(c, t.domains, &budget);
+        t.counts = arena_alloc(&c->memory, (t.domains->count + 1) * sizeof t.counts[0]);
+        if (!pod->is_replica)
+            count_selected(c, &services, &budget, &t);
+        else if (replicas != NULL)
+            count_crowd(replicas, &t);
+        s.all[s.count++] = t;
+    }
+    selector_release(&services);
+    return s;
+}
+
+/* The nodes that get a score. */
+struct contest {
+    uint32_t *slots, count;
+    double *crowding; /* by position in `slots` */
+};
+
+/* A node that lacks the label of one of the pod's own constraints gets no points. */
+static struct contest contest_of(struct cycle *c, const struct spread *own)
+{
+    const uint32_t used = c->table->used;
+    uint32_t *slots = arena_alloc(&c->memory, used * sizeof slots[0]), count = 0;
+    const uint8_t *verdicts = c->verdicts;
+    for (uint32_t i = 0; i < used; i++) {
+        slots[count] = i;
+        count += verdicts[i] == 0;
+    }
+
+    for (size_t n = 0; n < own->count; n++) {
+        const uint32_t before = count;
+        count = 0;
+        for (uint32_t i = 0; i < before; i++)
+            if (own->all[n].domains->of[slots[i]] != 0)
+                slots[count++] = slots[i];
+    }
+    return (struct contest){slots, count, arena_alloc(&c->memory, count * sizeof(double))};
+}
+
+/* Nodes without the label count as one domain. */
+static uint32_t domains_among(struct cycle *c, const struct constraint *t, struct contest all)
+{
+    if (slice_is(t->key, HOSTNAME))
+        return all.count;
+
+    bool *seen = arena_alloc(&c->memory, t->domains->count + 1);
+    const uint32_t *of = t->domains->of;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < all.count; i++)
+        seen[of[all.slots[i]]] = true;
+    for (uint32_t d = 0; d <= t->domains->count; d++)
+        count += seen[d];
+    return count;
+}
+
+/* A constraint over many domains weighs more, as each count is small then. A large maxSkew dilutes the differences. */
+static void add_crowding(struct cycle *c, const struct constraint *t, struct contest all)
+{
+    const double weight = log(domains_among(c, t, all) + 2), base = MAX(t->skew - 1, 0);
+    for (uint32_t i = 0; i < all.count; i++) {
+        const uint32_t d = t->domains->of[all.slots[i]];
+        if (d != 0)
+            all.crowding[i] += MAX(t->counts[d], 0) * weight + base;
+    }
+}
+
+static int64_t rounded(double positive) { return (int64_t)(positive * 2 + 1) >> 1; }
+
+/* The least crowded node gets 100. The others lose their surplus, as a share of the highest crowding. */
+static void rank(struct contest all, int32_t *ret)
+{
+    double lowest = all.crowding[0], highest = lowest;
+    for (uint32_t i = 1; i < all.count; i++) {
+        lowest = MIN(lowest, all.crowding[i]);
+        highest = MAX(highest, all.crowding[i]);
+    }
+
+    const int64_t least = rounded(lowest), most = MAX(rounded(highest), (int64_t)1);
+    for (uint32_t i = 0; i < all.count; i++) /* exact for such small numbers, and faster than an integer division */
+        ret[all.slots[i]] = (int32_t)((double)((most + least - rounded(all.crowding[i])) * 100) / (double)most);
+}
+
+static bool has_rates(const void *state) { return ((const struct spread *)state)->rates; }
+
 static void rate_all(struct cycle *c, void *state, int32_t *ret)
 {
-    const struct spread *s = state;
-    for (size_t n = 0; n < s->count; n++) {
-        const struct constraint *t = &s->all[n];
-        if (t->hard)
-            continue;
-        int32_t weight = 1;
-        for (uint32_t size = t->domains->live + 2; size > 1; size /= 2)
-            weight++;
-        for (uint32_t i = 0; i < c->table->used; i++)
-            ret[i] += weight * (t->domains->of[i] == 0 ? 1 : MAX(t->counts[t->domains->of[i]], 0)) * 16;
-    }
+    const struct spread *own = state, s = own->count > 0 ? *own : read_defaults(c);
+    if (!s.rates)
+        return;
+
+    const struct contest all = contest_of(c, own);
+    for (size_t n = 0; n < s.count; n++)
+        if (!s.all[n].hard)
+            add_crowding(c, &s.all[n], all);
+    if (all.count > 0)
+        rank(all, ret);
 }
 
 const struct plugin plugin_spread = {
@@ -267,8 +406,9 @@ const struct plugin plugin_spread = {
     .miss = miss,
     .explain = explain,
     .rate_all = rate_all,
-    .rating = RATING_LESS_IS_BETTER,
+    .has_rates = has_rates,
     .weight = 2,
     .eviction_helps = true,
+    .is_final = lacks_label,
     .newcomers_help = true,
 };

@@ -14,7 +14,7 @@
 
 #define SELECTED_NODE "volume.kubernetes.io/selected-node"
 
-static const char conflict[] = "node(s) had volume node affinity conflict";
+static const char conflict[] = "node(s) didn't match PersistentVolume's node affinity";
 static const char no_volume[] = "node(s) didn't find available persistent volumes to bind";
 
 /* --- PreFilter: the state of each claim --- */

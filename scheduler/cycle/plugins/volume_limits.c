@@ -18,28 +18,45 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     return c->pod->claim_count > 0 && c->snapshot->storage.drivers.limits.size > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
 }
 
-static void note(const struct storage *s, struct map *claims, const char *key, struct slice driver)
+/* PersistentVolumes with the same handle are one volume. One that does not exist yet is known by its claim. */
+static void note(const struct storage *s, struct map *volumes, const char *key, struct slice driver)
 {
-    if (map_get(claims, slice_str(key)) == NULL && slice_equal(driver_of(s, key), driver))
-        (void)map_put(claims, slice_str(key), claims);
+    const struct object *volume = storage_volume(s, storage_text(storage_claim(s, key), "spec.volumeName"));
+    const struct slice handle = storage_text(volume, "spec.csi.volumeHandle");
+    if (slice_equal(driver_of(s, key), driver))
+        (void)map_put(volumes, handle.size > 0 ? handle : slice_str(key), volumes);
+}
+
+/* A volume stays attached for some time after its pod has gone. */
+static void note_attached(const struct storage *s, struct map *volumes, const struct node_info *node,
+                          struct slice driver)
+{
+    const struct map *attached = map_get(&s->drivers.attached, slice_str(node->name));
+    struct map_entry *e;
+    for (size_t at = 0; attached != NULL && (e = map_next(attached, &at)) != NULL;) {
+        const struct object *volume = storage_volume(s, map_key(e));
+        if (slice_equal(storage_text(volume, "spec.csi.driver"), driver))
+            (void)map_put(volumes, storage_text(volume, "spec.csi.volumeHandle"), volumes);
+    }
 }
 
 /* A pod that adds no volume fits even on a node that is beyond its limit. */
 static bool is_within(const struct cycle *c, const struct node_info *node, struct slice driver, size_t limit)
 {
     const struct storage *s = &c->snapshot->storage;
-    struct map claims = {0};
+    struct map volumes = {0};
+    note_attached(s, &volumes, node, driver);
     LIST_FOR_EACH(at, &node->pods)
     {
         const struct placed_pod *p = container_of(at, struct placed_pod, link);
         for (size_t i = 0; i < p->claim_count && !p->lifted; i++)
-            note(s, &claims, p->claims[i], driver);
+            note(s, &volumes, p->claims[i], driver);
     }
-    const size_t before = claims.size;
+    const size_t before = volumes.size;
     for (size_t i = 0; i < c->pod->claim_count; i++)
-        note(s, &claims, c->pod->claims[i].key, driver);
-    const bool within = claims.size == before || claims.size <= limit;
-    map_release(&claims);
+        note(s, &volumes, c->pod->claims[i].key, driver);
+    const bool within = volumes.size == before || volumes.size <= limit;
+    map_release(&volumes);
     return within;
 }
 
@@ -48,7 +65,8 @@ static bool fits(struct cycle *c, void *state, const struct node_info *node)
     (void)state;
     const struct storage *s = &c->snapshot->storage;
     struct map checked = {0}; /* drivers */
-    size_t most = c->pod->claim_count;
+    const struct map *attached = map_get(&s->drivers.attached, slice_str(node->name));
+    size_t most = c->pod->claim_count + (attached == NULL ? 0 : attached->size);
     bool within = true;
     LIST_FOR_EACH(at, &node->pods)
     most += container_of(at, struct placed_pod, link)->claim_count;

@@ -37,6 +37,7 @@ const struct plugin plugin_volume_restrictions = {
     .of_pods = true,
     .pre_filter = pre_filter,
     .fits = fits,
-    .reason = "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode",
+    .reason = "node(s) unavailable due to PersistentVolumeClaim with ReadWriteOncePod access mode already in-use by "
+              "another pod",
     .eviction_helps = true,
 };

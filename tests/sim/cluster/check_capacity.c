@@ -35,7 +35,7 @@ const char *capacity_refusal(const struct record *pod, const struct record *node
             json_int_at(other->json, "spec.priority", 0) < priority_min)
             continue;
         ARRAY_GROW(cluster.pods, cluster.pod_count, capacity, 64);
-        cluster.pods[cluster.pod_count++] = (struct placement_pod){other->json, n == node ? open : n->json};
+        cluster.pods[cluster.pod_count++] = (struct placement_pod){other->json, n == node ? open : n->json, false};
     }
 
     struct placement_reasons why;

@@ -244,7 +244,11 @@ static void render(struct world *w, struct pod *p)
 {
     const struct template *t = &w->templates[p->template];
     char *owner =
-        p->owner == 0 ? mem_strdup("") : mem_printf(",'ownerReferences':[{'uid':'o%u','controller':true}]", p->owner);
+        p->owner == 0
+            ? mem_strdup("")
+            : mem_printf(
+                  ",'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet','uid':'o%u','controller':true}]",
+                  p->owner);
     char *node = p->node[0] == '\0' || p->assumed ? mem_strdup("") : mem_printf("'nodeName':'%s',", p->node);
     thing_clear(&p->is);
     p->is = thing_of(mem_printf("{'metadata':{'name':'p%u','namespace':'ns%u','uid':'u%u-%u','creationTimestamp':"
@@ -434,7 +438,7 @@ static const struct json *node_of(const struct world *w, const char *name)
     return w->nodes[strtol(name + 1, NULL, 10)].tree;
 }
 
-static void look(struct world *w, struct view *v)
+static void look(struct world *w, struct view *v, int priority)
 {
     v->all = (struct placement){.nodes = v->nodes, .pods = v->pods, .namespaces = v->namespaces};
     for (size_t i = 0; i < NODES_MAX; i++)
@@ -443,8 +447,10 @@ static void look(struct world *w, struct view *v)
     for (size_t i = 0; i < NAMESPACES; i++)
         v->namespaces[v->all.namespace_count++] = w->namespaces[i].tree;
     for (size_t i = 0; i < w->pod_count; i++)
-        if (w->pods[i].node[0] != '\0')
-            v->pods[v->all.pod_count++] = (struct placement_pod){w->pods[i].is.tree, node_of(w, w->pods[i].node)};
+        if (w->pods[i].node[0] != '\0' &&
+            (!w->pods[i].nominated || w->templates[w->pods[i].template].priority >= priority))
+            v->pods[v->all.pod_count++] =
+                (struct placement_pod){w->pods[i].is.tree, node_of(w, w->pods[i].node), w->pods[i].nominated};
 }
 
 /* What nothing has been kept in yet. */
@@ -485,15 +491,17 @@ static void same_scores(struct world *w, struct cycle *c, const struct pod *p)
 static void same_order(struct world *w, struct cycle *c, const struct view *v, const struct pod *p)
 {
     double free_before = 0;
-    int64_t wish_before = 0, images_before = 0;
+    int64_t wish_before = 0;
     const struct node_info *before = NULL;
     for (size_t i = 0; i < v->all.node_count; i++) {
         const struct node_info *node = map_get(&w->snapshot.nodes, json_string_at(v->nodes[i], "metadata.name"));
         if (c->verdicts[node->slot] != 0)
             continue;
         const double free_now = placement_free_share(&v->all, p->is.tree, v->nodes[i]);
-        const int64_t wish = placement_node_preference(p->is.tree, v->nodes[i]),
-                      images = placement_image_bytes(p->is.tree, v->nodes[i]);
+        const int64_t wish = placement_node_preference(p->is.tree, v->nodes[i]);
+        const int32_t images = plugin_image_locality.rate(c, NULL, node);
+        if (images != placement_image_score(&v->all, p->is.tree, v->nodes[i]))
+            wrong(w, "%s has %d points for its images", node->name, images);
         if (before != NULL) {
             const int32_t room = plugin_resources_fit.rate(c, NULL, node) - plugin_resources_fit.rate(c, NULL, before),
                           wishes =
@@ -503,17 +511,10 @@ static void same_order(struct world *w, struct cycle *c, const struct view *v, c
             if (wishes != wish - wish_before)
                 wrong(w, "%s and %s differ by %d, not by %lld", node->name, before->name, wishes,
                       (long long)(wish - wish_before));
-            const int32_t more =
-                plugin_image_locality.rate(c, NULL, node) - plugin_image_locality.rate(c, NULL, before);
-            if ((images > images_before && more <= 0 && images_before < 900000000) ||
-                (images < images_before && more > 0) || (images == images_before && more != 0))
-                wrong(w, "%s has %lld bytes of images, %s %lld", node->name, (long long)images, before->name,
-                      (long long)images_before);
         }
         before = node;
         free_before = free_now;
         wish_before = wish;
-        images_before = images;
     }
 }
 
@@ -652,7 +653,7 @@ static void decide(struct world *w, struct pod *p)
     struct cycle c;
     struct decision d;
     struct placement_reasons why;
-    look(w, v);
+    look(w, v, w->templates[p->template].priority);
     pod_info_read(&w->snapshot, &info, p->is.object, p->is.tree);
     const bool any = cycle_filter(&c, &w->snapshot, &info);
     for (size_t i = 0; i < v->all.node_count; i++) {

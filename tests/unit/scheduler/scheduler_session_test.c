@@ -27,6 +27,7 @@ struct world {
     const char *victims; /* its answer about them */
     struct scheduler_session *scheduler;
     unsigned open;
+    const char *refused; /* requests whose path ends so get 403; NULL: none */
 };
 
 static void make(struct fixture *f, const char *line, const char *format, ...)
@@ -50,6 +51,10 @@ static void make(struct fixture *f, const char *line, const char *format, ...)
 static int extend(void *arg, const struct http_call *c, struct buf *out)
 {
     struct world *w = arg;
+    if (strstr(c->url, "/api/v1/") != NULL) {
+        buf_append_str(out, "{\"kind\":\"Status\",\"status\":\"Failure\",\"reason\":\"Forbidden\",\"code\":403}");
+        return 403;
+    }
     if (strstr(c->url, "/down/") != NULL)
         return ERR_UNAVAILABLE;
     buf_reset(&w->asked);
@@ -70,12 +75,17 @@ static int extend(void *arg, const struct http_call *c, struct buf *out)
     return 200;
 }
 
-static bool is_for_extender(const struct http_call *c) { return strncmp(c->url, EXTENDER, strlen(EXTENDER)) == 0; }
+static bool is_mocked(const struct world *w, const struct http_call *c)
+{
+    const struct slice path = slice_of(c->url, strcspn(c->url, "?"));
+    return (w->refused != NULL && slice_has_suffix(path, slice_str(w->refused))) ||
+           strncmp(c->url, EXTENDER, strlen(EXTENDER)) == 0;
+}
 
 static void route(void *impl, struct http_call *c)
 {
     struct world *w = impl;
-    if (is_for_extender(c))
+    if (is_mocked(w, c))
         fake_start(&w->extender, c);
     else
         http_call_start(&w->apiserver, c);
@@ -84,7 +94,7 @@ static void route(void *impl, struct http_call *c)
 static void route_cancel(void *impl, struct http_call *c)
 {
     struct world *w = impl;
-    if (is_for_extender(c))
+    if (is_mocked(w, c))
         fake_cancel(&w->extender, c);
     else
         http_call_cancel(&w->apiserver, c);
@@ -1082,9 +1092,353 @@ static void other_namespaces_overtake_costly_pods(void **state)
     stop(&w);
 }
 
+/* --- competing pods --- */
+
+#define ON(node) "'nodeName':'" node "',"
+#define HIGH "'priorityClassName':'high',"
+#define MIDDLE "'priorityClassName':'middle',"
+#define AT_ONCE "{'gracePeriodSeconds':0}"
+#define BUDGETS "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+
+static void begin_contest(struct world *w, void **state, int nodes)
+{
+    *w = (struct world){.f = *state};
+    for (int i = 1; i <= nodes; i++) {
+        char name[16];
+        (void)snprintf(name, sizeof name, "n%d", i);
+        add_node(w->f, name);
+    }
+    make(w->f, "POST /apis/scheduling.k8s.io/v1/priorityclasses", "{'metadata':{'name':'high'},'value':100}");
+    make(w->f, "POST /apis/scheduling.k8s.io/v1/priorityclasses", "{'metadata':{'name':'middle'},'value':50}");
+    start(w);
+}
+
+/* p preempts `low` on n1. The pod on n2 is more important. */
+static void begin_preemption(struct world *w, void **state)
+{
+    begin_contest(w, state, 2);
+    add_pod_with_cpus(w->f, "low", ON("n1"), 3);
+    add_pod_with_cpus(w->f, "other", ON("n2") MIDDLE, 3);
+    add_pod_with_cpus(w->f, "p", HIGH, 3);
+    assert_at(w->f, PODS "/p", "status.nominatedNodeName", "n1");
+    assert_true(is_leaving(w->f, "low") && !is_leaving(w->f, "other"));
+}
+
+static void waiting_pods_precede_a_new_one(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "first", "", 4);
+    add_pod_with_cpus(w.f, "second", "", 4);
+    add_pod_with_cpus(w.f, "third", "", 4);
+    assert_refused(w.f, "GET " PODS "/third", "1 No preemption victims found");
+
+    make(w.f, "DELETE " PODS "/first", AT_ONCE);
+    add_pod_with_cpus(w.f, "new", "", 4);
+    assert_at(w.f, PODS "/second", "spec.nodeName", "n1");
+    make(w.f, "DELETE " PODS "/second", AT_ONCE);
+    add_pod_with_cpus(w.f, "newer", "", 4);
+    assert_at(w.f, PODS "/third", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+static void a_preemptor_leaves_a_failed_node(void **state)
+{
+    struct world w;
+    begin_preemption(&w, state);
+    assert_text(w.f, PODS "/p", "No preemption victims", false);
+    make(w.f, "PATCH /api/v1/nodes/n1", "{'spec':{'taints':[{'key':'dead','effect':'NoSchedule'}]}}");
+    assert_has(w.f, PODS "/p", "'nominatedNodeName':'n2'");
+    assert_true(is_leaving(w.f, "other"));
+    make(w.f, "DELETE /api/v1/nodes/n2", "{}");
+    assert_text(w.f, PODS "/p", "nominatedNodeName", false);
+    stop(&w);
+}
+
+static void a_new_leader_keeps_a_nomination(void **state)
+{
+    struct world w;
+    begin_preemption(&w, state);
+    stop(&w);
+    make(w.f, "DELETE " PODS "/low", AT_ONCE);
+    add_pod_with_cpus(w.f, "a-rival", HIGH "'nodeSelector':{'host':'n1'},", 3);
+    make(w.f, "PATCH /api/v1/nodes/n2/status", "{'status':{'allocatable':{'cpu':'64'}}}");
+    start(&w);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+static void a_nominee_is_no_neighbour(void **state)
+{
+    struct world w;
+    begin_preemption(&w, state);
+    make(w.f, "PATCH " PODS "/p", "{'metadata':{'labels':{'tier':'db'}}}");
+    assert_has(w.f, PODS "/p", "not eligible due to a terminating pod");
+    add_pod_with_cpus(w.f, "client", TERM("podAffinity", "db") ",", 0);
+    assert_at(w.f, PODS "/client", "spec.nodeName", "");
+    make(w.f, "DELETE " PODS "/low", AT_ONCE);
+    assert_has(w.f, PODS "/client", "'nodeName':'n1'");
+    stop(&w);
+}
+
+static void a_nominee_yields_to_a_more_important_pod(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "low", ON("n1"), 2);
+    add_pod_with_cpus(w.f, "p", MIDDLE, 4);
+    add_pod_with_cpus(w.f, "urgent", HIGH, 2);
+    assert_at(w.f, PODS "/urgent", "spec.nodeName", "n1");
+    assert_text(w.f, PODS "/p", "nominatedNodeName", false);
+    stop(&w);
+}
+
+static void a_terminating_victim_has_its_price(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 2);
+    add_pod_with_cpus(w.f, "slow", ON("n1") MIDDLE, 4);
+    add_pod_with_cpus(w.f, "low", ON("n2"), 4);
+    make(w.f, "DELETE " PODS "/slow", "{'gracePeriodSeconds':3600}");
+    add_pod_with_cpus(w.f, "p", HIGH, 4);
+    assert_true(is_leaving(w.f, "low"));
+    stop(&w);
+}
+
+static void the_pod_that_started_last_is_the_victim(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "a", ON("n1"), 2);
+    add_pod_with_cpus(w.f, "b", ON("n1"), 2);
+    make(w.f, "PATCH " PODS "/a/status", "{'status':{'startTime':'2021-01-01T00:00:00Z'}}");
+    make(w.f, "PATCH " PODS "/b/status", "{'status':{'startTime':'2020-01-01T00:00:00Z'}}");
+    add_pod_with_cpus(w.f, "p", HIGH, 2);
+    assert_true(is_leaving(w.f, "a") && !is_leaving(w.f, "b"));
+    stop(&w);
+}
+
+static void protect(struct fixture *f, const char *status)
+{
+    make(f, "POST " BUDGETS, "{'metadata':{'name':'b'},'spec':{'selector':{'matchLabels':{'safe':'y'}}}}");
+    make(f, "PATCH " BUDGETS "/b/status", "{'status':{%s}}", status);
+    direct_run_ms(&f->d, 100);
+}
+
+static void preempt_beside_budget(void **state, const char *status, bool spared)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "safe", ON("n1"), 2);
+    add_pod_with_cpus(w.f, "other", ON("n1") MIDDLE, 2);
+    make(w.f, "PATCH " PODS "/safe", "{'metadata':{'labels':{'safe':'y'}}}");
+    protect(w.f, status);
+    add_pod_with_cpus(w.f, "p", HIGH, 2);
+    assert_int_equal(is_leaving(w.f, "safe"), !spared);
+    assert_int_equal(is_leaving(w.f, "other"), spared);
+    stop(&w);
+}
+
+static void protected_pods_are_spared_first(void **state) { preempt_beside_budget(state, "", true); }
+
+static void a_budget_is_charged_once_for_a_pod(void **state)
+{
+    preempt_beside_budget(state, "'disruptedPods':{'safe':'2020-01-01T00:00:00Z'}", false);
+}
+
+static void preemption_searches_until_no_budget_is_violated(void **state)
+{
+    enum { NODES = 120 };
+    struct world w;
+    begin_contest(&w, state, NODES);
+    for (int i = 1; i <= NODES; i++)
+        make(w.f, "POST " PODS, PLAIN("'name':'v%d','labels':{'tier':'web','safe':'%c'}", "'nodeName':'n%d'"), i,
+             i < NODES ? 'y' : 'n', i);
+    protect(w.f, "");
+    add_pod_with_cpus(w.f, "p", HIGH TERM("podAntiAffinity", "web") ",", 0);
+    assert_at(w.f, PODS "/p", "status.nominatedNodeName", "n120");
+    stop(&w);
+}
+
+static void a_victim_in_pre_bind_is_not_deleted(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_class(w.f, "example.com/disk");
+    add_claim(w.f, "a");
+    add_pod_with_cpus(w.f, "low", "'volumes':[{'name':'v','persistentVolumeClaim':{'claimName':'a'}}],", 4);
+    assert_has(w.f, PODS "/low", "'nominatedNodeName':'n1'");
+    add_pod_with_cpus(w.f, "p", HIGH, 4);
+    assert_has(w.f, PODS "/p", "'nodeName':'n1'");
+    assert_has(w.f, PODS "/low", "Insufficient cpu");
+    stop(&w);
+}
+
+static void refused_writes_are_repeated(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "low", ON("n1"), 4);
+    w.refused = "/pods/low";
+    add_pod_with_cpus(w.f, "p", HIGH, 4);
+    assert_text(w.f, PODS "/low", "deletionTimestamp", false);
+
+    w.refused = "/pods/q/status";
+    assert_has(w.f, PODS "/low", "deletionTimestamp");
+    add_pod_with_cpus(w.f, "q", "", 9);
+    assert_text(w.f, PODS "/q", "Unschedulable", false);
+
+    w.refused = "/binding";
+    assert_has(w.f, PODS "/q", "Unschedulable");
+    make(w.f, "DELETE " PODS "/low", AT_ONCE);
+    assert_has(w.f, PODS "/p", "SchedulerError");
+    direct_run_ms(&w.f->d, 200000);
+    w.refused = NULL;
+    assert_has(w.f, PODS "/p", "'nodeName':'n1'");
+    stop(&w);
+}
+
+static void a_new_reason_is_no_transition(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    add_pod_with_cpus(w.f, "p", "", 9);
+    make(w.f, "PATCH " PODS "/p/status",
+         "{'status':{'conditions':[{'type':'PodScheduled','status':'False',"
+         "'lastTransitionTime':'2020-01-01T00:00:00Z'}]}}");
+    add_node(w.f, "n2");
+    assert_has(w.f, PODS "/p", "2 Insufficient cpu");
+    assert_has(w.f, PODS "/p", "2020-01-01");
+    stop(&w);
+}
+
+static void anti_affinity_outlasts_a_change_of_labels(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    make(w.f, "POST " PODS,
+         PLAIN("'name':'other','labels':{'tier':'web'}",
+               ON("n1") "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':["
+                        "{'topologyKey':'host','labelSelector':{},'matchLabelKeys':['tier']}]}}"));
+    make(w.f, RELABEL);
+    make(w.f, "POST " PODS, PLAIN("'name':'p','labels':{'tier':'web'}", "'priority':0"));
+    assert_has(w.f, PODS "/p", "existing pods anti-affinity");
+    stop(&w);
+}
+
+static void an_attachment_without_a_pod_counts(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 1);
+    make(w.f, "POST /apis/storage.k8s.io/v1/csinodes",
+         "{'metadata':{'name':'n1'},'spec':{'drivers':[{'name':'a.com','nodeID':'1','allocatable':{'count':1}}]}}");
+    make(w.f, "POST " VOLUMES,
+         "{'metadata':{'name':'v'},'spec':{'capacity':{'storage':'1Gi'},'accessModes':['ReadWriteOnce'],"
+         "'csi':{'driver':'a.com','volumeHandle':'h'}}}");
+    make(w.f, "POST /apis/storage.k8s.io/v1/volumeattachments",
+         "{'metadata':{'name':'x'},'spec':{'attacher':'a.com','nodeName':'n1','source':{'persistentVolumeName':'v'}}}");
+    add_class(w.f, "a.com");
+    add_claim(w.f, "a");
+    add_pod(w.f, "p", "a");
+    assert_has(w.f, PODS "/p", "exceed max volume count");
+    make(w.f, "DELETE /apis/storage.k8s.io/v1/volumeattachments/x", "{}");
+    assert_has(w.f, CLAIMS "/a", SELECTED);
+    stop(&w);
+}
+
+static void a_deleted_pod_makes_an_extender_decide_again(void **state)
+{
+    struct world w = {.f = *state, .config = CONFIG("{urlPrefix: '" EXTENDER "', " ASKED "}")};
+    add_node(w.f, "n1");
+    start(&w);
+    add_pod_with_cpus(w.f, "other", ON("n1"), 1);
+    add_pod_with_cpus(w.f, "p", "", 1);
+    assert_has(w.f, PODS "/p", "too hot");
+    buf_reset(&w.asked);
+    make(w.f, "DELETE " PODS "/other", AT_ONCE);
+    direct_run_ms(&w.f->d, 2000);
+    assert_true(w.asked.size > 0);
+    stop(&w);
+}
+
+static void events_name_the_profile(void **state)
+{
+    struct world w = {
+        .f = *state,
+        .config = "{apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration, "
+                  "profiles: [{schedulerName: own, plugins: {multiPoint: {enabled: [{name: PrioritySort}]}}}]}"};
+    start(&w);
+    add_pod_with_cpus(w.f, "p", "'schedulerName':'own',", 1);
+    assert_has(w.f, "/api/v1/events", "'component':'own'");
+    stop(&w);
+}
+
+/* --- spreading --- */
+
+#define REPLICA                                                                                                        \
+    "'ownerReferences':[{'apiVersion':'apps/v1','kind':'ReplicaSet','name':'r','uid':'r','controller':true}]"
+#define WEB "'labels':{'tier':'web'}"
+
+/* n1 has a sibling of p, and n2 is fuller. Only n1 has a zone. */
+static void place_sibling(struct fixture *f, const char *metadata, const char *spec, const char *expected)
+{
+    make(f, "POST " PODS, PLAIN("'name':'sibling',%s", "'nodeName':'n1'"), metadata);
+    add_pod_with_cpus(f, "other", ON("n2"), 1);
+    make(f, "POST " PODS, PLAIN("'name':'p',%s", "%s'priority':0"), metadata, spec);
+    direct_run_ms(&f->d, 500);
+    assert_at(f, PODS "/p", "spec.nodeName", expected);
+    make(f, "DELETE " PODS "?gracePeriodSeconds=0", "%s", "");
+}
+
+static void spreading_weighs_as_in_kubernetes(void **state)
+{
+    struct world w;
+    begin_contest(&w, state, 2);
+    make(w.f, "PATCH /api/v1/nodes/n1", "{'metadata':{'labels':{'kubernetes.io/hostname':'n1','zone':'a'}}}");
+    make(w.f, "PATCH /api/v1/nodes/n2", "{'metadata':{'labels':{'kubernetes.io/hostname':'n2'}}}");
+    place_sibling(w.f, REPLICA, "", "n2");
+    place_sibling(w.f, REPLICA,
+                  "'affinity':{'nodeAffinity':{'preferredDuringSchedulingIgnoredDuringExecution':["
+                  "{'weight':50,'preference':{'matchExpressions':[{'key':'host','operator':'Exists'}]}},"
+                  "{'weight':50,'preference':{'matchExpressions':[{'key':'zone','operator':'Exists'}]}}]}},",
+                  "n1");
+
+    place_sibling(w.f, WEB, "", "n1");
+    make(w.f, "POST /api/v1/namespaces/default/services",
+         "{'metadata':{'name':'s'},'spec':{'clusterIP':'None','selector':{'tier':'web'}}}");
+    place_sibling(w.f, WEB, "", "n2");
+    make(w.f, "PATCH /api/v1/namespaces/default/services/s", "{'spec':{'selector':{'x':'y'}}}");
+    place_sibling(w.f, WEB, "", "n1");
+
+    make(w.f, "POST " PODS, PLAIN("'name':'second'," WEB, "'nodeName':'n1'"));
+    place_sibling(w.f, WEB,
+                  "'topologySpreadConstraints':[{'maxSkew':1,'whenUnsatisfiable':'ScheduleAnyway',"
+                  "'topologyKey':'zone','labelSelector':{'matchLabels':{'tier':'web'}}}],",
+                  "n1");
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(waiting_pods_precede_a_new_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_preemptor_leaves_a_failed_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_leader_keeps_a_nomination, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_nominee_is_no_neighbour, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_nominee_yields_to_a_more_important_pod, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_terminating_victim_has_its_price, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_pod_that_started_last_is_the_victim, setup, teardown),
+        cmocka_unit_test_setup_teardown(protected_pods_are_spared_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_budget_is_charged_once_for_a_pod, setup, teardown),
+        cmocka_unit_test_setup_teardown(preemption_searches_until_no_budget_is_violated, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_victim_in_pre_bind_is_not_deleted, setup, teardown),
+        cmocka_unit_test_setup_teardown(refused_writes_are_repeated, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_reason_is_no_transition, setup, teardown),
+        cmocka_unit_test_setup_teardown(anti_affinity_outlasts_a_change_of_labels, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_attachment_without_a_pod_counts, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_deleted_pod_makes_an_extender_decide_again, setup, teardown),
+        cmocka_unit_test_setup_teardown(events_name_the_profile, setup, teardown),
+        cmocka_unit_test_setup_teardown(spreading_weighs_as_in_kubernetes, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pod_waits_in_silence_for_its_claim, setup, teardown),
         cmocka_unit_test_setup_teardown(a_change_of_another_object_wakes_a_pod, setup, teardown),
         cmocka_unit_test_setup_teardown(other_namespaces_overtake_costly_pods, setup, teardown),

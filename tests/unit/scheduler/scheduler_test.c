@@ -111,8 +111,7 @@ static void fills_up_and_says_why_not(void **state)
     buf_reset(&text);
     decision_text(&d, &text);
     assert_string_equal(text.data, "0/4 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable, 2 Insufficient cpu. "
-                                   "preemption: 0/4 nodes are available: 2 No preemption victims found for incoming pod, "
-                                   "2 Preemption is not helpful for scheduling.");
+                                   "preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling.");
     decide(&s, "900m", &d, true);
     assert_string_equal(d.node, "small2");
     decide(&s, "200m", &d, false);
@@ -202,7 +201,7 @@ static void a_node_that_lacks_two_things_counts_once(void **state)
     assert_non_null(why_not(&s, "\"containers\":[{\"resources\":{\"requests\":{\"cpu\":\"9\",\"memory\":\"9Gi\"}}}]", &d));
     decision_text(&d, &text);
     assert_string_equal(text.data, "0/1 nodes are available: 1 Insufficient cpu, 1 Insufficient memory. preemption: "
-                                   "0/1 nodes are available: 1 No preemption victims found for incoming pod.");
+                                   "0/1 nodes are available: 1 Preemption is not helpful for scheduling.");
     buf_release(&text);
     snapshot_release(&s);
 }
@@ -419,13 +418,13 @@ static void unreadable_selectors_fail_closed(void **state)
     struct map budgets = {0};
     assert_ok(json_parse(d, SLICE("{\"metadata\":{\"namespace\":\"ns\"},\"spec\":{\"affinity\":{\"podAffinity\":" TERM
                                   ",\"podAntiAffinity\":" TERM "}}}"), &tree, NULL));
-    struct pod_terms terms = pod_terms_read(tree, d);
+    struct pod_terms terms = pod_terms_read(tree);
     assert_false(pod_term_matches(&terms.all[0], NULL, SLICE("ns"), NULL));
     assert_true(pod_term_matches(&terms.all[1], NULL, SLICE("ns"), NULL));
     assert_ok(object_new(SLICE("{\"metadata\":{\"name\":\"b\",\"namespace\":\"ns\"},\"spec\":{\"selector\":" UNREADABLE "}}"), &budget, NULL));
     budgets_set(&budgets, budget);
     budgets_begin(&budgets);
-    assert_true(budgets_take(&budgets, SLICE("ns"), NULL));
+    assert_true(budgets_take(&budgets, SLICE("ns/p"), NULL));
     budgets_release(&budgets);
     object_unref(budget);
     pod_terms_release(&terms);

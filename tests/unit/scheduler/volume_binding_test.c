@@ -157,7 +157,7 @@ static void pod_release(struct pod *p)
 #define BOUND(NAME) CLAIM_WITH(NAME, "1Gi", "", ",'volumeName':'v'", "Bound")
 #define ZONED(LABEL, ZONES)                                                                                            \
     "{'metadata':{'name':'v','labels':{'" LABEL "/zone':'" ZONES "'}},'spec':{'capacity':{'storage':'1Gi'}}}"
-#define CONFLICT "3 node(s) had volume node affinity conflict"
+#define CONFLICT "3 node(s) didn't match PersistentVolume's node affinity"
 #define NO_VOLUME "3 node(s) didn't find available persistent volumes to bind"
 
 static const struct row {
@@ -418,8 +418,8 @@ static void a_claim_may_be_for_one_pod(void **state)
     pod_release(&p);
     decide(&c, "second", USES("a"), &p);
     assert_null(p.decision.node);
-    assert_string_equal(p.decision.reasons[0].text,
-                        "node has pod using PersistentVolumeClaim with the same name and ReadWriteOncePod access mode");
+    assert_string_equal(p.decision.reasons[0].text, "node(s) unavailable due to PersistentVolumeClaim with "
+                                                    "ReadWriteOncePod access mode already in-use by another pod");
     pod_release(&p);
     snapshot_remove_pod(&c.snapshot, SLICE("ns/first"));
     decide(&c, "second", USES("a"), &p);

@@ -429,6 +429,15 @@ static void a_successful_retry_clears_the_failure_at_once(void **state UNUSED)
 
 static void on_idle(UNUSED void *arg) {}
 
+static struct object *new_preemptor(void)
+{
+    struct object *pod = NULL;
+    assert_ok(object_new(
+        SLICE("{\"metadata\":{\"namespace\":\"default\",\"name\":\"p\"},\"spec\":{\"schedulerName\":\"s\"}}"), &pod,
+        NULL));
+    return pod;
+}
+
 static struct placed_pod prepare_preemption(struct reporter *r, struct kube_client *client)
 {
     static const struct workqueue_stats no_pods;
@@ -444,14 +453,16 @@ static void a_victim_is_preempted_once_at_a_time(void **state UNUSED)
 {
     struct reporter r;
     const struct placed_pod victim = prepare_preemption(&r, s.clients[1]);
+    struct object *pending = new_preemptor();
 
     for (size_t round = 1; round <= 2; round++) {
         for (int cycle = 0; cycle < 5; cycle++)
-            report_preempted(&r, &victim, &(struct object){.uid = "other"}, "n");
+            report_preempted(&r, &victim, pending, "n");
         run_ms(1000);
         assert_kept(CORE "/pods/victim", false);
         assert_int_equal(count_of("events?fieldSelector=reason=Preempted"), round);
     }
+    object_unref(pending);
 }
 
 static void a_preemption_overtakes_queued_events(void **state UNUSED)
@@ -462,8 +473,7 @@ static void a_preemption_overtakes_queued_events(void **state UNUSED)
     struct reporter r;
     const struct placed_pod victim = prepare_preemption(&r, kube_client_new(&s.f->d.env, &o));
 
-    struct object *pending = NULL;
-    assert_ok(object_new(SLICE("{\"metadata\":{\"namespace\":\"default\",\"name\":\"p\"}}"), &pending, NULL));
+    struct object *pending = new_preemptor();
     s.http.latency_ms = 200;
     for (int i = 0; i < 10; i++)
         report_event(&r, pending, "Warning", "FailedScheduling", "no room", NULL);
