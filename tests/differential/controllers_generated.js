@@ -169,4 +169,4 @@ function quotaMoves() {
   return Object.entries(moves).flatMap(([name, [first, quota, move]]) => [0, 1].map(n => [`quota move: ${name} ${n}`, [first, create(quota(n)), move]]));
 }
 
-module.exports = { generated, wakings, quotaMoves };
+module.exports = { chooser, generated, wakings, quotaMoves };
