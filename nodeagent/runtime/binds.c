@@ -17,6 +17,13 @@ static const struct pod_volume *volume_named(const struct pod *p, const char *na
     return NULL;
 }
 
+/* With an empty variable, "logs/$(NAME)" would mount the directory that holds the data of all pods. */
+static const char *nonempty_variable(void *environment, struct slice name)
+{
+    const char *value = environment_get(environment, name);
+    return value == NULL || *value == '\0' ? NULL : "x";
+}
+
 /* Expands subPathExpr with the container's environment. */
 static int sub_path_expand(struct binds *b, const char *text, const char **ret, struct err *reterr)
 {
@@ -33,9 +40,11 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
         rv = environment_check(e, reterr);
     }
     /* The message reaches Events, so it omits the result, which may come from a Secret. */
-    if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL))
-        rv = err_set(reterr, ERR_INVALID,
-                     "subPathExpr %s must expand to a relative path without '..' or undefined variables", text);
+    if (rv == 0 && (**ret == '\0' || !pod_path_descends(*ret) || strstr(*ret, "$(") != NULL ||
+                    strstr(pod_expand(b->arena, text, nonempty_variable, e), "$(") != NULL))
+        rv =
+            err_set(reterr, ERR_INVALID,
+                    "subPathExpr %s must expand to a relative path without '..' or empty or undefined variables", text);
     return rv;
 }
 
