@@ -86,6 +86,11 @@ until_true 20 "with its exit code" restarted
 expect "its last words" "^gone$" "$(kubectl get pod "$pod" -o 'jsonpath={.status.containerStatuses[0].lastState.terminated.message}')"
 expect "the log before" "listens on 8080" "$(kubectl logs -p "$pod" -c web)"
 
+step "a log is reopened after an interrupted rotation"
+log=$(echo "$CLUSTER_DIR/data/node-1/logs/pods/default_$pod"_*/web/1.log)
+mv "$log" "$log.1" || fail "rename the log"
+until_true 40 "its file is back" test -e "$log"
+
 step "the agent is killed: containers do not notice"
 before=$(first_processes)
 [ "$(wc -l <<<"$before")" = 2 ] || fail "a container and its sandbox: $before"
