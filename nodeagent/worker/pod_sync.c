@@ -41,6 +41,11 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
     (void)snprintf(c->image_id, sizeof c->image_id, "%s", call->image_ref[0] != '\0' ? call->image_ref : call->image_id);
 }
 
+static bool has_failed_probe(const struct pod_observed_container *c)
+{
+    return strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
+}
+
 void pod_observe_end(struct pod_observed_container *c, const struct runtime_exit *exit, uint64_t now_ms)
 {
     TRANSITION(c->state, FROM(POD_CONTAINER_RUNNING), POD_CONTAINER_ENDED);
@@ -49,7 +54,12 @@ void pod_observe_end(struct pod_observed_container *c, const struct runtime_exit
     c->post_starting = c->started = c->ready = false;
     if (c->started_at_ms > 0 && now_ms - c->started_at_ms >= POD_BACKOFF_RESET_MS)
         c->start_backoff.delay_ms = 0;
+
+    /* A kubelet replaces such a container at once if the delay has passed since the exit of its predecessor. */
+    const bool has_waited = has_failed_probe(c) && now_ms >= c->start_backoff.failed_at_ms + c->start_backoff.delay_ms;
     pod_backoff_failed(&c->start_backoff, now_ms, true);
+    if (has_waited)
+        c->start_backoff.retry_at_ms = now_ms;
 }
 
 void pod_observe_exit(struct pod_observed_container *c, const struct runtime_exit *exit)
@@ -122,8 +132,7 @@ bool pod_can_restart_all(const struct pod *p)
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c)
 {
     const struct pod_container *spec = &p->containers[index];
-    const bool failed = has_failed(c) || (spec->init && has_failed_init(c)) ||
-                        strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
+    const bool failed = has_failed(c) || (spec->init && has_failed_init(c)) || has_failed_probe(c);
     if (spec->ephemeral)
         return false;
     if (spec->sidecar || is_replaced(c) || restarts_all(spec, c))

@@ -664,6 +664,19 @@ static void fail_liveness(struct fixture *f, size_t index)
     ended(f, index, 0);
 }
 
+static void the_lifetime_counts_as_back_off_after_a_failed_probe(UNUSED void **state)
+{
+    struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"a\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    for (int i = 0; i < 4; i++) {
+        expect(f, POD_GET_IMAGE, 0);
+        f->now_ms += 30000;
+        fail_liveness(f, 0);
+    }
+    assert_int_equal(next(f, false).wait_ms, 40000);
+    close_pod(f);
+}
+
 static void an_earlier_stop_does_not_use_up_the_grace_of_a_sidecar(UNUSED void **state)
 {
     struct fixture *f = open_pod(DELETED(30), SIDECAR);
@@ -706,6 +719,7 @@ static void an_init_container_fails_by_any_oom_kill(UNUSED void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_lifetime_counts_as_back_off_after_a_failed_probe),
         cmocka_unit_test(term_comes_first_without_a_grace_period),
         cmocka_unit_test(an_earlier_stop_does_not_use_up_the_grace_of_a_sidecar),
         cmocka_unit_test(statuses_are_sorted_and_no_restarting_container_looks_final),
