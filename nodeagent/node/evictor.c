@@ -67,10 +67,11 @@ struct evictor {
 static const char *const limit_signals[] = {"emptydirfs.limit", "ephemeralcontainerfs.limit", "ephemeralpodfs.limit"};
 static const char *const resource_names[] = {"memory", "ephemeral-storage", "inodes", "pids"};
 
+/* A deleted pod counts too: it may use up a resource during a long grace period. */
 static bool is_candidate(const struct pod_worker *w)
 {
     const struct pod *p = w == NULL ? NULL : pod_worker_pod(w);
-    return p != NULL && !p->deleting && !eviction_spares(p) && !pod_worker_is_over(w);
+    return p != NULL && !eviction_spares(p) && !pod_worker_is_over(w);
 }
 
 static struct metric *evictions(const struct evictor *e, const char *signal)
