@@ -23,6 +23,10 @@ jq -n --arg endpoint "${flag['container-runtime-endpoint']}" --arg root "/${flag
     apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration", containerRuntimeEndpoint: $endpoint, cgroupDriver: "cgroupfs", cgroupRoot: $root,
     authentication: {x509: {clientCAFile: $ca}}, tlsCertFile: $cert, tlsPrivateKeyFile: $key, failSwapOn: false, maxPods: $pods, volumePluginDir: $plugins, clusterDNS: [$dns], clusterDomain: "cluster.local",
     resolvConf: $resolver, podPidsLimit: $pids, enforceNodeAllocatable: [], evictionHard: {"memory.available": "100Mi"}, imageGCHighThresholdPercent: 100}' >"$folder/config"
+if [ -n "${KEELSON_KUBELET_CONFIG:-}" ]; then # as JSON
+    merged=$(jq -s add "$folder/config" "$KEELSON_KUBELET_CONFIG")
+    echo "$merged" >"$folder/config"
+fi
 hierarchies=(/sys/fs/cgroup/*/)
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then # on cgroup v2 with all controllers
     hierarchies=(/sys/fs/cgroup) above=/sys/fs/cgroup

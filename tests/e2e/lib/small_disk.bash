@@ -8,17 +8,27 @@ release_disk() {
     umount -l "$node"
     return "$status"
 }
-small_disk_up() {
+new_disk() { # directory
+    local file
+    mkdir -p "$1" && file=$(mktemp "$work/disk-XXXXXX") && truncate -s 300M "$file" &&
+        mkfs.ext4 -q -m 0 -b 4096 -N "${disk_inodes:-12000}" "$file" && mount -o loop "$file" "$1" || fail "the disk"
+}
+small_disk_up() { # with `second_disk` set, that directory gets another disk
     local out
     tools/images.sh build/images >/dev/null || fail "tools/images.sh"
-    mkdir -p "$node" "$work/signals"
+    mkdir -p "$work/signals"
     trap 'release_disk; cleanup' EXIT
-    truncate -s 300M "$work/disk" && mkfs.ext4 -q -m 0 -b 4096 -N 12000 "$work/disk" &&
-        mount -o loop "$work/disk" "$node" || fail "the disk"
-    if on_containerd; then # on a host, its state is in /run
+    new_disk "$node"
+    [ -z "${second_disk:-}" ] || new_disk "$second_disk"
+    if on_containerd || [ "${E2E_AGENT:-}" = kubelet ]; then # on a host, its state is in /run
         mkdir -p "$node/containerd/state" && mount -t tmpfs state "$node/containerd/state" || fail "the state"
     fi
     out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+}
+configure_agent() { # settings of a KubeletConfiguration, in jq's syntax
+    export KEELSON_KUBELET_CONFIG=$work/kubelet.json
+    jq -n "{apiVersion: \"kubelet.config.k8s.io/v1beta1\", kind: \"KubeletConfiguration\", $1}" \
+        >"$KEELSON_KUBELET_CONFIG" || fail "the configuration"
 }
 free_mib() { df --output=avail -m "$node" | tail -n 1 | tr -d ' '; }
 has_free_mib() { [ "$(free_mib)" -ge "$1" ]; }
@@ -52,4 +62,5 @@ YAML
 trigger() { touch "$work/signals/$1"; }
 starts() { wc -l <"$work/signals/$1.starts"; }
 outcome() { kubectl get pod "$1" -o 'jsonpath={.status.phase} {.status.reason}: {.status.message}'; }
+node_condition() { kubectl get node node-1 -o "jsonpath={.status.conditions[?(@.type==\"$1\")].status}"; }
 evictions() { grep -c "evicting a pod" "$CLUSTER_DIR"/logs/node-1.nodeagent*; }

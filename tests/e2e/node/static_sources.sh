@@ -72,3 +72,8 @@ survives "invalid static pod manifest"
 rm "$work/disk/pod.yaml"
 until_true 20 "its mirror is gone" is_gone pod kept-node-1
 until_true 20 "its directory is gone" bash -c '! compgen -G "$0/run/*"' "$CLUSTER_DIR/data/node-1"
+
+step "the path is one file"
+in_node umount -l "$manifests"
+rmdir "$manifests" && cp "$work/original" "$manifests" || fail "replace the directory"
+until_true 30 "it runs" running app=kept 1
