@@ -117,7 +117,7 @@ void worker_found_adopt(struct pod_worker *w, struct pod *p)
     w->status.may_be_stale = p->deleting && !p->is_static;
     worker_resize_adopt(w);
     adopt_found(w);
-    w->observed.terminal = pod_status_is_final(p->tree);
+    worker_status_adopt(w);
     pod_outcome_recall(p, &w->observed, w->o->root, w->status.accepted_ms);
     adopt_restart(w);
     worker_volumes_adopt(w);

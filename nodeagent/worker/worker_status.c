@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/worker/worker_status.h"
 
+#include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "common/kube/object.h"
 #include "common/kube/path.h"
@@ -190,15 +191,29 @@ void pod_worker_mirror_changed(struct pod_worker *w, const struct object *mirror
     worker_wake(w);
 }
 
+static void impose_phase(struct pod_worker *w)
+{
+    const bool has_failed = slice_is(json_string_at(newest_object(w), "status.phase"), "Failed");
+    w->observed.terminal = true;
+    w->observed.imposed_phase = has_failed ? "Failed" : "Succeeded";
+}
+
 /* Controllers replace a pod with a final phase, so it must stop, whichever writer has set that phase. */
 void worker_status_follow_phase(struct pod_worker *w)
 {
-    const struct json *object = newest_object(w);
-    if (w->pod->is_static || !pod_status_is_final(object) || pod_is_over(w->pod, &w->observed))
-        return;
+    if (!w->pod->is_static && pod_status_is_final(newest_object(w)) && !pod_is_over(w->pod, &w->observed))
+        impose_phase(w);
+}
 
-    w->observed.terminal = true;
-    w->observed.imposed_phase = slice_is(json_string_at(object, "status.phase"), "Failed") ? "Failed" : "Succeeded";
+/* An agent writes a final phase only after the sandbox has stopped, so with a sandbox it is another writer's. */
+void worker_status_adopt(struct pod_worker *w)
+{
+    const struct json *sandbox = condition_find(json_get(w->pod->tree, "status"), "PodReadyToStartContainers");
+    const bool shows_sandbox = slice_is(json_string_at(sandbox, "status"), "True");
+
+    w->observed.terminal = pod_status_is_final(w->pod->tree);
+    if (w->observed.terminal && shows_sandbox && w->found.has_sandbox && !w->pod->is_static)
+        impose_phase(w);
 }
 
 void worker_status_init(struct pod_worker *w) { timer_init(&w->status.timer, on_write_timer); }

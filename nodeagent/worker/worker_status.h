@@ -28,6 +28,7 @@ struct worker_status {
 
 void worker_status_forget_replaced(struct pod_worker *w);
 struct json *worker_status_build(struct pod_worker *w, struct json_doc *d);
+void worker_status_adopt(struct pod_worker *w);
 void worker_status_follow_phase(struct pod_worker *w);
 void worker_status_write(struct pod_worker *w);
 bool worker_status_delays_deletion(const struct pod_worker *w);
