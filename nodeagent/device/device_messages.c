@@ -83,6 +83,8 @@ GRPC_MESSAGE(one_pod, "GetPodResourcesResponse", GRPC_OBJECT(1, "pod_resources",
 GRPC_MESSAGE(allocatable, "AllocatableResourcesResponse", GRPC_OBJECTS(1, "devices", container_devices));
 
 const struct grpc_method pod_resources_list = {"/v1.PodResourcesLister/List", &nothing, &pod_list, 0};
+/* Its fields are among those of v1, with the same numbers. */
+const struct grpc_method pod_resources_list_alpha = {"/v1alpha1.PodResourcesLister/List", &nothing, &pod_list, 0};
 const struct grpc_method pod_resources_allocatable = {"/v1.PodResourcesLister/GetAllocatableResources", &nothing, &allocatable, 0};
 const struct grpc_method pod_resources_get = {"/v1.PodResourcesLister/Get", &pod_name, &one_pod, 0};
 /* clang-format on */

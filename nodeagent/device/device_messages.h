@@ -13,6 +13,7 @@ struct dra_service {
 
 extern const struct dra_service dra_services[2];
 extern const struct grpc_method device_register, device_options, device_watch, device_preference, device_allocate,
-    device_pre_start, dra_watch_health, pod_resources_list, pod_resources_allocatable, pod_resources_get;
+    device_pre_start, dra_watch_health, pod_resources_list, pod_resources_list_alpha, pod_resources_allocatable,
+    pod_resources_get;
 
 #endif

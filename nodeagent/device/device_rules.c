@@ -234,12 +234,22 @@ struct builder {
     struct json_doc *d;
     struct json *edits;
     struct map names; /* a set of CDI device names */
+    struct map paths; /* a set of "LIST PATH" */
 };
 
 static void cdi_add(struct builder *b, struct slice name)
 {
     if (name.size > 0 && map_put(&b->names, name, b) == NULL)
         json_append(json_ensure_array(b->d, b->edits, "cdi_devices"), json_new_string(b->d, name));
+}
+
+/* A plugin may repeat a control device or a library for each device. The first counts. */
+static void path_add(struct builder *b, const char *list, const struct json *one)
+{
+    char *key = mem_printf("%s %s", list, device_text(one, "container_path"));
+    if (map_put(&b->paths, slice_str(key), b) == NULL)
+        json_append(json_ensure_array(b->d, b->edits, list), json_copy(b->d, one));
+    mem_free(key);
 }
 
 static void allocation_add(struct builder *b, const struct json *response)
@@ -252,7 +262,7 @@ static void allocation_add(struct builder *b, const struct json *response)
     }
     for (size_t i = 0; i < ARRAY_LEN(copied); i++)
         for (struct json_iterator at = json_iterate(json_get(response, copied[i])); json_next(&at);)
-            json_append(json_ensure_array(b->d, b->edits, copied[i]), json_copy(b->d, at.value));
+            path_add(b, copied[i], at.value);
     for (struct json_iterator at = json_iterate(json_get(response, "annotations")); json_next(&at);) {
         const char *key = device_text(at.value, "key"), *value = device_text(at.value, "value");
         if (!slice_has_prefix(slice_str(key), SLICE(CDI_ANNOTATION)))
@@ -294,6 +304,7 @@ int device_edits_build(struct json_doc *d, const struct pod_container *c, const 
     if (rv == 0 && b.names.size > DEVICE_LIST_MAX)
         rv = err_set(reterr, ERR_INVALID, "container %s has more than %d CDI devices", c->name, DEVICE_LIST_MAX);
     map_release(&b.names);
+    map_release(&b.paths);
     if (rv == 0)
         *ret = b.edits;
     return rv;

@@ -193,6 +193,7 @@ static int on_allocatable(void *arg, const struct json *request, struct json_doc
 
 const struct grpc_handler pod_resources_handlers[] = {
     {&pod_resources_list, on_list},
+    {&pod_resources_list_alpha, on_list},
     {&pod_resources_get, on_get},
     {&pod_resources_allocatable, on_allocatable},
     {0},

@@ -13,6 +13,7 @@
 #include "nodeagent/host/host.h"
 
 #define TYPES_MAX 3
+#define DEPTH_MAX 3 /* subdirectories; a link may lead back */
 #define SCAN_MS 1000
 #define CALL_TIMEOUT_MS 10000
 #define REST_MAX_MS 60000
@@ -180,11 +181,18 @@ static struct entry *entry_find(struct plugin_registry *r, const char *path, con
     return NULL;
 }
 
+struct listing {
+    struct plugin_registry *registry;
+    const char *directory;
+    unsigned depth;
+};
+
 static void see(void *arg, const char *file)
 {
-    struct plugin_registry *r = arg;
-    struct host_stat st;
-    char *path = mem_printf("%s/%s", r->directory, file);
+    const struct listing *l = arg;
+    struct plugin_registry *r = l->registry;
+    struct host_stat st = {0};
+    char *path = mem_printf("%s/%s", l->directory, file);
     const bool is_socket = file[0] != '.' && host_stat(path, &st) == 0 && st.is_socket;
     struct entry *e = is_socket ? entry_find(r, path, &st) : NULL;
     if (is_socket && e == NULL) {
@@ -193,6 +201,8 @@ static void see(void *arg, const char *file)
             .registry = r, .path = mem_strdup(path), .inode = st.inode, .changed_ns = st.changed_ns, .state = RESTING};
         list_push_back(&r->entries, &e->link);
     }
+    if (st.is_folder && l->depth < DEPTH_MAX)
+        (void)host_list(path, see, &(struct listing){r, path, l->depth + 1}, NULL); /* it may have just gone */
     mem_free(path);
     if (e != NULL)
         e->seen = true;
@@ -223,7 +233,8 @@ static void scan(struct timer *t)
 {
     struct plugin_registry *r = container_of(t, struct plugin_registry, timer);
     bool is_settled = true;
-    (void)host_list(r->directory, see, r, NULL); /* missing until a plugin has registered */
+    struct listing top = {r, r->directory, 0};
+    (void)host_list(r->directory, see, &top, NULL); /* missing until a plugin has registered */
     LIST_FOR_EACH(link, &r->entries)
     is_settled &= entry_step(container_of(link, struct entry, link));
     loop_timer_start(&r->env->loop, &r->timer, SCAN_MS);

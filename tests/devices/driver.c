@@ -406,7 +406,8 @@ int main(int argc, char **argv)
             mem_printf(KUBELET "/%s/%s", strcmp(s.mode, "plugin") == 0 ? "device-plugins" : "plugins_registry", s.file);
         on_tick(&s.tick);
     } else {
-        call_start(&s, "unix:" KUBELET "/pod-resources/kubelet.sock", mem_printf("/v1.PodResourcesLister/%s", s.mode),
+        call_start(&s, "unix:" KUBELET "/pod-resources/kubelet.sock",
+                   mem_printf("%s%s", s.mode[0] == '/' ? "" : "/v1.PodResourcesLister/", s.mode),
                    (const char *[]){s.name, argc > 2 ? "default" : "", ""}, on_pod_resources);
     }
     uv_env_run(s.uv, argc == 4 ? on_signal : NULL, &s);

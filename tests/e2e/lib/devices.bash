@@ -53,7 +53,8 @@ put() { mkdir -p "$work/${1%/*}" && echo "$2" >"$work/new" && mv "$work/new" "$w
 calls() { grep -h "/$2 " "$work/$1/calls"; }                                                                  # NAME, method
 driver() {                                                                                                    # NAME, mode, resource or driver name
     local volumes='' mounts='' i=0 pair
-    for pair in "/var/lib/kubelet/device-plugins:/var/lib/kubelet/device-plugins" "/var/lib/kubelet/plugins_registry:/var/lib/kubelet/plugins_registry" \
+    for pair in "/var/lib/kubelet/device-plugins:/var/lib/kubelet/device-plugins" \
+        "/var/lib/kubelet/plugins_registry${subdirectory:-}:/var/lib/kubelet/plugins_registry" \
         "/var/lib/kubelet/pod-resources:/var/lib/kubelet/pod-resources" "$work/$1:/data" "$driver_program:/driver" /lib:/lib /lib64:/lib64; do
         volumes+="{name: v$((i += 1)), hostPath: {path: $(realpath -ms "${pair%:*}")}}, " mounts+="{name: v$i, mountPath: ${pair#*:}}, "
     done

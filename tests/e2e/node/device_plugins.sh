@@ -49,6 +49,8 @@ until_output 20 "a pod that skipped the scheduler" \
     '^Failed UnexpectedAdmissionError Pod was rejected: Allocate failed due to requested number of devices unavailable for example.com/disk. Requested: 1, Available: 0, which is unexpected$' \
     kubectl get pod bound -o 'jsonpath={.status.phase} {.status.reason} {.status.message}'
 
+expect "the older pod resources API" '"ids":\["b"\]' "$(pod_resources plugin /v1alpha1.PodResourcesLister/List)"
+
 step "a device fails and recovers"
 status() { get pod/one '.status.containerStatuses[?(@.name=="main")].allocatedResourcesStatus' | jq -r '.[] | "\(.name) \(.resources[] | "\(.resourceID) \(.health)")"'; }
 health Healthy Unhealthy
@@ -86,6 +88,12 @@ refuse_output "the calls" Allocate cat "$work/plugin/calls"
 
 step "errors"
 remove three
+if ! on_kubelet; then
+    pod fails "$(container main "$(wants 1)" 'until [ -e /tmp/exit ]; do sleep 0.2; done; false')" 'restartPolicy: Never'
+    runs fails
+    inside fails/main 'touch /tmp/exit'
+    until_output 40 "a failed pod keeps its devices' health" '^Failed Healthy$' get pod/fails '.status.phase} {..health'
+fi
 rm "$work/plugin/a"
 pod refused "$(container main "$(wants 1)")"
 until_output 20 "Allocate fails" '^Pod was rejected: Allocate failed due to rpc error: code = Internal desc = no such device, which is unexpected$' get pod/refused .status.message
@@ -93,10 +101,11 @@ put invalid/devices '{}'
 driver invalid plugin kubernetes.io/invalid
 until_output 20 "a reserved name" 'the ResourceName "kubernetes.io/invalid" is invalid' kubectl logs invalid
 
-step "a plugin registers in plugins_registry"
+step "a plugin registers in a subdirectory of plugins_registry"
+inside plugin/main 'mkdir /var/lib/kubelet/plugins_registry/vendor' || fail "mkdir"
 put second/devices '{"devices": [{"id": "c", "health": "Healthy"}]}'
 put second/c '{"cdi": [{"name": "example.com/card=c"}]}'
-driver second registry-plugin example.com/card
+subdirectory=/vendor driver second registry-plugin example.com/card
 until_output 30 "capacity and allocatable" '^1 1$' amounts card
 ! on_kubelet || { echo "device_plugins: all of it holds" && exit; } # containerd 1.6 has no CDI
 

@@ -166,6 +166,11 @@ static void a_container_gets_the_devices_of_its_requests(void **state)
     assert_ok(device_edits_build(f->d, &c[1], record, &edits, NULL));
     expect(f, edits, "{'cdi_devices':['k=s','k=all','k=p'],'env':['A='],'annotations':{'n':'v'}}");
     expect_error(f, device_edits_build(f->d, &c[0], NULL, &edits, &f->err), "ResourceClaim x is not prepared");
+
+    record = tree(f, "{'claims':[{'name':'x','devices':[]}],'assignments':[{'container':'a','response':{'devices':["
+                     "{'container_path':'/ctl','host_path':'/1'},{'container_path':'/ctl','host_path':'/2'}]}}]}");
+    assert_ok(device_edits_build(f->d, &c[0], record, &edits, NULL));
+    expect(f, edits, "{'devices':[{'container_path':'/ctl','host_path':'/1'}]}");
 }
 
 /* --- CDI --- */
