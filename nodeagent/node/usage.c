@@ -348,10 +348,11 @@ void usage_print_metrics(const struct usage_report *r, struct buf *out)
             if (subject_of(&r->entries[n]) == rows[i].of)
                 print_sample(&rows[i], &r->entries[n], out);
     }
-    buf_printf(out,
-               "# HELP scrape_error 1 if there was an error while getting container metrics, 0 otherwise\n"
-               "# TYPE scrape_error gauge\nscrape_error %d\n",
-               r->failed);
+
+    static const char *const errors[] = {"resource_scrape_error", "scrape_error"};
+    for (size_t i = 0; i < ARRAY_LEN(errors); i++)
+        buf_printf(out, "# HELP %s 1 if a cgroup could not be read\n# TYPE %s gauge\n%s %d\n", errors[i], errors[i],
+                   errors[i], r->failed);
 }
 
 static void print_pressure(const struct usage_pressure *p, struct buf *out)

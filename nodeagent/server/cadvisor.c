@@ -45,6 +45,10 @@ enum figure {
     FS_WRITTEN_BYTES,
     FS_READS,
     FS_WRITES,
+    LAST_SEEN_MS,
+    MEMORY_PEAK,
+    OOM_KILLS,
+    THREADS,
     FIGURES
 };
 
@@ -84,6 +88,10 @@ static const struct {
     [FS_WRITTEN_BYTES] = {"fs_writes_bytes_total", "Bytes written to the device", 0},
     [FS_READS] = {"fs_reads_total", "Completed reads of the device", 0},
     [FS_WRITES] = {"fs_writes_total", "Completed writes to the device", 0},
+    [LAST_SEEN_MS] = {"last_seen", "Time at which the container was last seen", 1000},
+    [MEMORY_PEAK] = {"memory_max_usage_bytes", "Highest memory usage so far", 0},
+    [OOM_KILLS] = {"oom_events_total", "Processes that were killed for lack of memory", 0},
+    [THREADS] = {"threads", "Threads in the container", 0},
 };
 
 struct row {
@@ -150,14 +158,15 @@ static void read_memory(struct row *r, const char *path, struct buf *text)
     buf_release(&charged);
 }
 
-static void read_network(struct row *r, struct slice text)
+static void read_peaks(struct row *r, const char *path, struct buf *text)
 {
-    struct usage_interface one;
-    while (usage_next_interface(&text, &one))
-        for (int i = 0; slice_is(one.name, "eth0") && i < 4; i++) {
-            set(r, (enum figure)(RECEIVED_BYTES + i), one.received[i]);
-            set(r, (enum figure)(SENT_BYTES + i), one.sent[i]);
-        }
+    const int version = host_cgroup_version();
+    if (read_file("memory", path, version == 2 ? "memory.peak" : "memory.max_usage_in_bytes", text))
+        set(r, MEMORY_PEAK, strtoull(text->data, NULL, 10));
+    if (read_file("memory", path, version == 2 ? "memory.events" : "memory.oom_control", text))
+        read_line(r, OOM_KILLS, text, "oom_kill", 1);
+    if (read_file("pids", path, "pids.current", text))
+        set(r, THREADS, strtoull(text->data, NULL, 10));
 }
 
 /* Takes `labels`. Earlier rows may move. */
@@ -224,6 +233,43 @@ static void add_devices(struct rows *all, const char *labels, const char *path, 
     buf_release(&operations);
 }
 
+/* A pod can give an interface a name that would end the label. */
+static void add_interfaces(struct rows *all, const char *labels, struct slice text)
+{
+    struct usage_interface one;
+    for (size_t count = 0; count < DEVICES_MAX && usage_next_interface(&text, &one);) {
+        if (slice_is(one.name, "lo") || slice_has_prefix(one.name, SLICE("veth")) || !json_utf8(one.name) ||
+            strcspn(one.name.data, "\"\\:") < one.name.size)
+            continue;
+
+        struct row *r = add_row(all, mem_printf("%s,interface=\"%.*s\"", labels, SLICE_ARGS(one.name)));
+        for (int i = 0; i < 4; i++) {
+            set(r, (enum figure)(RECEIVED_BYTES + i), one.received[i]);
+            set(r, (enum figure)(SENT_BYTES + i), one.sent[i]);
+        }
+        count++;
+    }
+}
+
+/* Dashboards and prometheus-adapter find the whole node at id="/". */
+static void add_node(struct rows *all, const struct nodeagent *a, struct buf *text)
+{
+    struct usage_report report = {0};
+    struct row *r = add(all, &(struct pod){.namespace = "", .name = ""}, "", "", "", "");
+    stats_measure_node(a->stats, &report);
+    if (report.count > 0) {
+        const struct usage_reading *node = &report.entries[0].reading;
+        set(r, CPU_NS, node->cpu_ns);
+        set(r, MEMORY_USAGE, node->charged_bytes);
+        set(r, MEMORY_WORKING_SET, node->memory_bytes);
+        set(r, MEMORY_RSS, node->rss_bytes);
+    }
+    usage_report_release(&report);
+
+    if (host_read_file("/proc/self/net/dev", 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0)
+        add_interfaces(all, r->labels, buf_slice(text));
+}
+
 static void set_filesystem(struct row *r, struct usage_filesystem u)
 {
     if (u.at_ms == 0)
@@ -246,6 +292,8 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
         struct row *r = add(all, p, path, c->name, agent_runtime_container_id(w, c->name), c->image);
         read_cpu(r, path, text);
         read_memory(r, path, text);
+        read_peaks(r, path, text);
+        set(r, LAST_SEEN_MS, (uint64_t)clock_wall_ms(&a->env->clock));
         const struct pod_resources limits = pod_container_limits(c);
         set(r, MEMORY_LIMIT, (uint64_t)MAX(limits.memory_limit_bytes, (int64_t)0));
         set(r, CPU_PERIOD, PERIOD_US);
@@ -263,8 +311,8 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
     struct row *r = add(all, p, path, "", "", "");
     read_cpu(r, path, text);
     read_memory(r, path, text);
-    if (stats_read_network(a, p, text))
-        read_network(r, buf_slice(text));
+    if (stats_read_network(a, p, text)) /* cAdvisor has these on the sandbox, so queries ask for an image or name */
+        add_interfaces(all, add(all, p, path, "", p->uid, "pause")->labels, buf_slice(text));
     mem_free(path);
 }
 
@@ -272,9 +320,7 @@ static void print_family(const struct rows *all, size_t f, struct buf *out)
 {
     const char *name = families[f].name;
     const bool is_counter = slice_has_suffix(slice_str(name), SLICE("_total")) && f != FS_INODES;
-    const char *label = f == CPU_NS                                ? ",cpu=\"total\""
-                        : f >= RECEIVED_BYTES && f <= SEND_DROPPED ? ",interface=\"eth0\""
-                                                                   : "";
+    const char *label = f == CPU_NS ? ",cpu=\"total\"" : "";
     bool begun = false;
     for (size_t i = 0; i < all->count; i++) {
         const struct row *r = &all->list[i];
@@ -357,5 +403,6 @@ void cadvisor_serve(struct nodeagent *a, struct http_exchange *x)
     x->data = s;
     x->gone = on_gone;
     disk_stats_refresh(stats_disks(a->stats));
+    add_node(&s->all, a, &s->text);
     pod_walk_start(&s->walk);
 }

@@ -4,7 +4,7 @@
 
 #include "common/encoding/base64.h"
 
-#define MESSAGE_BYTES_MAX (1024 * 1024)
+#define MESSAGE_BYTES_MAX (32 * 1024 * 1024) /* as in Go's library: Python's client sends a whole file as one */
 
 static void send_frame(struct channel_link *l, enum websocket_opcode opcode, struct slice head, struct slice payload)
 {

@@ -215,9 +215,10 @@ static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
     struct slice type = spdy_header_get(e, "streamtype"), requested = spdy_header_get(e, "requestid");
     uint32_t port, request = slice_is(type, "data") ? e->stream - 2 : e->stream;
     if ((!slice_is(type, "data") && !slice_is(type, "error")) ||
-        !number(spdy_header_get(e, "port"), UINT16_MAX, &port) || port == 0 ||
-        (requested.size > 0 && !number(requested, UINT32_MAX, &request)))
+        !number(spdy_header_get(e, "port"), UINT16_MAX, &port) || port == 0)
         return false;
+    if (requested.size > 0 && !number(requested, UINT32_MAX, &request)) /* any text will do */
+        request = (uint32_t)hash_bytes(requested);
     struct pair *p = pair_make(f, request, port);
     uint32_t *place = p == NULL ? NULL : slice_is(type, "data") ? &p->data : &p->error;
     if (place == NULL || *place != 0)

@@ -10,6 +10,8 @@
 
 static char *name_of(const struct log_reader *r, int age)
 {
+    if (age < 0)
+        return mem_strdup(r->held.path);
     return age == 0 ? mem_strdup(r->path) : mem_printf("%s.%d", r->path, age);
 }
 
@@ -38,6 +40,7 @@ void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines,
     if (host_stat(path, &st) != 0)
         return;
     r->inode = st.inode;
+    host_hold_file(&r->held, path);
     if (tail_lines < 0)
         return;
 
@@ -46,7 +49,11 @@ void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines,
     r->left = follow ? UINT64_MAX : 0;
 }
 
-void log_reader_close(struct log_reader *r) { mem_free(r->path); }
+void log_reader_close(struct log_reader *r)
+{
+    host_hold_file(&r->held, NULL);
+    mem_free(r->path);
+}
 
 /* Reads from the current offset. Discards the data if a rotation happened meanwhile, because it came from another
  * file. */
@@ -105,6 +112,9 @@ static bool next_file(struct log_reader *r, int age)
     struct host_stat st;
     for (int next = age < 0 ? LOGS_FILES_MAX - 1 : age - 1; next >= 0; next--)
         if (is_there(r, next, &st)) {
+            char *name = name_of(r, next);
+            host_hold_file(&r->held, name);
+            mem_free(name);
             r->inode = st.inode;
             r->offset = 0;
             return true;
@@ -120,11 +130,11 @@ size_t log_reader_read(struct log_reader *r, size_t bytes_max, struct buf *out, 
          tries++) { /* each round reads data or follows one rotation */
         int age = age_of(r);
         bool moved = false;
-        size_t got = age < 0 ? 0 : read_at(r, age, MIN(bytes_max, r->left), out, &moved);
+        size_t got = read_at(r, age, MIN(bytes_max, r->left), out, &moved);
         r->left -= r->left == UINT64_MAX ? 0 : got;
         if (got > 0)
             return got;
-        if (moved)
+        if (moved && age >= 0)
             continue;
         if (age == 0 || !next_file(r, age))
             return 0;

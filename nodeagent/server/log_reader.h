@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "nodeagent/host/host_hold.h"
 
 struct log_reader {
     char *path;      /* N.log */
@@ -13,6 +14,7 @@ struct log_reader {
     uint64_t left;   /* bytes until the end of a tail that is not followed; otherwise UINT64_MAX */
 
     uint64_t newlines_to_seek; /* backwards from the offset, until the tail begins */
+    struct host_hold held;     /* that file, because a deleted pod's last lines are gone within milliseconds */
 };
 
 /* Starts at the last `tail_lines` complete lines of the newest file; -1: at its beginning. `path` is copied. */

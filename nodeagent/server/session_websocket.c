@@ -10,15 +10,22 @@ static const struct protocol {
 } protocols[] = {
     {"v5.channel.k8s.io", true, false},         {"v4.channel.k8s.io", false, false},
     {"v4.base64.channel.k8s.io", false, false}, {"channel.k8s.io", false, true},
-    {"base64.channel.k8s.io", false, true},
+    {"base64.channel.k8s.io", false, true},     {"", false, true},
 };
 
+/* As under a kubelet, version 5 wins, and otherwise the client's order. A client may also offer none. */
 struct slice session_websocket_pick(const struct http_request *r)
 {
     struct slice offered = http_header_get(r->headers, r->header_count, "Sec-WebSocket-Protocol");
-    for (size_t i = 0; i < ARRAY_LEN(protocols); i++)
-        if (http_token_listed(offered, protocols[i].name))
-            return slice_str(protocols[i].name);
+    if (http_token_listed(offered, protocols[0].name))
+        return slice_str(protocols[0].name);
+
+    do {
+        const struct slice name = slice_trim(slice_cut(&offered, ','));
+        for (size_t i = 0; i < ARRAY_LEN(protocols); i++)
+            if (slice_is(name, protocols[i].name))
+                return slice_str(protocols[i].name);
+    } while (offered.size > 0);
     return (struct slice){0};
 }
 

@@ -53,6 +53,8 @@ static void print_runtime(struct nodeagent *a, int64_t at_ms, struct buf *out)
     json_doc_free(d);
     buf_append_str(out, ",\"runtime\":{\"imageFs\":{");
     usage_print_filesystem(&fs, out);
+    buf_append_str(out, "},\"containerFs\":{");
+    usage_print_filesystem(&fs, out);
     buf_append_str(out, "}}");
 }
 

@@ -76,7 +76,7 @@ static int protocol_check(const struct http_request *r, const struct session_fro
         return rv;
     *ret = spdy ? &session_spdy : &session_websocket;
     *ret_protocol = spdy ? session_spdy_pick(r) : session_websocket_pick(r);
-    if (ret_protocol->size > 0)
+    if (ret_protocol->data != NULL)
         return 0;
     /* No ": " in it: an old kubectl would take the text for YAML, and print an empty Status. */
     return err_set(reterr, ERR_BAD_REQUEST, "%s must offer %s", spdy ? "X-Stream-Protocol-Version" : "Sec-WebSocket-Protocol",
@@ -225,12 +225,21 @@ void session_input(struct session *s, struct slice bytes)
     }
 }
 
+/* Go's decoder ignores the case of keys, and clients in other languages send "width". */
+static int64_t dimension_of(const struct json *size, const char *name)
+{
+    for (struct json_iterator at = json_iterate(size); json_next(&at);)
+        if (at.key.size == strlen(name) && strncasecmp(at.key.data, name, at.key.size) == 0)
+            return json_int_or(at.value, 0);
+    return 0;
+}
+
 void session_resize(struct session *s, struct slice text)
 {
     struct json_doc *d = json_doc_new();
     struct json *size = NULL;
     if (json_parse(d, text, &size, NULL) == 0) { /* a client's nonsense changes nothing */
-        int64_t width = json_int_at(size, "Width", 0), height = json_int_at(size, "Height", 0);
+        int64_t width = dimension_of(size, "width"), height = dimension_of(size, "height");
         if (width > 0 && width <= UINT16_MAX && height > 0 && height <= UINT16_MAX && s->running)
             runtime_stream_resize(&s->agent->runtime, &s->stream, (unsigned)width, (unsigned)height);
     }

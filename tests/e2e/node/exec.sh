@@ -143,6 +143,14 @@ expect "channel.k8s.io: status as words" "\\.command terminated with non-zero ex
 expect "base64.channel.k8s.io" "1$(echo hi | base64)" "$(spoken base64.channel.k8s.io)"
 expect "v4.base64.channel.k8s.io: status as an object" "3$(printf '{"metadata":{}' | base64 | cut -c1-16)" "$(spoken v4.base64.channel.k8s.io)"
 
+websocket() { python3 tests/support/websocket_exec.py "${server#https://}" "$work/me" p "$@" 2>&1; }
+expect "no protocol" '^hi$' "$(websocket '' 'echo hi' </dev/null)"
+expect "the client's order" '^protocol channel.k8s.io' "$(websocket channel.k8s.io,v4.channel.k8s.io true </dev/null)"
+expect "a large message" '^2000000$' \
+    "$(head -c 2000001 /dev/zero | websocket v4.channel.k8s.io 'head -c 2000000 | wc -c')"
+expect "a size in lower case" '^33 99' "$(printf '\4{"width":99,"height":33}' |
+    websocket v4.channel.k8s.io 'until stty size 2>&1 | grep 33; do sleep 0.1; done' tty)"
+
 expect "a log" "tick 1$" "$(spoken binary.k8s.io 'ticker/log?stream=Stdout&limitBytes=7')"
 expect "a log in base64" "$(echo tick 1 | base64)" "$(spoken base64.binary.k8s.io 'ticker/log?stream=Stdout&limitBytes=7')"
 

@@ -106,6 +106,10 @@ has_value() { ask query --data-urlencode "query=$1" | jq -e '.data.result[0].val
 for name in container_memory_working_set_bytes container_memory_rss container_start_time_seconds container_network_receive_bytes_total container_spec_cpu_period; do
     until_true 20 "$name" has_value "sum($name{namespace=\"default\"})"
 done
+for query in 'container_memory_working_set_bytes{id="/"}' 'container_last_seen{image!=""}' container_threads \
+    'sum(container_network_receive_bytes_total{image!="",interface="eth0"})' 'count(container_oom_events_total)'; do
+    until_true 20 "$query" has_value "$query"
+done
 until_true 20 "by container" has_value 'sum(container_cpu_usage_seconds_total{container!=""}) / sum(machine_cpu_cores)'
 
 step "what kube-prometheus' alerts select"

@@ -222,10 +222,31 @@ static void a_long_tail_is_whole_across_a_rotation(void **state UNUSED)
     assert_ok(host_remove_tree(directory, NULL));
 }
 
+static void a_deleted_log_is_read_to_its_end(void **state UNUSED)
+{
+    char directory[] = "/tmp/kn4-logs-XXXXXX", path[64];
+    struct log_reader r;
+    struct buf seen = {0};
+    assert_non_null(mkdtemp(directory));
+    (void)snprintf(path, sizeof path, "%s/0.log", directory);
+    append(path, 0, 1);
+    log_reader_open(&r, path, -1, true);
+    follow(&r, &seen);
+
+    append(path, 1, 2);
+    assert_ok(host_remove_tree(directory, NULL));
+    follow(&r, &seen);
+    assert_slice_equal(buf_slice(&seen), "line 0000\nline 0001\n");
+
+    log_reader_close(&r);
+    buf_release(&seen);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_long_tail_is_whole_across_a_rotation),
+        cmocka_unit_test(a_deleted_log_is_read_to_its_end),
         cmocka_unit_test(frames_lines),
         cmocka_unit_test(long_lines_come_whole),
         cmocka_unit_test(a_line_in_parts_has_one_timestamp_and_no_return),

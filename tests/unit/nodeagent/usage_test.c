@@ -107,6 +107,7 @@ static void prints_prometheus_text(void **state)
         "\nnode_cpu_usage_seconds_total 7.000000 1700000000123\n",
         "\nnode_memory_working_set_bytes 4096 1700000000123\n",
         "\npod_cpu_usage_seconds_total{namespace=\"ns\",pod=\"db\"} 0.000000 1700000000123\n",
+        "\nresource_scrape_error 0\n",
         "\nscrape_error 0\n",
     };
     struct usage_report r = report();
