@@ -25,6 +25,7 @@
 struct image_tar {
     struct archive *archive;
     struct archive_entry *entry;
+    bool entry_complete, ended;
 #define X(name) __typeof__(archive_##name) *(name);
     FUNCTIONS(X)
 #undef X
@@ -101,7 +102,8 @@ static bool type_of(unsigned mode, enum image_tar_type *ret)
 
 int image_tar_next(struct image_tar *t, struct image_tar_entry *ret, struct err *reterr)
 {
-    const int status = t->read_next_header(t->archive, &t->entry);
+    const int status = t->ended ? ARCHIVE_EOF : t->read_next_header(t->archive, &t->entry);
+    t->entry_complete = false;
     if (status == ARCHIVE_EOF)
         return 0;
     if (status != ARCHIVE_OK && status != ARCHIVE_WARN) /* it warns of non-ASCII names, and keeps their bytes */
@@ -135,7 +137,10 @@ int image_tar_piece(struct image_tar *t, int64_t *ret_offset, struct slice *ret,
     size_t size = 0;
     const int status = t->read_data_block(t->archive, &bytes, &size, ret_offset);
     *ret = slice_of(bytes, size);
-    return status == ARCHIVE_OK ? 1 : status == ARCHIVE_EOF ? 0 : damaged(t, reterr);
+    /* `umoci insert` omits the last file's padding, and Go's reader accepts that. */
+    t->ended = status == ARCHIVE_FATAL && t->entry_complete;
+    t->entry_complete = status == ARCHIVE_OK && *ret_offset == t->entry_size(t->entry) - (int64_t)size;
+    return status == ARCHIVE_OK ? 1 : status == ARCHIVE_EOF || t->ended ? 0 : damaged(t, reterr);
 }
 
 bool image_tar_xattr(struct image_tar *t, const char **ret_name, struct slice *ret_value)

@@ -35,6 +35,9 @@ tar -cf empty --files-from /dev/null
 tar -C in --format=ustar -cf ustar "$long/$long/file"
 [ "$("$program" unpack ustar out . "")" = inherits ]
 cmp {in,out}/"$long/$long/file"
+head -c $((512 + 200001)) ustar >unpadded # as `umoci insert` ends a layer
+"$program" unpack unpadded out . "" >/dev/null
+cmp {in,out}/"$long/$long/file"
 "$program" unpack layer out --alone
 diff <(tree in) <(tree out) >&2
 if "$program" unpack ustar out --alone 2>errors; then echo "unpacked alone, though it inherits" >&2 && exit 1; fi
@@ -48,6 +51,7 @@ refused() { # reason; the archive on standard input
     [ ! -e out ]
 }
 head -c 9000 ustar | refused truncated
+head -c -1 unpadded | refused truncated
 seq 1000 | refused "not a valid tar archive"
 gzip -k ustar
 head -c 9000 ustar.gz | refused truncated
