@@ -44,7 +44,9 @@ WARN += $(if $(WERROR),-Werror)
 if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
 HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
     $(foreach flag,-fcf-protection -mbranch-protection=standard -ftrivial-auto-var-init=zero,$(call if_accepted,$(flag)))
-CFLAGS_release := -O2 -g $(HARDEN)
+# `make up` keeps only line numbers, which gives the same code sooner.
+DEBUG_FLAGS := -g
+CFLAGS_release := -O2 $(DEBUG_FLAGS) $(HARDEN)
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
@@ -134,7 +136,7 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 	@build/san/sim --seed $(SEED)
 
 up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
-	@tools/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) runnable
+	@tools/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) DEBUG_FLAGS=-g1 runnable
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
 	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
