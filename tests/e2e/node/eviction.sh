@@ -96,7 +96,12 @@ helpers+=("$!")
 until_true 40 "the greediest goes first" evicted greedy 'The node was low on resource: memory. Threshold quantity: '
 node_is() { [ "$(kubectl get node node-1 -o 'jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status}')" = "$1" ]; }
 until_true 10 "the node says so" node_is True
-[ "$(grep -c "evicting a pod" "$work/agent.log")" = 1 ] || fail "several at a time: $(cat "$work/agent.log")"
 expect "the condition" "DisruptionTarget=True" "$(conditions greedy)"
 until_true 30 "the next" evicted frugal memory
+# The first victim ignores SIGTERM for two seconds, so whole seconds show the order.
+read -r uid exited < <(kubectl get pod greedy -o 'jsonpath={.metadata.uid} {..state.terminated.finishedAt}')
+mapfile -t evictions < <(grep "evicting a pod" "$work/agent.log")
+expect "the first victim, and its exit" "uid=$uid .*Z\$" "${evictions[0]} $exited"
+[ "$(date -d "${evictions[1]%% *}" +%s)" -ge "$(date -d "$exited" +%s)" ] ||
+    fail "several at a time: $(cat "$work/agent.log")"
 [ "$(kubectl get pod vital -n kube-system -o 'jsonpath={.status.phase}')" = Running ] || fail "what the system needs was evicted"
