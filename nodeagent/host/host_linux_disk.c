@@ -17,17 +17,39 @@
 #include "nodeagent/host/host_linux_parts.h"
 
 #define BLKID_FOUND_NOTHING 2
+#define FSCK_REPAIRED 1
 #define FSCK_LEFT_ERRORS 4
 
-/* Returns the program's exit code, or -1. Its errors go to ours. */
-static int run(const char *const *argv)
+/* Returns the program's exit code, or -1. */
+static int run_with(const char *const *argv, const posix_spawn_file_actions_t *files, const posix_spawnattr_t *options)
 {
     pid_t pid;
     int status = 0;
-    const int rv = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
+    const int rv = posix_spawnp(&pid, argv[0], files, options, (char *const *)argv, environ);
     if (rv != 0)
         (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", argv[0], strerror(rv));
     return rv == 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+}
+
+static int run(const char *const *argv) { return run_with(argv, NULL, NULL); }
+
+/* The program outlives this helper, whose process group is killed at a timeout or with its pod. It keeps `lock`, so the
+ * next helper waits for it. These calls fail only without memory. */
+static int run_to_end(const char *const *argv, int lock)
+{
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t options;
+    (void)posix_spawn_file_actions_init(&files);
+    (void)posix_spawn_file_actions_adddup2(&files, lock, lock);
+    (void)posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    (void)posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    (void)posix_spawnattr_init(&options);
+    (void)posix_spawnattr_setflags(&options, POSIX_SPAWN_SETSID);
+
+    const int code = run_with(argv, &files, &options);
+    (void)posix_spawnattr_destroy(&options);
+    (void)posix_spawn_file_actions_destroy(&files);
+    return code;
 }
 
 static bool is_unused(const char *device)
@@ -37,12 +59,16 @@ static bool is_unused(const char *device)
 }
 
 /* The kernel would write to a file system that is marked as damaged. A check that cannot run prevents no mount. */
-static bool repair(const char *device)
+static bool repair(const char *device, int lock)
 {
-    if (!is_unused(device) || run((const char *[]){"fsck", "-a", device, NULL}) != FSCK_LEFT_ERRORS)
-        return true;
-    (void)fprintf(stderr, "%s has errors that fsck -a does not repair: run fsck on the node\n", device);
-    return false;
+    const int code = is_unused(device) ? run_to_end((const char *[]){"fsck", "-a", device, NULL}, lock) : 0;
+    if (code == FSCK_LEFT_ERRORS)
+        (void)fprintf(stderr, "%s has errors that fsck -a does not repair: run fsck on the node\n", device);
+    else if (code == FSCK_REPAIRED)
+        (void)fprintf(stderr, "fsck -a has repaired %s\n", device);
+    else if (code > 0)
+        (void)fprintf(stderr, "fsck -a %s exited with code %d\n", device, code);
+    return code != FSCK_LEFT_ERRORS;
 }
 
 /* blkid also finds partition tables, RAID members and encrypted volumes, which must stay. */
@@ -58,7 +84,7 @@ static bool format_or_repair(const char *device, const char *type, bool read_onl
     const int found =
         run((const char *[]){"blkid", "--probe", "--no-part-details", "--match-tag", "none", device, NULL});
     if (found != BLKID_FOUND_NOTHING)
-        return found == 0 && (read_only || repair(device));
+        return found == 0 && (read_only || repair(device, fd));
     if (read_only) {
         (void)fprintf(stderr, "%s has no file system, and a read-only volume is not formatted\n", device);
         return false;

@@ -4,9 +4,15 @@
 # check-all: kubelet
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk"
-own="options slow_staging false_unpublish in_use shutdown"
+own="options slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
+install -D /dev/stdin "$work/path/fsck" <<END
+#!/bin/sh
+while [ -e "\$2.slow" ]; do touch "\$2.begun" && sleep 0.2; done
+exec $(command -v fsck) "\$@"
+END
+PATH=$work/path:$PATH
 . tests/e2e/lib/csi.bash
 ! on_kubelet || own=
 
@@ -146,6 +152,19 @@ damaged_disk() {
     runs repaired
     remove repaired
     expect "its state" 'state: +clean$' "$(dumpe2fs -h "$work/damaged" 2>&1 | grep state:)"
+}
+
+slow_repair() {
+    step "a pod's deletion does not interrupt fsck"
+    disk_make "$work/large"
+    debugfs -w -R 'ssv state 2' "$work/large" 2>/dev/null && touch "$work/large.slow" || fail "mark it as damaged"
+    must create -f <(claim large "local: {path: $work/large}" && user hasty "$idle" large)
+    until_true 40 "it has begun" test -e "$work/large.begun"
+    remove hasty
+    ! flock --nonblock "$work/large" true || fail "the next pod would not wait for fsck"
+
+    rm "$work/large.slow"
+    until_output 30 "it finishes" 'state: +clean$' dumpe2fs -h "$work/large"
 }
 
 slow_staging() {
