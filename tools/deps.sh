@@ -50,7 +50,7 @@ want="$build $libraries $run"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
-xfsprogs btrfs-progs python3-h2"
+libfaketime xfsprogs btrfs-progs python3-h2"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 if [ "$what" != run ]; then

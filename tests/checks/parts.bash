@@ -295,6 +295,8 @@ part_machines() {
         env KEELSON_PROXY_MODE=ipvs E2E_PATIENCE=20 bash tests/e2e/network/services.sh
 }
 
+part_hosts() { step alone 180 "three machines follow the manual" tests/machines/separate_machines.sh; }
+
 part_cgroup2() {
     local shard
     for shard in 1 2 3 4; do step alone 60 "pods as under a kubelet, $shard of 4" env "SHARD=$shard/4" tests/machines/node.sh pods; done

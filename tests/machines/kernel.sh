@@ -15,7 +15,8 @@ cd "$(dirname "$0")/../.." || exit 1
     sed -n '2,4s/^# //p' "$0" >&2
     exit 2
 }
-root="" qemu=(qemu-system-x86_64 -machine q35) console=ttyS0 busybox=busybox deps=long
+. tests/machines/qemu.bash
+root="" console=ttyS0 busybox=busybox deps=long
 if [ -n "${ARM64:-}" ]; then
     deps=arm64-machine
     root=$(realpath -m "$(tools/deps_sysroot.sh "$deps")")
@@ -138,28 +139,17 @@ chmod +x "$work/init"
 (cd "$work" && find init begin order bin disk modules proc dev lower upper new | cpio -o -H newc --quiet | gzip -1 >"$work/initrd") || exit 1
 [ -z "${SHARE:-}" ] || devices+=(-fsdev "local,id=share,path=$SHARE,security_model=none" -device "virtio-9p-pci,fsdev=share,mount_tag=share")
 
-# /dev/kvm may exist and not work, as in some virtual machines. Without a root, a kernel that has booted panics.
-kvm=(-accel kvm -cpu host -smp 2)
-kvm_works() {
-    timeout --foreground 20 "${qemu[@]}" "${kvm[@]}" -m 512M -nodefaults -display none \
-        -serial stdio -no-reboot -kernel "$kernel"/boot/vmlinuz-* -append "console=ttyS0 quiet panic=-1" \
-        </dev/null >"$work/log" 2>&1 && grep -q 'Unable to mount root' "$work/log"
-}
-
 if [ -n "${ARM64:-}" ]; then
     processor=(-accel tcg -cpu cortex-a72 -smp 1 -icount shift=0)
-elif grep -qwE 'vmx|svm' /proc/cpuinfo && kvm_works; then
-    processor=("${kvm[@]}")
+elif kvm_boots "$kernel"/boot/vmlinuz-*; then
+    processor=("${kvm[@]}" -smp 2)
 elif [ -n "${VIRTUAL_TIME:-}" ]; then
-    processor=(-accel tcg -cpu Westmere -smp 1 -icount shift=0)
+    processor=("${emulated[@]}" -smp 1 -icount shift=0)
 else
-    processor=(-accel tcg -cpu Westmere -smp 2)
+    processor=("${emulated[@]}" -smp 2)
 fi
 echo "Linux $release in QEMU with ${processor[*]}"
 
-# Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
-fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
-fast+=" tsc=reliable nowatchdog cryptomgr.notests"
 # In a process group of its own, the machine would miss the signal that interrupts this script.
 timeout --foreground "${AT_MOST:-3000}" "${qemu[@]}" "${processor[@]}" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
     -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=$console quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \

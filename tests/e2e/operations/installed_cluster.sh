@@ -14,16 +14,8 @@ online=1 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/booted.bash
 . tests/e2e/lib/older_package.bash
-uses_dhcp=1 virtual=$network.100 state=/var/lib/keelson
+. tests/e2e/lib/installed.bash
 hosts=(1 2 3 4) members=(1 2 3) # of the store
-
-# The administrator works on another machine, through the virtual IP.
-kubectl() { in_lan "$kubectl_program" --kubeconfig "$work/admin" --server "https://$virtual:6443" "$@"; }
-
-request() { # path in the default namespace, arguments of curl
-    in_lan curl -sSf -m 5 --noproxy '*' --cacert "$work/ca.crt" --cert "$work/admin.crt" --key "$work/admin.key" \
-        "https://$virtual:6443/api/v1/namespaces/default/$1" "${@:2}"
-}
 
 fetch_credentials() {
     cp "$root$state/admin.kubeconfig" "$work/admin" && cp "$root$state"/pki/{ca.crt,admin.crt,admin.key} "$work/" ||
@@ -31,14 +23,6 @@ fetch_credentials() {
 }
 
 # --- hosts ---
-
-start_dhcp_server() {
-    local host reservations=()
-    for host in "${hosts[@]}"; do reservations+=("--dhcp-host=host-$host,$(address_of "$host")"); done
-
-    serve_in_lan dnsmasq --no-daemon --conf-file=/dev/null --port=0 --interface=switch --no-ping --leasefile-ro \
-        --dhcp-range="$network.0,static,2m" --dhcp-option="option:router,$network.1" "${reservations[@]}"
-}
 
 new_host() {
     new_disk_with_package
@@ -78,45 +62,12 @@ holders() { # of the virtual IP
     done | xargs
 }
 
-# --- checked writes ---
-
-write() { request configmaps -o /dev/null --json "{\"metadata\": {\"name\": \"$1\"}}"; } # name
-
-keep_writing() { # seconds between two writes
-    local key
-    until [ -e "$work/enough" ]; do
-        key=at-${EPOCHREALTIME//[^0-9]/}
-        write "$key" 2>>"$work/writer.log" && echo "configmap/$key" >>"$work/acknowledged"
-        sleep "$1"
-    done
-}
-
-count_writes() { wc -l <"$work/acknowledged"; }
-has_written() { [ "$(count_writes)" -ge "$1" ]; }
-await_writes() { until_true 90 "ten more writes" has_written "$(($(count_writes) + 10))"; }
-
-start_writer() { # seconds between two writes
-    rm -f "$work/enough"
-    keep_writing "$1" &
-    writer=$!
-    helpers+=("$writer")
-    await_writes
-}
-
-stop_writer() {
-    touch "$work/enough"
-    wait "$writer"
-    unset 'helpers[-1]'
-}
-
 # --- health ---
 
 container() { at 4 on pgrep -x demo; }
-# A pattern of units matches nothing if a power cut has damaged one of the journal's files.
-journal() { on journalctl -q --no-pager -t systemd | grep keelson-; }
 
 check_cluster() {
-    local host stored
+    local host
     until_true 90 "the virtual IP responds" kubectl get --raw /readyz --request-timeout=5s
     until_output 30 "one master holds it" '^[12]$' holders
     for host in "${hosts[@]}"; do
@@ -126,10 +77,7 @@ check_cluster() {
 
     until_output 90 "a pod reaches its Service" '^keelson demo 1' kubectl exec deployment/web -- curl -sS -m 5 web
     until_output 30 "a master reaches the pod" '^keelson demo 1' request services/web:80/proxy/
-
-    stored=$(kubectl get configmaps -o name) || fail "list the writes"
-    refuse_output "lost writes" . comm -13 <(sort <<<"$stored") <(sort "$work/acknowledged")
-    echo "  all $(count_writes) acknowledged writes are there"
+    check_writes
 }
 
 # --- stages ---
@@ -137,7 +85,7 @@ check_cluster() {
 create_cluster() {
     local host
     step "four hosts"
-    start_dhcp_server
+    start_dhcp_server 2m
     for host in "${hosts[@]}"; do at "$host" new_host; done
     boot_hosts "${hosts[@]}"
 
@@ -235,7 +183,6 @@ build_next_package() { # version
     dpkg-deb --root-owner-group -Znone --build "$tree" "$root/root/next.deb" >/dev/null || fail "the next package"
 }
 
-unit_programs() { on systemctl show --value -p MainPID 'keelson-*' | sed -nE 's|^[1-9].*|/proc/&/exe|p'; }
 marks() { unit_programs | on xargs tail -qc 4 | cat -v; }
 
 stage_upgrade() {
@@ -251,23 +198,6 @@ stage_upgrade() {
     stop_writer
 
     for host in "${hosts[@]}"; do expect "the programs of host-$host" '^(next)+$' "$(at "$host" marks)"; done
-}
-
-begin_with_release() { # sets `current_package`
-    [ -n "$package" ] || build_package
-    current_package=$package package=$work/keelson_older.deb
-    package_of_release "$RELEASE" "$old" "$current_package" "$package"
-}
-
-checksums() { unit_programs | grep . | on xargs sha256sum | cut -c-64; }
-
-all_hosts_run() { # package
-    local host running
-    dpkg-deb --fsys-tarfile "$1" | tar -x --to-command sha256sum | cut -c-64 | sort >"$work/checksums"
-    for host in "${hosts[@]}"; do
-        running=$(at "$host" checksums) || fail "the programs of host-$host"
-        refuse_output "other programs on host-$host" . comm -13 "$work/checksums" <(sort -u <<<"$running")
-    done
 }
 
 run_new_pod() { # name
