@@ -65,13 +65,14 @@ bool cycle_fits_uncached(struct cycle *c, const struct node_info *node)
     if (left.exceeded)
         return false;
     budget->work += cycle_work_ordinary(c->snapshot);
+    c->pod->indexing_work = 0;
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
         if (p->of_pods && !c->skips[i])
             now.skips[i] = p->pre_filter(&now, &now.state[i], &now.obstacle) == PRE_FILTER_SKIP;
     }
     const bool affordable = cycle_spend_on_node(c->pod, node);
-    c->trial_work += left.work + cycle_work_ordinary(c->snapshot) - budget->work;
+    c->trial_work += left.work + cycle_work_ordinary(c->snapshot) - budget->work - c->pod->indexing_work;
     budget->work = MIN(budget->work, left.work);
     budget->bytes = left.bytes; /* the counts are freed below */
     const uint8_t before = c->verdicts[node->slot];

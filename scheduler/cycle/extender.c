@@ -406,7 +406,8 @@ void consultations_cancel(struct consultations *all)
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
-    (void)ret_state, (void)ret_why;
+    (void)ret_why;
+    *ret_state = c->pod;
     return c->pod->advice == NULL ? PRE_FILTER_SKIP : PRE_FILTER_LOOK;
 }
 
@@ -425,11 +426,12 @@ static size_t why(struct cycle *c, void *state, const struct node_info *node, co
     return 1;
 }
 
+static bool has_rates(const void *pod) { return ((const struct pod_info *)pod)->advice != NULL; }
+
 static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
 {
     (void)state;
-    const uintptr_t score =
-        c->pod->advice == NULL ? 0 : (uintptr_t)map_get(&c->pod->advice->scores, slice_str(node->name));
+    const uintptr_t score = (uintptr_t)map_get(&c->pod->advice->scores, slice_str(node->name));
     return score == 0 ? 0 : (int32_t)(score - 1);
 }
 
@@ -438,6 +440,7 @@ const struct plugin plugin_extender = {
     .pre_filter = pre_filter,
     .fits = fits,
     .why = why,
+    .has_rates = has_rates,
     .rate = rate,
     .weight = 1,
     .newcomers_help = true, /* it may count what pods use */

@@ -6,11 +6,12 @@
 
 #include <stdlib.h>
 
-#define CANDIDATES_LEAST 100 /* or a tenth of all nodes, as in kube-scheduler */
-#define SPARING_FACTOR 4     /* the search takes so many times longer to spare a disruption budget */
-#define POD_WORK 256
-#define BUDGET_WORK 32 /* for each pod */
-#define PODS_MAX 1024  /* pods per node */
+#define CANDIDATES_LEAST 100              /* or a tenth of all nodes, as in kube-scheduler */
+#define COMPARING_WORK (15 * WORK_PER_MS) /* the search for a better candidate ends then */
+#define POD_WORK 768
+#define RECOUNT_WORK 1024 /* for each pod, if neighbours matter */
+#define BUDGET_WORK 32    /* for each pod */
+#define PODS_MAX 1024     /* pods per node */
 
 /* The cost of preempting on a node. Fields are compared in order, and smaller is better. */
 struct cost {
@@ -130,7 +131,8 @@ static bool look_at(struct trial *t, struct cost *ret)
     const struct map *budgets = &t->c->snapshot->budgets;
     take_lower(t);
     const bool helps = t->count > 0 && fits(t);
-    t->c->trial_work += t->count * (POD_WORK + budgets->size * BUDGET_WORK);
+    const size_t pod_work = POD_WORK + (cycle_minds_pods(t->c) ? RECOUNT_WORK : 0);
+    t->c->trial_work += t->count * (pod_work + budgets->size * BUDGET_WORK);
     budgets_begin(budgets);
     for (size_t i = 0; helps && i < t->count; i++)
         t->violates[i] = budgets_take(budgets, slice_str(t->lower[i]->key), t->lower[i]->group->labels);
@@ -167,18 +169,21 @@ static bool has_seen_enough(const struct cycle *c, size_t candidates, const stru
 {
     if (candidates == 0)
         return false;
-    if (best->violations > 0)
-        return c->trial_work > SPARING_FACTOR * c->pod->work_max;
-    return candidates >= MAX((size_t)CANDIDATES_LEAST, c->snapshot->known / 10) || c->trial_work > c->pod->work_max;
+    if (c->trial_work > COMPARING_WORK)
+        return true;
+    return best->violations == 0 && candidates >= MAX((size_t)CANDIDATES_LEAST, c->snapshot->known / 10);
 }
 
 void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn *each, void *arg)
 {
+    *ret = (struct preemption){.node = NULL};
+    if (c->pod->priority <= c->snapshot->placed_floor)
+        return;
+
     const uint32_t first = first_slot(c);
     struct trial *t = NEW(struct trial);
     struct cost best = {0}, cost;
     size_t tried = 0;
-    *ret = (struct preemption){.node = NULL};
     t->c = c;
     for (uint32_t n = 0; n < c->table->used && !has_seen_enough(c, tried, &best) && !c->pod->budget.exceeded; n++) {
         const uint32_t i = (first + n) % c->table->used;

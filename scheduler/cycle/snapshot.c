@@ -368,6 +368,7 @@ static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, 
     p->generation = pod->generation;
     p->owner = pod->owner;
     p->priority = pod->priority;
+    s->placed_floor = MIN(s->placed_floor, pod->priority);
     p->started_us = INT64_MAX;
     p->assumed = is != BOUND;
     p->nominated = is == NOMINATED;

@@ -98,6 +98,7 @@ struct pod_info {
     bool unfinished;   /* a plugin ran out of time in its cycle */
     struct work_budget budget;                   /* of its cycle; see work.h */
     size_t work_max, node_work; /* node_work: of its node selector and affinity, on one node */
+    size_t indexing_work;       /* what it has spent on finding topology domains, which are then cached */
     struct needs requests;
     uint32_t device_backed; /* the set of requests that a DeviceClass provides on the nodes that have none */
     const struct json *resource_claims; /* NULL: none */
@@ -164,6 +165,7 @@ struct snapshot {
     struct groups groups;
     struct pod_requests_pool loads;
     struct map owners;            /* hash of an owner's uid → struct crowd *, its pods */
+    int64_t placed_floor;         /* no placed pod has a lower priority */
     struct crowd nominees;
     int64_t nominees_floor;       /* no nominee has a lower priority */
     struct map images;            /* images.h */

@@ -57,5 +57,10 @@ bool cycle_spend_on_tree(struct pod_info *pod, const struct object *o)
 
 bool cycle_spend_on_column(struct pod_info *pod, const struct snapshot *s)
 {
-    return work_budget_spend(&pod->budget, (size_t)s->table.used * SLOT_WORK, (size_t)s->table.used * SLOT_BYTES);
+    const size_t slots = s->table.used;
+    if (!work_budget_spend(&pod->budget, slots * SLOT_WORK, slots * SLOT_BYTES))
+        return false;
+
+    pod->indexing_work += slots * (SLOT_WORK - 1);
+    return true;
 }

@@ -10,6 +10,7 @@
 /* During a pod's backoff, newer pods would take what it waits for. So it applies only beyond this rate of retries. */
 #define EARLY_EVERY_MS 5
 #define EARLY_BURST 1000
+#define EARLY_TIME_FACTOR 4 /* slow retries get a quarter of the time, or they would starve less important pods */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 10000
 #define COSTLY_MS 5
@@ -18,7 +19,8 @@
 struct waiting {
     char *reason; /* as last reported */
     uint64_t arrival, not_before_ms;
-    bool erred; /* `tries` counts errors, and not cycles without a node */
+    uint64_t cycle_ns; /* the duration of its last cycle */
+    bool erred;        /* `tries` counts errors, and not cycles without a node */
     unsigned tries, continuations;
     bool woken; /* it is in the queue, or will be after its backoff */
     struct told told;
@@ -157,6 +159,8 @@ bool backlog_put(struct backlog *b, const char *key, const char *text, const str
     return true;
 }
 
+void backlog_note_cycle(struct backlog *b, const char *key, uint64_t ns) { waiting_of(b, key)->cycle_ns = ns; }
+
 struct told *backlog_told(struct backlog *b, const char *key)
 {
     return &((struct waiting *)map_get(&b->pods, slice_str(key)))->told;
@@ -249,8 +253,10 @@ static int by_turn(const void *a, const void *b)
 static void enqueue(struct backlog *b, const struct map_entry *e, struct workqueue *q, uint64_t now_ms)
 {
     struct waiting *w = e->value;
-    if (w->not_before_ms > now_ms && !w->erred && rate_limit_take(&b->early, now_ms, EARLY_EVERY_MS, EARLY_BURST))
+    if (w->not_before_ms > now_ms && !w->erred && rate_limit_allows(&b->early, now_ms, EARLY_EVERY_MS, EARLY_BURST)) {
+        rate_limit_count(&b->early, now_ms, MAX(w->cycle_ns * EARLY_TIME_FACTOR / 1000000, (uint64_t)EARLY_EVERY_MS));
         w->not_before_ms = now_ms;
+    }
 
     w->woken = true;
     workqueue_rank(q, map_key(e), w->priority);

@@ -37,7 +37,8 @@ void backlog_release(struct backlog *b);
  * the pod's generation is new. */
 bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
                  const struct pod_info *pod, uint64_t now_ms);
-void backlog_hold(struct backlog *b, const struct pod_info *pod); /* until its awaited claim changes */
+void backlog_note_cycle(struct backlog *b, const char *key, uint64_t ns); /* how long it took to find no node */
+void backlog_hold(struct backlog *b, const struct pod_info *pod);         /* until its awaited claim changes */
 /* After a costly cycle, the pod's namespace rests for as long, so that the pods of others overtake its next ones. */
 void backlog_charge(struct backlog *b, const struct pod_info *pod, uint64_t now_ms);
 uint64_t backlog_rest_ms(struct backlog *b, struct slice namespace, uint64_t now_ms); /* what is left of that */

@@ -340,6 +340,7 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
         advice_free(advice);
         return !binding_start(&s->bindings, pod, &info, d, decision.node);
     }
+    backlog_note_cycle(&s->backlog, pod->key, now_ns(s) - begun_ns);
     if (decision.unfinished && backlog_continue(&s->backlog, pod->key))
         workqueue_add_after(s->queue, slice_str(pod->key), (now_ns(s) - begun_ns) * CONTINUATION_REST / 1000000 + 1);
     else if (decision.node == NULL)

@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/preemption.h"
 
 #define TOO_COSTLY "too much work"
 #define REQUIRED "'requiredDuringSchedulingIgnoredDuringExecution'"
@@ -214,6 +215,44 @@ static void preemption_beyond_the_budget_evicts_no_pod(void **state)
     expect(w, "a", TEXT("'priority':1," APART, repeat(w, 500, term, "'}")), "pending, 0 victims");
 }
 
+static void count_candidate(void *count, const struct preemption *p UNUSED) { ++*(size_t *)count; }
+
+static size_t candidates_for(struct world *w, const char *spec)
+{
+    struct object *o = object_of(w, TEXT("{'metadata':{'name':'p','namespace':'a'},'spec':{%s}}", spec));
+    struct json_doc *doc = json_doc_new();
+    struct pod_info info;
+    struct cycle c;
+    struct preemption best;
+    size_t count = 0;
+
+    pod_info_read(&w->snapshot, &info, o, object_tree(o, doc));
+    assert_false(cycle_filter(&c, &w->snapshot, &info));
+    preemption_find(&c, &best, count_candidate, &count);
+
+    cycle_release(&c);
+    pod_info_release(&info);
+    json_doc_free(doc);
+    return count;
+}
+
+static void the_search_among_protected_pods_is_limited(void **state)
+{
+    enum { NODES = 120 };
+    struct world *w = *state;
+    add_nodes(w, NODES);
+    for (int i = 0; i < NODES * 100; i++) {
+        char *pod = TEXT("{'metadata':{'name':'p%d','namespace':'a'},'spec':{'nodeName':'n%d'}}", i, i % NODES);
+        snapshot_set_pod(&w->snapshot, object_of(w, pod));
+    }
+    budgets_set(&w->snapshot.budgets,
+                object_of(w, TEXT("{'metadata':{'name':'b','namespace':'a'},'spec':{'selector':{}}}")));
+
+    const char *term = "{'labelSelector':{'matchLabels':{'a':'b'}},'topologyKey':'k0'}";
+    assert_in_range(candidates_for(w, "'priority':1"), 80, 100);
+    assert_in_range(candidates_for(w, TEXT("'priority':1," APART, term)), 20, 50);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -225,6 +264,7 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(node_affinity_times_nodes_continues_in_later_cycles, setup, teardown),
         cmocka_unit_test_setup_teardown(preemption_beyond_the_budget_evicts_no_pod, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_search_among_protected_pods_is_limited, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

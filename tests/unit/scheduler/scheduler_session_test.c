@@ -6,6 +6,7 @@
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "controllers/engine/runtime.h"
+#include "scheduler/loop/backlog.h"
 #include "scheduler/loop/report.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/loop/session.h"
@@ -1142,6 +1143,31 @@ static void waiting_pods_precede_a_new_one(void **state)
     stop(&w);
 }
 
+/* How many of 100 waiting pods skip their backoff. */
+static size_t early_retries(struct fixture *f, uint64_t cycle_ms)
+{
+    struct backlog b = {0};
+    struct workqueue *q = workqueue_new(&f->d.env, 1, NULL, NULL);
+    for (int i = 0; i < 100; i++) {
+        char *key = mem_printf("default/p%d", i);
+        backlog_note_cycle(&b, key, cycle_ms * 1000000);
+        backlog_put(&b, key, "full", &(struct decision){0}, &(struct pod_info){0}, 0);
+        mem_free(key);
+    }
+
+    backlog_wake(&b, true, q, 0);
+    const size_t ready = workqueue_stats(q)->depth;
+    workqueue_free(q);
+    backlog_release(&b);
+    return ready;
+}
+
+static void slow_retries_keep_their_backoff(void **state)
+{
+    assert_int_equal(early_retries(*state, 1), 100);
+    assert_int_equal(early_retries(*state, 25), 50);
+}
+
 static void a_preemptor_leaves_a_failed_node(void **state)
 {
     struct world w;
@@ -1422,6 +1448,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(waiting_pods_precede_a_new_one, setup, teardown),
+        cmocka_unit_test_setup_teardown(slow_retries_keep_their_backoff, setup, teardown),
         cmocka_unit_test_setup_teardown(a_preemptor_leaves_a_failed_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_leader_keeps_a_nomination, setup, teardown),
         cmocka_unit_test_setup_teardown(a_nominee_is_no_neighbour, setup, teardown),
