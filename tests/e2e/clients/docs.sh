@@ -73,6 +73,7 @@ while IFS= read -r row <&3; do
     [[ $where == here* ]] || continue
     wanted_status=0
     case $command in
+    *"why pod/db-0") until_output 60 "db-0 is scheduled" '^node-' kubectl get pod db-0 -o 'jsonpath={.spec.nodeName}' ;;
     "rsctl tree /registry") create_examples && follow_a_log ;;
     "jepsen/nemesis/partition status") wanted_status=3 ;;
     esac
