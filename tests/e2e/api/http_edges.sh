@@ -100,7 +100,7 @@ json='Content-Type: application/json'
 answered "not JSON" "400 BadRequest" 'json|JSON|decode' -X POST -H "$json" --data-binary '{"a":' "$base$maps"
 answered "no object" "400 BadRequest" '' -X POST -H "$json" --data-binary '[1]' "$base$maps"
 answered "an empty body" "400 BadRequest" '' -X POST -H "$json" --data-binary '' "$base$maps"
-answered "bytes that are not UTF-8" "400 BadRequest" '' -X POST -H "$json" --data-binary $'{"metadata":{"name":"\xff\xfe"}}' "$base$maps"
+answered "a name that is not UTF-8" "422 Invalid" $'\xef\xbf\xbd' -X POST -H "$json" --data-binary $'{"metadata":{"name":"\xff\xfe"}}' "$base$maps"
 answered "nested deeper than any stack" "400 BadRequest" '' -X POST -H "$json" --data-binary "@"<(printf '{"data":'; head -c 100000 /dev/zero | tr '\0' '['; printf '}') "$base$maps"
 answered "not YAML" "400 BadRequest" 'yaml|YAML|converting' -X POST -H 'Content-Type: application/yaml' --data-binary $'a: [1\n b: {' "$base$maps"
 answered "YAML that unfolds without end" "400 BadRequest" '' -X POST -H 'Content-Type: application/yaml' --data-binary $'a: &a [x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d]\nf: &f [*e,*e,*e,*e,*e,*e,*e,*e,*e]\ng: &g [*f,*f,*f,*f,*f,*f,*f,*f,*f]\nh: [*g,*g,*g,*g,*g,*g,*g,*g,*g]' "$base$maps"
