@@ -8,8 +8,8 @@
 #include "nodeagent/pod/resources.h"
 
 #define EVICTION_THRESHOLDS_MAX 16
-#define EVICTION_HARD_DEFAULT                                                                                          \
-    "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%,imagefs.available<10%,imagefs.inodesFree<5%"
+/* With a threshold for imagefs, an upgrade would evict the pods of a node whose image disk is nearly full. */
+#define EVICTION_HARD_DEFAULT "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%"
 
 enum eviction_resource {
     EVICTION_MEMORY,

@@ -9,6 +9,7 @@ own_mounts=1 E2E_RUNTIME=containerd
 fill() { echo "head -c \$(( \$(stat -f -c %a $1) * 4096 - 15000000 )) /dev/zero >$1/f"; }
 step "up"
 second_disk=$node/containerd/root
+configure_agent 'evictionHard: {"nodefs.available": "10%", "imagefs.available": "10%"}'
 small_disk_up
 {
     waiting_pod large-volume 'head -c 180000000 /dev/zero >/scratch/f'

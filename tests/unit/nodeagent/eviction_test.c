@@ -20,7 +20,7 @@ static void thresholds(void **state)
     struct err err;
     (void)state;
     assert_ok(eviction_parse(EVICTION_HARD_DEFAULT, "pid.available<5%", "pid.available=1m30s", &e, &err));
-    assert_int_equal(e.count, 6);
+    assert_int_equal(e.count, 4);
     assert_int_equal(eviction_amount(&e.list[0], 1), 100 << 20);
     assert_int_equal(eviction_amount(&e.list[1], 1000), 100);
     assert_ok(eviction_parse("nodefs.available<0%,imagefs.available<100%,containerfs.available<5%", "pid.available<0%",
