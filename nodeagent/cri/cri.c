@@ -11,6 +11,7 @@
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/image/image_access.h"
+#include "nodeagent/image/registry_files.h"
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/cri/config.h"
 #include "nodeagent/cri/parts.h"
@@ -129,7 +130,7 @@ static void on_pulled(struct call *c, int status)
 static void login_try(struct call *c)
 {
     struct json *request = image_request(c);
-    if (c->login_index < json_size(c->logins))
+    if (json_size(json_element(c->logins, c->login_index)) > 0)
         json_set(c->doc, request, "auth", json_copy(c->doc, json_element(c->logins, c->login_index)));
     query(c, &cri_image_pull, request, PULL_TIMEOUT_MS, on_pulled);
 }
@@ -137,7 +138,7 @@ static void login_try(struct call *c)
 static void on_provided(struct credential_query *q)
 {
     struct call *c = container_of(q, struct call, credentials);
-    c->logins = credentials_lookup(c->doc, buf_slice(&q->keyring), &q->ref);
+    c->logins = registry_files_logins(c->doc, buf_slice(&q->keyring), &q->ref, NULL, c->rt->env->log);
     c->keyring = arena_slice(&c->w.arena, buf_slice(&q->keyring));
     buf_release(&q->keyring);
     int rv = c->w.canceled ? err_set(&c->w.err, ERR_CANCELED, "canceled") : 0;
@@ -153,6 +154,9 @@ static void on_provided(struct credential_query *q)
 
 static void image_pull(struct call *c)
 {
+    if (c->w.request->pulling != NULL)
+        c->w.request->pulling(c->w.request->data);
+
     c->credentials.env = c->rt->env;
     c->credentials.providers = c->rt->providers;
     c->credentials.done = on_provided;
@@ -245,15 +249,21 @@ static void on_volume_done(struct runtime_work *w, int status)
 
 static void on_volume_image(struct call *c, int status)
 {
+    const struct pod_volume *volume = &c->w.request->pod->volumes[c->volume_index];
+    if (status < 0 && !volume->is_mounted) { /* no container waits for it */
+        on_volume_done(&c->w, 0);
+        return;
+    }
+
     if (status < 0)
-        c->w.request->unpulled = &c->w.request->pod->volumes[c->volume_index];
+        c->w.request->unpulled = volume;
     if (status < 0 || c->w.request->verb == RUNTIME_VOLUMES_WRITE) {
         on_volume_done(&c->w, status);
         return;
     }
     size_t n = snapshot_arguments(c);
     c->w.argv[n++] = cri_monitor_snapshotter(c->rt->monitor);
-    c->w.argv[n++] = c->w.request->pod->volumes[c->volume_index].name;
+    c->w.argv[n++] = volume->name;
     c->w.argv[n++] = c->w.request->image_id;
     runtime_work_help(&c->w, n, on_volume_done);
 }

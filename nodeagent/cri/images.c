@@ -12,6 +12,7 @@
 #include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_collect.h"
 #include "nodeagent/image/image_layout.h"
+#include "nodeagent/image/image_use.h"
 #include "nodeagent/runtime/image_node.h"
 
 #define SOON_MS 1000
@@ -23,20 +24,17 @@ struct cri_images {
     struct cri_query question;
     struct json_doc *doc;
     struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
-    struct map used;   /* ID → monotonic time of last use */
-    char *directory;   /* from ImageFsInfo; NULL: not known yet */
+    struct image_uses used;
+    struct map refused; /* IDs of the images that this run could not remove */
+    char *directory;    /* from ImageFsInfo; NULL: not known yet */
     bool collecting, warned;
-    char *removing; /* ID of the last image that was to be removed; NULL: none yet */
+    bool is_pressed; /* one image goes whatever the disk usage, because inodes may be short */
+    char *removing;  /* ID of the last image that was to be removed; NULL: none yet */
 };
 
 void cri_images_used(struct cri_images *i, const char *id)
 {
-    uint64_t *at = map_get(&i->used, slice_str(id));
-    if (at == NULL) {
-        at = NEW(uint64_t);
-        (void)map_put(&i->used, slice_str(id), at);
-    }
-    *at = clock_monotonic_ms(&i->rt->env->clock);
+    image_uses_mark(&i->used, slice_str(id), clock_monotonic_ms(&i->rt->env->clock));
 }
 
 /* An image may have been pulled from several repositories. The one that the container names is preferred. */
@@ -58,7 +56,8 @@ void cri_image_digest_ref(const struct json *image, const char *name, char ret[I
 
 static void rest(struct cri_images *i)
 {
-    i->collecting = false;
+    i->collecting = i->is_pressed = false;
+    map_release(&i->refused);
     loop_timer_start(&i->rt->env->loop, &i->timer, IMAGE_COLLECT_MS);
 }
 
@@ -68,7 +67,11 @@ void cri_images_changed(struct cri_images *i)
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
 }
 
-void runtime_cri_collect_images(struct runtime_cri *rt) { cri_images_changed(rt->images); }
+void runtime_cri_collect_images(struct runtime_cri *rt)
+{
+    rt->images->is_pressed = rt->images->high_percent < 100;
+    cri_images_changed(rt->images);
+}
 
 /* --- garbage collection --- */
 
@@ -126,10 +129,9 @@ static struct slice victim(struct cri_images *i, const struct json *containers)
     struct json_iterator at = json_iterate(i->list);
     while (json_next(&at)) {
         const struct slice id = json_string(json_get(at.value, "id"));
-        const uint64_t *known = map_get(&i->used, id), when = known == NULL ? 0 : *known;
-        const bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
-        if (id.size == 0 || when >= oldest_ms || is_fresh || is_used(containers, id) || is_of_sandboxes(i, at.value) ||
-            is_imported(&imported, at.value))
+        const uint64_t when = image_uses_rank(&i->used, id, i->is_pressed, now);
+        if (id.size == 0 || when >= oldest_ms || map_get(&i->refused, id) != NULL || is_used(containers, id) ||
+            is_of_sandboxes(i, at.value) || is_imported(&imported, at.value))
             continue;
         oldest = id;
         oldest_ms = when;
@@ -145,10 +147,12 @@ static void on_removed(struct cri_query *q, int status, const struct err *why)
     struct cri_images *i = container_of(q, struct cri_images, question);
     if (status < 0) {
         log_warn(i->rt->env->log, "cannot remove an image", "why=%s", why->message);
-        rest(i);
-        return;
+        (void)map_put(&i->refused, slice_str(i->removing), i);
+    } else {
+        image_access_forget(i->rt->place.root, slice_str(i->removing));
+        image_uses_forget(&i->used, slice_str(i->removing));
+        i->is_pressed = false;
     }
-    image_access_forget(i->rt->place.root, slice_str(i->removing));
     look(&i->timer);
 }
 
@@ -199,19 +203,31 @@ static void on_disk(struct cri_query *q, int status, const struct err *why)
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
         return;
     }
-    if (percent < (i->collecting ? i->low_percent + 1 : i->high_percent)) {
+    i->collecting = i->high_percent < 100 && percent >= (i->collecting ? i->low_percent + 1 : i->high_percent);
+    if (!i->collecting && !i->is_pressed) {
         i->warned = false;
         rest(i);
         return;
     }
     struct json_doc *d = json_doc_new();
-    i->collecting = true;
     q->done = on_containers;
     cri_query_start(i->rt, q, &cri_container_list, json_new_object(d), i->rt->request_ms);
     json_doc_free(d);
 }
 
 /* --- the list --- */
+
+/* An image that has just arrived, perhaps through another client of the runtime, is about to be used. */
+static void arrivals_mark(struct cri_images *i, const struct json *list)
+{
+    struct map known = {0};
+    for (struct json_iterator at = json_iterate(i->list); json_next(&at);)
+        (void)map_put(&known, json_string_at(at.value, "id"), i);
+    for (struct json_iterator at = json_iterate(i->doc == NULL ? NULL : list); json_next(&at);)
+        if (map_get(&known, json_string_at(at.value, "id")) == NULL)
+            image_uses_mark(&i->used, json_string_at(at.value, "id"), clock_monotonic_ms(&i->rt->env->clock));
+    map_release(&known);
+}
 
 static void on_list(struct cri_query *q, int status, const struct err *why)
 {
@@ -224,6 +240,7 @@ static void on_list(struct cri_query *q, int status, const struct err *why)
     struct json_doc *d = json_doc_new();
     struct json *list = json_copy(d, json_get(q->query.response, "images"));
     const bool same = i->list != NULL && json_equal(i->list, list);
+    arrivals_mark(i, list);
     json_doc_free(i->doc);
     i->doc = d;
     i->list = list;
@@ -247,7 +264,7 @@ struct json *runtime_cri_images(const struct runtime_cri *rt, struct json_doc *d
     static const char *const keys[] = {"repo_digests", "repo_tags"};
     struct json *images = json_new_array(d);
     struct json_iterator at = json_iterate(rt->images->list);
-    while (json_next(&at) && json_size(images) < max) {
+    while (json_next(&at)) {
         struct json *image = json_new_object(d), *names = json_new_array(d);
         for (size_t k = 0; k < ARRAY_LEN(keys); k++) {
             struct json_iterator name = json_iterate(json_get(at.value, keys[k]));
@@ -258,7 +275,7 @@ struct json *runtime_cri_images(const struct runtime_cri *rt, struct json_doc *d
         json_set_int(d, image, "sizeBytes", json_int_at(at.value, "size", 0));
         json_append(images, image);
     }
-    return images;
+    return images_largest(d, images, max);
 }
 
 const char *runtime_cri_image_directory(const struct runtime_cri *rt) { return rt->images->directory; }
@@ -281,7 +298,8 @@ void cri_images_free(struct cri_images *i)
     loop_timer_stop(&i->rt->env->loop, &i->timer);
     mem_free(i->directory);
     mem_free(i->removing);
-    MAP_RELEASE_WITH(&i->used, mem_free);
+    image_uses_release(&i->used);
+    map_release(&i->refused);
     json_doc_free(i->doc);
     mem_free(i);
 }

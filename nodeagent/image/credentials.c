@@ -4,6 +4,7 @@
 
 #include <fnmatch.h>
 #include <stdio.h>
+#include <strings.h>
 
 #include "common/crypto/tls.h"
 #include "common/encoding/base64.h"
@@ -34,6 +35,16 @@ static struct json *key_of(struct json_doc *d, struct slice text)
     return value;
 }
 
+/* Go's decoder ignores the case of keys, and some tools write "Username". */
+static const struct json *field_of(const struct json *object, const char *name)
+{
+    const struct json *last = NULL;
+    for (struct json_iterator at = json_iterate(object); json_next(&at);)
+        if (at.key.size == strlen(name) && strncasecmp(at.key.data, name, at.key.size) == 0)
+            last = at.value;
+    return last;
+}
+
 /* `auth` wins over `username` and `password`. */
 static struct json *login_of(struct json_doc *d, const struct json *entry)
 {
@@ -44,9 +55,9 @@ static struct json *login_of(struct json_doc *d, const struct json *entry)
     struct json *login = json_new_object(d);
     struct buf auth = {0}, text = {0};
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
-        if (json_string(json_get(entry, keys[i][0])).size > 0)
-            json_set_string(d, login, keys[i][1], json_string(json_get(entry, keys[i][0])));
-    const struct slice coded = json_string(json_get(entry, "auth"));
+        if (json_string(field_of(entry, keys[i][0])).size > 0)
+            json_set_string(d, login, keys[i][1], json_string(field_of(entry, keys[i][0])));
+    const struct slice coded = json_string(field_of(entry, "auth"));
     for (size_t i = 0; i < coded.size; i++)
         if (coded.data[i] != '\n' && coded.data[i] != '\r') /* base64(1) wraps its lines */
             buf_append_char(&auth, coded.data[i]);
@@ -85,7 +96,7 @@ static struct json *add(struct json_doc *d, struct json *entries, struct slice t
     struct json *file = NULL;
     if (text.size == 0 || json_parse(d, text, &file, NULL) != 0)
         return NULL;
-    entries_add(d, entries, wrapped ? json_get(file, "auths") : file, source);
+    entries_add(d, entries, wrapped ? field_of(file, "auths") : file, source);
     return file;
 }
 
@@ -175,15 +186,12 @@ static struct json *keyring_parse(struct json_doc *d, struct slice text)
     return text.size > 0 && json_parse(d, text, &keyring, NULL) == 0 ? keyring : NULL;
 }
 
-bool credentials_are_none(struct slice keyring)
+bool credentials_has_node_file(struct slice keyring)
 {
     struct json_doc *d = json_doc_new();
-    const struct json *k = keyring_parse(d, keyring);
-    size_t count = 0;
-    for (size_t i = 0; i < ARRAY_LEN(owners); i++)
-        count += json_size(json_get(k, owners[i]));
+    const bool has = json_size(json_get(keyring_parse(d, keyring), "node")) > 0;
     json_doc_free(d);
-    return count == 0;
+    return has;
 }
 
 const struct json *credentials_account(struct json_doc *d, struct slice keyring)
@@ -234,7 +242,7 @@ bool credentials_match(struct slice pattern, const char *repository)
     bool same = slice_equal(key_port, port) && (key.size == 0 || slice_has_prefix(target, key));
     while (same && globs.size > 0 && labels.size > 0) {
         char *glob = mem_slice_dup(slice_cut(&globs, '.')), *label = mem_slice_dup(slice_cut(&labels, '.'));
-        same = fnmatch(glob, label, 0) == 0;
+        same = strcmp(glob, label) == 0 || fnmatch(glob, label, 0) == 0; /* an IPv6 address is no glob */
         mem_free(glob);
         mem_free(label);
     }

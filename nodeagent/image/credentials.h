@@ -32,7 +32,7 @@ struct json *credentials_proofs_held(struct json_doc *d, struct slice keyring, c
 /* Those of one of the logins. There are none if it is NULL, or if every pod of the node has it. */
 struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
                                    const struct json *login);
-bool credentials_are_none(struct slice keyring);                   /* for any registry */
+bool credentials_has_node_file(struct slice keyring);              /* with a login for any registry */
 void credentials_basic(const struct json *login, struct buf *out); /* base64 of USER:PASSWORD */
 
 /* Returns a literal that names the pod's ignored Secrets or the ignored settings of the node's config.json, or NULL. */

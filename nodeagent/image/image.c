@@ -28,9 +28,11 @@
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/image_pull.h"
 #include "nodeagent/image/image_sync.h"
+#include "nodeagent/image/image_use.h"
 
 #define FRESH ".new" /* behind the name of a layer: it is being unpacked */
 #define CHAIN_HEX 32
+#define DESCRIBED_MAX ((size_t)256) /* images among which the largest are sought; each is a read of a file */
 
 struct image_store {
     struct env *env;
@@ -710,7 +712,7 @@ void image_ensure(struct image_store *s, struct image_request *r)
     struct job *j = NEW(struct job);
     j->store = s;
     j->request = r;
-    r->pulled = false;
+    r->pulled = r->needs_pull = false;
     r->layers = (struct buf){0};
     r->doc = NULL;
     r->config = NULL;
@@ -722,6 +724,7 @@ void image_ensure(struct image_store *s, struct image_request *r)
         return;
     }
     begin(j);
+    r->needs_pull = j->state == JOB_PULL_WAIT;
     pulls_start(s);
 }
 
@@ -825,11 +828,11 @@ struct json *image_store_list(struct image_store *s, struct json_doc *d, size_t 
         if (layouts[i] == NULL || image_layout_index(layouts[i], d, &index, NULL) < 0)
             continue; /* as in image_layout_find */
         struct json_iterator at = json_iterate(json_get(index, "manifests"));
-        while (json_next(&at) && json_size(images) < max)
+        while (json_next(&at) && json_size(images) < MAX(max, DESCRIBED_MAX))
             if (image_layout_name(at.value).size > 0)
                 json_append(images, image_describe(s, layouts[i], at.value, d));
     }
-    return images;
+    return images_largest(d, images, max);
 }
 
 /* The next request for a discarded layer unpacks or pulls it again. */

@@ -56,6 +56,7 @@ struct image_request {
     void (*done)(struct image_request *r, int status, const struct err *why);
     void *data;
 
+    bool needs_pull;      /* set inside image_ensure */
     bool pulled;          /* from a registry, as against: was there already */
     char id[80];          /* "sha256:…" of the configuration */
     char digest_ref[IMAGE_DIGEST_REF_SIZE]; /* by which a registry serves it; "": not known */
@@ -75,7 +76,7 @@ void image_store_make_room(struct image_store *s);
 /* Looks at the disk now; for tests. */
 void image_store_collect_now(struct image_store *s, void (*done)(void *arg), void *arg);
 
-/* Names and sizes of what is there, for the Node's status: an array of {names, sizeBytes} in `d`, at most `max`. */
+/* Names and sizes of what is there, for the Node's status: an array of {names, sizeBytes} in `d`, the `max` largest. */
 struct json *image_store_list(struct image_store *s, struct json_doc *d, size_t max);
 
 #endif

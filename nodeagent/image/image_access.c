@@ -35,6 +35,15 @@ static bool is_being_pulled(const char *root, const struct image_ref *ref)
     return is;
 }
 
+/* A CRI runtime also finds an image by its ID, and that is not the name of any of its repositories. */
+static bool is_public_anywhere(const struct json *record)
+{
+    for (struct json_iterator at = json_iterate(record); json_next(&at);)
+        if (json_size(at.value) == 0)
+            return true;
+    return false;
+}
+
 /* An unreadable record admits no pod. The next pull replaces it. */
 bool image_access_allows(const char *root, struct slice id, const struct image_ref *ref, struct slice keyring)
 {
@@ -43,8 +52,8 @@ bool image_access_allows(const char *root, struct slice id, const struct image_r
     char *path = record_path(root, id);
     const int rv = host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL);
     const struct json *admitted = json_get(record, ref->repository);
-    bool allows =
-        admitted == NULL ? (rv == 0 || rv == ERR_NOT_FOUND) && !is_being_pulled(root, ref) : json_size(admitted) == 0;
+    bool allows = admitted == NULL ? (rv == ERR_NOT_FOUND || is_public_anywhere(record)) && !is_being_pulled(root, ref)
+                                   : json_size(admitted) == 0;
     for (struct json_iterator at = json_iterate(allows ? NULL : credentials_proofs_held(d, keyring, ref));
          json_next(&at);)
         allows |= json_has_slice(admitted, json_string(at.value));

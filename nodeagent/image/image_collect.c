@@ -11,6 +11,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_layout.h"
+#include "nodeagent/image/image_use.h"
 
 #define REMOVED_MAX 512 /* paths per round; the rest waits for the next */
 #define REMOVE_TIMEOUT_MS 600000
@@ -18,7 +19,7 @@
 struct image_collect {
     struct image_collect_options o;
     struct timer timer;
-    struct map used; /* ID → monotonic time of last use */
+    struct image_uses used;
     struct proc_run run;
     struct arena arena; /* memory for one round */
     const char **argv;
@@ -51,20 +52,18 @@ static bool layer_is_used(const struct image_collect *c, const char *name)
     return false;
 }
 
-static uint64_t used_ms(const struct image_collect *c, const char *id)
-{
-    const uint64_t *at = map_get(&c->used, slice_str(id));
-    return at == NULL ? 0 : *at;
-}
-
 void image_collect_used(struct image_collect *c, const char *id)
 {
-    uint64_t *at = map_get(&c->used, slice_str(id));
-    if (at == NULL) {
-        at = NEW(uint64_t);
-        (void)map_put(&c->used, slice_str(id), at);
-    }
-    *at = clock_monotonic_ms(&c->o.env->clock);
+    image_uses_mark(&c->used, slice_str(id), clock_monotonic_ms(&c->o.env->clock));
+}
+
+/* Otherwise the image of a container that has run for days would be the first to go when it crashes. */
+static void uses_renew(struct image_collect *c)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&c->used.by_id, &i)) != NULL;)
+        if (image_is_used(c, e->key))
+            image_collect_used(c, e->key);
 }
 
 /* --- a round --- */
@@ -84,9 +83,8 @@ static struct slice victim(const struct image_collect *c, const struct json *ind
             continue; /* it may be in use */
         if (rv == 0)
             id = json_string_at(manifest, "config.digest").data;
-        uint64_t when = id == NULL ? 0 : used_ms(c, id);
-        bool is_fresh = when > 0 && now - when < IMAGE_COLLECT_AGE_MS;
-        if (when >= oldest_ms || is_fresh || (id != NULL && image_is_used(c, id)))
+        const uint64_t when = id == NULL ? 0 : image_uses_rank(&c->used, slice_str(id), c->forced, now);
+        if (when >= oldest_ms || (id != NULL && image_is_used(c, id)))
             continue;
         oldest = digest;
         oldest_ms = when;
@@ -175,8 +173,10 @@ static void round_plan(struct image_collect *c, bool removes_image)
         } else {
             log_info(c->o.env->log, "removed an image to free disk space", "digest=%.*s", SLICE_ARGS(image));
             const struct slice id = json_string_at(manifest, "config.digest");
-            if (map_get(&needed, id) == NULL) /* else another manifest has the same configuration */
+            if (map_get(&needed, id) == NULL) { /* else another manifest has the same configuration */
                 image_access_forget(c->o.root, id);
+                image_uses_forget(&c->used, id);
+            }
             struct map own = {0};
             struct json_iterator at = json_iterate(json_get(manifest, "layers"));
             while (json_next(&at))
@@ -222,7 +222,7 @@ static void round_end(struct image_collect *c)
 
 static void collect_free(struct image_collect *c)
 {
-    MAP_RELEASE_WITH(&c->used, mem_free);
+    image_uses_release(&c->used);
     mem_free(c);
 }
 
@@ -255,7 +255,6 @@ static void round_begin(struct image_collect *c)
 {
     unsigned percent = percent_used(c);
     const bool needs_space = c->forced || (c->low && percent > c->o.low_percent);
-    c->forced = false;
     c->argv = arena_alloc(&c->arena, (REMOVED_MAX + 1) * sizeof *c->argv);
     c->argc = 0;
     remove_path(c, arena_printf(&c->arena, "%s", c->o.self)); /* the helper may outlive the store, which owns it */
@@ -263,6 +262,7 @@ static void round_begin(struct image_collect *c)
     (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store has created it */
     if (needs_space || sweep_is_wanted(c))
         round_plan(c, needs_space);
+    c->forced = false;
     if (c->argc == 2) {
         if (needs_space && !c->warned)
             log_warn(c->o.env->log, "disk space is low, and all images are in use", "used_percent=%u folder=%s",
@@ -289,7 +289,8 @@ void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *a
     loop_timer_stop(&c->o.env->loop, &c->timer);
     c->done = done;
     c->done_arg = arg;
-    c->low = percent_used(c) >= c->o.high_percent;
+    uses_renew(c);
+    c->low = c->o.high_percent < 100 && percent_used(c) >= c->o.high_percent;
     if (c->running) /* another round follows */
         return;
     c->running = true;

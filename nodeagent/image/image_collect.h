@@ -7,8 +7,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 
-#define IMAGE_COLLECT_MS 60000      /* between checks of the disk usage */
-#define IMAGE_COLLECT_AGE_MS 600000 /* an image requested more recently stays: a container may be about to restart */
+#define IMAGE_COLLECT_MS 60000 /* between checks of the disk usage */
 
 /* A marker file in `root`. `nodeagent image` creates it after it has removed or replaced an image, and the next
  * check deletes the unreferenced files. */
@@ -25,12 +24,12 @@ struct image_collect;
 
 struct image_collect_options {
     struct env *env;
-    const char *root;            /* a path on the filesystem to check */
-    const char *layout;          /* OCI layout of pulled images */
-    const char *layers;          /* the directory of unpacked layers */
-    const char *self;            /* the agent's executable, for helpers (host.h) */
-    struct image_users users[2]; /* the store's requests, and the runtime */
-    unsigned high_percent, low_percent;
+    const char *root;                   /* a path on the filesystem to check */
+    const char *layout;                 /* OCI layout of pulled images */
+    const char *layers;                 /* the directory of unpacked layers */
+    const char *self;                   /* the agent's executable, for helpers (host.h) */
+    struct image_users users[2];        /* the store's requests, and the runtime */
+    unsigned high_percent, low_percent; /* with 100, only image_collect_force removes images */
 }; /* texts are borrowed */
 
 #define IMAGE_COLLECT_GONE ".gone" /* suffix of a layer that the next check removes, whatever the disk usage */

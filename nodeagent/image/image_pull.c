@@ -2,7 +2,6 @@
 #include "common/base.h"
 #include "nodeagent/image/image_pull.h"
 
-#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/crypto/tls.h"
 #include "common/transition.h"
@@ -280,22 +279,6 @@ static void on_head(struct registry_request *r, int status)
 
 /* --- sources and logins --- */
 
-/* A mirror gets only the logins that match its own name. */
-static int logins_find(struct image_pull *p, struct err *reterr)
-{
-    const struct slice keyring = buf_slice(&p->query.keyring);
-    const bool has_files = p->rules.helpers == NULL || json_has_slice(p->rules.helpers, SLICE(REGISTRY_AUTH_FILES));
-    p->logins = credentials_lookup(p->doc, keyring, &p->source->ref);
-    const int rv = has_files && credentials_are_none(keyring)
-                       ? registry_files_logins(p->doc, &p->source->ref, p->logins, reterr)
-                       : 0;
-
-    for (struct json_iterator at = json_iterate(p->rules.helpers); json_next(&at);)
-        if (json_string(at.value).size > 0 && !slice_is(json_string(at.value), REGISTRY_AUTH_FILES))
-            json_append(p->logins, json_copy(p->doc, at.value));
-    return rv;
-}
-
 static void attempt_start(struct image_pull *p)
 {
     const struct image_ref *ref = &p->source->ref;
@@ -304,7 +287,8 @@ static void attempt_start(struct image_pull *p)
     p->depth = 0;
     progress_watch(p);
 
-    const int rv = p->login_index == 0 ? logins_find(p, &why) : 0;
+    if (p->login_index == 0) /* a mirror gets only those for its own name */
+        p->logins = registry_files_logins(p->doc, buf_slice(&p->query.keyring), ref, &p->rules, p->env->log);
     registry_client_release(&p->client);
     p->client = (struct registry_client){.env = p->env,
                                          .self = p->self,
@@ -316,7 +300,7 @@ static void attempt_start(struct image_pull *p)
     p->request = (struct registry_request){
         .client = &p->client, .name = ref->canonical + strlen(ref->repository) + 1, .done = on_head};
 
-    if (rv < 0 || registry_client_init(&p->client, &why) < 0)
+    if (registry_client_init(&p->client, &why) < 0)
         attempt_failed(p, &why);
     else if (p->known_digest[0] == '\0')
         resolve(p, p->request.name);

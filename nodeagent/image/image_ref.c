@@ -17,8 +17,20 @@ static bool is_component(struct slice s)
     return true;
 }
 
+/* "[fd00::1]" or "[fd00::1]:5000". The slice is part of a terminated text. */
+static bool is_ipv6_host(struct slice s)
+{
+    const size_t end = 1 + strspn(s.data + 1, "0123456789abcdefABCDEF:");
+    if (end == 1 || end >= s.size || s.data[end] != ']')
+        return false;
+    const struct slice port = slice_from(s, end + 1);
+    return port.size == 0 || (port.size > 1 && port.data[0] == ':' && strspn(port.data + 1, "0123456789") == port.size - 1);
+}
+
 static bool is_host(struct slice s)
 {
+    if (slice_has_prefix(s, SLICE("[")))
+        return is_ipv6_host(s);
     if (slice_find(s, '.') == s.size && slice_find(s, ':') == s.size && !slice_is(s, "localhost"))
         return false;
     for (size_t i = 0; i < s.size; i++)

@@ -300,7 +300,7 @@ static void log_in(struct registry_request *r)
         buf_append_str(&r->input, "fail\n");
         registry_http_token_request(&r->input, buf_slice(&r->challenge), path_of(c), c->login);
         step_run(r, REGISTRY_TOKEN);
-    } else if (c->login != NULL) {
+    } else if (json_size(c->login) > 0) {
         buf_reset(&c->authorization);
         registry_http_basic(&c->authorization, c->login);
         request_send(r);

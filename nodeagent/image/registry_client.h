@@ -17,7 +17,7 @@ struct registry_client {
     struct json_doc *doc;
     const struct image_ref *ref;
     bool insecure;
-    const struct json *login; /* from credentials_lookup, or the name of a credential helper; NULL: anonymous */
+    const struct json *login; /* from registry_files_logins; NULL: anonymous */
 
     bool is_plain, has_responded;
     struct buf options, authorization; /* lines of curl's configuration */

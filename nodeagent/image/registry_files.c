@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "common/kube/fields.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/credentials.h"
@@ -131,34 +132,44 @@ int registry_files_certificates(const char *registry, struct buf *cas, struct bu
 
 /* --- logins --- */
 
-static int logins_read(const char *path, struct json_doc *d, const struct image_ref *ref, struct json *logins,
-                       struct err *reterr)
+struct search {
+    struct json_doc *doc;
+    const struct image_ref *ref;
+    bool runs_helpers;
+    struct log *log;
+    struct json *logins;
+};
+
+static void logins_read(struct search *s, const char *path)
 {
     struct json *file = NULL;
-    const int rv = is_absent(path) ? 0 : host_json_read(path, FILE_BYTES_MAX, d, &file, reterr);
-    if (rv < 0)
-        return err_wrap(reterr, rv, "%s", path);
+    struct err why;
+    if (!is_absent(path) && host_json_read(path, FILE_BYTES_MAX, s->doc, &file, &why) < 0)
+        log_warn(s->log, "ignoring a file of registry logins", "file=%s why=\"%s\"", path, why.message);
 
-    const struct json *helper = json_get(json_get(file, "credHelpers"), ref->registry);
-    if (json_type(helper) == JSON_STRING) {
-        json_append(logins, json_copy(d, helper));
-        return 0;
+    const struct json *helper = json_get(json_get(file, "credHelpers"), s->ref->registry);
+    if (s->runs_helpers && json_type(helper) == JSON_STRING) {
+        json_append(s->logins, json_copy(s->doc, helper));
+        return;
     }
 
     struct buf keyring = {0};
     const bool is_bare = slice_has_suffix(slice_str(path), SLICE("/.dockercfg"));
     credentials_add_provided(&keyring, is_bare ? file : json_get(file, "auths"), false);
-    for (struct json_iterator at = json_iterate(credentials_lookup(d, buf_slice(&keyring), ref)); json_next(&at);)
-        json_append(logins, json_copy(d, at.value));
+    const struct json *found = credentials_lookup(s->doc, buf_slice(&keyring), s->ref);
+    for (struct json_iterator at = json_iterate(found); json_next(&at);)
+        json_append(s->logins, json_copy(s->doc, at.value));
     buf_release(&keyring);
-    return 0;
 }
 
-int registry_files_logins(struct json_doc *d, const struct image_ref *ref, struct json *logins, struct err *reterr)
+/* Only the first file with a login counts. */
+static void user_logins_add(struct search *s)
 {
     const char *only = variable("REGISTRY_AUTH_FILE", NULL), *runtime = variable("XDG_RUNTIME_DIR", NULL);
-    if (only != NULL)
-        return logins_read(only, d, ref, logins, reterr);
+    if (only != NULL) {
+        logins_read(s, only);
+        return;
+    }
 
     struct arena a = {0};
     const char *paths[] = {
@@ -166,10 +177,25 @@ int registry_files_logins(struct json_doc *d, const struct image_ref *ref, struc
         arena_printf(&a, "%s/containers/auth.json", variable("XDG_CONFIG_HOME", in_home(&a, ".config"))),
         arena_printf(&a, "%s/config.json", variable("DOCKER_CONFIG", in_home(&a, ".docker"))),
         in_home(&a, ".dockercfg")};
-    const size_t before = json_size(logins);
-    int rv = 0;
-    for (size_t i = 0; i < ARRAY_LEN(paths) && rv == 0 && json_size(logins) == before; i++)
-        rv = logins_read(paths[i], d, ref, logins, reterr);
+    const size_t before = json_size(s->logins);
+    for (size_t i = 0; i < ARRAY_LEN(paths) && json_size(s->logins) == before; i++)
+        logins_read(s, paths[i]);
     arena_clear(&a);
-    return rv;
+}
+
+struct json *registry_files_logins(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
+                                   const struct registry_rules *rules, struct log *log)
+{
+    struct search s = {d, ref, rules != NULL, log, credentials_lookup(d, keyring, ref)};
+    const struct json *helpers = rules == NULL ? NULL : rules->helpers;
+    const bool had_none = json_size(s.logins) == 0;
+    if ((helpers == NULL || json_has(helpers, REGISTRY_AUTH_FILES)) && !credentials_has_node_file(keyring))
+        user_logins_add(&s);
+
+    for (struct json_iterator at = json_iterate(helpers); json_next(&at);)
+        if (json_string(at.value).size > 0 && !slice_is(json_string(at.value), REGISTRY_AUTH_FILES))
+            json_append(s.logins, json_copy(d, at.value));
+    if (had_none && json_size(s.logins) > 0) /* a user's stale login must not block public images */
+        json_append(s.logins, json_new_object(d));
+    return s.logins;
 }

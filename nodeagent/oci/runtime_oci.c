@@ -912,6 +912,8 @@ static void call_pod_image(struct call *c)
                                       .done = on_image,
                                       .data = c};
     image_ensure(c->rt->images, &c->image);
+    if (c->image.needs_pull && c->w.request->pulling != NULL)
+        c->w.request->pulling(c->w.request->data);
 }
 
 static void sandbox_admitted(struct runtime_work *w) { sandbox_start(container_of(w, struct call, w)); }

@@ -59,6 +59,8 @@ static void on_image(struct image_request *r, int status, const struct err *why)
     else
         err = *why;
     request_release(v);
+    if (status != ERR_CANCELED && !volume->is_mounted) /* no container waits for it */
+        status = 0;
     if (status == 0 && get_next(v))
         return;
     if (status < 0 && status != ERR_CANCELED)

@@ -62,6 +62,7 @@ struct runtime_call {
     struct metrics *metrics;    /* for operations on volumes; may be NULL */
     /* Posts a warning Event about a volume. False: the caller no longer wants to wait for it. May be NULL. */
     bool (*warn)(void *data, const char *reason, const struct err *why);
+    void (*pulling)(void *data); /* of IMAGE: the image must come from a registry. May be NULL */
     void (*done)(struct runtime_call *c, int status, const struct err *why);
     void *data;        /* of the caller */
 

@@ -198,6 +198,8 @@ static struct json *container_status(struct builder *b, size_t index)
         json_set(b->d, json_ensure_object(b->d, status, "user"), "linux", user);
     put_mounts(b, &b->pod->containers[index], status);
     const struct json *health = json_get(b->o->device_health, b->pod->containers[index].name);
+    if (b->o->device_health == NULL) /* they are released, and their last health may explain a failure */
+        health = json_get(previous_container(b, index), "allocatedResourcesStatus");
     if (health != NULL)
         json_set(b->d, status, "allocatedResourcesStatus", json_copy(b->d, health));
     if (!b->pod->containers[index].ephemeral)

@@ -160,7 +160,6 @@ void worker_call_runtime(struct pod_worker *w)
         [POD_SIGNAL_CONTAINER] = RUNTIME_CONTAINER_SIGNAL, [POD_REMOVE] = RUNTIME_POD_REMOVE,
     };
     bool of_container = w->action.kind >= POD_GET_IMAGE && w->action.kind <= POD_SIGNAL_CONTAINER;
-    const struct pod_container *spec = of_container ? &w->pod->containers[w->action.index] : NULL;
     struct pod_observed_container *c = of_container ? &w->observed.containers[w->action.index] : NULL;
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
                                     .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->data.fetched,
@@ -171,8 +170,8 @@ void worker_call_runtime(struct pod_worker *w)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
     if (w->action.kind == POD_SIGNAL_CONTAINER && !c->term_sent && c->pre_stop == POD_HOOK_NONE)
         worker_events_killing(w, w->action.index);
-    if (w->action.kind == POD_GET_IMAGE && spec->pull == POD_PULL_ALWAYS)
-        worker_event(w, spec->name, false, "Pulling", "Pulling image \"%s\"", spec->image);
+    if (w->action.kind == POD_GET_IMAGE)
+        w->call.pulling = worker_images_pulling;
     if (w->action.kind == POD_WRITE_VOLUMES && w->pod->fs_group >= 0)
         worker_volumes_mark_shared(w);
     w->called_ms = clock_monotonic_ms(&w->o->env->clock);

@@ -29,6 +29,13 @@ void worker_images_fetched(struct pod_worker *w)
                      missing);
 }
 
+void worker_images_pulling(void *worker)
+{
+    struct pod_worker *w = worker;
+    const struct pod_container *spec = &w->pod->containers[w->action.index];
+    worker_event(w, spec->name, false, "Pulling", "Pulling image \"%s\"", spec->image);
+}
+
 static const char *pull_reason(int status, enum pod_pull policy)
 {
     if (status == ERR_INVALID)
@@ -55,6 +62,9 @@ void worker_images_got(struct pod_worker *w, int status, const struct err *why)
         return;
     pod_backoff_failed(&c->image_backoff, worker_now_ms(w), false);
     worker_containers_set_reason(c, pull_reason(status, spec->pull), why->message);
+    if (strcmp(c->reason, "ErrImagePull") != 0)
+        worker_event(w, spec->name, true, status == ERR_INVALID ? "InspectFailed" : "ErrImageNeverPull", "%s",
+                     why->message);
     bool pulling = strncmp(why->message, "failed to pull", 14) == 0; /* the message needs no prefix */
     worker_event(w, spec->name, true, "Failed", "%s%s", pulling ? "F" : "Error: ", why->message + (pulling ? 1 : 0));
 }

@@ -108,7 +108,7 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
   "volumeMounts": [{"name": "files", "mountPath": "/files"}, {"name": "files", "mountPath": "/part", "subPath": "bin"}]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "unpulled"}, "spec": {
  "volumes": [{"name": "files", "image": {"reference": "keelson/nothing:1", "pullPolicy": "Never"}}],
- "containers": [{"name": "main", "image": "keelson/demo:1"}]}}]}
+ "containers": [{"name": "main", "image": "keelson/demo:1", "volumeMounts": [{"name": "files", "mountPath": "/f"}]}]}}]}
 JSON
 until_true 20 "it has ended" phase_is shown Failed
 out=$(kubectl logs shown)

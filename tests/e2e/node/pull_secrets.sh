@@ -43,6 +43,7 @@ step "images as volumes"
 shelf() { # name, more of its spec, pull policy
     kubectl create -f - >/dev/null <<<"---
 {apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: node-1, $2 volumes: [{name: a, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}},
+  {name: unused, image: {reference: '$registry/missing:1'}},
   {name: b, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}}], containers: [{name: main, image: 'keelson/demo:1',
   volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]}}" || fail "create"
 }
@@ -59,7 +60,17 @@ kubectl create secret docker-registry copy --docker-server="$registry" --docker-
     kubectl create -f - >/dev/null || fail "create"
 until_true 20 "the registry decides" refused borrower
 until_output 20 "it counts as absent" ErrImageNeverPull kubectl get pod sneak
+until_output 20 "the Events" 'ErrImageNeverPull +pod/sneak' kubectl get events
+until_output 20 "also with IfNotPresent" 'Pulling +pod/borrower' kubectl get events
+until_output 60 "the cause stays in the status" '^Back-off pulling.*: ErrImagePull: .' \
+    kubectl get pod stranger -o 'jsonpath={..waiting.message}'
 until_true 20 "the same password in another Secret" runs friend
+if on_containerd; then
+    id=$(skopeo inspect --raw --tls-verify=false --creds ann:sesame "docker://$registry/keelson/demo:1" |
+        jq -r .config.digest)
+    local_pod by-id Never "" | sed "s,$registry/keelson/demo:1,$id," | kubectl create -f - >/dev/null || fail "create"
+    until_output 20 "also by its ID" ErrImageNeverPull kubectl get pod by-id
+fi
 kubectl delete pod borrower sneak friend --now >/dev/null 2>&1 || fail "delete"
 
 step "a stale Secret before one with a wildcard and without the field auth; the unchanged manifest is not downloaded"

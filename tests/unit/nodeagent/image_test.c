@@ -14,6 +14,7 @@
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/image.h"
+#include "nodeagent/image/image_use.h"
 #include "nodeagent/command/image_command.h"
 #include "nodeagent/runtime/image_node.h"
 
@@ -27,6 +28,7 @@ static void references(void **state)
         {"nginx", "docker.io/library/nginx:latest"},
         {"index.docker.io/nginx:1", "docker.io/library/nginx:1"},
         {"a/b", "docker.io/a/b:latest"},
+        {"[fd00::1]:5000/b", "[fd00::1]:5000/b:latest"},
         {"localhost/b:1", "localhost/b:1"},
         {"r.io:5000/a/b:1@" DIGEST, "r.io:5000/a/b@" DIGEST},
     };
@@ -75,7 +77,7 @@ static void logins_are_tried_in_a_kubelets_order(void **state)
         "{\"auths\":{\"https://index.docker.io/v1/\":{\"username\":\"hub\"},\"r.io/\":{\"username\":\"old\"},"
         "\"*.r.io\":{\"username\":\"any\"},\"r.io:5000\":{\"username\":\"no\",\"auth\":\"eDp5\\nOno=\\n\"}}}",
         "{\"https://r.io/v2/\":{\"username\":\"new\"},\"r.io/team\":{\"username\":\"team\"},"
-        "\"eu.r.io\":{\"username\":\"eu\"},\"docker.io/own\":{\"username\":\"own\"}}"};
+        "\"eu.r.io\":{\"Username\":\"eu\"},\"docker.io/own\":{\"username\":\"own\"}}"};
     static const char *const rows[][2] = {
         {"nginx", "hub: "},
         {"own/x", "own: "},
@@ -108,6 +110,21 @@ static void logins_are_tried_in_a_kubelets_order(void **state)
     keyring_of(files, "", &keyring);
     assert_null(credentials_warning(buf_slice(&keyring)));
     buf_release(&keyring);
+}
+
+/* The two minutes are the kubelet's imageMinimumGCAge, which counts from an image's first detection. */
+static void pressure_shortens_the_time_that_an_image_stays(void **state)
+{
+    (void)state;
+    struct image_uses uses = {0};
+    image_uses_mark(&uses, SLICE("a"), 1000);
+    image_uses_mark(&uses, SLICE("a"), 100000);
+
+    assert_int_equal(image_uses_rank(&uses, SLICE("a"), true, 120999), UINT64_MAX);
+    assert_int_equal(image_uses_rank(&uses, SLICE("a"), true, 121000), 100000);
+    assert_int_equal(image_uses_rank(&uses, SLICE("a"), false, 699999), UINT64_MAX);
+    assert_int_equal(image_uses_rank(&uses, SLICE("a"), false, 700000), 100000);
+    image_uses_release(&uses);
 }
 
 /* --- a store --- */
@@ -441,7 +458,7 @@ static void a_layer_is_stored_and_downloaded_once(void **state)
     shell(f, "[ -z \"$(find $1/images -type f -size +100k)\" ]; ls $1/layers >$1/base; : >$1/requests", NULL);
     assert_ok(get(f, &g, "keelson/more:1", "sesame"));
     shell(f, "grep -q \"GET .*$(cat $1/small)\" $1/requests; ! grep -f $1/base $1/requests", NULL);
-    assert_true(listed_size(f, 1) > listed_size(f, 0));
+    assert_true(listed_size(f, 0) > listed_size(f, 1));
     shell(f, "rm -r $1/layers/*", NULL);
     assert_ok(get(f, &g, "keelson/more:1", "sesame"));
     shell(f, "[ -e $1/layers/$(cat $1/base)/bin/demo ] && [ -e $1/layers/$(cat $1/small)/d/x ]", NULL);
@@ -811,7 +828,8 @@ static void the_agents_user_may_have_the_login(void **state)
         mem_free(script);
         assert_ok(get(f, &g, "keelson/pause:1", NULL));
     }
-    assert_int_equal(get(f, &g, "keelson/pause:1", "wrong"), ERR_UNAVAILABLE);
+    assert_int_equal(get(f, &g, "keelson/pause:1", "wrong"), ERR_UNAVAILABLE); /* the node's file replaces them */
+    assert_ok(get_for_pod(f, "wrong", POD_PULL_ALWAYS));
 }
 
 static void an_image_of_schema_1_is_converted(void **state)
@@ -894,6 +912,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(an_image_of_schema_1_is_converted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_silent_registry_holds_up_no_other, setup, teardown),
         cmocka_unit_test(references),
+        cmocka_unit_test(pressure_shortens_the_time_that_an_image_stays),
         cmocka_unit_test(logins_are_tried_in_a_kubelets_order),
         cmocka_unit_test_setup_teardown(layers_in_every_format, setup, teardown),
         cmocka_unit_test_setup_teardown(preloaded_images_by_any_name, setup, teardown),

@@ -23,6 +23,9 @@ static void a_private_image_is_not_for_a_pod_without_credentials(UNUSED void **s
     assert_ok(image_access_record(root, SLICE(IMAGE_ID), &c.credentials.ref, parse(c.doc, "[\"a proof\"]"), NULL));
     assert_false(access_allows(&c, SLICE(IMAGE_ID)));
 
+    assert_ok(image_ref_parse(IMAGE_ID, &c.credentials.ref, NULL));
+    assert_false(access_allows(&c, SLICE(IMAGE_ID)));
+
     arena_clear(&c.w.arena);
     json_doc_free(c.doc);
     assert_ok(host_remove_tree(root, NULL));
