@@ -99,7 +99,7 @@ used() { du -sm "$node" | cut -f1; }
 before=$(used)
 is_clear() { [ "$(used)" -le $((before + 5)) ] || { find "$node" -type f -size +1M -ls && false; }; }
 tells() { kubectl get events | grep -iE "$1"; }
-is_pulling() { [ -n "$(find "$node/images/pulls" -type f -size +64k 2>/dev/null)" ]; }
+is_pulling() { compgen -G "$node/images/pulls/*/download-[1-9]*" >/dev/null; } # a layer; a fork could miss it
 is_unpacking() { compgen -G "$node/layers/*.new/content" >/dev/null; }
 pod large "$registry/large:1" | kubectl create -f - >/dev/null || fail "create"
 at_once is_pulling
