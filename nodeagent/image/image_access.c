@@ -35,9 +35,13 @@ static bool is_being_pulled(const char *root, const struct image_ref *ref)
     return is;
 }
 
-/* A CRI runtime also finds an image by its ID, and that is not the name of any of its repositories. */
-static bool is_public_anywhere(const struct json *record)
+/* A name that no pull has recorded comes from an import. But a CRI runtime also finds an image by "sha256:" and the
+ * start of its ID, and that needs a repository where the image is public. */
+static bool allows_other_name(const struct json *record, const struct image_ref *ref)
 {
+    if (strcmp(ref->repository, "docker.io/library/sha256") != 0)
+        return true;
+
     for (struct json_iterator at = json_iterate(record); json_next(&at);)
         if (json_size(at.value) == 0)
             return true;
@@ -52,8 +56,8 @@ bool image_access_allows(const char *root, struct slice id, const struct image_r
     char *path = record_path(root, id);
     const int rv = host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL);
     const struct json *admitted = json_get(record, ref->repository);
-    bool allows = admitted == NULL ? (rv == ERR_NOT_FOUND || is_public_anywhere(record)) && !is_being_pulled(root, ref)
-                                   : json_size(admitted) == 0;
+    const bool is_open = rv == ERR_NOT_FOUND || (rv == 0 && allows_other_name(record, ref));
+    bool allows = admitted == NULL ? is_open && !is_being_pulled(root, ref) : json_size(admitted) == 0;
     for (struct json_iterator at = json_iterate(allows ? NULL : credentials_proofs_held(d, keyring, ref));
          json_next(&at);)
         allows |= json_has_slice(admitted, json_string(at.value));

@@ -356,7 +356,7 @@ static void on_sandbox_images(struct volume_images *v, int status, const struct 
     if (status < 0)
         c->w.err = *why;
     else
-        status = host_write_file(file, buf_slice(&v->list), 0640, &c->w.err);
+        status = host_write_file(file, v->list.size > 0 ? buf_slice(&v->list) : SLICE("[]"), 0640, &c->w.err);
     if (status < 0)
         finish(c, status);
     else

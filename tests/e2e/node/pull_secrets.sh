@@ -34,7 +34,9 @@ until_true 5 "a Secret that is not there" names_lost
 
 step "with a Secret"
 kubectl create secret docker-registry right --docker-server="$registry" --docker-username=ann --docker-password=sesame >/dev/null || fail "secret"
-pod guest '"nodeName": "node-1", "imagePullSecrets": [{"name": "right"}],' | kubectl create -f - >/dev/null || fail "create"
+unmounted='"volumes": [{"name": "v", "image": {"reference": "missing:1", "pullPolicy": "Never"}}],'
+pod guest '"nodeName": "node-1", "imagePullSecrets": [{"name": "right"}],'"$unmounted" |
+    kubectl create -f - >/dev/null || fail "create"
 until_true 20 "the pod's own" runs guest
 image_id() { kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].imageID}'; }
 expect "imageID is the registry's digest" "^$registry/keelson/demo@$digest$" "$(image_id guest)"
@@ -45,7 +47,7 @@ shelf() { # name, more of its spec, pull policy
 {apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: node-1, $2 volumes: [{name: a, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}},
   {name: unused, image: {reference: '$registry/missing:1'}},
   {name: b, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}}], containers: [{name: main, image: 'keelson/demo:1',
-  volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]}}" || fail "create"
+  imagePullPolicy: Never, volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]}}" || fail "create"
 }
 shelf reader "imagePullSecrets: [{name: right}]," Always && shelf peeker "" Never
 until_true 20 "with the Secret" runs reader
@@ -68,8 +70,11 @@ until_true 20 "the same password in another Secret" runs friend
 if on_containerd; then
     id=$(skopeo inspect --raw --tls-verify=false --creds ann:sesame "docker://$registry/keelson/demo:1" |
         jq -r .config.digest)
-    local_pod by-id Never "" | sed "s,$registry/keelson/demo:1,$id," | kubectl create -f - >/dev/null || fail "create"
-    until_output 20 "also by its ID" ErrImageNeverPull kubectl get pod by-id
+    for name in "$id" "${id:0:19}" "${id:7:12}"; do
+        local_pod "id-${#name}" Never "" | sed "s,$registry/keelson/demo:1,$name," | kubectl create -f - >/dev/null ||
+            fail "create"
+        until_output 20 "also as $name" ErrImageNeverPull kubectl get pod "id-${#name}"
+    done
 fi
 kubectl delete pod borrower sneak friend --now >/dev/null 2>&1 || fail "delete"
 

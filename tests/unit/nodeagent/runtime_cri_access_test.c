@@ -25,6 +25,11 @@ static void a_private_image_is_not_for_a_pod_without_credentials(UNUSED void **s
 
     assert_ok(image_ref_parse(IMAGE_ID, &c.credentials.ref, NULL));
     assert_false(access_allows(&c, SLICE(IMAGE_ID)));
+    assert_ok(image_ref_parse("sha256:0123", &c.credentials.ref, NULL));
+    assert_false(access_allows(&c, SLICE(IMAGE_ID)));
+
+    assert_ok(image_ref_parse("imported:1", &c.credentials.ref, NULL));
+    assert_true(access_allows(&c, SLICE(IMAGE_ID)));
 
     arena_clear(&c.w.arena);
     json_doc_free(c.doc);
