@@ -11,7 +11,7 @@
 #include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/fields/lookup.h"
-#include "apiserver/kinds/custom_status.h"
+#include "apiserver/kinds/extension/custom_status.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/kube/client/share.h"

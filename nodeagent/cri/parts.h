@@ -38,7 +38,7 @@ struct runtime_cri {
     struct cri_monitor *monitor;
     struct cri_images *images;
     struct cri_query layers;
-    uint64_t layers_age_ms; /* of the oldest measurement in the last response */
+    uint64_t layers_age_ms; /* the age of the oldest measurement in the last response */
     uint64_t layers_at_ms;  /* monotonic time of the last request for them */
     struct closing close;
     struct deferred closing;

@@ -25,7 +25,7 @@ struct cgroup_node {
     struct nodeagent *agent;
     const char *root; /* as last written; NULL: not yet, or without success */
     struct cgroup_limits limits[GROUP_COUNT];
-    int64_t pids_max; /* of GROUP_ALL; -1: none are reserved */
+    int64_t pids_max; /* the limit of GROUP_ALL; -1: none are reserved */
     bool is_retrying; /* the failure has been logged */
     struct deferred deferred;
     struct timer retry;

@@ -17,7 +17,7 @@ enum eviction_resource {
     EVICTION_INODES,
     EVICTION_PIDS,
     EVICTION_POD_MEMORY, /* in the cgroup of all pods; its pressure is that of EVICTION_MEMORY */
-    EVICTION_IMAGE_DISK, /* of images and writable layers; the pressure is that of EVICTION_DISK */
+    EVICTION_IMAGE_DISK, /* it holds images and writable layers; the pressure is that of EVICTION_DISK */
     EVICTION_IMAGE_INODES,
     EVICTION_RESOURCES
 };

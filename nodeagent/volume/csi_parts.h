@@ -85,7 +85,7 @@ bool csi_needs_unstaging(
 bool csi_needs_expansion(const struct csi_task *t);
 
 /* Defined in csi.c. */
-struct csi_record *csi_volume_record(const struct csi_task *t); /* of the current volume, or NULL */
+struct csi_record *csi_volume_record(const struct csi_task *t); /* the current volume's, or NULL */
 void csi_volume_locate(struct csi_task *t);                     /* sets the paths that the driver gets */
 void csi_volume_forget(struct csi_task *t); /* the volume that is being mounted needs no unmounting */
 void csi_step_done(struct csi_task *t);

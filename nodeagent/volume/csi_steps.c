@@ -44,7 +44,9 @@ static void fetch_attachment(struct csi_task *t)
 
 static void fetch_node(struct csi_task *t)
 {
-    object_ask(t, CSI_OBJECT_NODE, arena_printf(&t->arena, "/api/v1/nodes/%s", t->csi->node));
+    char *path = kube_path("/api/v1/nodes/%s", t->csi->node);
+    object_ask(t, CSI_OBJECT_NODE, path);
+    mem_free(path);
 }
 
 static const struct json *secret_ref(const struct csi_task *t, enum csi_object which)

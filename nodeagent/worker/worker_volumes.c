@@ -294,7 +294,7 @@ bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const 
     if (w->pod == NULL || pod_is_finished(w->pod, &w->observed))
         return false;
 
-    /* Of two pods that start together, the first decides the group. If they agree, each applies it before it starts. */
+    /* If two pods start together, the first decides the group. If they agree, each applies it before it starts. */
     const bool is_preparing = w->action.kind == POD_WRITE_VOLUMES && w->call.impl != NULL;
     const bool decides_group = is_preparing && w->pod->fs_group >= 0 && w->pod->fs_group != other->fs_group;
     /* An exclusive claim is taken from claims_check on, because mounting it takes time. */

@@ -5,7 +5,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
-#include "apiserver/kinds/custom_status.h"
+#include "apiserver/kinds/extension/custom_status.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"

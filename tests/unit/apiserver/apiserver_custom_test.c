@@ -6,7 +6,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/print/json_path.h"
-#include "apiserver/kinds/custom_status.h"
+#include "apiserver/kinds/extension/custom_status.h"
 #include "apiserver/verbs/verbs.h"
 #include "common/buf.h"
 

@@ -1,7 +1,7 @@
 /* Computes the accepted names and conditions of a CRD. */
 #include "common/base.h"
 
-#include "apiserver/kinds/custom_status.h"
+#include "apiserver/kinds/extension/custom_status.h"
 #include "common/crypto/pki_csr.h"
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"

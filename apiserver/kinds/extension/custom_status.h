@@ -17,6 +17,6 @@ struct json *custom_status(struct json_doc *d, const struct json *definition, co
                            bool with_generation, int64_t wall_us);
 
 bool custom_condition(const struct json *definition, const char *type); /* is it True? */
-bool custom_has_invalid_ca_bundle(const struct json *definition);       /* of its conversion webhook */
+bool custom_has_invalid_ca_bundle(const struct json *definition);       /* its conversion webhook's */
 
 #endif
