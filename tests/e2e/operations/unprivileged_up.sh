@@ -45,6 +45,16 @@ expect "down" "nothing is left" "$(as user down)"
 step "root with Docker's defaults"
 out=$(as docker up --masters 1 --nodes 1 --keep=false) || fail "keelson up: $out"
 expect "keelson up" "$sentence" "$out"
+
+step "another program takes a port of the stopped cluster"
+listen='import socket, subprocess, sys
+with socket.create_server(("127.0.0.1", int(sys.argv[1]))): subprocess.run(sys.argv[2:])'
+if can_check "a port that no other test takes" namespaces; then
+    port=$(jq '.members[0].portBase' "$CLUSTER_DIR/cluster.json")
+    for member in node-1 master-1 balance; do as docker kill "$member" >/dev/null || fail "kill $member"; done
+    expect "keelson up" "127.0.0.1:$port of master-1 is in use" \
+        "$(python3 -c "$listen" "$port" "$bin/keelson" up --dir "$CLUSTER_DIR" 2>&1)"
+fi
 expect "down" "nothing is left" "$(as docker down)"
 
 step "root of a user namespace, whose loopback interface is down"

@@ -66,6 +66,23 @@ int loopback_ports_choose(struct cluster *c, struct err *reterr)
     return 0;
 }
 
+/* Only the masters' first ports count: a member does not use all of its ports, and a load balancer shares its own. */
+int loopback_ports_check(const struct cluster *c, struct err *reterr)
+{
+    for (const struct member *m = c->members; m < c->members + c->member_count; m++) {
+        if (m->kind != MEMBER_MASTER || m->port_base == 0)
+            continue;
+
+        const int fd = port_bind(m->port_base, false);
+        if (fd < 0)
+            return err_set(reterr, ERR_ADDRESS_IN_USE,
+                           "the port 127.0.0.1:%u of %s is in use, perhaps by a newer cluster: stop that one first",
+                           m->port_base, m->name);
+        (void)close(fd);
+    }
+    return 0;
+}
+
 /* --- faults --- */
 
 static bool has_faults(const struct cluster *c) { return !c->installed && !c->networked && c->inherited == NULL; }

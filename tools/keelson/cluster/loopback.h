@@ -7,6 +7,8 @@
 
 /* Sets each member's `port_base`. No other new cluster gets these ports while this process or any member runs. */
 int loopback_ports_choose(struct cluster *c, struct err *reterr);
+/* For a stopped cluster. ERR_ADDRESS_IN_USE: another program has taken a master's port meanwhile. */
+int loopback_ports_check(const struct cluster *c, struct err *reterr);
 
 /* These two do nothing for other kinds of clusters. */
 /* Changes the environment, between the fork and the exec of a member's process. */

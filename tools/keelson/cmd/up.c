@@ -200,6 +200,9 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
                 "the nodes are simulated and no container runs; for real nodes, create a new cluster " PRIVILEGES_REMEDY
                 "\n");
         take_down(c); /* clean up after a reboot or a crash */
+        rv = loopback_ports_check(c, reterr);
+        if (rv < 0)
+            return rv;
     }
     rv = front_proxy_make(c, reterr);
     if (rv == 0)
