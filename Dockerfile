@@ -32,8 +32,8 @@ FROM $BASE
 RUN apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install \
     libarchive13t64 libisal2 libjemalloc2 libldns3t64 libllhttp9.2 libmicrohttpd12t64 libmsgpack-c2 libraft0 \
     libre2-11 libsodium23 libuv1t64 libyaml-0-2 libyyjson0 \
-    ca-certificates containernetworking-plugins crun curl dnsmasq-base haproxy iproute2 iptables jq kmod \
-    kubernetes-client nftables procps socat tzdata zstd && \
+    ca-certificates containernetworking-plugins crun curl dnsmasq-base e2fsprogs haproxy iproute2 iptables jq kmod \
+    kubernetes-client nftables procps socat strace tzdata zstd && \
     apt-get clean && rm -rf /var/lib/apt/lists/*
 COPY --from=build /installed /
 COPY tools/container/entrypoint tools/container/await-ready /usr/local/bin/
