@@ -181,7 +181,7 @@ static void set_default(struct openapi *o, const struct field *f, struct json *s
 
 static void set_merging(struct openapi *o, const struct field *f, struct json *schema)
 {
-    static const char *const strategies[] = {NULL, "merge", "retainKeys", "merge,retainKeys"};
+    static const char *const strategies[] = {NULL, "merge", "retainKeys", "merge,retainKeys", "replace"};
     static const char *const kinds[] = {[LIST_ATOMIC] = "atomic", [LIST_SET] = "set", [LIST_MAP] = "map"};
     if (f->shape == FIELD_LIST)
         json_set_str(o->d, schema, "x-kubernetes-list-type", kinds[f->list]);
@@ -380,7 +380,17 @@ static struct json *list_metadata(struct openapi *o)
     return schema;
 }
 
-static void define_list(struct openapi *o, const struct kind *k, const struct published *item)
+/* The caller frees both. */
+static void list_names(const struct openapi *o, const struct kind *k, char **ret_kind, char **ret_definition)
+{
+    char package[OPENAPI_NAME_MAX];
+    published_name(published_find(o->types, k->type), package);
+    *strrchr(package, '.') = '\0';
+    *ret_kind = k->list_name != NULL ? mem_strdup(k->list_name) : mem_printf("%sList", k->name);
+    *ret_definition = mem_printf("%s.%s", package, *ret_kind);
+}
+
+static void define_list(struct openapi *o, const struct kind *k)
 {
     const struct field fields[] = {
         {.name = "apiVersion", .type = FIELD_STRING},
@@ -391,16 +401,85 @@ static void define_list(struct openapi *o, const struct kind *k, const struct pu
     const struct type type = {.doc = "A list of objects of one kind.", .fields = fields};
     struct json *schema = table_schema(o, &(struct published){.type = &type});
     json_set(o->d, json_get(schema, "properties"), "metadata", list_metadata(o));
+    json_remove(json_at(schema, "properties.items"), "x-kubernetes-list-type"); /* a list is never applied */
 
-    char package[OPENAPI_NAME_MAX];
-    published_name(item, package);
-    *strrchr(package, '.') = '\0';
-    char *kind = k->list_name != NULL ? mem_strdup(k->list_name) : mem_printf("%sList", k->name);
-    char *name = mem_printf("%s.%s", package, kind);
+    char *kind, *name;
+    list_names(o, k, &kind, &name);
     set_gvk(o, k, kind, schema);
     define(o, name, schema, k->type->rules != NULL);
     mem_free(name);
     mem_free(kind);
+}
+
+struct json *openapi_list_reference(struct openapi *o, const struct kind *k)
+{
+    char *kind, *name;
+    list_names(o, k, &kind, &name);
+    struct json *reference = openapi_reference_named(o, name);
+    mem_free(name);
+    mem_free(kind);
+    return reference;
+}
+
+/* No kind's table reaches the types of Status, so the caller adds their references to the returned properties. */
+static struct json *define_plain(struct openapi *o, const char *name, const char *doc, const struct field *fields)
+{
+    struct json *schema = table_schema(o, &(struct published){.type = &(struct type){.doc = doc, .fields = fields}});
+    define(o, name, schema, false);
+    return json_get(schema, "properties");
+}
+
+static void define_status(struct openapi *o)
+{
+    static const struct field cause[] = {
+        {.name = "field", .type = FIELD_STRING, .doc = "Path of the field that has caused the error."},
+        {.name = "message", .type = FIELD_STRING, .doc = "Description of the cause."},
+        {.name = "reason", .type = FIELD_STRING, .doc = "Type of the cause, for programs."},
+        {0},
+    };
+    static const struct field details[] = {
+        {.name = "causes", .type = FIELD_STRING, .shape = FIELD_LIST, .doc = "Causes of the failure."},
+        {.name = "group", .type = FIELD_STRING, .doc = "API group of the object."},
+        {.name = "kind", .type = FIELD_STRING, .doc = "Kind or resource of the object."},
+        {.name = "name", .type = FIELD_STRING, .doc = "Name of the object."},
+        {.name = "retryAfterSeconds", .type = FIELD_INT32, .doc = "Seconds to wait before a retry."},
+        {.name = "uid", .type = FIELD_STRING, .doc = "UID of the object."},
+        {0},
+    };
+    static const struct field status[] = {
+        {.name = "apiVersion", .type = FIELD_STRING},
+        {.name = "code", .type = FIELD_INT32, .doc = "HTTP status code."},
+        {.name = "kind", .type = FIELD_STRING},
+        {.name = "message", .type = FIELD_STRING, .doc = "Description of the result."},
+        {.name = "reason", .type = FIELD_STRING, .doc = "Type of the failure, for programs."},
+        {.name = "status", .type = FIELD_STRING, .doc = "Success or Failure."},
+        {0},
+    };
+    (void)define_plain(o, META "StatusCause", "One cause of a failure.", cause);
+
+    struct json *element = wrap(o, openapi_reference_named(o, META "StatusCause"));
+    set_zero_default(o, &(struct field){.type = FIELD_OBJECT}, element);
+    struct json *properties = define_plain(o, META "StatusDetails", "The object and causes of a result.", details);
+    json_set(o->d, json_get(properties, "causes"), "items", element);
+
+    properties = define_plain(o, META "Status", "The result of a request that returns no object.", status);
+    json_set(o->d, properties, "details", wrap(o, openapi_reference_named(o, META "StatusDetails")));
+    json_set(o->d, properties, "metadata", list_metadata(o));
+    set_gvk(o, &(struct kind){.group = "", .version = "v1"}, "Status", json_get(o->schemas, META "Status"));
+}
+
+struct json *openapi_status_reference(struct openapi *o)
+{
+    if (!is_defined(o, META "Status"))
+        define_status(o);
+    return openapi_reference_named(o, META "Status");
+}
+
+struct json *openapi_patch_reference(struct openapi *o)
+{
+    if (!is_defined(o, META "Patch"))
+        (void)define_plain(o, META "Patch", "The body of a PATCH request.", (const struct field[]){{0}});
+    return openapi_reference_named(o, META "Patch");
 }
 
 static void add_kind(struct openapi *o, const struct kind *k, struct json *paths)
@@ -408,7 +487,7 @@ static void add_kind(struct openapi *o, const struct kind *k, struct json *paths
     const struct published *p = published_find(o->types, k->type);
     (void)openapi_reference(o, p); /* also of bodies that no path has */
     if (*k->plural != '\0' && kinds_has_verb(k->verbs, "list"))
-        define_list(o, k, p);
+        define_list(o, k);
     openapi_paths(o, k, paths);
 }
 

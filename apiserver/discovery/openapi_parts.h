@@ -18,10 +18,13 @@ struct openapi {
 /* {"$ref": …} of a type, whose schema and all that it needs is added to `schemas`. */
 struct json *openapi_reference(struct openapi *o, const struct published *p);
 struct json *openapi_reference_named(struct openapi *o, const char *name);
+/* The same for the list of a kind, for Status, and for the body of a patch. */
+struct json *openapi_list_reference(struct openapi *o, const struct kind *k);
+struct json *openapi_status_reference(struct openapi *o);
+struct json *openapi_patch_reference(struct openapi *o);
 struct json *openapi_gvk(struct openapi *o, const char *group, const char *version, const char *kind);
 
 /* openapi_paths.c: the paths of one kind into `paths`. */
-struct kind;
 void openapi_paths(struct openapi *o, const struct kind *k, struct json *paths);
 
 #endif

@@ -8,13 +8,13 @@
 #include <ctype.h>
 #include <stdio.h>
 
-enum reads { LISTS = 1, CREATES = 2, UPDATES = 4, PATCHES = 8, DELETES = 16 };
+enum reads { LISTS = 1, CREATES = 2, UPDATES = 4, PATCHES = 8, DELETES = 16, WATCHES = 32 };
 
 static const struct parameter {
     const char *name, *type, *doc;
     unsigned of; /* of enum reads */
 } parameters[] = {
-    {"allowWatchBookmarks", "boolean", "Send BOOKMARK events, which carry only the current resourceVersion.", LISTS},
+    {"allowWatchBookmarks", "boolean", "Send BOOKMARK events, which carry only the current resourceVersion.", WATCHES},
     {"continue", "string", "Continue token from the previous page.", LISTS},
     {"dryRun", "string", "All: run every stage, but do not store the result.", CREATES | UPDATES | PATCHES | DELETES},
     {"fieldManager", "string", "Name of the manager of the fields that this request sets.", CREATES | UPDATES | PATCHES},
@@ -32,7 +32,28 @@ static const struct parameter {
     {"resourceVersionMatch", "string", "How resourceVersion is matched: Exact or NotOlderThan.", LISTS},
     {"sendInitialEvents", "boolean", "For a watch: begin with the existing objects, followed by a bookmark.", LISTS},
     {"timeoutSeconds", "integer", "Timeout of a list or watch, in seconds.", LISTS},
-    {"watch", "boolean", "Send changes as they happen instead of a list.", LISTS},
+    {"watch", "boolean", "Send changes as they happen instead of a list.", WATCHES},
+};
+
+static const struct stream_parameter {
+    const char *subresources; /* with commas between them */
+    const char *name, *type, *doc;
+} stream_parameters[] = {
+    {"exec", "command", "string", "The program, or one of its arguments. No shell reads it."},
+    {"attach,exec,log", "container", "string", "Name of the container, if the pod has several."},
+    {"log", "follow", "boolean", "Keep sending new lines."},
+    {"log", "insecureSkipTLSVerifyBackend", "boolean", "Do not verify the node's certificate."},
+    {"log", "limitBytes", "integer", "Maximum size of the response."},
+    {"proxy", "path", "string", "Path on the target server."},
+    {"portforward", "ports", "integer", "Ports to forward over a WebSocket."},
+    {"log", "previous", "boolean", "Send the log of the container's previous run."},
+    {"log", "sinceSeconds", "integer", "Only lines of so many last seconds."},
+    {"attach,exec", "stderr", "boolean", "Connect the standard error."},
+    {"attach,exec", "stdin", "boolean", "Connect the standard input."},
+    {"attach,exec", "stdout", "boolean", "Connect the standard output."},
+    {"log", "tailLines", "integer", "Only so many last lines."},
+    {"log", "timestamps", "boolean", "Begin each line with its time."},
+    {"attach,exec", "tty", "boolean", "Use a terminal."},
 };
 
 struct operation {
@@ -42,9 +63,9 @@ struct operation {
     bool has_body, on_collection;
 };
 static const struct operation operations[] = {
-    {"list", "get", "list", "list", LISTS, false, true},
+    {"list", "get", "list", "list", LISTS | WATCHES, false, true},
     {"create", "post", "post", "create", CREATES, true, true},
-    {"deletecollection", "delete", "deletecollection", "deleteCollection", LISTS | DELETES, true, true},
+    {"deletecollection", "delete", "deletecollection", "delete", LISTS | DELETES, true, true},
     {"get", "get", "get", "read", 0, false, false},
     {"update", "put", "put", "replace", UPDATES, true, false},
     {"patch", "patch", "patch", "patch", PATCHES, true, false},
@@ -84,8 +105,7 @@ static void set_strings(struct openapi *o, struct json *object, const char *key,
     json_set(o->d, object, key, list);
 }
 
-static const char *const bodies[] = {"application/json", "application/yaml", "application/vnd.kubernetes.protobuf",
-                                     NULL};
+static const char *const any_type[] = {"*/*", NULL};
 static const char *const patches[] = {"application/json-patch+json", "application/merge-patch+json",
                                       "application/strategic-merge-patch+json", "application/apply-patch+yaml", NULL};
 
@@ -93,60 +113,94 @@ static const char *const custom_patches[] = {"application/json-patch+json", "app
                                              "application/apply-patch+yaml", NULL};
 
 /* v3: {media type: {schema}} */
-static struct json *content(struct openapi *o, const char *const *types, const struct published *body)
+static struct json *content(struct openapi *o, const char *const *types, const struct json *schema)
 {
     struct json *content = json_new_object(o->d);
     for (; *types != NULL; types++) {
         struct json *media = json_new_object(o->d);
-        json_set(o->d, media, "schema", body == NULL ? json_new_object(o->d) : openapi_reference(o, body));
+        json_set(o->d, media, "schema", json_copy(o->d, schema));
         json_set(o->d, content, *types, media);
     }
     return content;
 }
 
+static bool is_connection(const struct place *p) { return p->sub != NULL && p->sub->connects != CONNECTS_NOT; }
+static bool is_log(const struct place *p) { return p->sub != NULL && strcmp(p->sub->name, "log") == 0; }
+
+static struct json *of_type(struct openapi *o, const char *type)
+{
+    struct json *schema = json_new_object(o->d);
+    json_set_str(o->d, schema, "type", type);
+    return schema;
+}
+
+static struct json *object_schema(struct openapi *o, const struct published *body)
+{
+    return body == NULL ? of_type(o, "object") : openapi_reference(o, body);
+}
+
+static struct json *request_schema(struct openapi *o, const struct operation *op, const struct place *p)
+{
+    if (op->reads & PATCHES)
+        return openapi_patch_reference(o);
+    return object_schema(o, op->reads & DELETES ? published_find(o->types, &type_delete_options) : p->body);
+}
+
+static struct json *response_schema(struct openapi *o, const struct operation *op, const struct place *p)
+{
+    if (is_connection(p) || is_log(p))
+        return of_type(o, "string");
+    if ((op->reads & DELETES) && (op->on_collection || !p->kind->delete_answers_object))
+        return openapi_status_reference(o);
+    return op->reads & LISTS ? openapi_list_reference(o, p->kind) : object_schema(o, p->body);
+}
+
 static void set_body(struct openapi *o, const struct operation *op, const struct place *p, struct json *operation,
                      struct json *list)
 {
-    bool patch = strcmp(op->verb, "patch") == 0, deletes = op->reads & DELETES;
-    const struct published *body = patch ? NULL : deletes ? published_find(o->types, &type_delete_options) : p->body;
     bool custom = p->kind->type->rules != NULL; /* by this kubectl knows how to patch */
-    const char *const *types = patch ? (custom ? custom_patches : patches) : bodies;
-    if (!op->has_body || (p->sub != NULL && p->sub->connects != CONNECTS_NOT))
+    const char *const *types = op->reads & PATCHES ? (custom ? custom_patches : patches) : any_type;
+    if (!o->v3)
+        set_strings(o, operation, "consumes", is_connection(p) ? any_type : types);
+    if (!op->has_body || is_connection(p))
         return;
+
+    struct json *body = json_new_object(o->d);
+    if (!(op->reads & DELETES))
+        json_set_bool(o->d, body, "required", true);
     if (o->v3) {
-        struct json *request = json_new_object(o->d);
-        json_set(o->d, request, "content", content(o, types, body));
-        json_set_bool(o->d, request, "required", !deletes);
-        json_set(o->d, operation, "requestBody", request);
+        json_set(o->d, body, "content", content(o, types, request_schema(o, op, p)));
+        json_set(o->d, operation, "requestBody", body);
         return;
     }
-    struct json *parameter = json_new_object(o->d), *any = json_new_object(o->d);
-    json_set_str(o->d, parameter, "name", "body");
-    json_set_str(o->d, parameter, "in", "body");
-    json_set_bool(o->d, parameter, "required", !deletes);
-    json_set_str(o->d, any, "type", "object");
-    json_set(o->d, parameter, "schema", body == NULL ? any : openapi_reference(o, body));
-    json_append(list, parameter);
-    set_strings(o, operation, "consumes", types);
+    json_set_str(o->d, body, "name", "body");
+    json_set_str(o->d, body, "in", "body");
+    json_set(o->d, body, "schema", request_schema(o, op, p));
+    json_append(list, body);
 }
 
 static void set_responses(struct openapi *o, const struct operation *op, const struct place *p, struct json *operation)
 {
-    static const char *const json_only[] = {"application/json", NULL};
+    /* Each further type would repeat the schema in OpenAPI 3. */
+    static const char *const json_only[] = {"application/json", NULL}, *const text[] = {"text/plain", NULL};
+    const char *const *types = is_log(p) ? text : json_only;
+    if (is_connection(p))
+        types = any_type;
+
     struct json *responses = json_new_object(o->d), *ok = json_new_object(o->d), *refused = json_new_object(o->d);
+    struct json *schema = response_schema(o, op, p);
     json_set_str(o->d, ok, "description", "OK");
     json_set_str(o->d, refused, "description", "Unauthorized");
-    if (p->body != NULL && !op->on_collection && o->v3)
-        json_set(o->d, ok, "content", content(o, json_only, p->body));
-    else if (p->body != NULL && !op->on_collection)
-        json_set(o->d, ok, "schema", openapi_reference(o, p->body));
+    json_set(o->d, ok, o->v3 ? "content" : "schema", o->v3 ? content(o, types, schema) : schema);
     json_set(o->d, responses, "200", ok);
-    if (op->reads & (CREATES | UPDATES | PATCHES))
+    if (!is_connection(p) && (op->reads & (CREATES | UPDATES | PATCHES)))
         json_set(o->d, responses, "201", json_copy(o->d, ok));
+    if (!is_connection(p) && (op->reads == CREATES || op->reads == DELETES))
+        json_set(o->d, responses, "202", json_copy(o->d, ok));
     json_set(o->d, responses, "401", refused);
     json_set(o->d, operation, "responses", responses);
     if (!o->v3)
-        set_strings(o, operation, "produces", json_only);
+        set_strings(o, operation, "produces", types);
 }
 
 /* "apps" → "Apps", "rbac.authorization.k8s.io" → "RbacAuthorization", "v1" → "V1" */
@@ -169,10 +223,10 @@ static void set_id(struct openapi *o, const struct operation *op, const struct p
     const struct kind *k = p->kind;
     bool named = p->sub != NULL && p->sub->connects;
     buf_append_str(&id, named ? "connect" : op->word);
-    if (named)
-        camel(&id, slice_str(op->method));
     camel(&id, slice_str(*k->group == '\0' ? "core" : k->group));
     camel(&id, slice_str(k->version));
+    if (named)
+        camel(&id, slice_str(op->method));
     if (strcmp(op->verb, "deletecollection") == 0)
         buf_append_str(&id, "Collection");
     buf_append_str(&id, p->namespaced ? "Namespaced" : "");
@@ -192,7 +246,9 @@ static struct json *operation_new(struct openapi *o, const struct operation *op,
     struct json *operation = json_new_object(o->d), *list = json_new_array(o->d), *tags = json_new_array(o->d);
     const struct kind *k = p->kind;
     struct buf tag = {0};
-    buf_printf(&tag, "%s_%s", *k->group == '\0' ? "core" : k->group, k->version);
+    camel(&tag, slice_str(*k->group == '\0' ? "core" : k->group));
+    tag.data[0] = (char)tolower((unsigned char)tag.data[0]);
+    buf_printf(&tag, "_%s", k->version);
     json_append(tags, json_new_string(o->d, buf_slice(&tag)));
     buf_release(&tag);
     json_set(o->d, operation, "tags", tags);
@@ -200,7 +256,7 @@ static struct json *operation_new(struct openapi *o, const struct operation *op,
     set_body(o, op, p, operation, list);
     for (size_t i = 0; i < ARRAY_LEN(parameters); i++) {
         const struct parameter *q = &parameters[i];
-        if (q->of & op->reads)
+        if ((q->of & op->reads) && !is_connection(p))
             json_append(list, parameter(o, "query", q->name, q->type, q->doc));
     }
     if (json_size(list) > 0) /* an empty list would not survive a round trip through Go's types */
@@ -232,8 +288,7 @@ static void add_path(struct openapi *o, const struct place *p, struct json *path
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
         const struct operation *op = &operations[i];
         bool here = p->sub != NULL || op->on_collection == !p->named;
-        bool over_all =
-            p->kind->namespaced && !p->namespaced && strcmp(op->verb, "list") != 0 && !p->kind->never_stored;
+        bool over_all = p->kind->namespaced && !p->namespaced && strcmp(op->verb, "list") != 0;
         bool proxied = p->sub != NULL && p->sub->connects == CONNECTS_PROXY && strcmp(op->action, "connect") == 0;
         if (here && !over_all && (proxied || kinds_has_verb(verbs, op->verb)))
             json_set(o->d, item, op->method, operation_new(o, op, p));
@@ -246,8 +301,14 @@ static void add_path(struct openapi *o, const struct place *p, struct json *path
         json_append(list, parameter(o, "path", "path", "string", "Path on the target server."));
     if (p->namespaced)
         json_append(list, parameter(o, "path", "namespace", "string", "Namespace of the object."));
-    if (json_size(list) > 0)
-        json_set(o->d, item, "parameters", list);
+    if (!is_connection(p))
+        json_append(list, parameter(o, "query", "pretty", "string", "true: indent the response."));
+    for (size_t i = 0; p->sub != NULL && i < ARRAY_LEN(stream_parameters); i++) {
+        const struct stream_parameter *q = &stream_parameters[i];
+        if (kinds_has_verb(q->subresources, p->sub->name))
+            json_append(list, parameter(o, "query", q->name, q->type, q->doc));
+    }
+    json_set(o->d, item, "parameters", list);
     path_text(p, &path);
     json_set_slice(o->d, paths, buf_slice(&path), item);
     buf_release(&path);

@@ -55,6 +55,7 @@ const struct kind kind_podtemplate = {
     .singular = "podtemplate",
     .namespaced = true,
     .storage_prefix = "podtemplates",
+    .delete_answers_object = true,
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_pod_template,
     .columns = columns,

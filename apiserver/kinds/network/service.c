@@ -353,6 +353,7 @@ const struct kind kind_service = {
     .categories = categories,
     .namespaced = true,
     .storage_prefix = "services/specs",
+    .delete_answers_object = true,
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_service,
     .subresources = subresources,

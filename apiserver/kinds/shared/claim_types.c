@@ -173,6 +173,7 @@ static const struct field fields_persistent_volume_claim_status[] = {
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 7,
+     .flags = FIELD_GRANULAR,
      .published = resize_states,
      .doc = "Progress of an expansion, by resource."},
     {.name = "currentVolumeAttributesClassName",

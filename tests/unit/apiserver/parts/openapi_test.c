@@ -76,6 +76,36 @@ static void test_what_kubectl_looks_for(void **state)
     json_doc_free(d);
 }
 
+/* Generated clients take their method names and return types from these. */
+static void test_operations(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *path, *method, *id, *response;
+    } rows[] = {
+        {"services", "get", "listCoreV1NamespacedService", "core.v1.ServiceList"},
+        {"services", "post", "createCoreV1NamespacedService", "core.v1.Service"},
+        {"services", "delete", "deleteCoreV1CollectionNamespacedService", "meta.v1.Status"},
+        {"services/{name}", "delete", "deleteCoreV1NamespacedService", "core.v1.Service"},
+        {"podtemplates/{name}", "delete", "deleteCoreV1NamespacedPodTemplate", "core.v1.PodTemplate"},
+        {"secrets/{name}", "delete", "deleteCoreV1NamespacedSecret", "meta.v1.Status"},
+        {"pods/{name}/exec", "get", "connectCoreV1GetNamespacedPodExec", ""},
+    };
+    struct json_doc *d = json_doc_new();
+    const struct json *paths = json_get(openapi_v2(kinds_all(), d), "paths");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char path[128];
+        (void)snprintf(path, sizeof path, "/api/v1/namespaces/{namespace}/%s", rows[i].path);
+        const struct json *operation = json_get(json_get(paths, path), rows[i].method);
+        const struct slice schema = json_string_at(operation, "responses.200.schema.$ref");
+        assert_slice_equal(json_string_at(operation, "operationId"), rows[i].id);
+        assert_true(schema.size >= strlen(rows[i].response));
+        if (*rows[i].response != '\0')
+            assert_slice_equal(slice_from(schema, schema.size - strlen(rows[i].response)), rows[i].response);
+    }
+    json_doc_free(d);
+}
+
 /* Also of fields that a rule validates, or nothing does. */
 static void test_enums(void **state)
 {
@@ -248,6 +278,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_v3_is_whole),
+        cmocka_unit_test(test_operations),
         cmocka_unit_test(test_enums),
         cmocka_unit_test(test_names_stay_unique_without_a_kind),
         cmocka_unit_test(test_every_kind_is_defined_once),
