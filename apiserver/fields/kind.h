@@ -26,7 +26,8 @@ enum field_type {
 };
 enum field_shape { FIELD_ONE, FIELD_LIST, FIELD_MAP /* of string to type */ };
 enum list_kind { LIST_ATOMIC, LIST_SET, LIST_MAP };
-enum patch_strategy { PATCH_REPLACE = 0, PATCH_MERGE = 1, PATCH_RETAIN_KEYS = 2 };
+/* By default a patch replaces a list and merges an object. PATCH_WHOLE replaces an object too. */
+enum patch_strategy { PATCH_REPLACE = 0, PATCH_MERGE = 1, PATCH_RETAIN_KEYS = 2, PATCH_WHOLE = 4 };
 
 enum field_flags {
     FIELD_REQUIRED = 1, /* absent or empty is an error */

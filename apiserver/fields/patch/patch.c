@@ -247,7 +247,7 @@ static int merge_field(struct merger *m, const struct type *t, struct slice key,
                        const struct json *patch, struct json **ret)
 {
     const struct field *f = t == NULL ? NULL : schema_field(t, key);
-    if (json_type(patch) == JSON_OBJECT) {
+    if (json_type(patch) == JSON_OBJECT && (f == NULL || f->patch != PATCH_WHOLE)) {
         bool object = f != NULL && f->type == FIELD_OBJECT && f->shape == FIELD_ONE;
         return merge_object(m, object ? f->object : NULL, target, patch, ret);
     }

@@ -327,6 +327,19 @@ static void test_strategic_merge(void **state)
     json_doc_free(d);
 }
 
+/* Helm sends a budget's whole new selector, without a null for each removed label. */
+static void test_strategic_patch_replaces_a_budgets_selector(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct json *out;
+    const char *patch = "{\"spec\":{\"selector\":{\"matchLabels\":{\"new\":\"b\"}}}}";
+    const struct json *target = parse(d, "{\"spec\":{\"selector\":{\"matchLabels\":{\"old\":\"a\"}}}}");
+    assert_int_equal(patch_strategic(d, kind_poddisruptionbudget.type, target, parse(d, patch), &out, NULL), 0);
+    assert_json(out, patch);
+    json_doc_free(d);
+}
+
 static void test_json_patch(void **state)
 {
     (void)state;
@@ -533,6 +546,7 @@ int main(void)
         cmocka_unit_test(test_canonical_form),
         cmocka_unit_test(test_workload_texts),
         cmocka_unit_test(test_strategic_merge),
+        cmocka_unit_test(test_strategic_patch_replaces_a_budgets_selector),
         cmocka_unit_test(test_json_patch),
         cmocka_unit_test(test_merge_patch),
         cmocka_unit_test(test_storage_keys),

@@ -239,9 +239,9 @@ static void compare_patch(struct look *l, const char *name, const struct json *p
     unsigned wanted = PATCH_REPLACE;
     while (rest.size > 0) {
         struct slice word = slice_cut(&rest, ',');
-        wanted |= slice_is(word, "merge")        ? PATCH_MERGE
-                  : slice_is(word, "retainKeys") ? PATCH_RETAIN_KEYS
-                                                 : PATCH_REPLACE;
+        wanted |= slice_is(word, "merge") ? PATCH_MERGE : 0;
+        wanted |= slice_is(word, "retainKeys") ? PATCH_RETAIN_KEYS : 0;
+        wanted |= slice_is(word, "replace") ? PATCH_WHOLE : 0;
     }
     if (f->patch != wanted)
         differs(l, name, "patch strategy %u, not %.*s", f->patch, SLICE_ARGS(strategy));
