@@ -226,4 +226,5 @@ const struct kind kind_deployment = {
     .pod_spec = "spec.template.spec",
     .check_status = check_collisions,
     .status_keeps = KEPT_LABELS,
+    .generation_path = "metadata.annotations", /* its ReplicaSet gets them */
 };

@@ -422,6 +422,8 @@ static void test_scale_status_generation(void **state)
     assert_int_equal(json_int_at(v, "status.replicas", 0), 2);
     assert_int_equal(ask(f, "PATCH " DEPLOY "/w", "{\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"c\"}}}}", d, &v),
                      422);
+    assert_int_equal(ask(f, "PATCH " DEPLOY "/w", "{\"metadata\":{\"annotations\":{\"x\":\"y\"}}}", d, &v), 200);
+    assert_int_equal(json_int_at(v, "metadata.generation", 0), 3);
     assert_int_equal(ask(f, "GET " DEPLOY "/w/scale", "", d, &v), 200);
     assert_int_equal(json_int_at(v, "spec.replicas", 0), 4);
     json_doc_free(d);
