@@ -51,7 +51,7 @@ cp -a "$dir" "$work/layout"
 jq '.manifests |= map(select(.annotations["org.opencontainers.image.ref.name"] == "keelson/demo:1")
     | .annotations["org.opencontainers.image.ref.name"] = "base")' "$dir/index.json" >"$work/layout/index.json"
 umoci tag --image "$work/layout:base" postgres
-umoci unpack --image "$work/layout:postgres" "$work/b" 2>/dev/null
+umoci unpack --rootless --image "$work/layout:postgres" "$work/b" 2>/dev/null
 root=$work/b/rootfs
 for deb in "$work"/debs/*.deb; do
     dpkg-deb --fsys-tarfile "$deb" | tar -x -C "$root" --keep-directory-symlink \
