@@ -34,7 +34,8 @@ function request(line) {
 }
 
 // The user's token is its name; `anonymous` sends none. With `headOnly` the connection is closed after the status, as a watch needs.
-function sendTo(server, { user = 'admin', verb, path, body = '', headers: more = {}, headOnly = false }) {
+// With `until` it is closed once the body matches that pattern.
+function sendTo(server, { user = 'admin', verb, path, body = '', headers: more = {}, headOnly = false, until }) {
   const [method, type = 'application/json', accept = 'application/json'] = verbs[verb] || [verb];
   const headers = { ...(user !== 'anonymous' && { Authorization: `Bearer ${user}` }), Accept: accept, 'User-Agent': 'differential', ...more };
   if (body) Object.assign(headers, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(body) });
@@ -45,7 +46,13 @@ function sendTo(server, { user = 'admin', verb, path, body = '', headers: more =
         resolve({ status: answer.statusCode, text: '', object: {} });
         return sent.destroy();
       }
-      answer.on('data', part => parts.push(part));
+      answer.on('data', part => {
+        parts.push(part);
+        const text = until && Buffer.concat(parts).toString();
+        if (!until?.test(text)) return;
+        resolve({ status: answer.statusCode, text, object: {} });
+        sent.destroy();
+      });
       answer.on('end', () => {
         const text = Buffer.concat(parts).toString();
         let object = {};
