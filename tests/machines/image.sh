@@ -57,7 +57,7 @@ stage_build() {
 
 run_privileged() {
     must docker run -d --name keelson --privileged -p 127.0.0.1:6443:7443 -v keelson:/var/lib/keelson -v "$PWD:/out" \
-        -e STOP_SECONDS=120 keelson # the machine may be busy
+        -v /lib/modules:/lib/modules:ro -e STOP_SECONDS=120 keelson # the machine may be busy
     await keelson
 }
 
@@ -71,6 +71,7 @@ stage_privileged() {
     must kubectl expose deployment web --port=80 --target-port=8080
     serves
     expect rsctl deployments "$(docker exec keelson rsctl tree /registry)"
+    must docker exec keelson keelson chaos slow-disk --for 1s --yes
 
     step "the kubeconfig outlives a master"
     must docker exec keelson keelson kill master-1

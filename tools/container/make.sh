@@ -13,6 +13,8 @@ die() { echo "keelson: $*" >&2 && exit 1; }
 name_for() { echo "keelson-$(echo "$1" | cksum | cut -d' ' -f1)"; } # path
 is_running() { [ "$("$engine" container inspect -f '{{.State.Running}}' "$name" 2>/dev/null)" = true ]; }
 is_rootless() { "$engine" info 2>/dev/null | grep -qE '^ *rootless(: true)?$'; }
+# On macOS, the directory is that of the engine's virtual machine.
+has_modules() { [ "$(uname -s)" != Linux ] || [ -d /lib/modules ]; }
 
 find_engine() {
     engine=$(tools/container/engine.sh) && return
@@ -62,8 +64,12 @@ start_container() {
 
     set -- -p "127.0.0.1:${PORT:-6443}:7443" -e "PORT=${PORT:-6443}" -e KUBECONFIG_NAME=admin.kubeconfig
     [ -z "${INGRESS:-}" ] || set -- "$@" -p "127.0.0.1:${HTTP_PORT:-8080}:80" -p "127.0.0.1:${HTTPS_PORT:-8443}:443"
-    # SELinux would deny the write to /out.
-    if is_rootless; then set -- "$@" --security-opt label=disable; else set -- "$@" --privileged; fi
+    if is_rootless; then
+        set -- "$@" --security-opt label=disable # SELinux would deny the write to /out
+    else
+        set -- "$@" --privileged
+        ! has_modules || set -- "$@" -v /lib/modules:/lib/modules:ro # newer engines do not load br_netfilter
+    fi
     "$engine" run -d --name "$name" -v "$name:/var/lib/keelson" -v "$directory:/out" "$@" "$image" \
         up --masters "${MASTERS:-3}" --nodes "${NODES:-2}" ${STATIC:+--static-masters} \
         ${INGRESS:+--ingress --gateway-api --load-balancer} >/dev/null ||
@@ -126,7 +132,7 @@ make_test() {
 
     # The tests create cgroups and loop devices, and load modules.
     set -- --privileged --cgroupns=host -v /dev:/dev
-    [ ! -d /lib/modules ] || set -- "$@" -v /lib/modules:/lib/modules:ro
+    ! has_modules || set -- "$@" -v /lib/modules:/lib/modules:ro
     ! is_rootless || set -- --security-opt label=disable
     status=0
     "$engine" run --name "$name" --init "$@" -v "$root:/keelson" -v "$name:/keelson/build" \

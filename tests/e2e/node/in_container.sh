@@ -18,7 +18,9 @@ leave() {
 trap 'leave; cleanup' EXIT
 
 step "a pod runs from an image whose top layer deletes a file"
-expect "keelson up" "^starting 1 master and 1 node$" "$(keelson up --masters 1 --nodes 1 2>&1)"
+out=$(keelson up --masters 1 --nodes 1 2>&1)
+expect "keelson up" "^starting 1 master and 1 node$" "$out"
+[ ! -d /proc/sys/net/bridge ] || refuse "keelson up" br_netfilter "$out"
 mkdir -p "$work/files/bin" && cp "$(command -v busybox)" "$work/files/bin/sh" && touch "$work/files/deleted"
 image=(--image "$work/layout:1")
 umoci init --layout "$work/layout" && umoci new "${image[@]}" &&
@@ -54,10 +56,12 @@ step "a new agent finds the running container"
 kill_agent
 until_output 30 "its writable layer" '^x$' kubectl exec writer -- /bin/sh -c 'cat /own'
 
-step "volumes survive a restart of the cluster"
+step "volumes survive a restart of the cluster, which finds no br_netfilter"
+[ ! -d /proc/sys/net/bridge ] || mount -t tmpfs hidden /proc/sys/net/bridge || fail "hide the module"
 for member in node-1 master-1 balance; do keelson kill "$member" >/dev/null || fail "kill $member"; done
 out=$(keelson up 2>&1) || fail "keelson up: $out"
 refuse "keelson up" "could not be removed" "$out"
+expect "keelson up" "warning: .* NetworkPolicies have no effect: run modprobe br_netfilter" "$out"
 until_output 60 "the pod has written again" '^x,xx,xx,$' kubectl logs writer
 
 step "nothing is left"

@@ -28,6 +28,7 @@
 #include "common/plural.h"
 
 #define NOT_GIVEN FLAG_INT_NONE
+#define BRIDGE_FILTERING "/proc/sys/net/bridge/bridge-nf-call-iptables"
 #define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
 
 /* --- plan --- */
@@ -150,6 +151,14 @@ static int add_ingress_objects(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+/* netproxy has tried to load the module by now. That fails in a container without the host's modules. */
+static void bridge_filtering_check(const struct cluster *c)
+{
+    if (c->networked && (c->nodes > 0 || c->static_masters) && access(BRIDGE_FILTERING, F_OK) != 0)
+        (void)fprintf(stderr, "keelson: warning: between pods of one node, Services fail and NetworkPolicies have no "
+                              "effect: run modprobe br_netfilter on the host\n");
+}
+
 static int start_all(const struct cluster *c, struct err *reterr)
 {
     (void)printf("starting %u master%s and %u node%s\n", c->masters, plural_s(c->masters), c->nodes,
@@ -159,6 +168,8 @@ static int start_all(const struct cluster *c, struct err *reterr)
         rv = member_start(c, &c->members[i], reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
+    if (rv == 0)
+        bridge_filtering_check(c);
     if (rv == 0 && (c->ingress_nginx || c->gateway_api))
         rv = add_ingress_objects(c, reterr);
     return rv == 0 && c->static_masters ? static_label(c, reterr) : rv;
