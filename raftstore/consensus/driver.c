@@ -171,6 +171,8 @@ static void check_leadership(struct driver *d)
         return;
     if (leader != 0)
         d->patience = (struct patience){0};
+    else if (d->last_leader != 0)
+        d->patience.lost_ms = driver_now_ms(d);
     if (leader != d->last_leader)
         read_index_fail(d, ERR_NOT_LEADER);
     if (role == ROLE_LEADER)
@@ -228,7 +230,7 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
     if (u->commit_changed && consensus_role(d->consensus) == ROLE_LEADER)
         loop_defer(&d->env->loop, &d->announce_turn);
     uint64_t now = driver_now_ms(d), next = consensus_next_timeout_ms(d->consensus);
-    if (driver_patience_is_voting(d)) /* for its pings */
+    if (driver_patience_is_voting(d) || driver_delays_seeks_majority(d)) /* for its pings */
         next = MIN(next, now + DRIVER_PULSE_MS);
     loop_timer_start(&d->env->loop, &d->tick, next > now ? next - now : 1);
     driver_delays_update(d, now);

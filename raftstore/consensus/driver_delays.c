@@ -115,25 +115,33 @@ static uint64_t relevant_round_trip_ms(const struct driver *d, uint64_t now_ms)
     return longest_ms;
 }
 
-/* Only those that have responded to this leader count: a former leader may have been near. */
+/* Only those that have responded since the leader changed count: a former leader may have been near. */
 static size_t voters_within(const struct driver *d, uint64_t limit_ms, uint64_t now_ms)
 {
     const struct configuration *c = consensus_newest(d->consensus, NULL);
+    const uint64_t since_ms = d->lead_term != 0 ? d->lead_began_ms : d->patience.lost_ms;
     size_t n = 1;
 
     for (size_t i = 0; i < c->count; i++) {
         const struct round_trips *t = &d->delays.peers[i];
-        n += c->members[i].voter && t->member != d->options.member_id && t->ponged_ms > d->lead_began_ms &&
+        n += c->members[i].voter && t->member != d->options.member_id && t->ponged_ms > since_ms &&
              now_ms - t->ponged_ms < VALID_MS && rounded_ms(least_ms(t, RECENT_FEW, now_ms)) <= limit_ms;
     }
     return n;
 }
 
-/* A leader needs only a majority, so a slow minority does not delay its resignation. A transfer may need any member. */
+/* After a second term without a leader, the election may need a slow member: a quick one can have a hung disk. */
+bool driver_delays_seeks_majority(const struct driver *d)
+{
+    return d->patience.lost_ms != 0 && d->patience.terms < 2 && d->delays.round_trip_ms > 0;
+}
+
+/* A leader and its successor need only a majority, so a slow minority delays neither a resignation nor an election. A
+ * transfer may need any member. */
 static uint64_t awaited_round_trip_ms(const struct driver *d, uint64_t now_ms)
 {
     uint64_t best_ms = d->delays.round_trip_ms;
-    if (d->lead_term == 0 || d->transfer.to != 0)
+    if (d->lead_term != 0 ? d->transfer.to != 0 : !driver_delays_seeks_majority(d))
         return best_ms;
 
     const size_t voters = configuration_voters(consensus_newest(d->consensus, NULL));

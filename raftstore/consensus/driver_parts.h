@@ -100,6 +100,7 @@ struct timed_write {
 struct patience {
     uint64_t terms, term; /* their number, and the last one's term */
     uint64_t until_ms;    /* it starts no other before */
+    uint64_t lost_ms;     /* when it lost the leader; 0: it has one, or has not known one yet */
     bool yields;          /* it has abandoned its pre-vote for a rival's */
 };
 
@@ -244,6 +245,7 @@ bool driver_disk_hangs(const struct driver *d);
 
 /* driver_delays.c */
 void driver_delays_init(struct driver *d);
+bool driver_delays_seeks_majority(const struct driver *d); /* it has lost its leader, and new pongs may shorten its timeout */
 void driver_delays_update(struct driver *d, uint64_t now_ms); /* after each event of consensus */
 void driver_delays_pong(struct driver *d, uint64_t from, uint64_t round);
 bool driver_delays_responds(struct driver *d, uint64_t member); /* to our pings */

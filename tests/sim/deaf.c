@@ -43,6 +43,19 @@ void scenario_deaf_candidate(struct sim *s)
     expect_other_leader(s, &s->nodes[0], SLOW_ELECTION_MS);
 }
 
+/* Returns a follower that has run only in bursts, and has just paused again. */
+static const struct sim_node *slow_down_follower(struct sim *s, const struct sim_node *leader)
+{
+    struct sim_node *slow = &s->nodes[(leader->index + 1) % s->members];
+    for (int i = 0; i < 6; i++) {
+        slow->paused_until_us = s->now_us + 3000 * MS;
+        sim_run_until(s, slow->paused_until_us + 1);
+    }
+
+    slow->paused_until_us = s->now_us + 3000 * MS;
+    return slow;
+}
+
 /* The follower that still hears the leader refuses its vote until the leader steps down. */
 void scenario_slow_minority(struct sim *s)
 {
@@ -51,14 +64,28 @@ void scenario_slow_minority(struct sim *s)
     if (leader == NULL)
         return;
 
-    struct sim_node *slow = &s->nodes[(leader->index + 1) % s->members];
-    for (int i = 0; i < 6; i++) {
-        slow->paused_until_us = s->now_us + 3000 * MS;
-        sim_run_until(s, slow->paused_until_us + 1);
-    }
-
-    slow->paused_until_us = s->now_us + 3000 * MS;
+    const struct sim_node *slow = slow_down_follower(s, leader);
     for (size_t i = 0; i < s->members; i++)
         s->net.blocked[i][leader->index] = s->net.blocked[leader->index][i] = i != (slow->index + 1) % s->members;
+    expect_other_leader(s, leader, 2 * STEP_DOWN_MS);
+}
+
+/* Only one follower has the last entry, so only it can win. If it stands first, the others still follow the lost leader
+ * and refuse, and it must stand again. */
+void scenario_second_candidacy(struct sim *s)
+{
+    scenario_start(s, 1ull << 40, 1);
+    struct sim_node *leader = scenario_elect(s);
+    if (leader == NULL)
+        return;
+
+    const struct sim_node *slow = slow_down_follower(s, leader);
+    for (size_t i = 0; i < s->members; i++)
+        s->net.blocked[leader->index][i] = i != (slow->index + 1) % s->members;
+    scenario_write(s, leader, 1);
+    sim_run_until(s, s->now_us + 10 * MS);
+
+    for (size_t i = 0; i < s->members; i++)
+        s->net.blocked[i][leader->index] = s->net.blocked[leader->index][i] = true;
     expect_other_leader(s, leader, 2 * STEP_DOWN_MS);
 }
