@@ -10,6 +10,7 @@
 #include "common/decimal.h"
 #include "common/kube/slowness.h"
 #include "common/map.h"
+#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/clocks.h"
 
@@ -82,6 +83,26 @@ static void add_nodes(const struct health_probe *f, struct json *list)
         add(f, mem_printf("%u more nodes have a slow link", count - NODES_NAMED_MAX), list);
 }
 
+/* --- the stores of a local cluster --- */
+
+static bool is_silent(const struct members_state *s, const struct member *master)
+{
+    char address[80];
+    plan_store_address(master, address, sizeof address);
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+        if (strcmp(m->address, address) == 0)
+            return !m->responds;
+    return false;
+}
+
+/* No problem, because such a store may be starting, or out of reach only for this command. */
+static void add_silent_stores(const struct cluster *c, const struct health_probe *f, struct json *list)
+{
+    for (const struct member *m = c->members; m < c->members + c->masters; m++)
+        if (is_silent(&f->masters, m) && process_state(c, m, "raftstore", NULL) == PROCESS_RUNNING)
+            add(f, mem_printf("the store of %s runs, but does not respond", m->name), list);
+}
+
 /* --- webhooks --- */
 
 static void append_metrics_of_masters(const struct cluster *c, const struct health_probe *f, struct buf *out)
@@ -127,6 +148,8 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
     struct json *list = json_new_array(f->d);
     verdict_on_delays(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
     verdict_on_hosts(f, &(struct verdict){add_delay, &(struct collecting){f, list}});
+    if (!c->installed)
+        add_silent_stores(c, f, list);
     if (f->link_is_slow)
         add_link(f, slice_str(f->host), list);
     add_nodes(f, list);
