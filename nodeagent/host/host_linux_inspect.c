@@ -3,7 +3,9 @@
 #include "nodeagent/host/host_volumes.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <libgen.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -12,6 +14,7 @@
 #include "common/encoding/json.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_linux_parts.h"
+#include "nodeagent/host/mountinfo.h"
 
 static int path_stat(const char *path, struct stat *ret, struct err *reterr)
 {
@@ -44,9 +47,36 @@ static const char *type_of(mode_t mode)
     }
 }
 
+/* Enters the host's mount namespace, and returns whether it has the same file at that path. */
+static bool is_same_on_host(const char *path, const struct stat *st)
+{
+    struct stat there;
+    const char *host = getenv(HOST_MOUNTS_VARIABLE);
+    const int fd SCOPED_FD = host == NULL ? -1 : open(host, O_RDONLY | O_CLOEXEC);
+    return fd >= 0 && setns(fd, CLONE_NEWNS) == 0 && stat(path, &there) == 0 && there.st_dev == st->st_dev &&
+           there.st_ino == st->st_ino;
+}
+
+/* A remount on the host does not propagate to the node's copy of that mount, so the host's options count. */
+static void options_put(struct json_doc *d, struct json *o, const char *path, const struct stat *st)
+{
+    struct buf mounts = {0};
+    unsigned restrictions = host_restrictions(path, &mounts);
+    bool is_read_only = host_mount_is_read_only(path, &mounts);
+    if (is_same_on_host(path, st)) {
+        buf_reset(&mounts);
+        restrictions |= host_restrictions(path, &mounts);
+        is_read_only = host_mount_is_read_only(path, &mounts);
+    }
+
+    json_set_int(d, o, "restrictions", restrictions);
+    json_set_bool(d, o, "readOnly", is_read_only);
+    buf_release(&mounts);
+}
+
 static void describe(const char *path, const struct stat *st, char **names)
 {
-    struct buf mounts = {0}, text = {0};
+    struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
     json_set_str(d, o, "type", type_of(st->st_mode));
@@ -55,7 +85,6 @@ static void describe(const char *path, const struct stat *st, char **names)
     json_set_int(d, o, "gid", st->st_gid);
     json_set_int(d, o, "major", major(st->st_rdev));
     json_set_int(d, o, "minor", minor(st->st_rdev));
-    json_set_int(d, o, "restrictions", host_restrictions(path, &mounts));
 
     for (; *names != NULL; names++) {
         char *below SCOPED_TEXT = mem_printf("%s/%s", path, *names);
@@ -63,10 +92,10 @@ static void describe(const char *path, const struct stat *st, char **names)
             json_set_bool(d, json_ensure_object(d, o, "names"), *names, true);
     }
 
+    options_put(d, o, path, st); /* last, because it changes the mount namespace */
     json_print(o, &text);
     (void)puts(text.data);
     buf_release(&text);
-    buf_release(&mounts);
     json_doc_free(d);
 }
 

@@ -4,6 +4,7 @@
  *   36 35 98:0 / /mnt rw,nosuid shared:1 - ext4 /dev/sda rw */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/mountinfo.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -39,6 +40,11 @@ bool host_mount_is_shared(const char *path)
     return is;
 }
 
+bool host_mount_is_read_only(const char *path, struct buf *table)
+{
+    return slice_has_prefix(mount_find(path, table), SLICE("ro"));
+}
+
 unsigned host_restrictions(const char *path, struct buf *table)
 {
     struct slice line = mount_find(path, table);
@@ -50,5 +56,37 @@ unsigned host_restrictions(const char *path, struct buf *table)
                  : slice_is(option, "nodev")  ? HOST_NO_DEVICES
                                               : 0U;
     }
+    return found;
+}
+
+/* Returns the line's device and the directory on it that is mounted, such as "98:0 /". */
+static struct slice source_of(struct slice line, struct slice *ret_target)
+{
+    (void)slice_cut(&line, ' ');
+    (void)slice_cut(&line, ' ');
+    const struct slice device = slice_cut(&line, ' '), root = slice_cut(&line, ' ');
+    *ret_target = slice_cut(&line, ' ');
+    return slice_of(device.data, device.size + 1 + root.size);
+}
+
+/* Major number 0 is no disk. Unrelated mounts of one network file system share such a number. */
+bool host_disk_other_mount(const char *ending, struct buf *out)
+{
+    struct buf table = {0};
+    struct slice disk = {0}, target = {0};
+    (void)host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &table, NULL); /* then there is none */
+    for (struct slice rest = buf_slice(&table); rest.size > 0;) {
+        const struct slice source = source_of(slice_cut(&rest, '\n'), &target);
+        if (slice_has_suffix(target, slice_str(ending)) && !slice_has_prefix(source, SLICE("0:")))
+            disk = source;
+    }
+
+    bool found = false;
+    for (struct slice rest = buf_slice(&table); disk.size > 0 && rest.size > 0 && !found;)
+        found = slice_equal(source_of(slice_cut(&rest, '\n'), &target), disk) &&
+                !slice_has_suffix(target, slice_str(ending));
+    if (found)
+        buf_append_slice(out, target);
+    buf_release(&table);
     return found;
 }

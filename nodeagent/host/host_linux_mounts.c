@@ -22,6 +22,7 @@
 #include "common/process/oom_score.h"
 #include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/backing_disk.h"
+#include "nodeagent/host/mountinfo.h"
 
 #define MOUNTS_BYTES_MAX (16 * 1024 * 1024)
 #define HOLDER "mounts-of" /* the holder's first argument, which identifies it */
@@ -231,11 +232,25 @@ static int private_mounts_beside_others(const char *root, struct err *reterr)
 /* Whether the node is alone on its host. Nodes that share a host have their own network namespaces. */
 static bool has_machine(void) { return host_namespace_is_machines("net"); }
 
+/* The descriptor stays open for as long as the agent runs. */
+static int host_namespace_export(struct err *reterr)
+{
+    char path[64];
+    const int fd = host_machine_mounts(reterr);
+    if (fd < 0)
+        return fd;
+
+    (void)snprintf(path, sizeof path, "/proc/%d/fd/%d", (int)getpid(), fd);
+    return setenv(HOST_MOUNTS_VARIABLE, path, 1) == 0 ? 0 : err_set_errno(reterr, errno, "set a variable");
+}
+
 int host_mounts_enter(const char *root, struct err *reterr)
 {
     char *file = mem_printf("%s/mounts.pid", root);
     const int pid = holder_find(file, root);
-    int rv = has_machine() ? host_directories_logs(root, true, reterr) : 0;
+    int rv = host_namespace_export(reterr);
+    if (rv == 0 && has_machine())
+        rv = host_directories_logs(root, true, reterr);
     if (rv == 0 && pid > 0)
         rv = join(pid, reterr);
     else if (rv == 0)
