@@ -184,7 +184,7 @@ static bool volume_describe(struct csi_task *t)
     t->claim = claim == NULL ? NULL : claim->tree;
     t->is_exclusive = !ephemeral && volume_claim_is_exclusive(t->call->fetched, own->claim);
     t->v = (struct csi_volume){.spec = real.spec};
-    t->v.read_only = ephemeral ? json_bool_at(real.spec, "csi.readOnly", false) : !is_claim_written(p, own->claim);
+    t->v.read_only = ephemeral ? real.read_only : !is_claim_written(p, own->claim);
     return true;
 }
 

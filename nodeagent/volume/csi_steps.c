@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_volumes.h"
+#include "nodeagent/host/mountinfo.h"
 #include "nodeagent/volume/claim_resize.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -392,8 +393,24 @@ static void unpublish(struct csi_task *t)
     driver_call(t, &csi_unpublish, request, on_unpublished);
 }
 
+/* The driver's unmount would succeed and flush nothing. It may then disconnect a disk that is still written to. */
+static int other_mounts_check(const struct csi_task *t, struct err *reterr)
+{
+    struct buf other = {0};
+    const char *ending = strstr(t->v.staging, "/plugins/kubernetes.io/");
+    int rv = 0;
+    if (ending != NULL && host_disk_other_mount(ending, &other))
+        rv = err_set(reterr, ERR_BUSY, "the volume is still mounted at %.300s: unmount that", other.data);
+    buf_release(&other);
+    return rv;
+}
+
 static void unstage(struct csi_task *t)
 {
+    struct err err;
+    if (!step_succeeds(t, other_mounts_check(t, &err), &err))
+        return;
+
     struct json *request = json_new_object(t->doc);
     json_set_str(t->doc, request, "volume_id", t->volume.handle);
     json_set_str(t->doc, request, "staging_target_path", t->v.staging);

@@ -90,7 +90,7 @@ static int source_take(const struct json *volume, struct arena *arena, struct po
     if (ret->is_block)
         ret->path_type = "BlockDevice";
     ret->spec_name = name;
-    if (ret->options != NULL)
+    if (ret->kind != POD_VOLUME_CSI) /* a driver gets them */
         ret->options = mount_options(volume, arena);
     ret->read_only |= !ret->is_block && volume_claim_has_option(ret, "ro");
     ret->is_provisioned = slice_is(provisioner, LOCAL_PATH_PROVISIONER);

@@ -278,6 +278,7 @@ int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, st
                     struct err *reterr)
 {
     *ret = *volume;
+    ret->read_only |= volume->kind == POD_VOLUME_CSI && json_bool_at(volume->spec, "csi.readOnly", false);
     if (volume->kind == POD_VOLUME_UNSUPPORTED)
         return err_set(reterr, ERR_INVALID, "volume %s cannot be mounted", volume->name);
     int rv =

@@ -3,8 +3,8 @@
 # E2E_AGENT=kubelet confirms the expected values of those in `common`. Needs root.
 # check-all: kubelet
 # shellcheck disable=SC2016 # scripts for containers
-common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk"
-own="options slow_repair slow_staging false_unpublish in_use shutdown"
+common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
+own="options slow_repair slow_staging false_unpublish foreign_mount in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 install -D /dev/stdin "$work/path/fsck" <<END
@@ -100,18 +100,31 @@ groups() {
     remove member
 }
 
+read_only() {
+    step "the node enforces readOnly of an inline CSI volume, whose remount by the driver does not propagate"
+    must create -f <(
+        volumes="{name: own, csi: {driver: $driver, readOnly: true}}," mounts='{name: own, mountPath: /own},' \
+            user reader "$idle"
+    )
+    runs reader
+    expect "a write" 'Read-only file system' "$(kubectl exec reader -- touch /own/file 2>&1)"
+    remove reader
+}
+
 # The tests' kubelet has its own mount namespace, from which the flags of a remount do not propagate.
 options() {
     step "a local directory gets its mount options"
     must create -f <(
         local_claim inert 'mountOptions: [noexec, nosuid]'
         annotations='volume.beta.kubernetes.io/mount-options: ro' local_claim fixed
-        user limited "$idle" inert fixed
+        mkdir "$work/plain" && claim plain "hostPath: {path: $work/plain}, mountOptions: [ro]"
+        user limited "$idle" inert fixed plain
     )
     runs limited
-    out=$(kubectl exec limited -- grep -E ' /(inert|fixed) ' /proc/mounts)
+    out=$(kubectl exec limited -- grep -E ' /(inert|fixed|plain) ' /proc/mounts)
     on_containerd || expect "mountOptions" '/inert [^ ]+ rw,nosuid.*,noexec' "$out"
     expect "the older annotation" '/fixed [^ ]+ ro,' "$out"
+    expect "a hostPath volume's" '/plain [^ ]+ ro,' "$out"
     remove limited
 }
 
@@ -193,6 +206,23 @@ false_unpublish() {
     until_output 30 "it is released" 'Unstage$' story stuck
 }
 
+foreign_mount() {
+    local agent staged
+    step "a disk that another program has mounted is not unstaged"
+    disk_make "$work/data/lent"
+    must create -f <(csi_claim lent && user lender "$idle" lent)
+    runs lender
+    read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+    staged=$(sed -n 's/^NodeStageVolume lent //p' "$work/data/calls" | jq -r .path)
+    nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed" || fail "mount"
+
+    remove lender
+    until_true 30 "the agent says why" grep -q "still mounted at $work/borrowed" "$CLUSTER_DIR"/logs/node-1*
+    expect "the calls" 'Unpublish$' "$(story lent)"
+    nsenter -t "$agent" -m umount "$work/borrowed" || fail "umount"
+    until_output 60 "it is released" 'Unstage$' story lent
+}
+
 in_use() {
     local saved attachment
     step "a volume is mounted only after the Node lists it as in use"
@@ -227,6 +257,7 @@ END
 shutdown() {
     step "a shutdown unmounts a disk before it stops the driver, which has the same priority"
     disk_make "$work/data/disk"
+    : >"$work/data/calls"
     must create -f <(
         csi_claim disk
         volumes="{name: own, csi: {driver: $driver}}," mounts='{name: own, mountPath: /own},' user writer \
