@@ -26,20 +26,25 @@ static char *pulls_path(const char *root, const struct image_ref *ref)
     return mem_printf("%s/" DIRECTORY "/pulls/%s", root, hash);
 }
 
+/* A CRI runtime also finds an image by "sha256:" and the start of its ID. */
+static bool is_id(const struct image_ref *ref) { return strcmp(ref->repository, "docker.io/library/sha256") == 0; }
+
+static void on_pull(void *is, UNUSED const char *name) { *(bool *)is = true; }
+
+/* A pull from any repository may bring the image of an ID. */
 static bool is_being_pulled(const char *root, const struct image_ref *ref)
 {
-    struct host_stat st;
-    char *path = pulls_path(root, ref);
-    const bool is = host_stat(path, &st) != ERR_NOT_FOUND;
+    bool is = false;
+    char *path = is_id(ref) ? mem_printf("%s/" DIRECTORY "/pulls", root) : pulls_path(root, ref);
+    const int rv = host_list(path, on_pull, &is, NULL);
     mem_free(path);
-    return is;
+    return is || (rv < 0 && rv != ERR_NOT_FOUND);
 }
 
-/* A name that no pull has recorded comes from an import. But a CRI runtime also finds an image by "sha256:" and the
- * start of its ID, and that needs a repository where the image is public. */
+/* A name that no pull has recorded comes from an import. An ID needs a repository where the image is public. */
 static bool allows_other_name(const struct json *record, const struct image_ref *ref)
 {
-    if (strcmp(ref->repository, "docker.io/library/sha256") != 0)
+    if (!is_id(ref))
         return true;
 
     for (struct json_iterator at = json_iterate(record); json_next(&at);)

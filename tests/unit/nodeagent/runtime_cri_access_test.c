@@ -20,6 +20,15 @@ static void a_private_image_is_not_for_a_pod_without_credentials(UNUSED void **s
     assert_ok(image_ref_parse("r.example/private:1", &c.credentials.ref, NULL));
     assert_true(access_allows(&c, SLICE(IMAGE_ID)));
 
+    const struct image_ref name = c.credentials.ref;
+    assert_ok(image_access_pull_begin(root, &name, "pod", NULL));
+    assert_false(access_allows(&c, SLICE(IMAGE_ID)));
+    assert_ok(image_ref_parse(IMAGE_ID, &c.credentials.ref, NULL));
+    assert_false(access_allows(&c, SLICE(IMAGE_ID)));
+    image_access_pull_end(root, &name, "pod");
+    assert_true(access_allows(&c, SLICE(IMAGE_ID)));
+
+    c.credentials.ref = name;
     assert_ok(image_access_record(root, SLICE(IMAGE_ID), &c.credentials.ref, parse(c.doc, "[\"a proof\"]"), NULL));
     assert_false(access_allows(&c, SLICE(IMAGE_ID)));
 
