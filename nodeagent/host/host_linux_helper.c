@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -129,6 +130,17 @@ static int with_agent_main(int argc, char **argv)
     return 127;
 }
 
+/* limited BYTES PROGRAM …: like with-agent, but a write that would make a file larger fails. 0: no limit. */
+static int limited_main(int argc, char **argv)
+{
+    const rlim_t bytes = argc < 2 ? 0 : strtoull(argv[1], NULL, 10);
+    if (bytes > 0) {
+        (void)signal(SIGXFSZ, SIG_IGN);
+        (void)setrlimit(RLIMIT_FSIZE, &(struct rlimit){bytes, bytes}); /* it fails only if the limit is lower already */
+    }
+    return with_agent_main(argc - 1, argv + 1);
+}
+
 static int verify_main(int argc, char **argv) { return argc != 3 ? 2 : !host_blob_matches(argv[1], argv[2]); }
 
 /* --- await --- */
@@ -188,6 +200,7 @@ int host_helper_main(int argc, char **argv)
         {"inhibit", host_inhibit_main},
         {"stage", stage_main},
         {"with-agent", with_agent_main},
+        {"limited", limited_main},
         {"leave", host_leave_main},
         {"disk", host_disk_main},
         {"exec", host_exec_main},

@@ -603,7 +603,7 @@ static void on_pulled(struct image_pull *p, int status)
     fair_leave(&j->share);
     (void)host_list(arena_printf(&j->arena, "%s/blobs/sha256", p->layout), blob_take, j, NULL); /* a pull may fail before it exists */
     const int rv = status < 0 ? status : pull_store(j);
-    if (status < 0) /* it may have parts of layers */
+    if (status < 0 || p->abandoned_fetches > 0) /* it may have parts of layers */
         download_discard(s, p->layout);
     else
         (void)host_remove_tree(p->layout, NULL); /* otherwise the agent's next start removes it */

@@ -63,33 +63,36 @@ static void on_got(struct registry_request *r, int status)
     proc_run(&r->client->env->proc, &d->verify);
 }
 
-/* Returns the digest of the next blob that the layout lacks, or NULL. */
-static const char *next_missing(struct image_fetch *f)
+/* Returns the descriptor of the next blob that the layout lacks, or NULL. */
+static const struct json *next_missing(struct image_fetch *f)
 {
     const struct json *layers = json_get(f->manifest, "layers");
     for (struct host_stat st; f->err.code == 0 && f->next <= json_size(layers); f->next++) {
-        const struct slice digest =
-            image_layout_digest(f->next == 0 ? json_get(f->manifest, "config") : json_element(layers, f->next - 1));
+        const struct json *blob = f->next == 0 ? json_get(f->manifest, "config") : json_element(layers, f->next - 1);
+        const struct slice digest = image_layout_digest(blob);
         if (!image_digest_valid(digest))
             fail(f, ERR_CORRUPT, "the manifest names a blob without a sha256 digest");
         else if (map_put(&f->begun, digest, f) == NULL && host_stat(blob_path(f, digest.data), &st) != 0)
-            return digest.data;
+            return blob;
     }
     return NULL;
 }
 
 static void download_next(struct image_fetch *f, struct image_download *d)
 {
-    const char *digest = next_missing(f);
-    if (digest == NULL)
+    const struct json *blob = next_missing(f);
+    if (blob == NULL)
         return;
 
+    const char *output = arena_printf(f->arena, "%s/download-%zu-%u", f->layout, f->next, f->attempt);
+    const int64_t size_bytes = json_int_at(blob, "size", 0); /* schema 1 has none */
     *d = (struct image_download){.fetch = f,
                                  .state = IMAGE_DOWNLOAD_GETTING,
                                  .get = {.client = f->client,
                                          .is_blob = true,
-                                         .name = digest,
-                                         .output = arena_printf(f->arena, "%s/download-%zu", f->layout, f->next),
+                                         .name = image_layout_digest(blob).data,
+                                         .output = output,
+                                         .bytes_max = (uint64_t)MAX(size_bytes, 0),
                                          .done = on_got}};
     registry_request_start(&d->get);
 }

@@ -25,6 +25,7 @@ struct image_fetch {
     const char *layout; /* has the directory blobs/sha256 */
     const struct json *manifest;
     struct arena *arena;
+    unsigned attempt;                                /* keeps its partial downloads apart from those of earlier ones */
     void (*done)(struct image_fetch *f, int status); /* may run inside the call; `err` has the reason */
 
     struct err err; /* the first failure, which stops the other downloads */

@@ -17,6 +17,7 @@
 
 static void attempt_failed(struct image_pull *p, const struct err *why);
 static void resolve(struct image_pull *p, const char *name);
+static void source_next(struct image_pull *p);
 
 static void on_finished(struct deferred *d)
 {
@@ -125,12 +126,21 @@ static void on_layers_check(struct timer *t)
     loop_timer_start(&p->env->loop, t, LAYERS_CHECK_MS);
 }
 
+/* A mirror may have a manifest without its blobs. */
 static void on_fetched(struct image_fetch *f, int status)
 {
     struct image_pull *p = container_of(f, struct image_pull, fetch);
     if (status < 0)
         failure_add(p, &f->err);
-    finish(p, status);
+    if (status == 0 || status == ERR_NO_SPACE || p->canceled || p->source->next == NULL) {
+        finish(p, status);
+        return;
+    }
+
+    layers_report(p, p->on_layer); /* while `proofs` are those of this source */
+    loop_timer_stop(&p->env->loop, &p->layers_timer);
+    p->abandoned_fetches++;
+    source_next(p);
 }
 
 static void fetch(struct image_pull *p)
@@ -140,8 +150,12 @@ static void fetch(struct image_pull *p)
     loop_timer_start(&p->env->loop, &p->layers_timer, LAYERS_CHECK_MS);
     progress_watch(p);
 
-    p->fetch = (struct image_fetch){
-        .client = &p->client, .layout = p->layout, .manifest = p->manifest, .arena = &p->arena, .done = on_fetched};
+    p->fetch = (struct image_fetch){.client = &p->client,
+                                    .layout = p->layout,
+                                    .manifest = p->manifest,
+                                    .arena = &p->arena,
+                                    .attempt = p->abandoned_fetches,
+                                    .done = on_fetched};
     image_fetch_start(&p->fetch);
 }
 
@@ -256,6 +270,7 @@ static void resolve(struct image_pull *p, const char *name)
     p->request = (struct registry_request){.client = &p->client,
                                            .name = name,
                                            .output = arena_printf(&p->arena, "%s/manifest", p->layout),
+                                           .bytes_max = IMAGE_JSON_BYTES_MAX,
                                            .done = on_resolved};
     registry_request_start(&p->request);
 }
@@ -308,16 +323,21 @@ static void attempt_start(struct image_pull *p)
         registry_request_start(&p->request);
 }
 
+static void source_next(struct image_pull *p)
+{
+    p->source = p->source->next;
+    p->login_index = 0;
+    if (p->canceled || p->source == NULL)
+        finish(p, ERR_UNAVAILABLE);
+    else
+        attempt_start(p);
+}
+
 static void attempt_failed(struct image_pull *p, const struct err *why)
 {
     failure_add(p, why);
-    if (p->stalled || !p->client.has_responded || ++p->login_index >= json_size(p->logins)) {
-        p->source = p->source->next;
-        p->login_index = 0;
-    }
-
-    if (p->canceled || p->source == NULL)
-        finish(p, ERR_UNAVAILABLE);
+    if (p->canceled || p->stalled || !p->client.has_responded || ++p->login_index >= json_size(p->logins))
+        source_next(p);
     else
         attempt_start(p);
 }

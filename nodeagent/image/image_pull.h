@@ -4,7 +4,8 @@
  *
  * HEAD and RESOLVE are tried with each login of each mirror, and then of the registry, until one succeeds. With the
  * same digest, the pull ends there. RESOLVE downloads the manifest, and is repeated for each level of an index.
- * Registries count those downloads for their rate limits, but not HEAD. */
+ * Registries count those downloads for their rate limits, but not HEAD. After a failed FETCH, the next mirror or the
+ * registry is tried. */
 #ifndef NODEAGENT_IMAGE_IMAGE_PULL_H
 #define NODEAGENT_IMAGE_IMAGE_PULL_H
 
@@ -40,6 +41,7 @@ struct image_pull {
     char digest[IMAGE_DIGEST_SIZE]; /* the registry's */
     bool unchanged;                 /* nothing was copied */
     const struct json *proofs;      /* credentials_proofs_of the login that worked; valid inside callbacks */
+    unsigned abandoned_fetches;     /* whose partial downloads stay in `layout` */
     struct err err;
 
     enum image_pull_state state;

@@ -2,11 +2,14 @@
 #include "common/base.h"
 #include "nodeagent/image/registry_client.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/http/http_route.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_volumes.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/registry_files.h"
 #include "nodeagent/image/registry_http.h"
@@ -84,7 +87,7 @@ int registry_client_init(struct registry_client *c, struct err *reterr)
         c->insecure |= is_loopback && cas.size == 0;
         proxy_exceptions_add(c, &target);
         buf_printf(&c->options,
-                   "silent\nshow-error\ngloboff\nlocation\nmax-redirs = 10\nproto = \"=http,https\"\n"
+                   "silent\nshow-error\ngloboff\nlocation\nmax-redirs = 10\n"
                    "connect-timeout = 30\nsuppress-connect-headers\nuser-agent = keelson\n%s",
                    c->insecure ? "insecure\n" : "");
     }
@@ -115,11 +118,22 @@ static void finish(struct registry_request *r, int status)
     r->done(r, status);
 }
 
+static bool is_at_limit(const struct registry_request *r)
+{
+    struct host_stat st;
+    return r->bytes_max > 0 && host_stat(r->output, &st) == 0 && st.size_bytes >= r->bytes_max;
+}
+
+/* A registry that is reached over TLS must not have the login sent in clear. */
+static bool login_needs_tls(const struct registry_client *c) { return !c->insecure && json_size(c->login) > 0; }
+
 static int curl_error(struct registry_request *r, int code)
 {
     struct slice errors = r->run.errors.size == 0 ? SLICE("curl was killed") : buf_slice(&r->run.errors);
     const struct slice line = slice_cut(&errors, '\n');
     const char *remedy = "";
+    if (code == CURL_WRITE_ERROR && is_at_limit(r))
+        return err_set(&r->err, ERR_TOO_LARGE, "the response has more than %" PRIu64 " bytes", r->bytes_max);
     if (code == CURL_WRITE_ERROR) /* curl does not report errno */
         return err_set(&r->err, ERR_NO_SPACE, "write the download: no space left on device, or the disk has failed");
     if (code == CURL_UNTRUSTED)
@@ -172,7 +186,8 @@ static void on_token(struct registry_request *r, int code)
 
     if (code != 0) {
         (void)curl_error(r, code);
-        finish(r, err_wrap(&r->err, ERR_UNAUTHORIZED, "get a token"));
+        finish(r,
+               err_wrap(&r->err, ERR_UNAUTHORIZED, "get a token%s", login_needs_tls(r->client) ? " over HTTPS" : ""));
     } else if (token.size == 0) {
         finish(r, err_set(&r->err, ERR_UNAUTHORIZED, "the token service returned no token"));
     } else {
@@ -266,7 +281,10 @@ static void on_ended(struct proc_run *run, int status, const struct proc_exit *e
  * the agent, so that it does not race with the next one. */
 static void step_run(struct registry_request *r, enum registry_step step)
 {
-    const char *curl[ARRAY_LEN(r->argv)] = {r->client->self, "with-agent", "curl", "--disable", "--config", "-"};
+    /* Before release 8.4, curl's own limit ignores a body without Content-Length. */
+    (void)snprintf(r->limit, sizeof r->limit, "%" PRIu64, r->bytes_max);
+    const char *curl[ARRAY_LEN(r->argv)] = {HOST_RUNNING_PROGRAM, "limited",  r->limit, "curl",
+                                            "--disable",          "--config", "-"};
     const char *helper[ARRAY_LEN(r->argv)] = {r->client->self, "with-agent", r->helper.data, "get"};
     memcpy(r->argv, step == REGISTRY_HELPER ? helper : curl, sizeof r->argv);
     if (step != REGISTRY_HELPER)
@@ -298,7 +316,7 @@ static void log_in(struct registry_request *r)
         bearer_send(r, json_string_at(c->login, "registry_token"));
     } else if (registry_http_is_bearer(buf_slice(&r->challenge))) {
         buf_append_str(&r->input, "fail\n");
-        registry_http_token_request(&r->input, buf_slice(&r->challenge), path_of(c), c->login);
+        registry_http_token_request(&r->input, buf_slice(&r->challenge), path_of(c), c->login, login_needs_tls(c));
         step_run(r, REGISTRY_TOKEN);
     } else if (json_size(c->login) > 0) {
         buf_reset(&c->authorization);
@@ -318,14 +336,14 @@ static void request_send(struct registry_request *r)
 
     buf_reset(&r->input);
     buf_append_slice(&r->input, buf_slice(&c->authorization));
+    buf_append_str(&r->input, REGISTRY_HTTP_ANY_SCHEME);
     registry_http_option(&r->input, "url", "", buf_slice(&r->url));
     registry_http_option(&r->input, "dump-header", "", SLICE("-"));
     registry_http_option(&r->input, "output", "", slice_str(r->output == NULL ? "/dev/null" : r->output));
     if (r->is_blob) /* "fail" keeps the body of an error out of the file */
         buf_printf(&r->input, "fail\nno-buffer\n%s", r->lacks_ranges ? "" : "continue-at = \"-\"\n");
     else
-        buf_printf(&r->input, "header = \"Accept: " ACCEPT "\"\nmax-filesize = %d\n%s", IMAGE_JSON_BYTES_MAX,
-                   r->output == NULL ? "head\n" : "");
+        buf_printf(&r->input, "header = \"Accept: " ACCEPT "\"\n%s", r->output == NULL ? "head\n" : "");
     step_run(r, REGISTRY_SEND);
 }
 
@@ -340,7 +358,7 @@ static void on_pause_over(struct timer *t)
 
 void registry_request_start(struct registry_request *r)
 {
-    ASSERT(r->output != NULL || !r->is_blob);
+    ASSERT(r->output != NULL || (!r->is_blob && r->bytes_max == 0));
     timer_init(&r->pause, on_pause_over);
     request_send(r);
 }

@@ -36,6 +36,7 @@ struct registry_request {
     bool is_blob;                                         /* otherwise a manifest */
     const char *name;                                     /* a tag or digest */
     const char *output;                                   /* gets the body; NULL: the method is HEAD */
+    uint64_t bytes_max;                                   /* limits the body; 0: no limit */
     void (*done)(struct registry_request *r, int status); /* never inside a call; `err` has the reason */
 
     char digest[IMAGE_DIGEST_SIZE]; /* what the registry claims, or "" */
@@ -43,7 +44,8 @@ struct registry_request {
 
     enum registry_step step;
     struct proc_run run;
-    const char *argv[7];
+    const char *argv[8];
+    char limit[24]; /* an argument */
     struct buf url, input, challenge, helper;
     struct timer pause;
     uint64_t received_bytes;

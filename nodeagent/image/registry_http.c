@@ -63,7 +63,18 @@ static void field_add(struct buf *form, const char *name, struct slice value)
     http_percent_encode(value, form);
 }
 
-void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login)
+/* A registry behind a proxy that ends TLS often names its own token service with the wrong scheme. */
+static void realm_add(struct buf *out, struct slice realm, bool needs_tls)
+{
+    buf_append_str(out, needs_tls ? "proto = \"=https\"\n" : REGISTRY_HTTP_ANY_SCHEME);
+    if (needs_tls && begins(realm, "http://"))
+        registry_http_option(out, "url", "https://", slice_from(realm, strlen("http://")));
+    else
+        registry_http_option(out, "url", "", realm);
+}
+
+void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login,
+                                 bool needs_tls)
 {
     const struct slice refresh = json_string_at(login, "identity_token");
     struct buf form = {0}, scope = {0};
@@ -87,7 +98,7 @@ void registry_http_token_request(struct buf *out, struct slice challenge, const 
     }
 
     registry_http_option(out, "data-raw", "", buf_slice(&form));
-    registry_http_option(out, "url", "", parameter(challenge, "realm"));
+    realm_add(out, parameter(challenge, "realm"), needs_tls);
     buf_release(&form);
     buf_release(&scope);
 }

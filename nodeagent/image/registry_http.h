@@ -6,11 +6,15 @@
 #include "common/buf.h"
 #include "common/encoding/json.h"
 
+#define REGISTRY_HTTP_ANY_SCHEME "proto = \"=http,https\"\n" /* also for redirects */
+
 /* These append lines of curl's configuration. No value can add a line, an option or a header. */
 void registry_http_option(struct buf *out, const char *name, const char *prefix, struct slice value);
 void registry_http_basic(struct buf *out, const struct json *login);
-/* The request for a token that may pull from the repository `path`. `login` may be NULL. */
-void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login);
+/* The request for a token that may pull from the repository `path`. `login` may be NULL. With `needs_tls`, it
+ * uses only HTTPS, even if the challenge names a URL with plain HTTP. */
+void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login,
+                                 bool needs_tls);
 
 struct registry_response {
     int code; /* 0: there was none */

@@ -68,7 +68,7 @@ static void secret_read(struct json_doc *d, struct slice file, const struct imag
     struct buf keyring = {0}, options = {0};
     credentials_build(NULL, NULL, file, &keyring);
     const struct json *logins = credentials_lookup(d, buf_slice(&keyring), ref);
-    registry_http_token_request(&options, file, ref->repository, json_element(logins, 0));
+    registry_http_token_request(&options, file, ref->repository, json_element(logins, 0), true);
     buf_release(&keyring);
     buf_release(&options);
 }

@@ -5,10 +5,12 @@ registry.py LAYOUT ADDRESS PORT_FILE [USER:PASSWORD [LOG]]
 With LOG it writes each request there and wants a token, which /token gives for the login, as public registries do.
 Large blobs of the repositories slow/… take four seconds; those of stuck/… stop halfway. For cut/…, each
 connection breaks off after a third. For whole/…, the first does, and Range is ignored. The blobs of moved/… are at
-another host name, which refuses a login.
+another host name, which refuses a login. Those of bare/… are missing. For long/…, large blobs have 8 MiB too many
+and no Content-Length, and so has the manifest of the tag "long".
 
 These files in LAYOUT have an effect:
   limited     a manifest's GET returns 429
+  plain       the token service is named with the scheme http
   server.pem  a certificate and its key, for TLS. Clients need the same certificate
 """
 
@@ -59,6 +61,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.answer(429, "application/json", b'{"errors": [{"code": "TOOMANYREQUESTS"}]}')
         elif self.path.startswith("/v2/moved/") and "/blobs/" in self.path:
             self.answer(307, "text/plain", b"moved")
+        elif self.path.startswith("/v2/bare/") and "/blobs/" in self.path:
+            self.answer(404, "application/json", b"")
         elif digest is None or not os.path.exists(f"{layout}/blobs/{digest.replace(':', '/')}"):
             self.answer(404, "application/json", b'{"errors": [{"code": "MANIFEST_UNKNOWN"}]}')
         else:
@@ -88,13 +92,19 @@ class Handler(http.server.BaseHTTPRequestHandler):
                 print(self.command, self.path.split("?")[0], code, file=requests)
         self.send_response(code)
         self.send_header("Content-Type", kind)
-        self.send_header("Content-Length", str(len(body)))
+        if self.path.startswith("/v2/long/") and code == 200 and (size > 100000 or self.path.endswith("/long")):
+            body += b" " * (8 << 20)
+        else:
+            self.send_header("Content-Length", str(len(body)))
         if code == 206:
             self.send_header("Content-Range", f"bytes {size - len(body)}-{size - 1}/{size}")
         if code == 307:
             self.send_header("Location", f"http://localhost:{server.server_port}/storage/cut{self.path}")
         if code == 401:
-            bearer = f'Bearer realm="{scheme}://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
+            named = "http" if os.path.exists(f"{layout}/plain") else scheme
+            bearer = (
+                f'Bearer realm="{named}://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'
+            )
             self.send_header("WWW-Authenticate", bearer if log else 'Basic realm="images"')
         if digest is not None:
             self.send_header("Docker-Content-Digest", digest)

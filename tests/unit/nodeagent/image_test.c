@@ -707,6 +707,23 @@ static void a_download_continues_where_it_broke_off(void **state)
     }
 }
 
+static void a_download_stops_at_its_size(void **state)
+{
+    static const char *const names[] = {"long/pause:1", "long/pause:long"};
+    struct fixture *f = *state;
+    registry_start(f);
+    store_open(f, false, 0);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        struct get g;
+        char *script = mem_printf("sed -i 's,[a-z]*/pause:1,%s,' $1/layout/index.json", names[i]);
+        shell(f, script, NULL);
+        mem_free(script);
+
+        assert_int_equal(get(f, &g, names[i], "sesame"), ERR_UNAVAILABLE);
+        assert_non_null(strstr(g.err.message, "the response has more than"));
+    }
+}
+
 static void a_rate_limit_does_not_block_a_present_image(void **state)
 {
     struct fixture *f = *state;
@@ -764,6 +781,10 @@ static void certs_d_has_the_ca_and_the_client_certificate(void **state)
 
     shell(f, "cd $1/.config/containers/certs.d/*; cp a.cert ca.crt", NULL);
     assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
+
+    /* The port serves only TLS, so a success shows how the login was sent. */
+    shell(f, "touch $1/layout/plain", NULL);
+    assert_ok(get(f, &g, "keelson/pause:1", "sesame"));
 }
 
 /* The pod's Secret has the login for `registry`. */
@@ -792,12 +813,15 @@ static void mirrors_come_first_and_keep_an_image_private(void **state)
     struct fixture *f = *state;
     remote_registry_start(f);
     shell(f,
-          "at=192.0.2.1:$(cat $1/port); exec >$1/.config/containers/registries.conf;"
+          "cd $1/layout; jq '.manifests += (.manifests | map(.annotations[] |= sub(\"keelson/\"; \"bare/\")))' "
+          "index.json >i;"
+          "mv i index.json; at=192.0.2.1:$(cat $1/port); exec >$1/.config/containers/registries.conf;"
           "printf '[[registry]]\nlocation = \"127.0.0.1:1\"\n';"
-          "printf '[[registry.mirror]]\nlocation = \"%s\"\ninsecure = true\n' 127.0.0.1:2 $at/empty $at/keelson",
+          "printf '[[registry.mirror]]\nlocation = \"%s\"\ninsecure = true\n' 127.0.0.1:2 $at/{empty,bare,keelson}",
           NULL);
     assert_int_equal(get_mirrored(f, "127.0.0.1:1", POD_PULL_ALWAYS), ERR_UNAVAILABLE);
     assert_ok(get_mirrored(f, f->address.data, POD_PULL_ALWAYS));
+    shell(f, "grep 'GET /v2/bare/pause/blobs/.* 404' $1/requests", NULL);
     assert_ok(get_mirrored(f, f->address.data, POD_PULL_NEVER));
     assert_int_equal(get_mirrored(f, "other", POD_PULL_NEVER), ERR_NOT_FOUND);
 
@@ -904,6 +928,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_command_cannot_remove_a_preloaded_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_download_continues_where_it_broke_off, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_download_stops_at_its_size, setup, teardown),
         cmocka_unit_test_setup_teardown(a_rate_limit_does_not_block_a_present_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_loopback_registry_needs_no_setting, setup, teardown),
         cmocka_unit_test_setup_teardown(certs_d_has_the_ca_and_the_client_certificate, setup, teardown),
