@@ -125,9 +125,10 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
         b->etc_names = json_get(found, "names");
 
     const bool is_image = real.kind == POD_VOLUME_IMAGE;
+    const bool is_read_only_on_host = json_bool_at(found, "readOnly", false); /* crun would remount it as writable */
     b->binds[b->count++] = (struct oci_bind){.source = source,
                                              .target = m->path,
-                                             .read_only = binds_is_read_only(m, &real),
+                                             .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
                                              .propagation = m->propagation,
                                              .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
                                              .restrictions = restrictions_of(&real, found),

@@ -143,6 +143,14 @@ until_true 30 "the node sees the pod's" node test -e "$work/shared/pod/f"
 node mount -t tmpfs none "$work/shared/node" && node touch "$work/shared/node/f" || fail "mount"
 until_true 5 "the pod sees the node's" kubectl exec mounter -- ls /shared/node/f
 
+step "a pod cannot write where the host has a read-only mount, until the host lifts that"
+mkdir -m 777 "$work/shared/fixed" && node mount --bind -o ro "$work/shared/fixed" "$work/shared/fixed" || fail "mount"
+pod refused "hostPath: {path: $work/shared/fixed}" "touch /data/f"
+until_output 30 "the write fails" "Read-only file system" kubectl logs refused
+node mount -o remount,bind,rw "$work/shared/fixed" || fail "remount"
+pod allowed "hostPath: {path: $work/shared/fixed}" "touch /data/f"
+until_true 30 "the write succeeds" phase_is pod/allowed Succeeded
+
 step "a local volume's disk is formatted if it is empty, and only then"
 for disk in blank swap; do
     truncate -s 16M "$work/$disk.img" && loops+=("$(losetup --find --show "$work/$disk.img")") || fail "losetup"
