@@ -187,23 +187,12 @@ static bool is_seen(const struct view *v, const struct object *quota, const char
     return false;
 }
 
-/* Limits that cannot be counted, such as of a kind that is not served, are not enforced. */
-static struct json *in_force(struct json_doc *d, const struct json *hard, const struct amounts *used)
-{
-    struct json *bounds = json_new_object(d);
-    struct json_iterator i = json_iterate(hard);
-    while (json_next(&i))
-        if (amounts_get(used, i.key) != NULL)
-            json_set_slice(d, bounds, i.key, json_copy(d, i.value));
-    return bounds;
-}
-
 static void quota_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, QUOTAS, key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return;
-    if (v->resources_state == RESOURCES_UNKNOWN) { /* the limits of custom resources would be lifted */
+    if (v->resources_state == RESOURCES_UNKNOWN) { /* the counts of custom resources would be lost */
         plan->again_ms = AGAIN_MS;
         return;
     }
@@ -226,7 +215,8 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
         if (amounts_get(&used, kept.list[i].name) == NULL) /* while claims are not served, pods alone count */
             amounts_set(&used, kept.list[i].name, kept.list[i].is);
     struct json *status = json_new_object(plan->doc);
-    json_set(plan->doc, status, "hard", in_force(plan->doc, hard, &used));
+    /* A limit without a count is listed too: the API server then refuses its objects, and clients await equal lists. */
+    json_set(plan->doc, status, "hard", hard != NULL ? json_copy(plan->doc, hard) : json_new_object(plan->doc));
     json_set(plan->doc, status, "used", amounts_to_json(&used, plan->doc));
     plan_status(plan, QUOTAS, quota, status);
 }

@@ -24,7 +24,7 @@ for namespace in $(kubectl get namespaces -o name); do
     until_true 20 "the account of ${namespace#*/}" account >"$work/out"
 done
 # Who counts is a controller; without one the first count is made here.
-counted() { [ "$(kubectl get resourcequotas -A -o json | jq '[.items[] | select(.status.hard != .spec.hard)] | length')" = 0 ]; }
+counted() { [ "$(kubectl get resourcequotas -A -o json | jq '[.items[] | select((.status.used // {} | keys) != (.spec.hard | keys))] | length')" = 0 ]; }
 if [ "$here" = '^$' ]; then
     kubectl get resourcequotas -A -o json | jq -c '.items[] | {kind, apiVersion, metadata, status: {hard: .spec.hard, used: (.spec.hard | map_values("0"))}}' >"$work/quotas"
     while read -r quota; do

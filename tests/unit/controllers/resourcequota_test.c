@@ -86,9 +86,10 @@ static void counts_what_is_used(void **state)
                   "{\"metadata\":{\"name\":\"m\",\"namespace\":\"ns\",\"uid\":\"m\",\"resourceVersion\":\"7\"}}");
     fake_view_add(v, "configmaps",
                   "{\"metadata\":{\"name\":\"m\",\"namespace\":\"other\",\"uid\":\"n\",\"resourceVersion\":\"7\"}}");
-    /* what nobody here counts is not in force */
+    /* a kind that is not served has a limit but no count */
     expect_status(v,
-                  "{\"hard\":{\"count/configmaps\":\"9\",\"limits.memory\":\"8Gi\",\"pods\":\"9\",\"requests.cpu\":"
+                  "{\"hard\":{\"count/configmaps\":\"9\",\"count/"
+                  "widgets.example.com\":\"1\",\"limits.memory\":\"8Gi\",\"pods\":\"9\",\"requests.cpu\":"
                   "\"4\",\"services\":\"2\"},\"used\":{\"count/configmaps\":\"1\",\"limits.memory\":\"3Gi\",\"pods\":"
                   "\"3\",\"requests.cpu\":\"2250m\",\"services\":\"0\"}}");
 }
@@ -170,8 +171,8 @@ static void counts_custom_resources(void **state)
     expect_status(v, "{\"hard\":{\"count/widgets.example.com\":\"3\",\"pods\":\"1\"},\"used\":{\"count/"
                      "widgets.example.com\":\"1\",\"pods\":\"0\"}}");
     add_quota(v, "\"hard\":{\"count/widgets.example.com\":\"3\",\"pods\":\"1\"}", "");
-    widgets_seen = 0; /* and what never was is not in force yet */
-    expect_status(v, "{\"hard\":{\"pods\":\"1\"},\"used\":{\"pods\":\"0\"}}");
+    widgets_seen = 0; /* without a count, the API server refuses the objects */
+    expect_status(v, "{\"hard\":{\"count/widgets.example.com\":\"3\",\"pods\":\"1\"},\"used\":{\"pods\":\"0\"}}");
     cache_release(&widgets);
 }
 
