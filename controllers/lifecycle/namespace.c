@@ -16,6 +16,7 @@
 #define LOOK_MIN_MS 500 /* between two looks at a namespace that still has content; the longer it takes, the rarer */
 #define UNCACHED_PAGE_OBJECTS 50000 /* Events: no cache says that more are left, so the next page waits for the next look */
 #define LOOK_MAX_MS 60000
+#define SINGLE_DELETIONS_MAX 500 /* in one plan */
 #define LOOK_AT_ONCE_MS 1 /* when nothing is left but the last step */
 
 /* The last object of a resource that leaves a namespace lets it go on. */
@@ -221,6 +222,34 @@ static uint64_t next_look_ms(const struct view *v, const struct object *o, const
     return (uint64_t)MAX(MIN(quarter, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
 }
 
+/* An aggregated API server may lack the verb deletecollection. */
+static bool refuses_collection(const struct view *v, struct plan *plan, const struct resource *r, struct slice namespace)
+{
+    for (struct slice rest = v->failures; rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n'), method = slice_cut(&line, ' '), target = slice_cut(&line, ' ');
+        if (slice_is(method, "DELETE") && slice_has_prefix(line, SLICE("405")) &&
+            slice_is(slice_cut(&target, '?'), resource_path(&plan->arena, r, namespace, (struct slice){0}, NULL)))
+            return true;
+    }
+    return false;
+}
+
+struct clearing {
+    struct plan *plan;
+    const char *resource;
+    const char *const *pods;
+};
+
+static void delete_one(void *arg, struct object *o)
+{
+    const struct clearing *c = arg;
+    if (o->deleting || !plan_has_capacity(c->plan, SINGLE_DELETIONS_MAX))
+        return;
+    plan_delete(c->plan, c->resource, o, "");
+    plan_always(c->plan);
+    plan_if_empty(c->plan, c->pods);
+}
+
 static void delete_content(const struct view *v, struct plan *plan, const struct resource *r, struct slice namespace,
                            const char *const *pods)
 {
@@ -229,6 +258,10 @@ static void delete_content(const struct view *v, struct plan *plan, const struct
     const bool is_cached = v->cache(v, r->name) != NULL; /* what no cache shows may always be there */
     if ((is_cached && c.staying == 0) || (!is_pods(r) && has_pods(v, namespace)))
         return;
+    if (is_cached && !is_pods(r) && refuses_collection(v, plan, r, namespace)) {
+        view_in(v, r->name, namespace, delete_one, &(struct clearing){plan, r->name, pods});
+        return;
+    }
     plan_delete_collection(plan, r->name, namespace, is_cached ? c.n - c.staying + DELETION_PAGE_OBJECTS : UNCACHED_PAGE_OBJECTS);
     plan_always(plan); /* what cannot be deleted holds up nothing else */
     if (c.staying > DELETION_PAGE_OBJECTS)
