@@ -44,7 +44,9 @@ static struct object *owner_in(const struct view *v, const struct resource *r, s
 static enum standing standing_of(const struct view *v, const struct object *dependent, const struct object_owner *owner,
                                  const struct resource **ret_resource, struct object **ret)
 {
-    const struct resource *r = *ret_resource = resources_of_kind(v->resources, owner->api_version, owner->kind);
+    const bool is_old_autoscaler = slice_is(owner->api_version, "autoscaling/v1"); /* the table has one version of a kind */
+    const struct resource *r = *ret_resource =
+        resources_of_kind(v->resources, is_old_autoscaler ? SLICE("autoscaling/v2") : owner->api_version, owner->kind);
     *ret = NULL;
     if (r == NULL && removed_kinds_definition(v->removed, dependent, owner) != NULL)
         return OWNER_REMOVED;
