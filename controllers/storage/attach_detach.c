@@ -112,9 +112,16 @@ static void node_volume_keys(const struct view *v, struct object *node, controll
     view_pods_on(v, node->name, add_volumes_of_pod, &(struct adding){{add, arg}, v});
 }
 
+/* A pod that is deleted before it has a sandbox never starts. If its node is dead, nothing ends the pod. */
+static bool needs_volumes(const struct object *pod)
+{
+    return !pod->ended && !(pod->deleting && slice_is(name_at(pod, "status.phase"), "Pending") &&
+                            name_at(pod, "status.podIP").size == 0);
+}
+
 static bool pod_matters(const struct object *old, const struct object *new)
 {
-    return !slice_equal(old->node, new->node) || old->ended != new->ended;
+    return !slice_equal(old->node, new->node) || needs_volumes(old) != needs_volumes(new);
 }
 
 static void claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
@@ -265,10 +272,17 @@ static void want_claim(void *arg, struct object *o)
         (void)add_want(l, l->lost, name); /* its handle is unknown */
 }
 
+static void want_if_ephemeral(void *arg, struct object *claim)
+{
+    const struct look *l = arg;
+    if (claim_is_ephemeral_of(claim, l->pod))
+        want_claim(arg, claim);
+}
+
 static void want_pod(void *arg, struct object *pod)
 {
     struct look *l = arg;
-    if (pod->ended)
+    if (!needs_volumes(pod))
         return;
     l->pod = pod;
     for (size_t i = 0; i < pod->claim_count; i++) {
@@ -280,7 +294,7 @@ static void want_pod(void *arg, struct object *pod)
         else
             view_claiming(l->v, VOLUMES, c->namespace, c->name, want_volume, l);
     }
-    view_owned(l->v, CLAIMS, slice_str(pod->uid), want_claim, l); /* its ephemeral volumes */
+    view_owned(l->v, CLAIMS, slice_str(pod->uid), want_if_ephemeral, l);
 }
 
 static void notify_pods(const struct look *l, const struct json *want, const char *type, const char *reason,
@@ -345,7 +359,7 @@ static bool is_held_elsewhere(struct attaching *a, struct slice node)
 static void add_user(void *arg, struct object *pod)
 {
     struct attaching *a = arg;
-    if (pod->ended || pod->node.size == 0 || view_get(a->v, "nodes", pod->node) == NULL)
+    if (!needs_volumes(pod) || pod->node.size == 0 || view_get(a->v, "nodes", pod->node) == NULL)
         return;
     a->next.pod = pod;
     ARENA_GROW(&a->plan->arena, a->users, a->count, a->capacity, (size_t)8);

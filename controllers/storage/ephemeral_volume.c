@@ -26,11 +26,17 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
         add(arg, slice_str(pod->key));
 }
 
-/* The claim may have been deleted, or may have belonged to an older pod of the same name. */
+/* A claim that is gone may have had a name that a pod needs, whoever owned it. The pod's name ends at any dash. */
 static void claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
 {
-    if (view_get(v, CLAIMS, slice_str(claim->key)) != claim)
-        controller_owner_key(claim, "Pod", add, arg);
+    if (view_get(v, CLAIMS, slice_str(claim->key)) == claim)
+        return;
+
+    for (const char *dash = strchr(claim->key, '-'); dash != NULL; dash = strchr(dash + 1, '-')) {
+        struct object *pod = view_get(v, "pods", slice_of(claim->key, (size_t)(dash - claim->key)));
+        if (pod != NULL)
+            pod_keys(v, pod, add, arg);
+    }
 }
 
 static const struct controller_watch ephemeral_watches[] = {

@@ -9,12 +9,14 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/quantity.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "persistentvolume-controller"
 #define PROVISIONER "volume.kubernetes.io/storage-provisioner"
+#define PRE_RESIZE "volume.alpha.kubernetes.io/pre-resize-capacity"
 #define NODE_RETRY_MS 2000
 
 struct binding {
@@ -100,6 +102,17 @@ static bool is_in(const struct binding *b, const char *phase)
     return slice_is(json_string_at(b->claim, "status.phase"), phase);
 }
 
+/* A resizer notes the earlier size on a volume whose file system has yet to grow. A new claim starts with that size,
+ * so that a node completes the expansion. */
+static struct json *capacity_at_binding(struct json_doc *d, const struct json *volume)
+{
+    struct json *capacity = json_copy(d, json_at(volume, "spec.capacity"));
+    struct quantity before;
+    if (capacity != NULL && quantity_parse(volume_annotation(volume, PRE_RESIZE), &before, NULL) == 0)
+        json_set_string(d, capacity, "storage", volume_annotation(volume, PRE_RESIZE));
+    return capacity;
+}
+
 /* `volume` is NULL for an unbound claim. A bound claim's capacity may have grown since binding. */
 static void set_status(struct binding *b, const char *phase, const struct json *volume)
 {
@@ -114,7 +127,7 @@ static void set_status(struct binding *b, const char *phase, const struct json *
     } else {
         json_set(d, status, "accessModes", json_copy(d, json_at(volume, "spec.accessModes")));
         if (!is_in(b, "Bound") || json_get(status, "capacity") == NULL)
-            json_set(d, status, "capacity", json_copy(d, json_at(volume, "spec.capacity")));
+            json_set(d, status, "capacity", capacity_at_binding(d, volume));
         if (is_in(b, "Pending") && volume_attributes_class(volume).size > 0) /* later it is the resizer's field */
             json_set_string(d, status, "currentVolumeAttributesClassName", volume_attributes_class(volume));
     }
@@ -187,7 +200,8 @@ static void choose_default(void *arg, struct object *o)
 static bool give_class(struct binding *b)
 {
     const struct object *class = NULL;
-    if (volume_class_name(b->claim).size > 0 || json_at(b->claim, "spec.storageClassName") != NULL)
+    if (json_get(json_at(b->claim, "metadata.annotations"), BETA_CLASS) != NULL ||
+        json_at(b->claim, "spec.storageClassName") != NULL)
         return false;
     view_each(b->view, CLASSES, choose_default, &class);
     if (class == NULL)
@@ -283,6 +297,8 @@ static void bind_named(struct binding *b, struct slice name)
     const struct json *volume = o == NULL ? NULL : object_tree(o, b->plan->doc);
     bool free = json_at(volume, "spec.claimRef") == NULL;
     const char *mismatch = volume == NULL || !free ? NULL : volume_mismatch(volume, b->claim);
+    if (volume != NULL && free && o->deleting)
+        mismatch = arena_printf(&b->plan->arena, "the volume is marked for deletion \"%s\"", o->key);
     if (mismatch != NULL)
         emit_event(
             b, "Warning", "VolumeMismatch",
@@ -367,13 +383,32 @@ static void claim_reconcile(struct binding *b)
         wait_for_volume(b, class);
 }
 
+/* A terminating claim keeps its volume while a pod uses it. Otherwise another claim could get a volume that is
+ * mounted. The server confirms the claim, because a binding to a deleted one would release the volume. */
+static void keep_while_used(struct binding *b, const struct object *claim)
+{
+    const struct slice name = json_string_at(b->claim, "spec.volumeName");
+    const struct object *volume = view_get(b->view, VOLUMES, name);
+    struct slice node = {0};
+    if (volume_annotation(b->claim, BIND_COMPLETED).size == 0 || (volume != NULL && volume->claim_count > 0))
+        return;
+
+    claim_each_user(b->view, claim, note_node, &node);
+    if (node.size == 0)
+        return;
+    plan_premise(b->plan, CLAIMS, claim, "spec.volumeName");
+    keep_bound(b, name);
+}
+
 static void binder_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     bool of_claim = slice_find(key, '/') < key.size;
     const struct object *o = view_get(v, of_claim ? CLAIMS : VOLUMES, key);
     if (o != NULL && !of_claim)
         volume_reconcile(v, o, plan);
-    else if (o != NULL && !o->deleting)
+    else if (o != NULL && o->deleting)
+        keep_while_used(&(struct binding){v, plan, object_tree(o, plan->doc)}, o);
+    else if (o != NULL)
         claim_reconcile(&(struct binding){v, plan, object_tree(o, plan->doc)});
 }
 

@@ -1,6 +1,7 @@
 /* Matches volumes and claims; see volumes.h. */
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
 #include "common/kube/quantity.h"
 #include "common/kube/selector.h"
@@ -17,6 +18,23 @@ void volume_annotate(struct json_doc *d, struct json *object, const char *name, 
     json_set_str(d, json_ensure_object(d, object, "metadata.annotations"), name, value);
 }
 
+bool claim_is_ephemeral_of(const struct object *claim, const struct object *pod)
+{
+    static const char *const list[] = {"spec.volumes"}, *const paths[] = {"name", "ephemeral"};
+    struct slice volumes, one, v[ARRAY_LEN(paths)];
+    const size_t dash = strlen(pod->key); /* the claim's key is the pod's, a dash and the volume's name */
+    if (claim->controller_uid == NULL || strcmp(claim->controller_uid, pod->uid) != 0 ||
+        strncmp(claim->key, pod->key, dash) != 0 || claim->key[dash] != '-' ||
+        json_pick(bytes_slice(pod->json), list, 1, &volumes, NULL) != 0)
+        return false;
+
+    for (size_t at = 0; json_pick_element(volumes, &at, &one);)
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) == 0 && v[1].size > 0 &&
+            slice_is(json_unquoted(v[0]), claim->key + dash + 1))
+            return true;
+    return false;
+}
+
 void claim_each_user(const struct view *v, const struct object *claim, cache_each_fn *each, void *arg)
 {
     const struct object_owner *owner = object_controller(claim);
@@ -25,7 +43,7 @@ void claim_each_user(const struct view *v, const struct object *claim, cache_eac
         return;
     char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(owner->name));
     struct object *pod = view_get(v, "pods", slice_str(key));
-    if (pod != NULL && slice_is(owner->uid, pod->uid))
+    if (pod != NULL && claim_is_ephemeral_of(claim, pod))
         each(arg, pod);
     mem_free(key);
 }
@@ -38,7 +56,7 @@ struct json *volume_finalizers_without(struct json_doc *d, const struct json *ob
 
 struct slice volume_class_name(const struct json *object)
 {
-    struct slice old = volume_annotation(object, "volume.beta.kubernetes.io/storage-class");
+    struct slice old = volume_annotation(object, BETA_CLASS);
     return old.size > 0 ? old : json_string_at(object, "spec.storageClassName");
 }
 
@@ -148,11 +166,14 @@ static uint64_t order_of(const struct json *claim, const struct object *volume)
     return hash_bytes(json_string_at(claim, "metadata.uid")) * 31 ^ hash_bytes(volume->name);
 }
 
+/* A volume that several nodes can share is kept for a claim that needs that. */
 static bool is_better(const struct choice *c, struct quantity size, size_t modes, uint64_t order)
 {
-    int larger = quantity_compare(size, c->size);
-    return c->best == NULL || larger < 0 ||
-           (larger == 0 && (modes < c->modes || (modes == c->modes && order < c->order)));
+    if (c->best == NULL || modes != c->modes)
+        return c->best == NULL || modes < c->modes;
+
+    const int larger = quantity_compare(size, c->size);
+    return larger < 0 || (larger == 0 && order < c->order);
 }
 
 static void try_free(void *arg, struct object *o)

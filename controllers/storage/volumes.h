@@ -16,6 +16,7 @@
 #define BIND_COMPLETED "pv.kubernetes.io/bind-completed"           /* on a claim: it was bound once */
 #define BOUND_BY_CONTROLLER "pv.kubernetes.io/bound-by-controller" /* on both: the user did not choose the other side */
 #define PROVISIONED_BY "pv.kubernetes.io/provisioned-by"
+#define BETA_CLASS "volume.beta.kubernetes.io/storage-class"
 #define SELECTED_NODE "volume.kubernetes.io/selected-node" /* on a claim: the node of its first pod */
 
 #define LOCAL_PATH_PROVISIONER "keelson.io/local-path" /* also the finalizer of its volumes */
@@ -37,13 +38,15 @@ bool volume_class_waits(const struct json *class);
 bool volume_is_for(const struct json *volume, const struct json *claim);
 /* Why the volume does not satisfy the claim, in Kubernetes' words; NULL: it does. */
 const char *volume_mismatch(const struct json *volume, const struct json *claim);
-/* The volume for a claim that names none: one that is reserved for it, or else the smallest `free` one that
- * satisfies it. NULL if there is none. */
+/* The volume for a claim that names none: one that is reserved for it, or else a `free` one that satisfies
+ * it: the smallest of those with the fewest access modes. NULL if there is none. */
 struct object *volume_for_claim(const struct view *v, const struct json *claim, bool free);
 
 /* The finalizers of the object without this one; NULL: it does not have it. */
 struct json *volume_finalizers_without(struct json_doc *d, const struct json *object, const char *name);
 
+/* True if the claim is that of one of the pod's ephemeral volumes. A pod may also own claims that only others use. */
+bool claim_is_ephemeral_of(const struct object *claim, const struct object *pod);
 /* Visits the pods that use the claim, also as an ephemeral volume. */
 void claim_each_user(const struct view *v, const struct object *claim, cache_each_fn *each, void *arg);
 

@@ -198,6 +198,9 @@ static const struct {
     {"", "", "", "", "", "", "3Gi", "2Gi", "c:Bound>v2 v1:Available v2:Bound>c", ""},
     {"", "", "", "", "", "", "500Mi", "2Gi", "c:Bound>v2 v1:Available v2:Bound>c", ""},
     {"", "", "", "", "", "", "1023Mi", "1Mi", "c:Pending v1:Available v2:Available", "FailedBinding"},
+    /* but the fewest access modes come first */
+    {"", "", "", "", ",\"accessModes\":[\"ReadWriteOnce\"]", "", "1Gi", "9Gi", "c:Bound>v2 v1:Available v2:Bound>c",
+     ""},
     /* class, mode, labels */
     {",\"storageClassName\":\"s\"", "", "", "", ",\"storageClassName\":\"s\"", "", "1Gi", "9Gi",
      "c:Bound>v2 v1:Available v2:Bound>c", ""},

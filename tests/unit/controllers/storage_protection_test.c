@@ -20,6 +20,7 @@ static void add(struct fake_view *v, const char *resource, const char *namespace
 #define USES(claim)                                                                                                    \
     "\"volumes\":[{\"name\":\"e\",\"emptyDir\":{}},{\"name\":\"a\",\"persistentVolumeClaim\":{\"claimName\":\"" claim  \
     "\"}}]"
+#define EPHEMERAL "\"volumes\":[{\"name\":\"c\",\"ephemeral\":{}}]"
 #define OWNED(uid)                                                                                                     \
     ",\"ownerReferences\":[{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"name\":\"p\",\"uid\":\"" uid                      \
     "\",\"controller\":true}]"
@@ -48,11 +49,12 @@ static void claims_wait_for_pods(void **state)
         {GOING HELD("pvc"), "", "null"},
         {GOING HELD_TWICE, "", "[\"x.y/z\"]"},
         {GOING, "", NULL},
-        {GOING HELD("pvc"), "\"nodeName\":\"n\"," USES("c"), NULL},
+        {GOING HELD("pvc"), "\"nodeName\":\"n\"," USES("p-c"), NULL},
         {GOING HELD("pvc"), "\"nodeName\":\"n\"," USES("other"), "null"},
-        {GOING HELD("pvc"), USES("c"), "null"}, /* it has not been placed, and will not start */
-        {GOING HELD("pvc") OWNED("u-p"), "\"nodeName\":\"n\"", NULL},
-        {GOING HELD("pvc") OWNED("older"), "\"nodeName\":\"n\"", "null"},
+        {GOING HELD("pvc"), USES("p-c"), "null"}, /* it has not been placed, and will not start */
+        {GOING HELD("pvc") OWNED("u-p"), "\"nodeName\":\"n\"," EPHEMERAL, NULL},
+        {GOING HELD("pvc") OWNED("u-p"), "\"nodeName\":\"n\"", "null"}, /* it only owns the claim */
+        {GOING HELD("pvc") OWNED("older"), "\"nodeName\":\"n\"," EPHEMERAL, "null"},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         (void)fake_view_teardown(state);
@@ -60,9 +62,9 @@ static void claims_wait_for_pods(void **state)
         struct fake_view *v = *state;
         char *spec = mem_printf(",\"spec\":{%s},\"status\":{\"phase\":\"Running\"}", cases[i].pod);
         add(v, "pods", NS, "p", "", spec);
-        add(v, CLAIMS, NS, "c", cases[i].meta, "");
+        add(v, CLAIMS, NS, "p-c", cases[i].meta, "");
         v->view.wall_us += LATER_US;
-        assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), cases[i].finalizers, i);
+        assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/p-c"), cases[i].finalizers, i);
         mem_free(spec);
     }
 }
@@ -72,11 +74,12 @@ static void ephemeral_claims_do_not_wait_for_a_stopped_pod(void **state)
 {
     struct fake_view *v = *state;
     add(v, "pods", NS, "p", GOING ",\"deletionGracePeriodSeconds\":0",
-        ",\"spec\":{\"nodeName\":\"n\"," USES("named") "}");
-    add(v, CLAIMS, NS, "c", GOING HELD("pvc") OWNED("u-p"), "");
+        ",\"spec\":{\"nodeName\":\"n\",\"volumes\":[{\"name\":\"c\",\"ephemeral\":{}},"
+        "{\"name\":\"a\",\"persistentVolumeClaim\":{\"claimName\":\"named\"}}]}");
+    add(v, CLAIMS, NS, "p-c", GOING HELD("pvc") OWNED("u-p"), "");
     add(v, CLAIMS, NS, "named", GOING HELD("pvc"), "");
     v->view.wall_us += LATER_US;
-    assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), "null", 0);
+    assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/p-c"), "null", 0);
     assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/named"), NULL, 1);
 }
 
