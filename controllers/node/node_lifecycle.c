@@ -37,6 +37,17 @@ static const struct object *lease_of(const struct view *v, const struct object *
                     slice_str(arena_printf(&plan->arena, LEASES "/%.*s", SLICE_ARGS(node->name))));
 }
 
+/* When the agent last wrote the status. Others write a Node too, so a version is news only until its heartbeat has been
+ * seen here. The timeline remembers since when a newer one is absent. */
+static int64_t reported_us(const struct view *v, const struct object *o, struct plan *plan)
+{
+    const struct json *ready = condition_find(json_get(object_tree(o, plan->doc), "status"), "Ready");
+    const char *heartbeat = arena_printf(&plan->arena, "%s %.*s %.*s", o->uid, SLICE_ARGS(json_string_at(ready, "lastHeartbeatTime")),
+                                         SLICE_ARGS(json_string_at(ready, "lastTransitionTime")));
+    const int64_t first_us = view_absent_since_us(v, slice_str(heartbeat));
+    return MIN(view_seen_us(v, o), first_us);
+}
+
 /* How long until the node counts as silent, in ms; 0: it does. */
 static uint64_t time_left(const struct view *v, const struct object *o, struct plan *plan)
 {
@@ -44,12 +55,14 @@ static uint64_t time_left(const struct view *v, const struct object *o, struct p
     int64_t since = 0, grace_us = grace_ms(v) * 1000;
     if (lease != NULL) {
         /* A status that says Ready is news from the agent as well: one that comes back writes it before its Lease. */
-        since = o->ready == OBJECT_READY ? MAX(view_seen_us(v, lease), view_seen_us(v, o)) : view_seen_us(v, lease);
+        since = view_seen_us(v, lease);
+        if (o->ready == OBJECT_READY && since + grace_us <= v->wall_us)
+            since = reported_us(v, o, plan);
     } else {
         grace_us = (int64_t)(v->node_startup_grace_ms > 0 ? v->node_startup_grace_ms : NODE_STARTUP_GRACE_MS) * 1000;
         const struct json *ready = condition_find(json_get(object_tree(o, plan->doc), "status"), "Ready");
         const bool reports = o->ready != OBJECT_READY_UNKNOWN && json_string_at(ready, "lastHeartbeatTime").size > 0;
-        since = reports ? view_seen_us(v, o) : view_since_us(v, o, o->created_us);
+        since = reports ? reported_us(v, o, plan) : view_since_us(v, o, o->created_us);
     }
     int64_t left = since + grace_us - v->wall_us;
     return left <= 0 ? 0 : (uint64_t)left / 1000 + 1;
@@ -137,12 +150,19 @@ static const struct json *find_taint(const struct json *taints, const struct tai
     return NULL;
 }
 
-static struct json *new_taint(struct json_doc *d, const struct taint_rule *rule, int64_t wall_us)
+/* A taint that evicts inherits the time of the one that it replaces. Otherwise the pods of a node that alternates between
+ * not ready and unreachable would never go. */
+static struct json *new_taint(struct json_doc *d, const struct taint_rule *rule, const struct json *before, int64_t wall_us)
 {
     struct json *taint = json_new_object(d);
     json_set_str(d, taint, "key", rule->key);
     json_set_str(d, taint, "effect", rule->effect);
     json_set_time(d, taint, "timeAdded", wall_us);
+    for (const struct taint_rule *other = taint_rules; other < taint_rules + ARRAY_LEN(taint_rules); other++) {
+        const struct json *added = json_get(find_taint(before, other), "timeAdded");
+        if (added != NULL && strcmp(rule->effect, "NoExecute") == 0 && strcmp(other->effect, "NoExecute") == 0)
+            json_set(d, taint, "timeAdded", json_copy(d, added));
+    }
     return taint;
 }
 
@@ -161,7 +181,7 @@ static struct json *wanted_taints(const struct view *v, struct json_doc *d, cons
     }
     for (size_t k = 0; k < ARRAY_LEN(taint_rules); k++)
         if (rule_holds(&taint_rules[k], judged) && find_taint(before, &taint_rules[k]) == NULL)
-            json_append(taints, new_taint(d, &taint_rules[k], v->wall_us));
+            json_append(taints, new_taint(d, &taint_rules[k], before, v->wall_us));
     return taints;
 }
 
@@ -181,6 +201,21 @@ static void write_taints(const struct view *v, struct plan *plan, struct object 
     else
         json_set(plan->doc, spec, "taints", taints);
     plan_update(plan, "nodes", (struct slice){0}, o->name, NULL, body);
+}
+
+/* Older manifests select nodes by the deprecated labels, which not every agent sets. */
+static void write_labels(struct plan *plan, const struct object *o)
+{
+    static const char *const deprecated[] = {"beta.kubernetes.io/arch", "beta.kubernetes.io/os"};
+    struct json *labels = json_new_object(plan->doc);
+    for (size_t i = 0; i < ARRAY_LEN(deprecated); i++) {
+        const struct slice value = object_label(o, slice_str(deprecated[i] + strlen("beta."))),
+                           old = object_label(o, slice_str(deprecated[i]));
+        if (value.data != NULL && (old.data == NULL || !slice_equal(old, value)))
+            json_set_string(plan->doc, labels, deprecated[i], value);
+    }
+    if (json_size(labels) > 0)
+        plan_patch_metadata(plan, "nodes", o, "labels", labels);
 }
 
 static void node_lifecycle_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -209,6 +244,8 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     }
     if (silent)
         view_pods_on(v, o->name, silence_pod, &(struct silencing){v, plan});
+    if (plan->count == 0) /* it would conflict with the other writes */
+        write_labels(plan, o);
 }
 
 const struct controller controller_node_lifecycle = {

@@ -22,13 +22,17 @@ struct zone {
     int64_t last_us;      /* the time of the last eviction */
 };
 
+/* Kubernetes prefers the deprecated labels. */
 static struct slice region_of(const struct object *node)
 {
-    return object_label(node, SLICE("topology.kubernetes.io/region"));
+    const struct slice old = object_label(node, SLICE("failure-domain.beta.kubernetes.io/region"));
+    return old.data != NULL ? old : object_label(node, SLICE("topology.kubernetes.io/region"));
 }
+
 static struct slice zone_of(const struct object *node)
 {
-    return object_label(node, SLICE("topology.kubernetes.io/zone"));
+    const struct slice old = object_label(node, SLICE("failure-domain.beta.kubernetes.io/zone"));
+    return old.data != NULL ? old : object_label(node, SLICE("topology.kubernetes.io/zone"));
 }
 
 static bool waits_longer(const struct object *a, const struct object *b)

@@ -43,16 +43,45 @@ static int64_t bound_us(const struct view *v, const struct object *o, const stru
     return view_since_us(v, o, time_parse(json_string_at(scheduled, "lastTransitionTime"), &us) == 0 ? us : o->created_us);
 }
 
-/* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */
-static int64_t deadline(const struct view *v, const struct object *node, int64_t arrived_us, const struct tolerations *tolerations, const struct json *taint)
+/* INT64_MAX: never. `toleration` may be NULL. */
+static int64_t expiry_us(const struct json *toleration, int64_t since_us)
 {
-    const struct json *toleration = tolerations_find(tolerations, taint);
-    int64_t seconds = 0;
     if (toleration != NULL && json_get(toleration, "tolerationSeconds") == NULL)
         return INT64_MAX;
-    if (toleration != NULL)
-        seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
-    return MAX(tainted_us(v, node, taint), arrived_us) + saturate_us(seconds);
+    return since_us + saturate_us(MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0));
+}
+
+/* The taint that this one may have replaced, keeping its time (node_lifecycle.c). NULL: there is none. */
+static const struct json *counterpart(struct json_doc *d, const struct json *taint)
+{
+    const struct slice key = json_string_at(taint, "key");
+    if (!slice_is(key, TAINT_NOT_READY) && !slice_is(key, TAINT_UNREACHABLE))
+        return NULL;
+    struct json *other = json_copy(d, taint);
+    json_set_str(d, other, "key", slice_is(key, TAINT_NOT_READY) ? TAINT_UNREACHABLE : TAINT_NOT_READY);
+    return other;
+}
+
+struct tenancy {
+    const struct view *view;
+    struct json_doc *doc;
+    const struct object *node;
+    int64_t arrived_us;
+    const struct json *list; /* the pod's tolerations */
+    struct tolerations tolerations;
+};
+
+/* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. If the node's readiness has
+ * changed since the taint's time, the toleration begins again, but ends once that of both taints has run out. */
+static int64_t deadline(const struct tenancy *t, const struct json *taint)
+{
+    const struct json *toleration = tolerations_find(&t->tolerations, taint), *other = counterpart(t->doc, taint);
+    const int64_t since_us = MAX(tainted_us(t->view, t->node, taint), t->arrived_us), own_us = expiry_us(toleration, since_us);
+    if (other == NULL || t->node->ready_since_us == 0)
+        return own_us;
+    const int64_t changed_us = view_since_us(t->view, t->node, t->node->ready_since_us);
+    const int64_t both_us = MAX(own_us, expiry_us(taint_tolerated_by(other, t->list), since_us));
+    return MIN(expiry_us(toleration, MAX(since_us, changed_us)), both_us);
 }
 
 static void evict(const struct view *v, struct plan *plan, struct object *o, const struct object *node)
@@ -76,16 +105,16 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     const struct json *pod = object_tree(o, plan->doc);
     if (o->deleting && slice_is(json_string_at(condition_find(json_get(pod, "status"), POD_DISRUPTION), "status"), "True"))
         return; /* a pod that is terminating for another cause still gets the condition */
-    const int64_t arrived_us = bound_us(v, o, pod);
+    struct tenancy t = {.view = v, .doc = plan->doc, .node = node, .arrived_us = bound_us(v, o, pod),
+                        .list = reduced_tolerations(pod, plan->doc)};
     int64_t when = INT64_MAX;
     const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
     struct json_iterator i = json_iterate(taints);
-    struct tolerations tolerations;
-    tolerations_init(&tolerations, reduced_tolerations(pod, plan->doc), taints);
+    tolerations_init(&t.tolerations, t.list, taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
-            when = MIN(when, deadline(v, node, arrived_us, &tolerations, i.value));
-    tolerations_release(&tolerations);
+            when = MIN(when, deadline(&t, i.value));
+    tolerations_release(&t.tolerations);
     if (when <= v->wall_us)
         evict(v, plan, o, node);
     else if (when < INT64_MAX)
