@@ -1,5 +1,5 @@
 /* The csr-cleaner controller deletes certificate requests: an hour after they were issued, denied or failed, after a
- * day of pending, or when their certificate expires. A node's issued server certificate stays until it expires,
+ * day without a decision or a certificate, or when their certificate expires. A node's issued server certificate stays until it expires,
  * because `keelson` compares it with the names and addresses of new masters. */
 #include "common/base.h"
 
@@ -13,20 +13,23 @@
 
 static const struct controller_watch cleaner_watches[] = {{.resource = CSRS}, {0}};
 
-/* An approved request waits for its certificate without a time limit. */
-static bool is_over(const struct json *csr, struct slice type)
+/* How long a request stays after it got this condition. 0: the condition sets no limit. */
+static int64_t kept_us(const struct json *csr, struct slice type)
 {
-    return slice_is(type, "Denied") || slice_is(type, "Failed") || (slice_is(type, "Approved") && csr_is_issued(csr));
+    if (slice_is(type, "Approved"))
+        return csr_is_issued(csr) ? HOUR_US : 24 * HOUR_US;
+    return slice_is(type, "Denied") || slice_is(type, "Failed") ? HOUR_US : 0;
 }
 
 static int64_t decided_until_us(const struct view *v, const struct object *o, const struct json *csr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "status.conditions"));
     int64_t until_us = INT64_MAX, since_us;
-    while (json_next(&i))
-        if (is_over(csr, json_string_at(i.value, "type")) &&
-            time_parse(json_string_at(i.value, "lastUpdateTime"), &since_us) == 0)
-            until_us = MIN(until_us, view_since_us(v, o, since_us) + HOUR_US);
+    while (json_next(&i)) {
+        const int64_t kept = kept_us(csr, json_string_at(i.value, "type"));
+        if (kept > 0 && time_parse(json_string_at(i.value, "lastUpdateTime"), &since_us) == 0)
+            until_us = MIN(until_us, view_since_us(v, o, since_us) + kept);
+    }
     return until_us;
 }
 

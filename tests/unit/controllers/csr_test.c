@@ -613,10 +613,10 @@ static void when_requests_go(void **state)
         const char *conditions;
         int64_t hours; /* 0: never */
     } cases[] = {{"", 24},
-                 {APPROVED, 0},
+                 {APPROVED, 24},
                  {"{\"type\":\"Denied\",\"lastUpdateTime\":\"" NOW "\"}", 1},
                  {APPROVED ",{\"type\":\"Failed\",\"lastUpdateTime\":\"" NOW "\"}", 1},
-                 {APPROVED ",{\"type\":\"Seen\",\"lastUpdateTime\":\"" NOW "\"}", 0}};
+                 {"{\"type\":\"Seen\",\"lastUpdateTime\":\"" NOW "\"}", 0}};
     int64_t now_us = f->view.view.wall_us;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         put(f, &(struct made){CSR_CLIENT, "kube-apiserver-client", CLIENT_USAGES, cases[i].conditions, NULL});
