@@ -167,6 +167,7 @@ async function main() {
   const seeds = Array.from({ length: setting('SEEDS', 500) }, (_, i) => setting('SEED', 1) + i);
   const queue = [
     ...Object.entries(scenarios).map(([name, list]) => [name, [...list, deleteNamespace]]),
+    ...Object.entries(require('./controllers_resources.js').resourceScenarios).map(([name, list]) => [name, [...list, deleteNamespace]]),
     ...quotaMoves().map(([name, list]) => [name, [...list, deleteContent]]),
     ...seeds.map(seed => [`seed ${seed}`, [...generated(seed), deleteContent]]),
   ].filter(([name]) => only.test(name));
