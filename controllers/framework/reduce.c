@@ -161,6 +161,7 @@ static const struct reduce_field pod_fields[] = {
     {.path = "spec.resources"},
     {.path = "spec.resourceClaims"},
     {.path = "status.phase"},
+    {.path = "status.reason", .when = FAILED},
     {.path = "status.podIP"},
     {.path = "status.podIPs", .when = DUAL_STACK},
     {.path = "status.startTime"},

@@ -1,5 +1,5 @@
 /* The terminated-pod-gc controller keeps terminated pods for inspection up to a limit, and deletes the oldest beyond
- * it. */
+ * it. Evicted pods go first, because their controllers have replaced them. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -46,6 +46,20 @@ static int older(const void *x, const void *y)
     return order != 0 ? order : strcmp(a->key, b->key);
 }
 
+/* Moves the evicted pods to the front, and returns their number. */
+static size_t put_evicted_first(struct finished *f)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < f->count; i++) {
+        const struct object *pod = f->pods[i];
+        if (strstr(pod->json->data, "\"reason\":\"Evicted\"") == NULL)
+            continue;
+        f->pods[i] = f->pods[count];
+        f->pods[count++] = pod;
+    }
+    return count;
+}
+
 static void terminated_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct finished f = {0};
@@ -54,7 +68,9 @@ static void terminated_reconcile(const struct view *v, struct slice key, struct 
     view_each(v, "pods", add_finished, &f);
     if (f.count > kept) {
         size_t n = MIN(f.count - kept, (size_t)BURST);
-        qsort(f.pods, f.count, sizeof f.pods[0], older);
+        const size_t evicted = put_evicted_first(&f);
+        qsort(f.pods, evicted, sizeof f.pods[0], older);
+        qsort(f.pods + evicted, f.count - evicted, sizeof f.pods[0], older);
         for (size_t i = 0; i < n; i++)
             plan_delete(plan, "pods", f.pods[i], "");
         plan->cut = f.count - kept > n;

@@ -194,6 +194,16 @@ static void any_claim_that_frees_its_name_wakes_the_pod(void **state)
     buf_release(&keys);
 }
 
+static void evicted_pods_are_collected_first(void **state)
+{
+    struct fake_view *v = *state;
+    const struct row row = {"evicted", &controller_terminated_pod_gc, "finished", .has = "pods/b ", .lacks = "pods/a"};
+    v->view.finished_pods = 1;
+    add(v, POD("a", "", "", "'phase':'Failed'"));
+    add(v, POD("b", "", "", "'phase':'Failed','reason':'Evicted'"));
+    assert_true(plans(v, &row));
+}
+
 #define BEATING(time) NODE("n", "", "", UP ",'lastHeartbeatTime':'2023-11-14T" time "Z'")
 
 /* Its Lease is not renewed, and the Node is written every 30 seconds. */
@@ -225,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(every_row_holds),
         CASE(any_claim_that_frees_its_name_wakes_the_pod),
+        CASE(evicted_pods_are_collected_first),
         CASE(only_a_new_heartbeat_keeps_a_node_ready),
     };
     return RUN_TESTS(tests);
