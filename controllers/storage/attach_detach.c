@@ -198,6 +198,7 @@ struct look {
     const struct json *in_use, *listed; /* status.volumesInUse and volumesAttached, by the names of attachments */
     bool forced;                        /* the node cannot unmount anything any more */
     bool silent;                        /* the node is unresponsive or not ready */
+    bool missing;                       /* it has no Node, so its host may still have any disk mounted */
     struct json *wanted;   /* names of attachments → {"pods": their keys, "volume": as the Node lists it} */
     struct json *lost;     /* the same without "volume", by the names of missing PersistentVolumes */
     struct json *attached; /* the new volumesAttached */
@@ -524,7 +525,7 @@ static bool is_overdue(const struct look *l, const struct object *attachment, co
         plan_patch_metadata(l->plan, ATTACHMENTS, attachment, "annotations", annotations);
         since_us = l->v->wall_us;
     }
-    return !is_ahead(l, view_since_us(l->v, attachment, since_us) + UNMOUNT_MAX_US) && l->silent;
+    return !is_ahead(l, view_since_us(l->v, attachment, since_us) + UNMOUNT_MAX_US) && (l->silent || l->missing);
 }
 
 static void want_again(const struct look *l, const struct object *attachment, const struct json *tree)
@@ -570,7 +571,7 @@ static void keep_or_detach(void *arg, struct object *attachment)
     }
 
     const struct json *want = json_get_slice(l->wanted, attachment->name);
-    const bool is_mounted = !l->forced && json_get_slice(l->in_use, attachment->name) != NULL;
+    const bool is_mounted = l->missing || (!l->forced && json_get_slice(l->in_use, attachment->name) != NULL);
     want = want != NULL ? want : json_get_slice(l->lost, volume);
     if (want != NULL)
         want_again(l, attachment, tree);
@@ -610,6 +611,7 @@ static void attach_detach_reconcile(const struct view *v, struct slice key, stru
                      .listed = by_attachment(plan, key, listed),
                      .forced = is_out_of_service(node),
                      .silent = o != NULL && o->ready != OBJECT_READY,
+                     .missing = o == NULL,
                      .wanted = json_new_object(plan->doc),
                      .lost = json_new_object(plan->doc),
                      .attached = json_new_array(plan->doc)};

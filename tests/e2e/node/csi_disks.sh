@@ -28,15 +28,18 @@ attached() {
 }
 mounted=("$(attachment once node-1)" "$(attachment single node-1)" "$(attachment shared node-1)")
 uids() { kubectl get "${mounted[@]}" -o 'jsonpath={.items[*].metadata.uid}' 2>&1; }
-# The control: an attachment that no pod needs is deleted, so the controller has reconciled the node.
-expect_kept() {
+counts_down() { kubectl get "$1" -o 'jsonpath={.metadata.annotations}' | grep -q unused-since; } # attachment
+# The control: the controller has acted on an attachment that no pod needs, so it has reconciled the node.
+expect_kept() { # what then holds for that attachment
     local unused
     unused=$(attachment unused node-1)
     must create -f - <<<"---
 {apiVersion: storage.k8s.io/v1, kind: VolumeAttachment, metadata: {name: ${unused#*/}},
   spec: {attacher: $driver, nodeName: node-1, source: {persistentVolumeName: unused}}}"
-    until_true 20 "an unused attachment is deleted" is_gone "$unused"
+    until_true 20 "an unused attachment: $1" "$1" "$unused"
+    must delete "$unused" --ignore-not-found
     expect "the attachments of the running pods" "^$before$" "$(uids)"
+    ! counts_down "${mounted[0]}" || fail "a disk with a running pod counts as unused"
 }
 
 step "pods with attached disks"
@@ -69,7 +72,7 @@ step "the Node of a live host is deleted"
 read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 kill -KILL "$agent" || fail "no agent" # it would register again at once; its pods keep running
 must delete node node-1 dead
-expect_kept
+expect_kept counts_down
 keelson start node-1 >/dev/null || fail "start node-1"
 until_output 30 "it lists its disks again" '\^once' kubectl get node node-1 -o 'jsonpath={.status.volumesAttached}'
 
@@ -77,16 +80,19 @@ step "a mounted volume and a claim lose their finalizers"
 must delete pv/once pvc/single --wait=false
 must patch pv/once pvc/single -p '{"metadata": {"finalizers": null}}'
 until_true 30 "the controllers have seen it" phase_is pvc/once Lost
-expect_kept
+expect_kept is_gone
 must exec once -- touch /d/written
 until_output 5 "no other node has them" '(^| )once@node-1 shared@node-1 shared@other single@node-1$' attached
 
 step "the disk moves when its pod is gone"
 must delete pod once
-until_output 60 "the twin has it" '^(moving@[^ ]* )?shared@node-1 shared@other single@node-1 twin@other$' attached
+until_output 60 "the twin has it" '^moving@dead shared@node-1 shared@other single@node-1 twin@other$' attached
 called "NodeUnstageVolume once" || fail "it was detached while it was mounted: $(calls)"
 
-step "so does the disk of the dead node"
+step "the disk of the deleted Node waits, because its host may still write"
+until_true 90 "the six minutes have begun" counts_down "$(attachment moving dead)"
+expect "the attachments" '^moving@dead shared' "$(attached)"
+must delete "$(attachment moving dead)"
 until_output 90 "the heir has it" '^moving@node-1 shared@node-1 ' attached
 must patch "$(attachment moving node-1)" --subresource=status -p '{"status": {"attached": true}}'
 must wait --for condition=Ready pod/{heir,shared} --timeout "$((150 * patience))s"

@@ -53,6 +53,18 @@ static struct plan *reconcile(struct fake_view *v, const char *node)
     return fake_view_reconcile(v, &controller_attach_detach, node);
 }
 
+static void add_attachment_unused_for_six_minutes(struct fake_view *v)
+{
+    struct arena arena = {0};
+    v->view.wall_us = 1767225600000000; /* 2026-01-01 */
+    fake_view_add(v, ATTACHMENTS,
+                  "{\"metadata\":{\"name\":\"%s\",\"uid\":\"u\",\"annotations\":{\"keelson.io/unused-since\":"
+                  "\"2025-12-31T23:54:00Z\"}},\"spec\":{\"attacher\":\"d.e\",\"nodeName\":\"n\",\"source\":"
+                  "{\"persistentVolumeName\":\"pv\"}},\"status\":{\"attached\":true}}",
+                  attachment_name(&arena, SLICE("d.e"), SLICE("h"), SLICE("n")));
+    arena_clear(&arena);
+}
+
 static void names_are_those_of_kubernetes(void **state)
 {
     struct arena arena = {0};
@@ -133,7 +145,7 @@ static void what_is_attached_is_listed(void **state)
 
 static void a_missing_node_or_volume_is_confirmed(void **state)
 {
-    add_attachment(*state, "n", "\"attached\":true");
+    add_attachment_unused_for_six_minutes(*state);
     struct plan *p = reconcile(*state, "n");
     const struct plan_action *a = fake_plan_find(p, PLAN_DELETE, 0);
     assert_non_null(a);
@@ -185,12 +197,7 @@ static void a_silent_node_has_six_minutes(void **state)
                            "2026-01-01T00:00:00Z");
         assert_int_equal(p->again_ms, 360001);
         plan_free(p);
-        struct arena arena = {0};
-        fake_view_add(v, ATTACHMENTS,
-                      "{\"metadata\":{\"name\":\"%s\",\"uid\":\"u\",\"annotations\":{\"keelson.io/unused-since\":"
-                      "\"2025-12-31T23:54:00Z\"}},\"spec\":{\"attacher\":\"d.e\",\"nodeName\":\"n\",\"source\":"
-                      "{\"persistentVolumeName\":\"pv\"}},\"status\":{\"attached\":true}}",
-                      attachment_name(&arena, SLICE("d.e"), SLICE("h"), SLICE("n")));
+        add_attachment_unused_for_six_minutes(v);
         p = reconcile(v, "n");
         assert_int_equal(fake_plan_count(p, PLAN_DELETE), ready ? 0 : 1);
         plan_free(p);
@@ -200,7 +207,6 @@ static void a_silent_node_has_six_minutes(void **state)
         assert_int_equal(fake_plan_count(p, PLAN_PATCH), 1);
         plan_free(p);
         fake_view_remove(v, "pods", "ns/a");
-        arena_clear(&arena);
     }
 }
 
@@ -227,12 +233,18 @@ static void an_attachment_outlives_its_drivers_need_by_a_minute(void **state)
     }
 }
 
-static void a_node_that_is_gone_has_nothing(void **state)
+static void a_deleted_node_has_six_minutes(void **state)
 {
     struct fake_view *v = *state;
     add_volume(v, "ReadWriteOnce", SOURCE);
     add_attachment(v, "n", "\"attached\":true");
     struct plan *p = reconcile(v, "n");
+    assert_int_equal(fake_plan_count(p, PLAN_DELETE), 0);
+    assert_int_equal(p->again_ms, 360001);
+    plan_free(p);
+
+    add_attachment_unused_for_six_minutes(v);
+    p = reconcile(v, "n");
     assert_int_equal(p->count, 1);
     assert_int_equal(fake_plan_count(p, PLAN_DELETE), 1);
     plan_free(p);
@@ -372,7 +384,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_silent_node_has_six_minutes, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(an_attachment_outlives_its_drivers_need_by_a_minute, fake_view_setup,
                                         fake_view_teardown),
-        cmocka_unit_test_setup_teardown(a_node_that_is_gone_has_nothing, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(a_deleted_node_has_six_minutes, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(the_older_pod_has_the_volume, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(one_node_at_a_time, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(missing_objects_detach_nothing, fake_view_setup, fake_view_teardown),
