@@ -29,7 +29,8 @@ struct stateful {
     size_t count, capacity;
     int64_t start, end; /* the wanted ordinals; `end` is exclusive */
     int64_t partition, unavailable, min_ready_s;
-    bool ordered;
+    int64_t not_reached; /* without `rollingUpdate`: the number of members that an update has not reached */
+    bool ordered, has_max_unavailable;
 };
 
 /* --- keys --- */
@@ -127,11 +128,12 @@ static bool is_name_taken(const struct stateful *s, int64_t ordinal)
     return view_get(s->view, "pods", slice_str(key)) != NULL;
 }
 
-/* A member below the partition keeps the current revision, also when it is re-created. */
+/* A member below the partition keeps the current revision, also when it is re-created. Without `rollingUpdate`, so does
+ * one that the update has not reached: a broken template must not spread through evictions. */
 static void create(struct stateful *s, int64_t ordinal)
 {
     struct json_doc *d = s->plan->doc;
-    const struct revision *r = ordinal < s->start + s->partition ? s->current : s->update;
+    const struct revision *r = ordinal < s->start + s->partition + s->not_reached ? s->current : s->update;
     struct slice set = json_string_at(s->set, "metadata.name");
     const size_t before = s->plan->count;
     if (!has_capacity(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal, NULL))
@@ -227,8 +229,8 @@ static bool retain(struct stateful *s)
     return settled;
 }
 
-/* Deletes surplus pods, the highest ordinal first. With ordered management, a healthy pod waits for unhealthy ones
- * below it. */
+/* Deletes surplus pods, the highest ordinal first. With ordered management, an unhealthy pod waits for unhealthy
+ * ones below it. */
 static bool shrink(struct stateful *s)
 {
     size_t first_unhealthy = s->count;
@@ -248,10 +250,20 @@ static bool shrink(struct stateful *s)
     return !s->plan->cut;
 }
 
-/* Deletes pods of an older template, the highest ordinal first, up to maxUnavailable. */
+static int64_t count_unavailable(struct stateful *s)
+{
+    int64_t count = s->end - s->start;
+    for (size_t i = 0; i < s->count; i++)
+        count -= is_wanted(s, &s->members[i]) && is_healthy(s, s->members[i].pod);
+    return count;
+}
+
+/* Deletes pods of an older template, the highest ordinal first, up to maxUnavailable. If that is set, the unavailable
+ * members with lower ordinals count too. */
 static void update(struct stateful *s)
 {
     int64_t missing = 0, above = s->end;
+    int64_t spare = s->unavailable - (s->has_max_unavailable ? count_unavailable(s) : 0);
     for (size_t i = s->count; i-- > 0;) {
         const struct member *m = &s->members[i];
         if (!is_wanted(s, m) || m->ordinal < s->start + s->partition)
@@ -261,6 +273,8 @@ static void update(struct stateful *s)
         if (missing >= s->unavailable)
             return;
         if (!is_of(m->pod, s->update) && !m->pod->deleting) {
+            if (is_healthy(s, m->pod) && spare-- <= 0)
+                return;
             delete (s, m->pod);
             missing++;
         } else {
@@ -319,13 +333,18 @@ static void read_spec(struct stateful *s)
     s->start = json_int_at(s->set, "spec.ordinals.start", 0);
     s->end = s->start + replicas;
     s->partition = json_int_at(rolling, "partition", 0);
-    s->unavailable = unavailable == NULL ? 1 : MAX(count_or_percent(unavailable, replicas, true), (int64_t)1);
+    s->has_max_unavailable = unavailable != NULL;
+    s->unavailable = MAX(count_or_percent(unavailable, replicas, false), (int64_t)1);
     s->min_ready_s = json_int_at(s->set, "spec.minReadySeconds", 0);
     s->ordered = !slice_is(json_string_at(s->set, "spec.podManagementPolicy"), "Parallel");
     s->update = s->revisions.update;
     s->current = revisions_find(&s->revisions, json_string_at(s->set, "status.currentRevision"));
     if (s->current == NULL)
         s->current = s->update;
+
+    if (rolling == NULL && slice_is(json_string_at(s->set, "spec.updateStrategy.type"), "RollingUpdate"))
+        for (size_t i = 0; i < s->count; i++)
+            s->not_reached += is_wanted(s, &s->members[i]) && is_of(s->members[i].pod, s->current);
 }
 
 static void statefulset_reconcile(const struct view *v, struct slice key, struct plan *plan)

@@ -148,6 +148,12 @@ static void goes_from_the_top(void **state)
     assert_plan(reconcile(f, f->new), "-db-1");
 }
 
+static struct slice created_image(struct plan *p)
+{
+    const struct json *containers = json_at(fake_plan_find(p, PLAN_CREATE, 0)->body, "spec.containers");
+    return json_string_at(json_element(containers, 0), "image");
+}
+
 static void updates_from_the_top(void **state)
 {
     struct fixture *f = *state;
@@ -161,9 +167,7 @@ static void updates_from_the_top(void **state)
     assert_plan(reconcile(f, f->new), "-db-2");
     fake_view_remove(&f->v, "pods", "ns/db-2");
     struct plan *p = reconcile(f, f->new);
-    assert_slice_equal(
-        json_string_at(json_element(json_at(fake_plan_find(p, PLAN_CREATE, 0)->body, "spec.containers"), 0), "image"),
-        "a:2");
+    assert_slice_equal(created_image(p), "a:2");
     assert_plan(p, "+db-2");
     add_pod(f, "db-2", f->new, "Running", false);
     assert_plan(reconcile(f, f->new), "-db-1");
@@ -171,10 +175,47 @@ static void updates_from_the_top(void **state)
     assert_plan(reconcile(f, f->new), ""); /* below the partition nobody changes, */
     fake_view_remove(&f->v, "pods", "ns/db-0");
     p = reconcile(f, f->new); /* also who is made anew */
-    assert_slice_equal(
-        json_string_at(json_element(json_at(fake_plan_find(p, PLAN_CREATE, 0)->body, "spec.containers"), 0), "image"),
-        "a:1");
+    assert_slice_equal(created_image(p), "a:1");
     assert_plan(p, "+db-0");
+}
+
+static void assert_creates_with(struct plan *p, const char *image)
+{
+    assert_slice_equal(created_image(p), image);
+    plan_free(p);
+}
+
+/* The API server adds no `rollingUpdate` to a strategy that has a type. */
+static void a_stuck_update_does_not_spread(void **state)
+{
+    struct fixture *f = *state;
+    set_spec(f, "a:1", "\"replicas\":3");
+    plan_free(reconcile(f, f->old));
+    add_pod(f, "db-0", f->old, "Running", false);
+    add_pod(f, "db-1", f->old, "Running", false);
+    set_spec(f, "a:2", "\"replicas\":3,\"updateStrategy\":{\"type\":\"RollingUpdate\"}");
+    assert_creates_with(reconcile(f, f->new), "a:2");
+
+    add_pod(f, "db-2", f->new, "Pending", false);
+    fake_view_remove(&f->v, "pods", "ns/db-0");
+    assert_creates_with(reconcile(f, f->new), "a:1");
+}
+
+static void updates_within_max_unavailable(void **state)
+{
+    struct fixture *f = *state;
+    set_spec(f, "a:2",
+             "\"replicas\":4,\"podManagementPolicy\":\"Parallel\","
+             "\"updateStrategy\":{\"rollingUpdate\":{\"maxUnavailable\":\"60%\"}}");
+    add_pod(f, "db-0", "x", "Running", false);
+    add_pod(f, "db-1", "x", "Running", false);
+    add_pod(f, "db-2", "x", "Running", false);
+    add_pod(f, "db-3", "x", "Running", false);
+    assert_plan(reconcile(f, f->new), "-db-3 -db-2");
+    add_pod(f, "db-0", "x", "Pending", false);
+    assert_plan(reconcile(f, f->new), "-db-3");
+    add_pod(f, "db-1", "x", "Pending", false);
+    assert_plan(reconcile(f, f->new), "");
 }
 
 /* Claims stay, or go with the pod or the set, as the set says. */
@@ -254,6 +295,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(identity, setup, teardown),
         cmocka_unit_test_setup_teardown(goes_from_the_top, setup, teardown),
         cmocka_unit_test_setup_teardown(updates_from_the_top, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_stuck_update_does_not_spread, setup, teardown),
+        cmocka_unit_test_setup_teardown(updates_within_max_unavailable, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_have_owners, setup, teardown),
         cmocka_unit_test_setup_teardown(strangers_stay_strangers, setup, teardown),
     };
