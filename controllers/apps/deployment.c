@@ -108,7 +108,7 @@ static void act(struct rollout *r)
     if (r->paused || rollout_is_resized(r)) {
         rollout_resize(r);
     } else if (r->current == NULL) {
-        bool waits = r->recreate && (rollout_sum(r, set_wanted) > 0 || rollout_old_pods_run(r));
+        bool waits = r->recreate && rollout_old_pods_run(r);
         for (size_t i = 0; waits && i < r->count; i++)
             r->sets[i].scale_to = 0;
         if (!waits)

@@ -3,6 +3,7 @@
 
 #include "common/saturate.h"
 #include "controllers/apps/deployment.h"
+#include "controllers/framework/claim.h"
 
 #include <stdlib.h>
 
@@ -132,13 +133,16 @@ static void pod_runs(void *arg, struct object *pod)
     *runs = *runs || !pod->ended;
 }
 
-/* Pods being deleted count: strategy Recreate waits until they are gone. */
+/* Pods being deleted count: strategy Recreate waits until they are gone. So do those that a set may still be creating. */
 bool rollout_old_pods_run(const struct rollout *r)
 {
     bool runs = false;
-    for (size_t i = 0; i < r->count && !runs; i++)
-        if (&r->sets[i] != r->current)
-            view_owned(r->view, "pods", slice_str(r->sets[i].object->uid), pod_runs, &runs);
+    for (size_t i = 0; i < r->count && !runs; i++) {
+        if (&r->sets[i] == r->current)
+            continue;
+        runs = set_held(&r->sets[i]) > 0;
+        claim_each_controlled(r->view, "pods", r->sets[i].object, pod_runs, &runs);
+    }
     return runs;
 }
 

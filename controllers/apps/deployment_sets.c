@@ -117,7 +117,9 @@ static int64_t raise_revision(struct rollout *r, struct json *annotations, int64
     if (before >= revision)
         return before;
     struct slice history = json_string(json_get(annotations, DEPLOYMENT_HISTORY));
-    if (before > 0 && history.size < HISTORY_BYTES_MAX)
+    while (history.size > HISTORY_BYTES_MAX - sizeof "9223372036854775807")
+        (void)slice_cut(&history, ','); /* the oldest go */
+    if (before > 0)
         json_set_str(r->plan->doc, annotations, DEPLOYMENT_HISTORY,
                      history.size == 0 ? arena_printf(&r->plan->arena, "%lld", (long long)before)
                                        : arena_printf(&r->plan->arena, "%.*s,%lld", SLICE_ARGS(history), (long long)before));

@@ -53,7 +53,7 @@ static void count_on_node(void *per_node, struct object *pod)
 static void count_pods_of(void *arg, struct object *set)
 {
     struct crowding *c = arg;
-    view_owned(c->view, "pods", slice_str(set->uid), count_on_node, &c->per_node);
+    claim_each_controlled(c->view, "pods", set, count_on_node, &c->per_node);
 }
 
 /* Pods that share a node with others of their Deployment go first, so that the rest stays spread. */
@@ -97,8 +97,7 @@ struct terminating {
 static void count_terminating(void *arg, struct object *pod)
 {
     struct terminating *t = arg;
-    t->count += pod->deleting && !pod->ended && pod->controller_uid != NULL && strcmp(pod->controller_uid, t->set->uid) == 0 &&
-                object_matches(pod, cache_selector(t->set));
+    t->count += pod->deleting && !pod->ended && object_matches(pod, cache_selector(t->set));
 }
 
 /* Counts over the active pods, as the status shows them. */
@@ -122,7 +121,7 @@ static void write_status(const struct replicas_kind *k, const struct view *v, st
     json_set_int(d, status, "observedGeneration", json_int_at(set, "metadata.generation", 0));
     if (k->counts_terminating && status_takes(v, status, TERMINATING_REPLICAS)) {
         struct terminating t = {.set = o};
-        view_owned(v, "pods", slice_str(o->uid), count_terminating, &t);
+        claim_each_controlled(v, "pods", o, count_terminating, &t);
         json_set_int(d, status, TERMINATING_REPLICAS, t.count);
     }
     report_failure(v, plan, status, missing);

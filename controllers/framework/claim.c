@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "controllers/framework/claim.h"
 #include "controllers/framework/shared.h"
 
@@ -8,7 +9,8 @@ struct claiming {
     struct plan *plan;
     const char *resource;
     const struct json *owner;
-    struct slice uid;
+    struct slice uid, namespace;
+    const char *finalizer; /* added by an adoption; NULL: none */
     const struct selector *selector;
     struct object_match last; /* by the selector */
     size_t planned;
@@ -34,6 +36,13 @@ static void adopt(struct claiming *c, struct object *o)
         json_append(list, json_copy(d, i.value));
     plan_patch_metadata(c->plan, c->resource, o, "ownerReferences", list);
     c->planned++;
+    if (c->finalizer == NULL || c->plan->overflowed)
+        return;
+
+    struct json *finalizers = json_copy(d, json_ensure_array(d, json_get(object_tree(o, d), "metadata"), "finalizers"));
+    if (!json_has(finalizers, c->finalizer))
+        json_append(finalizers, json_new_string(d, slice_str(c->finalizer)));
+    json_set(d, json_get(c->plan->actions[c->plan->count - 1].body, "metadata"), "finalizers", finalizers);
 }
 
 static bool belongs(struct claiming *c, const struct object *o)
@@ -43,10 +52,34 @@ static bool belongs(struct claiming *c, const struct object *o)
 
 static bool is_ignored(const struct claiming *c, const struct object *o) { return c->active_only && (o->ended || o->deleting); }
 
+/* A reference from another namespace is void, although it has the owner's UID. */
+static bool is_controlled_by(const struct object *o, struct slice namespace, struct slice uid)
+{
+    return o->controller_uid != NULL && slice_is(uid, o->controller_uid) && slice_equal(o->namespace, namespace);
+}
+
+struct controlled {
+    const struct object *owner;
+    cache_each_fn *each;
+    void *arg;
+};
+
+static void controlled_one(void *arg, struct object *o)
+{
+    const struct controlled *c = arg;
+    if (is_controlled_by(o, c->owner->namespace, slice_str(c->owner->uid)))
+        c->each(c->arg, o);
+}
+
+void claim_each_controlled(const struct view *v, const char *resource, const struct object *owner, cache_each_fn *each, void *arg)
+{
+    view_owned(v, resource, slice_str(owner->uid), controlled_one, &(struct controlled){owner, each, arg});
+}
+
 static void owned_one(void *arg, struct object *o)
 {
     struct claiming *c = arg;
-    if (is_ignored(c, o) || o->controller_uid == NULL || !slice_is(c->uid, o->controller_uid))
+    if (is_ignored(c, o) || !is_controlled_by(o, c->namespace, c->uid))
         return;
     if (belongs(c, o))
         c->each(c->arg, o);
@@ -63,10 +96,11 @@ static void orphan_one(void *arg, struct object *o)
 static size_t claim(const struct view *v, struct claiming c)
 {
     c.uid = json_string_at(c.owner, "metadata.uid");
+    c.namespace = json_string_at(c.owner, "metadata.namespace");
     c.going = json_at(c.owner, "metadata.deletionTimestamp") != NULL;
     view_owned(v, c.resource, c.uid, owned_one, &c);
     if (!c.going)
-        view_matching(v, c.resource, json_string_at(c.owner, "metadata.namespace"), c.selector, orphan_one, &c);
+        view_matching(v, c.resource, c.namespace, c.selector, orphan_one, &c);
     if (c.planned > 0) /* the garbage collector would delete what a deleted owner adopts */
         plan_premise_of(v, c.plan, c.owner, "metadata.deletionTimestamp");
     return c.planned;
@@ -89,6 +123,12 @@ size_t claim_active_pods(const struct view *v, struct plan *p, const struct json
                          cache_each_fn *each, void *arg)
 {
     return claim(v, (struct claiming){.plan = p, .resource = "pods", .owner = owner, .selector = s, .active_only = true, .each = each, .arg = arg});
+}
+
+size_t claim_tracked_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                          const char *finalizer, cache_each_fn *each, void *arg)
+{
+    return claim(v, (struct claiming){.plan = p, .resource = "pods", .owner = owner, .selector = s, .finalizer = finalizer, .each = each, .arg = arg});
 }
 
 bool claim_would_keep(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,

@@ -22,6 +22,13 @@ size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource
 size_t claim_active_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
                          cache_each_fn *each, void *arg);
 
+/* As claim_owned of pods, but the write that adopts a pod also gives it `finalizer`. */
+size_t claim_tracked_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                          const char *finalizer, cache_each_fn *each, void *arg);
+
+/* Calls `each` for the objects of `resource` whose controller is `owner`, whatever their labels are. */
+void claim_each_controlled(const struct view *v, const char *resource, const struct object *owner, cache_each_fn *each, void *arg);
+
 /* False, with an Event, if `s` rejects the labels that the controller has given to `created`. The owner would release
  * that object and create another one, without end. */
 bool claim_would_keep(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
