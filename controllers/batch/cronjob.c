@@ -9,6 +9,7 @@
 #include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "common/zone.h"
+#include "controllers/framework/claim.h"
 #include "controllers/framework/shared.h"
 
 #include <stdlib.h>
@@ -260,15 +261,20 @@ static const char *local_time(struct cron_jobs *c, int64_t at)
 
 static void start_job(struct cron_jobs *c, int64_t at)
 {
+    static const char *const copied[] = {"labels", "annotations"};
     struct json_doc *d = c->plan->doc;
     const struct json *template = json_get(c->spec, "jobTemplate");
-    struct json *job = json_new_object(d), *metadata = json_copy(d, json_get(template, "metadata"));
-    metadata = metadata != NULL ? metadata : json_new_object(d);
+    struct json *job = json_new_object(d), *metadata = json_new_object(d);
+    for (size_t i = 0; i < ARRAY_LEN(copied); i++) {
+        struct json *value = json_copy(d, json_get(json_get(template, "metadata"), copied[i]));
+        if (value != NULL)
+            json_set(d, metadata, copied[i], value);
+    }
+
     json_set_str(d, job, "apiVersion", "batch/v1");
     json_set_str(d, job, "kind", "Job");
     json_set_str(d, metadata, "name", job_name(c, at));
     json_set_string(d, metadata, "namespace", json_string_at(c->tree, "metadata.namespace"));
-    json_remove(metadata, "creationTimestamp");
     json_set_str(d, json_ensure_object(d, metadata, "annotations"), TIMESTAMP, local_time(c, at));
     json_set(d, metadata, "ownerReferences", controller_reference(d, c->tree));
     json_set(d, job, "metadata", metadata);
@@ -349,6 +355,24 @@ static bool read_schedule(struct cron_jobs *c)
     return true;
 }
 
+/* Writes the status, and then deletes the Jobs beyond the history limits, whose times it has recorded. False if
+ * there is nothing to write. */
+static bool record(struct cron_jobs *c)
+{
+    if (json_size(c->active) > 0)
+        json_set(c->plan->doc, c->status, "active", json_copy(c->plan->doc, c->active));
+    else
+        json_remove(c->status, "active");
+    const size_t before = c->plan->count;
+    plan_status(c->plan, "cronjobs.batch", c->tree, c->status);
+    if (c->plan->count > before)
+        plan_waits(c->plan); /* record the time only after the Job is created */
+
+    forget_old(c, "Complete", json_int_at(c->spec, "successfulJobsHistoryLimit", 3));
+    forget_old(c, "Failed", json_int_at(c->spec, "failedJobsHistoryLimit", 1));
+    return c->plan->count > before;
+}
+
 static void cronjob_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "cronjobs.batch", key);
@@ -359,22 +383,19 @@ static void cronjob_reconcile(const struct view *v, struct slice key, struct pla
     c.status = json_copy(plan->doc, json_get(c.tree, "status"));
     c.status = c.status != NULL ? c.status : json_new_object(plan->doc);
     c.active = json_new_array(plan->doc);
-    view_owned(v, "jobs.batch", slice_str(o->uid), add_job, &c);
+    claim_each_controlled(v, "jobs.batch", o, add_job, &c);
     if (c.finished_count > 1)
         qsort(c.finished, c.finished_count, sizeof *c.finished, newest_first);
     report_missing(&c, o);
-    if (!o->deleting && read_schedule(&c) && !json_bool_at(c.spec, "suspend", false))
-        schedule(&c, o);
-    if (json_size(c.active) > 0)
-        json_set(plan->doc, c.status, "active", c.active);
-    else
-        json_remove(c.status, "active");
-    const size_t before = plan->count;
-    plan_status(plan, "cronjobs.batch", c.tree, c.status);
-    if (plan->count > before)
-        plan_waits(plan); /* record the time only after the Job is created */
-    forget_old(&c, "Complete", json_int_at(c.spec, "successfulJobsHistoryLimit", 3));
-    forget_old(&c, "Failed", json_int_at(c.spec, "failedJobsHistoryLimit", 1));
+
+    /* A refused Job ends its plan, and a quota may refuse it until old Jobs are gone. So their deletion gets a plan of
+     * its own, after which the engine reconciles the key again. */
+    const bool catches_up = last_failure(v, "POST").size > 0 && record(&c);
+    if (!catches_up) {
+        if (!o->deleting && read_schedule(&c) && !json_bool_at(c.spec, "suspend", false))
+            schedule(&c, o);
+        (void)record(&c); /* nothing follows */
+    }
     mem_free(c.finished);
 }
 

@@ -269,7 +269,7 @@ static void job_reconcile(const struct view *v, struct slice key, struct plan *p
     if (!is_managed_elsewhere(j.spec)) {
         job_pods_collect(&j, selector, &claims);
         if (j.object->deleting)
-            view_owned(v, "pods", slice_str(j.object->uid), release_if_relabeled, &j);
+            claim_each_controlled(v, "pods", j.object, release_if_relabeled, &j);
         if (claims == 0)
             reconcile(&j);
     }

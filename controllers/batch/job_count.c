@@ -46,7 +46,8 @@ static bool is_succeeded_by_another(const struct job *j, const struct job_pod *p
     return j->end_type != NULL || j->object->deleting || (namespace != NULL && namespace->deleting);
 }
 
-static void count_success(struct job *j, const struct job_pod *p, const struct json *named,
+/* Returns whether the success is not listed yet. */
+static bool count_success(struct job *j, const struct job_pod *p, const struct json *named,
                           const struct index_set *before, struct json *list)
 {
     bool valid = p->index >= 0 && p->index < j->completions;
@@ -59,7 +60,10 @@ static void count_success(struct job *j, const struct job_pod *p, const struct j
         job_pod_release(j->plan, p->object);
     } else if (json_size(list) < NAMES_MAX) {
         json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
+    } else {
+        return true;
     }
+    return false;
 }
 
 /* Returns whether the failure counts but is not listed yet. */
@@ -108,11 +112,11 @@ void job_count(struct job *j)
     int64_t succeeded = json_int_at(old, "succeeded", 0), failed = json_int_at(old, "failed", 0);
     struct json *new_succeeded = settle(j, named_succeeded, &succeeded), *new_failed = settle(j, named_failed, &failed);
     struct index_set before;
-    int64_t unlisted = 0;
+    int64_t unlisted = 0, unlisted_successes = 0;
     index_set_parse(json_string_at(old, "completedIndexes"), MAX(j->completions, (int64_t)0), &before);
     for (size_t i = 0; i < j->count; i++) {
         if (j->pods[i].tracked && j->pods[i].state == JOB_POD_SUCCEEDED)
-            count_success(j, &j->pods[i], named_succeeded, &before, new_succeeded);
+            unlisted_successes += count_success(j, &j->pods[i], named_succeeded, &before, new_succeeded);
         else if (j->pods[i].tracked && j->pods[i].state == JOB_POD_FAILED)
             unlisted += count_failure(j, &j->pods[i], named_failed, new_failed);
     }
@@ -129,7 +133,7 @@ void job_count(struct job *j)
     if (json_size(new_failed) > 0)
         json_set(d, uncounted, "failed", new_failed);
     j->uncounted = json_size(uncounted) > 0 || unlisted > 0;
-    j->succeeded = succeeded + (int64_t)json_size(new_succeeded);
+    j->succeeded = succeeded + (int64_t)json_size(new_succeeded) + unlisted_successes;
     j->failed = failed + (int64_t)json_size(new_failed) + unlisted;
     set_count(d, j->status, "succeeded", succeeded);
     set_count(d, j->status, "failed", failed);

@@ -82,7 +82,7 @@ static void add_pod(void *arg, struct object *o)
 
 void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims)
 {
-    *ret_claims = claim_owned(j->view, j->plan, "pods", j->tree, s, add_pod, j);
+    *ret_claims = claim_tracked_pods(j->view, j->plan, j->tree, s, JOB_FINALIZER, add_pod, j);
 }
 
 void job_pod_release(struct plan *plan, const struct object *pod)
@@ -206,6 +206,11 @@ static int64_t failed_us(const struct job *j, const struct object *pod)
 }
 
 /* A pod that the controller deleted itself, as for a suspension, has lost its finalizer before, and is no failure. */
+static bool is_failure(const struct job_pod *p)
+{
+    return p->state == JOB_POD_FAILED && (p->tracked || !p->object->deleting);
+}
+
 void job_pods_note_results(const struct job *j)
 {
     const char *key = j->object->uid;
@@ -214,8 +219,7 @@ void job_pods_note_results(const struct job *j)
         const struct job_pod *p = &j->pods[i];
         if (p->state == JOB_POD_SUCCEEDED)
             success_us = MAX(success_us, view_since_us(j->view, p->object, p->object->ready_since_us));
-        else if (p->state == JOB_POD_FAILED &&
-                 (p->tracked || !p->object->deleting || streak_has(j->view, key, p->object)))
+        else if (is_failure(p) || (p->state == JOB_POD_FAILED && streak_has(j->view, key, p->object)))
             streak_note_failure(j->view, key, p->object, failed_us(j, p->object));
     }
     streak_note_success(j->view, key, success_us);
@@ -237,7 +241,7 @@ static uint64_t index_back_off(const struct job *j, int64_t index)
     uint64_t wait_ms = 0;
     for (size_t i = 0; i < j->count; i++) {
         const struct job_pod *p = &j->pods[i];
-        if (p->state == JOB_POD_FAILED && p->index == index)
+        if (is_failure(p) && p->index == index)
             wait_ms = MAX(wait_ms, back_off(j, p->failures + p->ignored + 1, failed_us(j, p->object)));
     }
     return wait_ms;
@@ -271,7 +275,7 @@ static struct attempts attempts_of(const struct job *j, int64_t index)
         const struct job_pod *p = &j->pods[i];
         if (p->index != index)
             continue;
-        const bool failed = p->state == JOB_POD_FAILED;
+        const bool failed = is_failure(p);
         const bool ignored = failed && job_failure_of(j, p->object, NULL) == JOB_FAILURE_IGNORED;
         all.failures = MAX(all.failures, p->failures + (failed && !ignored));
         all.ignored = MAX(all.ignored, p->ignored + ignored);

@@ -145,6 +145,12 @@ const scenarios = {
     pods.exit(0, 1),
     pods.exit(0, 0),
   ],
+  'statefulset: a stuck update without rollingUpdate': [
+    create(workload('StatefulSet', { replicas: 3, updateStrategy: { type: 'RollingUpdate' } })),
+    setImage('StatefulSet', 'unready'),
+    pods.deleteSlowly(0),
+    release,
+  ],
   'statefulset: updates on deletion': [
     create(workload('StatefulSet', { revisionHistoryLimit: 0, updateStrategy: { type: 'OnDelete' } })),
     setImage('StatefulSet', 'two'),
@@ -181,6 +187,11 @@ const scenarios = {
     pods.restartInit(0, 2),
   ],
   'job: manual selector': [create(workload('Job', { manualSelector: true, selector: { matchLabels: s.labels } })), remove('Job', 'w')],
+  'job: an adopted pod counts': [
+    create(pod('p', { restartPolicy: 'Never' })),
+    create(workload('Job', { manualSelector: true, selector: { matchLabels: s.labels } })),
+    pods.exit(0, 0),
+  ],
   'job: a pod loses its labels': [create(workload('Job')), pods.relabel()],
   'job: fewer indexes': [create(workload('Job', indexed(4))), pods.exit(3, 0), edit('Job', { completions: 2, parallelism: 2 })],
   'job: suspended': [create(workload('Job', { suspend: true })), edit('Job', { suspend: false }), edit('Job', { suspend: true })],
@@ -193,6 +204,10 @@ const scenarios = {
   ],
   'job: managed elsewhere': [create(workload('Job', { managedBy: 'example.com/other' }))],
   'cronjob: history': [create(cronJob({ successfulJobsHistoryLimit: 1 })), lastRanLongAgo, pods.exit(0, 0), ...anotherRun, pods.exit(0, 0)],
+  'cronjob: metadata of the template': [
+    create(cronJob({ jobTemplate: { metadata: { labels: s.labels, finalizers: ['example.com/never'] }, spec: s.jobSpec() } })),
+    lastRanLongAgo,
+  ],
   'cronjob: forbid': [create(cronJob({ concurrencyPolicy: 'Forbid' })), lastRanLongAgo, ...anotherRun, pods.exit(0, 1)],
   'cronjob: replace': [create(cronJob({ concurrencyPolicy: 'Replace', timeZone: 'Asia/Kolkata' })), lastRanLongAgo, ...anotherRun],
   // The finalizer keeps the CronJob until its controller has seen the Job go. Otherwise that races with the garbage collector.

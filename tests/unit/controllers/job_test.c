@@ -140,6 +140,23 @@ static void assert_status(struct fixture *f, const char *path, const char *expec
     json_doc_free(d);
 }
 
+/* One status lists at most 500 pods. */
+static void successes_beyond_one_status_count(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"parallelism\":501,\"completions\":501,");
+    for (int i = 0; i < 501; i++)
+        fake_view_add(
+            &f->v, "pods",
+            "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"ns\",\"uid\":\"p%d\",\"labels\":{\"job\":\"pi\"},"
+            "\"finalizers\":[\"" JOB_FINALIZER "\"],\"ownerReferences\":[{\"kind\":\"Job\",\"name\":\"pi\","
+            "\"uid\":\"j1\",\"controller\":true}]},\"status\":{\"phase\":\"Succeeded\"}}",
+            i, i);
+    assert_string_equal(run(f), "");
+    assert_status(f, "succeeded", "501");
+    assert_status(f, "Complete", "\"CompletionsReached\"");
+}
+
 static void runs_to_completion(void **state)
 {
     struct fixture *f = *state;
@@ -355,6 +372,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(indexed, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_for_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(waits_while_suspended, setup, teardown),
+        cmocka_unit_test_setup_teardown(successes_beyond_one_status_count, setup, teardown),
         cmocka_unit_test_setup_teardown(success_by_rule, setup, teardown),
         cmocka_unit_test_setup_teardown(has_a_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(a_huge_deadline_is_in_the_future, setup, teardown),
