@@ -188,6 +188,7 @@ struct level {
     double ratio; /* usage divided by target */
     int64_t percent, average;
     size_t pods;
+    bool has_requests;
 };
 
 static struct level level_of(const struct counting *c)
@@ -202,6 +203,7 @@ static struct level level_of(const struct counting *c)
         requested += c->uses[i].requested;
     }
     l.average = l.pods == 0 ? 0 : (int64_t)(used / (int64_t)l.pods);
+    l.has_requests = requested > 0;
     l.percent = requested == 0 ? 0 : (int64_t)MIN(used * 100 / requested, (__int128)INT32_MAX);
     l.ratio = (double)(c->share ? l.percent : l.average) / (double)MAX(c->aim, (int64_t)1);
     return l;
@@ -256,10 +258,10 @@ static int64_t replicas_for(struct counting *c, double ratio)
 
 /* --- metrics --- */
 
-static struct json *quantity_json(struct json_doc *d, int64_t milli)
+static struct json *quantity_json(struct json_doc *d, int64_t milli, enum quantity_format format)
 {
     struct buf text = {0};
-    quantity_print((struct quantity){.nano = (__int128)milli * 1000000}, &text);
+    quantity_print((struct quantity){.nano = (__int128)milli * 1000000, .format = format}, &text);
     struct json *v = json_new_string(d, buf_slice(&text));
     buf_release(&text);
     return v;
@@ -275,7 +277,8 @@ static struct json *status_of(const struct counting *c, const char *type, const 
     if (c->container.size > 0)
         json_set_string(d, source, "container", c->container);
     struct json *current = json_ensure_object(d, source, "current");
-    json_set(d, current, "averageValue", quantity_json(d, l->average));
+    const enum quantity_format format = slice_is(c->resource, "memory") ? QUANTITY_BINARY : QUANTITY_DECIMAL;
+    json_set(d, current, "averageValue", quantity_json(d, l->average, format));
     if (c->share)
         json_set_int(d, current, "averageUtilization", l->percent);
     return status;
@@ -315,6 +318,8 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
              ret);
     else if (c.of[COUNTS] == 0)
         fail(&c, reason, NO_READY_PODS, ret);
+    else if (c.share && !level_of(&c).has_requests) /* their utilization is unknown, not zero */
+        fail(&c, reason, "no metrics returned matched known pods", ret);
     if (ret->reason == NULL) {
         struct level l = level_of(&c);
         ret->name =
@@ -341,7 +346,7 @@ static struct json *custom_status(struct json_doc *d, const struct json *metric,
     struct json *status = json_new_object(d), *source = json_copy(d, json_get(metric, member));
     json_set_string(d, status, "type", json_string_at(metric, "type"));
     json_remove(source, "target");
-    json_set(d, json_ensure_object(d, source, "current"), figure, quantity_json(d, milli));
+    json_set(d, json_ensure_object(d, source, "current"), figure, quantity_json(d, milli, QUANTITY_DECIMAL));
     json_set(d, status, member, source);
     return status;
 }

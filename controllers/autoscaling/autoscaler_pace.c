@@ -82,7 +82,8 @@ static int64_t stabilize(const struct autoscaler_pace *p, int64_t wanted)
         if (last > p->now_s - window_of(p, false))
             highest = MAX(highest, value);
     }
-    return MIN(MAX(p->replicas, lowest), highest);
+    /* Without `behavior`, a scale-up that the rate has limited goes on to the highest recommendation. */
+    return p->behavior == NULL ? highest : MIN(MAX(p->replicas, lowest), highest);
 }
 
 static void note_wanted(struct autoscaler_pace *p, int64_t wanted)
@@ -180,7 +181,7 @@ void autoscaler_move(struct autoscaler_pace *p, int64_t wanted, struct autoscale
     if (stable == wanted) {
         ret->able_reason = "ReadyForNewScale";
         ret->able_message = "recommended size matches current size";
-    } else if (wanted >= p->replicas) {
+    } else if (wanted >= p->replicas && p->behavior != NULL) {
         ret->able_reason = "ScaleUpStabilized";
         ret->able_message =
             "recent recommendations were lower than current one, applying the lowest recent recommendation";

@@ -124,6 +124,22 @@ static struct object *target_of(const struct autoscaler *a, const struct json *t
     return resource == NULL ? NULL : view_get(a->view, resource, slice_str(key));
 }
 
+/* NULL: it has not been read. */
+static const struct json *custom_scale(const struct autoscaler *a, const char *resource, struct slice name)
+{
+    const char *key =
+        arena_printf(&a->plan->arena, "%.*s/%s:%.*s", SLICE_ARGS(a->object->namespace), resource, SLICE_ARGS(name));
+    const struct object *scale = view_get(a->view, AUTOSCALER_SCALES, slice_str(key));
+    return scale == NULL ? NULL : object_tree(scale, a->plan->doc);
+}
+
+/* Returns `ret`, or NULL if the Scale has no valid selector. */
+static const struct selector *selector_of(const struct json *scale, struct selector *ret)
+{
+    const struct slice text = json_string_at(scale, "status.selector");
+    return text.size > 0 && selector_parse_labels(text, ret, NULL) == 0 ? ret : NULL;
+}
+
 /* For a custom resource, the Scale has the replica count and the selector. */
 static void read_scale(struct autoscaler *a)
 {
@@ -133,13 +149,8 @@ static void read_scale(struct autoscaler *a)
         a->selector = cache_selector(a->target);
         return;
     }
-    const char *key = arena_printf(&a->plan->arena, "%.*s/%s:%.*s", SLICE_ARGS(a->target->namespace), a->resource,
-                                   SLICE_ARGS(a->target->name));
-    const struct object *scale = view_get(a->view, AUTOSCALER_SCALES, slice_str(key));
-    a->scale = scale == NULL ? NULL : object_tree(scale, d);
-    if (json_string_at(a->scale, "status.selector").size > 0 &&
-        selector_parse_labels(json_string_at(a->scale, "status.selector"), &a->own_selector, NULL) == 0)
-        a->selector = &a->own_selector;
+    a->scale = custom_scale(a, a->resource, a->target->name);
+    a->selector = selector_of(a->scale, &a->own_selector);
 }
 
 static const char *why_no_scale(const struct autoscaler *a, const struct json *reference)
@@ -345,14 +356,20 @@ static void look_at_rival(void *arg, struct object *o)
 {
     struct rivals *r = arg;
     const struct autoscaler *a = r->of;
-    const struct json *tree = object_tree(o, a->plan->doc);
-    const struct object *target = target_of(a, tree, resource_of(json_at(tree, "spec.scaleTargetRef")));
+    const struct json *tree = object_tree(o, a->plan->doc), *reference = json_at(tree, "spec.scaleTargetRef");
+    const struct object *target = target_of(a, tree, resource_of(reference));
+    const struct resource *custom = custom_of(a->view, reference);
+    struct selector parsed = {0};
     r->theirs = target == NULL ? NULL : cache_selector(target);
+    if (custom != NULL)
+        r->theirs = selector_of(custom_scale(a, custom->name, json_string_at(reference, "name")), &parsed);
+
     r->meet = false;
     if (r->theirs != NULL && !o->deleting)
         view_matching(a->view, "pods", o->namespace, r->mine, look_at_pod, r);
     if (r->meet)
         buf_printf(&r->names, "%s%s", r->names.size > 0 ? " " : "", o->key);
+    selector_release(&parsed);
 }
 
 static bool is_alone(struct autoscaler *a, const struct selector *selector)
@@ -434,6 +451,7 @@ static int64_t decide(struct autoscaler *a, struct recommendations *w)
     if (p->replicas == 0 && p->least != 0) {
         set(a, "ScalingActive", false, "ScalingDisabled",
             "scaling is disabled since the replica count of the target is zero");
+        a->pace.wanted.count = 0; /* or the last recommendation would still hold when the target returns */
         return 0;
     }
     if (p->replicas >= p->least && p->replicas <= p->most)

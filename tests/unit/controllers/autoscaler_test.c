@@ -223,6 +223,27 @@ static void missing_metrics_are_reported_before_missing_requests(void **state)
 
 /* --- how fast the number moves --- */
 
+static void a_request_of_zero_gives_no_utilization(void **state)
+{
+    struct fake_view *v = *state;
+    add_deployment(v, 1);
+    add_pod(v, "p0", 'r', 900, "\"cpu\":\"0\"");
+    assert_failure(v, "no metrics returned matched known pods");
+}
+
+static void memory_is_shown_in_binary_units(void **state)
+{
+    struct fake_view *v = *state;
+    add_deployment(v, 1);
+    add_pods(v, "r", 2048);
+    add_autoscaler(
+        v, "{\"type\":\"Resource\",\"resource\":{\"name\":\"memory\",\"target\":{\"averageValue\":\"2Mi\"}}}", "");
+    struct plan *p = fake_view_reconcile(v, &controller_horizontalpodautoscaler, "ns/h");
+    const struct json *metrics = json_at(fake_plan_find(p, PLAN_UPDATE, 0)->body, "status.currentMetrics");
+    assert_slice_equal(json_string_at(json_element(metrics, 0), "resource.current.averageValue"), "2Mi");
+    plan_free(p);
+}
+
 static void notes_are_written_and_read(void **state)
 {
     struct autoscaler_notes n;
@@ -257,6 +278,8 @@ static void numbers_move_by_rules(void **state)
         {"", "", "", 4, 9, 8, "ReadyForNewScale", "ScaleUpLimit"},
         {"", "", "", 6, 20, 10, "ReadyForNewScale", "TooManyReplicas"},
         {"", "", "", 4, 4, 4, "ReadyForNewScale", "DesiredWithinRange"},
+        {"", "9@1699999970", "", 4, 4, 8, "ScaleDownStabilized", "ScaleUpLimit"},
+        {"\"scaleUp\":{}", "9@1699999970", "", 4, 4, 4, "ReadyForNewScale", "DesiredWithinRange"},
         {"", "", "", 4, 1, 4, "ScaleDownStabilized", "DesiredWithinRange"},
         {"", "4@1699999000 3@1699999600", "", 4, 1, 3, "ScaleDownStabilized", "DesiredWithinRange"},
         {"", "4@1699999000 1@1699999500", "", 4, 1, 1, "ReadyForNewScale", "DesiredWithinRange"},
@@ -623,6 +646,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(does_not_fight_for_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(takes_any_numbers, setup, teardown),
         cmocka_unit_test_setup_teardown(goes_down_only_when_all_metrics_are_there, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_request_of_zero_gives_no_utilization, setup, teardown),
+        cmocka_unit_test_setup_teardown(memory_is_shown_in_binary_units, setup, teardown),
         cmocka_unit_test_setup_teardown(rests, setup, teardown),
         cmocka_unit_test_setup_teardown(custom_metrics, setup, teardown),
         cmocka_unit_test_setup_teardown(the_pods_own_request_counts, setup, teardown),
