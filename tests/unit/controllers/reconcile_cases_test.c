@@ -2,6 +2,7 @@
  * values are those of kube-controller-manager, which tests/differential/controllers compares in whole scenarios. */
 #include "tests/test.h"
 
+#include "controllers/autoscaling/autoscaling.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
@@ -89,6 +90,20 @@
     "{'key':'node.kubernetes.io/" key "','operator':'Exists','effect':'NoExecute','tolerationSeconds':300}"
 #define WITH_GPU POD("a", "", "'containers':[{'resources':{'requests':{'a.com/gpu':'1'}}}]", "")
 
+#define RECREATING                                                                                                     \
+    APP("deployments", "Deployment", "d", "", "'replicas':1,'strategy':{'type':'Recreate'}," TEMPLATE("'x':1"), "")
+#define FOREIGN_POD(more) "pods {'metadata':{'name':'a','namespace':'other','uid':'u-a'" more "},'status':{" READY "}}"
+#define HOURLY_WITHOUT_HISTORY                                                                                         \
+    CRON_JOB("'schedule':'0 * * * *','successfulJobsHistoryLimit':0", "'lastScheduleTime':'2023-11-14T21:00:00Z'")
+#define COMPLETE_JOB(owners)                                                                                           \
+    OBJECT("jobs.batch", "batch/v1", "Job", "j", owners,                                                               \
+           "'status':{'conditions':[{'type':'Complete','status':'True'}]}")
+#define HERD                                                                                                           \
+    AUTOSCALER_SCALES " {'metadata':{'name':'herds.example.com:h','namespace':'ns'},'status':{'selector':'app=a'}}"
+#define AUTOSCALER(name, more, api, kind, target)                                                                      \
+    OBJECT("horizontalpodautoscalers.autoscaling", "autoscaling/v2", "HorizontalPodAutoscaler", name, more,            \
+           "'spec':{'maxReplicas':9,'scaleTargetRef':{'apiVersion':'" api "','kind':'" kind "','name':'" target "'}}")
+
 #define FIVE(text) text text text text text
 #define LONG_NAME FIVE(FIVE("abcdefghij"))
 #define FALSELY_HEADLESS NEAR(",'labels':{'service.kubernetes.io/headless':''}", "PreferClose")
@@ -158,6 +173,32 @@ static const struct row rows[] = {
      .objects = {REPLICA_SET(OF_DEPLOYMENT, "2", ""), POD("a", OF_SET, "'nodeName':'m'", READY),
                  POD("b", OF_SET, "'nodeName':'n'", READY), POD("c", OF_SET, "'nodeName':'n'", READY)},
      .has = {"delete ns/b"}},
+    {"a pod in another namespace is no replica", &controller_replicaset, "ns/r",
+     .objects = {REPLICA_SET("", "1", ""), FOREIGN_POD(OF_SET)}, .has = {"create"}},
+    {"nor does Recreate wait for it", &controller_deployment, "ns/d",
+     .objects = {RECREATING, REPLICA_SET(OF_DEPLOYMENT, "0", ""), FOREIGN_POD(OF_SET)}, .has = {"create"}},
+    {"Recreate first scales the old set down", &controller_deployment, "ns/d",
+     .objects = {RECREATING, REPLICA_SET(OF_DEPLOYMENT, "1", "")}, .has = {"update ns/r", "'replicas':0"},
+     .lacks = "create "},
+    {"it waits for a terminating pod", &controller_deployment, "ns/d",
+     .objects = {RECREATING, REPLICA_SET(OF_DEPLOYMENT, "0", ""), POD("a", OF_SET GOING, "", READY)},
+     .lacks = "create "},
+    {"and for a set that still counts one", &controller_deployment, "ns/d",
+     .objects = {RECREATING, REPLICA_SET(OF_DEPLOYMENT, "0", "'replicas':1")}, .lacks = "create "},
+    {"and for a set that may be creating one", &controller_deployment, "ns/d",
+     .objects = {RECREATING, REPLICA_SET(OF_DEPLOYMENT ",'generation':2", "0", "'observedGeneration':1")},
+     .lacks = "create "},
+    {"a full list of revisions loses its oldest", &controller_deployment, "ns/d",
+     .objects =
+         {DEPLOYMENT,
+          REPLICA_SET(OWNER("apps/v1", "Deployment",
+                            "d") ",'annotations':{'deployment.kubernetes.io/revision':'7',"
+                                 "'deployment.kubernetes.io/revision-history':'3," FIVE(FIVE(FIVE(FIVE("444,")))) "5'}",
+                      "1", ""),
+          APP("replicasets", "ReplicaSet", "s",
+              LABELED OWNER("apps/v1", "Deployment", "d") ",'annotations':{'deployment.kubernetes.io/revision':'8'}",
+              "'replicas':0," TEMPLATE("'x':1"), "")},
+     .has = {"revision-history':'444,", "444,5,7'"}},
     {"a Deployment shows its set's failure", &controller_deployment, "ns/d",
      .objects = {DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT, "1", FAILURE)},
      .has = {"update ns/d", "'type':'ReplicaFailure'"}},
@@ -261,6 +302,16 @@ static const struct row rows[] = {
      .objects = {JOB("", ""), POD("a", OF_JOB, "", READY)}, .has = {"if-gone patch ns/a", RELEASED}},
     {"a pod that is about to be adopted stays tracked", &controller_job,
      .objects = {POD("a", LABELED TRACKED, "", READY), JOB("", "")}, .has = {"'kind':'Job'"}, .lacks = RELEASED},
+    {"an adopted pod becomes tracked", &controller_job, "ns/j",
+     .objects = {JOB("", ""), POD("a", LABELED ",'finalizers':['a.com/b']", "", READY)},
+     .has = {"patch ns/a", "'kind':'Job'", "'finalizers':['a.com/b','batch.kubernetes.io/job-tracking']"}},
+    {"a pod that a suspension deleted is no failure of its index", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED "'backoffLimitPerIndex':1,", ""),
+                 POD("a",
+                     ",'labels':{'app':'a','batch.kubernetes.io/job-completion-index':'0'}" GOING OWNER("batch/v1",
+                                                                                                        "Job", "j"),
+                     "", "'phase':'Failed'")},
+     .has = {"'generateName':'j-0-'"}, .lacks = "index-failure-count':'1'"},
     {"a terminating pod without its labels is disowned", &controller_job, "ns/j",
      .objects = {JOB("", ""), POD("a", GOING TRACKED OWNER("batch/v1", "Job", "j"), "", READY)},
      .has = {"'ownerReferences':null"}},
@@ -303,6 +354,20 @@ static const struct row rows[] = {
      .objects = {CRON_JOB("'schedule':'0 * * * *','timeZone':'posix/Europe/Rome'",
                           "'lastScheduleTime':'2023-11-14T21:00:00Z'")},
      .has = {"scheduled-timestamp':'2023-11-14T23:00:00+01:00'"}},
+    {"a Job gets only the template's labels and annotations", &controller_cronjob, "ns/c",
+     .objects = {OBJECT("cronjobs.batch", "batch/v1", "CronJob", "c", "",
+                        "'spec':{'schedule':'0 * * * *','jobTemplate':{'metadata':{'finalizers':['a.com/b']" LABELED
+                        "},'spec':{}}},'status':{'lastScheduleTime':'2023-11-14T21:00:00Z'}")},
+     .has = {"'kind':'Job','metadata':{'labels':{'app':'a'},'name':'c-"}},
+    {"a refused Job does not hold up the history's clean-up", &controller_cronjob, "ns/c", .failures = REFUSED,
+     .objects = {HOURLY_WITHOUT_HISTORY, COMPLETE_JOB(OWNER("batch/v1", "CronJob", "c"))}, .has = {"delete ns/j"},
+     .lacks = "create"},
+    {"then it is tried again", &controller_cronjob, "ns/c", .failures = REFUSED, .objects = {HOURLY_WITHOUT_HISTORY},
+     .has = {"create", "waits update ns/c", "22:00:00Z"}},
+    {"a Job that the CronJob does not control is not its history", &controller_cronjob, "ns/c",
+     .objects = {HOURLY_WITHOUT_HISTORY,
+                 COMPLETE_JOB(",'ownerReferences':[{'kind':'CronJob','name':'c','uid':'u-c'}]")},
+     .lacks = "delete"},
     {"a deleted Job is reported", &controller_cronjob, "ns/c",
      .objects = {CRON_JOB("'schedule':'@daily','suspend':true", "'active':[{'name':'j','uid':'u'}]")},
      .has = {"MissingJob"}},
@@ -344,6 +409,15 @@ static const struct row rows[] = {
      .objects = {OBJECT("resourcequotas", "v1", "ResourceQuota", "q", "", "'spec':{'hard':{'pods':'1'}}"),
                  POD("a", GOING ",'deletionGracePeriodSeconds':30", "", READY)},
      .has = {"'used':{'pods':'1'}", "again 10001"}},
+
+    {"the autoscaler of a custom resource is a rival", &controller_horizontalpodautoscaler, "ns/x",
+     .objects = {AUTOSCALER("x", "", "apps/v1", "Deployment", "d"), AUTOSCALER("y", "", "example.com/v1", "Herd", "h"),
+                 DEPLOYMENT, HERD, POD("a", LABELED, "", READY)},
+     .has = {"AmbiguousSelector"}},
+    {"a disabled autoscaler forgets its recommendations", &controller_horizontalpodautoscaler, "ns/x",
+     .objects = {AUTOSCALER("x", ",'annotations':{'keelson.io/recommendations':'9@1'}", "apps/v1", "ReplicaSet", "r"),
+                 REPLICA_SET("", "0", "")},
+     .has = {"ScalingDisabled"}, .lacks = "9@1"},
 
     {"a budget reads a custom resource's scale", &controller_disruption, "ns/b",
      .objects = {BUDGET, POD("a", LABELED OWNER("example.com/v1", "Herd", "h"), "", READY),
