@@ -3,6 +3,7 @@
 
 #include "common/duration.h"
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "common/kube/flags/flag_table.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
@@ -49,14 +50,22 @@ const struct profile *scheduler_config_find(const struct scheduler_config *c, st
 
 /* --- plugins --- */
 
-/* The extension points whose plugins can be configured. */
+/* The extension points whose plugins can be configured, in the order in which they are applied. */
 enum { OF_FILTERS = 1, OF_SCORES = 2, OF_PREEMPTION = 4 };
 static const struct point {
     const char *name;
     int of;
-} points[] = {{"filter", OF_FILTERS},        {"preFilter", OF_FILTERS},
-              {"score", OF_SCORES},          {"preScore", OF_SCORES},
-              {"postFilter", OF_PREEMPTION}, {"multiPoint", OF_FILTERS | OF_SCORES | OF_PREEMPTION}};
+    const char *needed_by; /* the plugins that cannot run without this preparatory point; NULL: it is none */
+} points[] = {
+    {"multiPoint", OF_FILTERS | OF_SCORES | OF_PREEMPTION, NULL},
+    {"filter", OF_FILTERS, NULL},
+    {"score", OF_SCORES, NULL},
+    {"postFilter", OF_PREEMPTION, NULL},
+    {"preFilter", OF_FILTERS,
+     "NodePorts NodeResourcesFit VolumeRestrictions VolumeBinding PodTopologySpread InterPodAffinity "
+     "NodeDeclaredFeatures DynamicResources"},
+    {"preScore", OF_SCORES, "TaintToleration PodTopologySpread InterPodAffinity"},
+};
 
 static void change(struct profile *p, size_t place, int of, bool enabled, int32_t weight)
 {
@@ -76,7 +85,8 @@ static int change_one(struct profile *p, const struct json *one, const struct po
         p->without_preemption = point->of & OF_PREEMPTION ? !enabled : p->without_preemption;
     if (slice_is(name, "*") && !enabled) {
         for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
-            change(p, i, point->of, false, 0);
+            if (scheduler_plugins()[i] != &plugin_extender) /* an extender is no plugin in Kubernetes */
+                change(p, i, point->of, false, 0);
         return 0;
     }
     const bool always_on =
@@ -86,8 +96,7 @@ static int change_one(struct profile *p, const struct json *one, const struct po
     if (scheduler_plugins()[place] == NULL)
         return err_set(reterr, ERR_INVALID, "profile %s: plugins.%s: unknown plugin \"%.*s\"", p->name, point->name,
                        SLICE_ARGS(name));
-    if (!enabled || strcmp(point->name, "preScore") != 0) /* it has no weights */
-        change(p, place, point->of, enabled, weight);
+    change(p, place, point->of, enabled, weight);
     return 0;
 }
 
@@ -112,18 +121,32 @@ static const struct point *find_point(struct slice name)
     return NULL;
 }
 
+/* A preparatory point enables nothing. It disables only the plugins that need it. */
+static int read_preparation(struct profile *p, const struct json *sets, const struct point *point, struct err *reterr)
+{
+    struct profile prepared = {.name = p->name};
+    const struct point as_filters = {point->name, OF_FILTERS, NULL};
+    const int code = read_point(&prepared, sets, &as_filters, reterr);
+    for (struct slice names = slice_str(point->needed_by); names.size > 0;) {
+        const size_t place = place_of(slice_cut(&names, ' '));
+        if (prepared.without_filter[place])
+            change(p, place, point->of, false, 0);
+    }
+    return code;
+}
+
 static int read_plugins(struct profile *p, const struct json *plugins, struct err *reterr)
 {
-    int code = read_point(p, json_get(plugins, "multiPoint"), &points[ARRAY_LEN(points) - 1], reterr);
-    struct json_iterator i = json_iterate(plugins);
-    while (code == 0 && json_next(&i)) {
-        const struct point *point = find_point(i.key);
-        if (point == NULL && json_size(json_get(i.value, "disabled")) + json_size(json_get(i.value, "enabled")) > 0)
-            code = err_set(reterr, ERR_INVALID, "profile %s: changing plugins.%.*s is not supported", p->name,
+    for (struct json_iterator i = json_iterate(plugins); json_next(&i);)
+        if (find_point(i.key) == NULL &&
+            json_size(json_get(i.value, "disabled")) + json_size(json_get(i.value, "enabled")) > 0)
+            return err_set(reterr, ERR_INVALID, "profile %s: changing plugins.%.*s is not supported", p->name,
                            SLICE_ARGS(i.key));
-        else if (point != NULL && point != &points[ARRAY_LEN(points) - 1])
-            code = read_point(p, i.value, point, reterr);
-    }
+
+    int code = 0;
+    for (const struct point *point = points; code == 0 && point < points + ARRAY_LEN(points); point++)
+        code = (point->needed_by != NULL ? read_preparation : read_point)(p, json_get(plugins, point->name), point,
+                                                                          reterr);
     return code;
 }
 
@@ -138,16 +161,20 @@ static int unknown_argument(const struct profile *p, struct slice plugin, const 
 static int read_strategy(struct profile *p, struct slice plugin, const struct json *args, struct err *reterr)
 {
     struct slice type = json_string_at(args, "scoringStrategy.type");
-    struct json_iterator i = json_iterate(json_at(args, "scoringStrategy.resources"));
+    const struct json *resources = json_at(args, "scoringStrategy.resources");
+    struct json_iterator i = json_iterate(resources);
     p->packs = slice_is(type, "MostAllocated");
     if (type.size > 0 && !p->packs && !slice_is(type, "LeastAllocated"))
         return unknown_argument(p, plugin, "this scoringStrategy.type", reterr);
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
-        if ((!slice_is(name, "cpu") && !slice_is(name, "memory")) || json_int_at(i.value, "weight", 1) != 1)
+        const int64_t weight = json_int_at(i.value, "weight", 0); /* 0 means 1 */
+        if ((!slice_is(name, "cpu") && !slice_is(name, "memory")) || (weight != 0 && weight != 1))
             return unknown_argument(p, plugin, "scoringStrategy.resources other than cpu and memory with weight 1",
                                     reterr);
     }
+    p->ignores[RESOURCE_CPU] = json_size(resources) > 0 && json_find(resources, "name", SLICE("cpu")) == NULL;
+    p->ignores[RESOURCE_MEMORY] = json_size(resources) > 0 && json_find(resources, "name", SLICE("memory")) == NULL;
     return json_get(args, "ignoredResources") != NULL || json_get(args, "ignoredResourceGroups") != NULL
                ? unknown_argument(p, plugin, "ignoredResources", reterr)
                : 0;

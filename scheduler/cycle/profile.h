@@ -19,6 +19,7 @@ struct profile {
     int32_t weights[PLUGINS_MAX];
     bool without_preemption;
     bool packs;                   /* prefers fuller nodes (MostAllocated) */
+    bool ignores[2];              /* CPU or memory does not count in the score of NodeResourcesFit */
     bool own_preferences_only;    /* a pod without preferred pod affinity gets no InterPodAffinity score */
     int32_t hard_affinity_weight; /* the score weight of an existing pod's required affinity */
     int64_t device_timeout_ms;    /* for the binding conditions of devices, from the allocation on */

@@ -113,7 +113,7 @@ static int32_t rate(struct cycle *c, void *state, const struct node_info *node)
     int32_t sum = 0, kinds = 0;
     for (uint32_t k = 0; k < 2; k++) {
         const __int128 room = table_room(c->table, node->slot, k);
-        if (room <= 0)
+        if (room <= 0 || (c->pod->profile != NULL && c->pod->profile->ignores[k]))
             continue;
         const __int128 taken = MIN(c->table->felt[k][node->slot] + c->pod->felt[k], room);
         sum += (int32_t)((packs ? taken : room - taken) * 100 / room);

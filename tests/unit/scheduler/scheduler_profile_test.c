@@ -91,6 +91,36 @@ static void profiles_choose_plugins(void **state)
     scheduler_config_release(&c);
 }
 
+static void points_change_only_their_plugins(void **state)
+{
+    static const struct {
+        const char *plugins, *name;
+        bool filters;
+        int32_t weight;
+    } rows[] = {
+        {"preFilter: {disabled: [{name: '*'}]}", "TaintToleration", true, 3},
+        {"preFilter: {disabled: [{name: '*'}]}", "InterPodAffinity", false, 2},
+        {"filter: {disabled: [{name: NodeAffinity}]}, preFilter: {enabled: [{name: NodeAffinity}]}", "NodeAffinity",
+         false, 2},
+        {"preScore: {disabled: [{name: '*'}]}", "ImageLocality", true, 1},
+        {"preScore: {disabled: [{name: '*'}]}", "TaintToleration", true, 0},
+        {"preScore: {disabled: [{name: '*'}], enabled: [{name: TaintToleration}]}", "TaintToleration", true, 3},
+        {"multiPoint: {disabled: [{name: '*'}]}", "Extender", true, 1},
+        {"filter: {disabled: [{name: '*'}]}, score: {disabled: [{name: '*'}]}", "Extender", true, 1},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct scheduler_config c;
+        char *text = mem_printf(HEAD "profiles: [{plugins: {%s}}]\n", rows[i].plugins);
+        const size_t place = place_of(rows[i].name);
+        assert_ok(scheduler_config_read(slice_str(text), &c, NULL));
+        if (c.profiles[0].without_filter[place] == rows[i].filters || c.profiles[0].weights[place] != rows[i].weight)
+            fail_msg("%s with %s", rows[i].name, rows[i].plugins);
+        scheduler_config_release(&c);
+        mem_free(text);
+    }
+}
+
 static void add_node(struct snapshot *s, const char *name, const char *spec, const char *room)
 {
     struct object *o;
@@ -147,11 +177,29 @@ static void profiles_decide_differently(void **state)
     snapshot_release(&s);
 }
 
+static void only_listed_resources_are_scored(void **state)
+{
+    (void)state;
+    struct snapshot s = {0};
+    struct scheduler_config c;
+    static const char text[] =
+        HEAD "profiles: [{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: "
+             "{type: LeastAllocated, resources: [{name: memory, weight: 0}]}}}], plugins: {score: "
+             "{disabled: [{name: '*'}], enabled: [{name: NodeResourcesFit, weight: 100}, {name: "
+             "TaintToleration}]}}}]\n";
+    assert_ok(scheduler_config_read(slice_str(text), &c, NULL));
+    add_node(&s, "large", "\"taints\":[{\"key\":\"k\",\"effect\":\"PreferNoSchedule\"}]", "16");
+    add_node(&s, "small", "", "2");
+    assert_string_equal(choice(&s, &c.profiles[0]), "small");
+    scheduler_config_release(&c);
+    snapshot_release(&s);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_not_honoured_is_refused),
-        cmocka_unit_test(profiles_choose_plugins),
+        cmocka_unit_test(what_is_not_honoured_is_refused),  cmocka_unit_test(profiles_choose_plugins),
+        cmocka_unit_test(points_change_only_their_plugins), cmocka_unit_test(only_listed_resources_are_scored),
         cmocka_unit_test(profiles_decide_differently),
     };
     return RUN_TESTS(tests);
