@@ -462,7 +462,8 @@ static int parse_container(struct pod *p, const struct json *container, bool ini
     parse_mounts(p, c, container);
     parse_devices(p, c, container);
     parse_probes(p, c, container);
-    parse_host_ports(p, container);
+    if (!init || c->sidecar) /* the scheduler reserves no port for other init containers */
+        parse_host_ports(p, container);
     return 0;
 }
 

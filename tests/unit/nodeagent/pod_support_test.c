@@ -65,6 +65,12 @@ static void what_is_told_and_what_is_fine(void **state)
     assert_string_equal(p->ports[0].protocol, "tcp");
     assert_string_equal(p->ports[0].host_ip, "10.0.0.1");
     pod_free(p);
+
+    p = parsed(ONE ",\"initContainers\":[{\"name\":\"once\",\"ports\":[{\"containerPort\":1,\"hostPort\":1}]},"
+               "{\"name\":\"sidecar\",\"restartPolicy\":\"Always\",\"ports\":[{\"containerPort\":2,\"hostPort\":2}]}]");
+    assert_int_equal(p->port_count, 1);
+    assert_int_equal(p->ports[0].host_port, 2);
+    pod_free(p);
 }
 
 static struct json *built(struct pod *p, bool sandbox, uint64_t capabilities, struct json_doc *d)
