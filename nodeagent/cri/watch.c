@@ -3,6 +3,7 @@
  *   its process exits ──▶ status request ──(still running)──▶ repeated soon
  *                               └──(exited)──▶ recorded and reported ──▶ removed from the runtime ──▶ freed
  *
+ * Without a process of its own on this host, it gets a status request every second.
  * Signals are sent independently, and retried until the container has exited. */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
@@ -10,6 +11,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "nodeagent/host/finished_pod.h"
 #include "nodeagent/runtime/recovery.h"
 
 #define SOON_MS 20
@@ -95,13 +97,32 @@ static void on_exited(struct proc_watch *process, const struct proc_exit *exit)
     cri_watch_poll(w);
 }
 
+/* For each container, gVisor and Kata report the process of its sandbox, which outlives it. */
+static bool is_sandbox_process(const struct cri_watch *w, int pid)
+{
+    char *directory = mem_printf("%s/run/%s/" HOST_SANDBOX, w->rt->place.root, w->uid);
+    const bool is_same = recovery_number(directory, "pid") == pid;
+    mem_free(directory);
+    return is_same;
+}
+
 static void process_watch(struct cri_watch *w, int pid)
 {
-    if (pid <= 0 || w->process.pid > 0 || w->gone)
+    if (pid <= 0 || w->process.pid > 0 || w->gone || (w->container != NULL && is_sandbox_process(w, pid)))
         return;
     w->process = (struct proc_watch){.pid = pid, .exited = on_exited, .data = w};
     proc_watch(&w->rt->env->proc, &w->process);
 }
+
+static void rest(struct cri_watch *w)
+{
+    if (w->gone)
+        again(w, SOON_MS);
+    else
+        again(w, w->process.pid > 0 ? LOG_CHECK_MS : CRI_RETRY_MS);
+}
+
+static bool log_rotate(struct cri_watch *w);
 
 static void on_status(struct cri_query *q, int status, const struct err *why)
 {
@@ -122,7 +143,8 @@ static void on_status(struct cri_query *q, int status, const struct err *why)
         return;
     }
     process_watch(w, cri_info_pid(q->query.response));
-    again(w, w->gone ? SOON_MS : w->process.pid > 0 ? LOG_CHECK_MS : CRI_RETRY_MS);
+    if (w->gone || !log_rotate(w))
+        rest(w);
 }
 
 void cri_watch_poll(struct cri_watch *w)
@@ -145,7 +167,7 @@ static void on_reopened(struct cri_query *q, int status, const struct err *why)
     if (status < 0)
         log_warn(w->rt->env->log, "cannot reopen a container's log; it keeps writing to the rotated file",
                  "id=%s why=%s", w->id, why->message);
-    again(w, w->gone ? SOON_MS : LOG_CHECK_MS);
+    rest(w);
 }
 
 /* Rotates the log at the same size as the built-in runtime. True: a request to reopen it is in flight. */
@@ -251,7 +273,7 @@ struct cri_watch *cri_watch_new(struct runtime_cri *rt, const struct runtime_fou
     timer_init(&w->timer, on_timer);
     list_push_back(&rt->watches, &w->link);
     process_watch(w, pid);
-    again(w, pid > 0 ? LOG_CHECK_MS : 0);
+    again(w, w->process.pid > 0 ? LOG_CHECK_MS : 0);
     return w;
 }
 
