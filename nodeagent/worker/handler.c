@@ -2,6 +2,7 @@
 #include "nodeagent/host/addresses.h"
 #include "nodeagent/worker/handler.h"
 
+#include "common/ip.h"
 #include "common/kube/version.h"
 #include "common/http/http_route.h"
 #include "common/encoding/wire/protobuf_flat.h"
@@ -29,6 +30,12 @@ static void finish(struct handler *h, bool ok)
     h->ok = ok;
     loop_timer_stop(&h->env->loop, &h->timer);
     loop_defer(&h->env->loop, &h->deferred);
+}
+
+static unsigned left_ms(const struct handler *h)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&h->env->clock);
+    return h->deadline_ms > now_ms ? (unsigned)(h->deadline_ms - now_ms) : 1;
 }
 
 /* --- a command --- */
@@ -99,10 +106,9 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
 
 static void request_start(struct handler *h, const char *url, size_t header_count)
 {
-    const uint64_t now_ms = clock_monotonic_ms(&h->env->clock);
     h->requests++;
     h->http = (struct http_call){.method = "GET", .url = url, .headers = h->headers, .header_count = header_count, .unverified = true,
-                                 .timeout_ms = h->deadline_ms > now_ms ? (unsigned)(h->deadline_ms - now_ms) : 1,
+                                 .timeout_ms = left_ms(h),
                                  .location = &h->location, .on_data = on_body, .done = on_answer, .data = h};
     http_call_start(&h->env->http, &h->http);
 }
@@ -225,9 +231,13 @@ static void on_read(struct net_conn *c, struct slice bytes)
     (void)bytes;
 }
 
+static bool dial_next(struct handler *h);
+
 static void on_close(struct net_conn *c, const struct err *why)
 {
     struct handler *h = c->data;
+    if (!h->ok && !h->canceled && dial_next(h))
+        return;
     if (!h->ok) { /* in Go's wording, which users search for */
         char *cause = arena_strdup(&h->arena, slice_str(why->message)), *colon = strstr(cause, ": ");
         if (colon != NULL)
@@ -237,19 +247,75 @@ static void on_close(struct net_conn *c, const struct err *why)
     finish(h, h->ok);
 }
 
-static void tcp_start(struct handler *h, const struct handler_options *o)
+static void dial(struct handler *h, const char *address)
 {
     static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_read = on_read, .on_close = on_close};
-    struct net_connect_options to = {.timeout_ms = o->timeout_ms};
+    h->dialed = addresses_port(&h->arena, address, h->port);
+    h->conn = (struct net_conn){.callbacks = &callbacks, .data = h};
+    const struct net_connect_options to = {.address = h->dialed, .timeout_ms = left_ms(h)};
+    net_connect(&h->env->net, &h->conn, &to);
+}
+
+/* The lines of getent are like "127.0.0.1  STREAM localhost". False: none is left. */
+static bool dial_next(struct handler *h)
+{
+    while (h->found.size > 0) {
+        struct slice line = slice_cut(&h->found, '\n');
+        const struct slice address = slice_cut(&line, ' ');
+        if (slice_has_prefix(slice_trim(line), SLICE("STREAM"))) {
+            dial(h, arena_strdup(&h->arena, address));
+            return true;
+        }
+    }
+    return false;
+}
+
+static void on_looked_up(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct handler *h = run->data;
+    h->lookup = NULL;
+    h->found = arena_slice(&h->arena, buf_slice(&run->output));
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    if (!h->canceled && dial_next(h))
+        return;
+
+    h->unknown = status < 0;
+    const char *cause = status == 0 && exit->signal != 0 ? "i/o timeout" : "no such host";
+    (void)snprintf(h->message, sizeof h->message, "dial tcp: lookup %.255s: %s", h->dialed,
+                   status < 0 ? run->err.message : cause);
+    finish(h, false);
+}
+
+/* net_connect takes only addresses. */
+static void look_up(struct handler *h, const char *name)
+{
+    h->dialed = arena_strdup(&h->arena, slice_str(name));
+    const char *words[] = {"getent", "ahosts", "--", h->dialed, NULL};
+    const char **argv = memcpy(arena_alloc(&h->arena, sizeof words), words, sizeof words);
+    h->lookup = arena_alloc(&h->arena, sizeof *h->lookup);
+    *h->lookup = (struct proc_run){
+        .argv = argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = left_ms(h), .done = on_looked_up, .data = h};
+    proc_run(&h->env->proc, h->lookup);
+}
+
+static void tcp_start(struct handler *h, const struct handler_options *o)
+{
+    const char *host = o->what->host;
+    struct ip ip;
     if (o->what->port == 0) {
         (void)snprintf(h->message, sizeof h->message, "tcpSocket names a port that the container does not have");
         h->unknown = true;
         finish(h, false);
         return;
     }
-    to.address = h->dialed = addresses_port(&h->arena, o->what->host == NULL ? o->address : o->what->host, o->what->port);
-    h->conn = (struct net_conn){.callbacks = &callbacks, .data = h};
-    net_connect(&h->env->net, &h->conn, &to);
+    h->port = o->what->port;
+    h->found = (struct slice){0};
+    h->deadline_ms = clock_monotonic_ms(&h->env->clock) + o->timeout_ms;
+    if (host == NULL || host[0] == '[' || ip_read(slice_str(host), &ip))
+        dial(h, host == NULL ? o->address : host);
+    else
+        look_up(h, host);
 }
 
 /* --- gRPC's health protocol --- */
@@ -327,7 +393,9 @@ void handler_cancel(struct handler *h)
     case POD_HANDLER_EXEC: runtime_cancel(h->runtime, &h->exec); break;
     case POD_HANDLER_HTTP: http_call_cancel(&h->env->http, &h->http); break;
     case POD_HANDLER_TCP:
-        if (!h->ok)
+        if (h->lookup != NULL)
+            proc_run_kill(&h->env->proc, h->lookup);
+        else if (!h->ok)
             net_close(&h->env->net, &h->conn, false);
         break;
     case POD_HANDLER_GRPC: grpc_call_cancel(&h->grpc); break;

@@ -45,7 +45,10 @@ struct handler {
     unsigned requests;    /* so far, with those after redirects */
     uint64_t deadline_ms; /* monotonic, for all of them */
     struct net_conn conn;
-    const char *dialed;   /* its HOST:PORT */
+    const char *dialed;   /* its HOST:PORT, or the name that is being looked up */
+    int port;
+    struct proc_run *lookup; /* NULL: none runs */
+    struct slice found;      /* the rest of its output */
     struct grpc_call grpc;
     struct timer timer;
     struct deferred deferred;

@@ -6,6 +6,7 @@
 /* The test plays the network by calling the handler's callbacks. */
 #define http_call_start(http, call) (void)(call)
 #define net_connect(net, conn, options) (void)(options)
+#define proc_run(proc, run) (void)(run)
 #define clock_monotonic_ms(clock) 0u
 #define loop_timer_stop(loop, timer) (void)(timer)
 #define loop_defer(loop, deferred) (deferred)->run(deferred)
@@ -61,6 +62,26 @@ static void a_refused_connection_names_its_address(void **state UNUSED)
     assert_string_equal(h.message, "dial tcp 192.0.2.1:9: connect: connection refused");
 }
 
+static void each_address_of_a_name_is_tried(void **state UNUSED)
+{
+    const struct pod_handler what = {.kind = POD_HANDLER_TCP, .host = "localhost", .port = 9};
+    const struct err refused = {.code = ERR_CONNECT, .message = "connect: Connection refused"};
+    struct handler h;
+    start(&h, &what);
+    buf_append_str(&h.lookup->output,
+                   "::1             STREAM localhost\n::1             DGRAM  \n127.0.0.1       STREAM \n");
+    h.lookup->done(h.lookup, 0, &(struct proc_exit){0});
+    assert_string_equal(h.dialed, "[::1]:9");
+    h.conn.callbacks->on_close(&h.conn, &refused);
+    h.conn.callbacks->on_close(&h.conn, &refused);
+    assert_string_equal(h.message, "dial tcp 127.0.0.1:9: connect: connection refused");
+
+    start(&h, &what);
+    h.lookup->done(h.lookup, 0, &(struct proc_exit){.code = 2});
+    assert_string_equal(h.message, "dial tcp: lookup localhost: no such host");
+    assert_false(h.unknown);
+}
+
 static void an_incomplete_body_is_no_success(void **state UNUSED)
 {
     struct handler h;
@@ -73,9 +94,9 @@ static void an_incomplete_body_is_no_success(void **state UNUSED)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_incomplete_body_is_no_success),
-                                       cmocka_unit_test(a_redirect_names_the_previous_url),
-                                       cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
-                                       cmocka_unit_test(a_refused_connection_names_its_address)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_incomplete_body_is_no_success), cmocka_unit_test(each_address_of_a_name_is_tried),
+        cmocka_unit_test(a_redirect_names_the_previous_url), cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
+        cmocka_unit_test(a_refused_connection_names_its_address)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
