@@ -197,23 +197,20 @@ static uint64_t process_count(const struct evictor *e, const struct pod *p)
     return count;
 }
 
+/* A pod without a running container counts too: its volumes in memory outlast a crash. */
 static void evict_by_cgroups(struct evictor *e, const struct eviction_threshold *t)
 {
-    struct usage_report all = {0};
     struct victim first = {0};
-    stats_report(e->a->stats, &all);
-
-    for (size_t i = 0; i < all.count; i++) {
-        const struct usage_entry *u = &all.entries[i];
-        if (u->pod == NULL || u->container != NULL)
-            continue;
-        const struct pod_worker *w = map_get(&e->a->workers, slice_str(u->uid));
-        rank(&first, w, t->resource,
-             t->resource == EVICTION_PIDS ? process_count(e, pod_worker_pod(w)) : u->reading.memory_bytes);
+    struct map_entry *entry;
+    for (size_t i = 0; (entry = map_next(&e->a->workers, &i)) != NULL;) {
+        const struct pod_worker *w = entry->value;
+        struct usage_reading r = {0};
+        if (is_candidate(w) && stats_read_pod_memory(e->a, pod_worker_pod(w), &r))
+            rank(&first, w, t->resource,
+                 t->resource == EVICTION_PIDS ? process_count(e, pod_worker_pod(w)) : r.memory_bytes);
     }
 
     evict_for(e, t, &first);
-    usage_report_release(&all);
 }
 
 /* --- files --- */
@@ -532,7 +529,7 @@ static void free_files(struct evictor *e, const struct eviction_threshold *due)
 static struct eviction_reading read_pod_memory(const struct evictor *e)
 {
     struct usage_reading r = {0};
-    if (!stats_read_pods_memory(e->a, &r))
+    if (!stats_read_pod_memory(e->a, NULL, &r))
         return (struct eviction_reading){0};
 
     return (struct eviction_reading){r.limit_bytes - MIN(r.memory_bytes, r.limit_bytes), r.limit_bytes};

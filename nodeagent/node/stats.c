@@ -189,23 +189,16 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
     mem_free(path);
 }
 
-bool stats_read_pods_memory(const struct nodeagent *a, struct usage_reading *ret)
+bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struct usage_reading *ret)
 {
     struct buf text = {0};
-    char *path = cgroup_below(agent_runtime_cgroup_root(a), "kubepods");
+    const char *root = agent_runtime_cgroup_root(a);
+    char *path = p == NULL ? cgroup_below(root, "kubepods") : cgroup_path_of(root, p, NULL);
     const bool read = read_memory(path, &text, ret);
 
     mem_free(path);
     buf_release(&text);
     return read;
-}
-
-void stats_report(struct stats *s, struct usage_report *ret)
-{
-    struct map_entry *e;
-    *ret = (struct usage_report){.node = s->agent->name};
-    for (size_t i = 0; (e = map_next(&s->agent->workers, &i)) != NULL;)
-        stats_measure_pod(s, e->value, ret);
 }
 
 /* --- periodic sampling --- */

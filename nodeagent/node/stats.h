@@ -21,9 +21,8 @@ struct disk_stats *stats_disks(const struct stats *s);
 void stats_measure_node(struct stats *s, struct usage_report *ret);
 void stats_measure_system(struct stats *s, struct usage_report *ret); /* the agent, the runtime, and all pods */
 void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret);
-void stats_report(struct stats *s, struct usage_report *ret); /* a new report of all pods, synchronously; release it */
-/* Reads the cgroup of all pods. False: that failed. */
-bool stats_read_pods_memory(const struct nodeagent *a, struct usage_reading *ret);
+/* Reads the cgroup of a pod, or that of all pods if `p` is NULL. False: that failed. */
+bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struct usage_reading *ret);
 /* Puts /proc/PID/net/dev of the pod's sandbox into `text`. False: it cannot be read, or the pod uses the node's
  * network. */
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text);

@@ -49,6 +49,17 @@ has_recovered() { pressure | grep -vxF "$before" | grep ^False; }
 until_true 60 "the pressure has come and gone" has_recovered
 expect "the evictions" '^1$' "$(grep -c "evicting a pod" "$work/agent.log")"
 
+step "a pod in its back-off still holds its memory volume"
+kubectl create -f - >/dev/null <<YAML || fail "create"
+---
+{apiVersion: v1, kind: Pod, metadata: {name: crashing}, spec: {volumes: [{name: v, emptyDir: {medium: Memory}}],
+ containers: [{name: main, image: 'keelson/demo:1', volumeMounts: [{name: v, mountPath: /v}],
+  command: [sh, -c, 'test -e /v/f || head -c 100000000 /dev/zero >/v/f; exit 1']}]}}
+YAML
+until_output 90 "the eviction" '^Failed Evicted: .*resource: memory' outcome crashing
+until_output 60 "the pressure's end" '^False' pressure
+expect "the evictions" '^2$' "$(grep -c "evicting a pod" "$work/agent.log")"
+
 step "a pod completes while the plugin fails"
 directory=$node/run/$(kubectl get pod job -o 'jsonpath={.metadata.uid}')
 mkdir "$directory/volumes/scratch/mount" &&
