@@ -55,7 +55,7 @@ static enum pod_resize resize_judge(void *arg, const struct pod_resize_rival *ow
     return verdict;
 }
 
-static void on_sandbox_tried(void *arg, const char *uid, const struct err *why)
+static void on_sandbox_tried(void *arg, const struct pod *p, const struct err *why)
 {
     struct nodeagent *a = arg;
     if (why == NULL) {
@@ -64,7 +64,8 @@ static void on_sandbox_tried(void *arg, const char *uid, const struct err *why)
     }
 
     runtime_monitor_suspect(a->monitor);
-    health_failed(&a->health, uid, why->message, clock_monotonic_ms(&a->env->clock));
+    if (health_is_plain(p))
+        health_failed(&a->health, p->uid, why->message, clock_monotonic_ms(&a->env->clock));
 }
 
 static bool pressure_of(void *arg, enum eviction_resource r)

@@ -7,6 +7,8 @@
 #include "common/base.h"
 #include "common/err.h"
 
+struct pod;
+
 #define HEALTH_PODS 3                    /* this many pods must have failed */
 #define HEALTH_KEEPS_MS (10 * 60 * 1000) /* after the last failure; a failing pod is retried within 5 minutes */
 
@@ -17,6 +19,9 @@ struct health {                   /* zeroed: no failures */
     char why[ERR_MESSAGE_MAX]; /* cause of the last failure */
 };
 
+/* The pod has no setting that can make its sandbox fail. Only the failures of such pods count, or a mistake in one
+ * Deployment would take down each node that gets three of its pods. */
+bool health_is_plain(const struct pod *p);
 void health_started(struct health *h);
 void health_failed(struct health *h, const char *uid, const char *why, uint64_t now_ms);
 const char *health_problem(const struct health *h, uint64_t now_ms); /* why pods cannot start, or NULL */

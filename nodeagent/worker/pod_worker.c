@@ -164,7 +164,8 @@ void worker_call_runtime(struct pod_worker *w)
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
                                     .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->data.fetched,
                                     .edits = w->devices.edits, .metrics = w->o->metrics, .warn = worker_volumes_warn, .done = on_called, .data = w};
-    (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
+    if (w->action.kind != POD_START_SANDBOX)
+        (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
     w->call.trims_logs = w->observed.is_over_own_limit; /* or each of its successors would leave as much again */
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);

@@ -10,9 +10,9 @@
 
 void worker_sandbox_started(struct pod_worker *w, int status, const struct err *why)
 {
-    /* A mistake in the pod, or a missing handler, says nothing about the node's health. */
-    if (status == 0 || (status != ERR_CANCELED && status != ERR_INVALID && w->pod->runtime_class == NULL))
-        w->o->sandbox_tried(w->o->arg, w->uid, status < 0 ? why : NULL);
+    /* Once the sandbox has its address, only the pod's volumes can fail. */
+    if (status == 0 || (status != ERR_CANCELED && status != ERR_INVALID && w->call.address[0] == '\0'))
+        w->o->sandbox_tried(w->o->arg, w->pod, status < 0 ? why : NULL);
     if (status < 0) {
         w->observed.sandbox_backoff.retry_at_ms = worker_now_ms(w) + POD_RETRY_MS;
         w->observed.sandbox = POD_SANDBOX_ENDED; /* its remains are removed first */

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The clean-up after a pod frees its page cache, and follows no link or mount. A pod whose network cannot be removed
-# says why it does not finish. Needs root.
+# says why it does not finish. Only failures that no pod can cause make the Node NotReady. Needs root.
 # check-all: node
 own_mounts=1
 . tests/e2e/lib/lib.sh
@@ -72,3 +72,28 @@ until_output 120 "its phase" '^Succeeded' outcome job
 until_true 60 "its clean-up" test ! -e "$directory/sandbox"
 [ -e "$work/foreign/file" ] || fail "the clean-up has followed a link or a mount"
 expect "the bystander" " 1/1 +Running +0 " "$(kubectl get pod bystander)"
+
+step "pods whose own settings fail their sandboxes leave the Node Ready"
+three_pods() { # name, metadata, spec, container
+    for i in 1 2 3; do
+        echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: $1-$i, ${2:-}},
+ spec: {nodeName: node-1, containers: [{name: main, image: 'keelson/demo:1', ${4:-}}], ${3:-}}}"
+    done | kubectl create -f - >/dev/null 2>&1 || fail "create"
+}
+three_pods memory '' '' 'resources: {limits: {memory: 128m}}'
+three_pods sysctl '' 'securityContext: {sysctls: [{name: net.ipv4.ip_local_port_range, value: none}]}'
+three_pods rate 'annotations: {kubernetes.io/ingress-bandwidth: "1"}'
+three_failures() { # their retries take longer than the period of the Node's status
+    kubectl get events --field-selector reason=FailedCreatePodSandBox -o json |
+        jq -e '.items | group_by(.involvedObject.name) | map(select(map(.count) | add >= 3)) | length == 9'
+}
+until_true 120 "their Events" three_failures
+refuse_output "the Node" NodeNotReady kubectl get events
+
+step "a broken plugin does not"
+touch "$work/broken"
+three_pods plain
+until_output 60 "not Ready" '^False$' node_condition Ready
+rm "$work/broken"
+until_output 90 "Ready" '^True$' node_condition Ready

@@ -3,6 +3,7 @@
 
 #include "nodeagent/node/health.h"
 #include "nodeagent/node/report.h"
+#include "nodeagent/pod/pod_spec.h"
 
 static const struct json *condition(const struct json *status, const char *type)
 {
@@ -32,6 +33,38 @@ static void several_pods_must_fail(void **state)
     assert_non_null(health_problem(&h, 4000 + HEALTH_KEEPS_MS));
     health_started(&h);
     assert_null(health_problem(&h, 4000 + HEALTH_KEEPS_MS));
+}
+
+static void only_plain_pods_count(UNUSED void **state)
+{
+    static const struct {
+        const char *annotations, *spec, *container;
+        bool is_plain;
+    } rows[] = {
+        {"", "", "", true},
+        {"'kubectl.kubernetes.io/restartedAt':''", "", ",'resources':{'requests':{'cpu':'1'}}", true},
+        {"'kubernetes.io/ingress-bandwidth':'1'", "", "", false},
+        {"", "", ",'resources':{'limits':{'memory':'128m'}}", false},
+        {"", "", ",'resources':{'limits':{'cpu':'1m'}}", false},
+        {"", ",'resources':{'limits':{'memory':'1'}}", "", false},
+        {"", "", ",'ports':[{'containerPort':1,'hostPort':1}]", false},
+        {"", ",'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_rmem','value':'x'}]}", "", false},
+        {"", ",'runtimeClassName':'other'", "", false},
+        {"", ",'hostUsers':false", "", false},
+        {"", ",'volumes':[{'name':'v','image':{'reference':'i'}}]", "", false},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct pod *p;
+        char *text = mem_printf("{'metadata':{'name':'p','uid':'u','annotations':{%s}},"
+                                "'spec':{'containers':[{'name':'c'%s}]%s}}",
+                                rows[i].annotations, rows[i].container, rows[i].spec);
+        for (char *at = text; (at = strchr(at, '\'')) != NULL;)
+            *at = '"';
+        assert_ok(pod_parse(slice_str(text), &p, NULL));
+        assert_int_equal(health_is_plain(p), rows[i].is_plain);
+        pod_free(p);
+        mem_free(text);
+    }
 }
 
 static void trouble_is_a_condition(void **state)
@@ -145,6 +178,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(swap_is_reported_where_there_is_some),
         cmocka_unit_test(several_pods_must_fail),
+        cmocka_unit_test(only_plain_pods_count),
         cmocka_unit_test(a_lease_belongs_to_its_node),
         cmocka_unit_test(trouble_is_a_condition),
         cmocka_unit_test(volumes_have_a_folder),
