@@ -85,7 +85,7 @@ stage_privileged() {
     step "docker stop signals the pods, and docker start brings them back"
     must kubectl run polite --image=keelson/demo:1 -- \
         sh -c 'trap "echo signalled; exit" TERM; echo waiting; sleep 9999 & wait'
-    until_output 120 "the pod waits" waiting kubectl logs polite
+    until_output 120 "the pod waits" '^waiting$' kubectl logs polite
     stops_in_order keelson
     must docker start keelson
     await keelson
@@ -96,7 +96,7 @@ stage_privileged() {
     step "docker stop completes no work, even if the node cannot report it"
     must kubectl run work --image=keelson/demo:1 --restart=Never --overrides='{"spec": {"hostUsers": false}}' -- \
         sh -c 'trap "exit 0" TERM; echo waiting; sleep 9999 & wait'
-    until_output 120 "the pod waits" waiting kubectl logs work
+    until_output 120 "the pod waits" '^waiting$' kubectl logs work
     must docker exec keelson sh -ec 'for n in 1 2 3; do keelson kill master-$n; done'
     must docker restart -t 120 keelson
     await keelson
