@@ -9,6 +9,7 @@
 #include "common/buf.h"
 
 #define TOKEN_MOUNT "/var/run/secrets/kubernetes.io/serviceaccount"
+#define TOKEN_VOLUME_PREFIX "kube-api-access-"
 #define TOKEN_VOLUME                                                                                                   \
     "{\"name\":\"\",\"projected\":{\"sources\":[{\"serviceAccountToken\":{\"expirationSeconds\":3607,"                 \
     "\"path\":\"token\"}},{\"configMap\":{\"name\":\"kube-root-ca.crt\",\"items\":[{\"key\":\"ca.crt\","               \
@@ -43,26 +44,32 @@ static size_t mount_token(struct json_doc *d, struct json *containers, const cha
     return lacking;
 }
 
-/* It is there already when a webhook has put further containers in. */
+static const char *token_volume_of(const struct json *spec)
+{
+    for (struct json_iterator i = json_iterate(json_get(spec, "volumes")); json_next(&i);)
+        if (slice_has_prefix(json_string_at(i.value, "name"), SLICE(TOKEN_VOLUME_PREFIX)))
+            return json_string_at(i.value, "name").data;
+    return NULL;
+}
+
+/* It is there already when a webhook has put further containers in, and in the copy of a pod. */
 static void add_volume(const struct verb_facts *v, struct json_doc *d, struct json *spec)
 {
-    struct buf name = {0};
-    struct json *volume = NULL;
-    buf_append_str(&name, "kube-api-access-");
-    buf_append_str(&name, v->suffix);
-    if (json_find(json_get(spec, "volumes"), "name", buf_slice(&name)) != NULL) {
-        mount_token(d, json_get(spec, "initContainers"), name.data);
-        mount_token(d, json_get(spec, "containers"), name.data);
+    if (token_volume_of(spec) == NULL) {
+        struct buf name = {0};
+        struct json *volume = NULL;
+        int code = json_parse(d, SLICE(TOKEN_VOLUME), &volume, NULL);
+        ASSERT(code == 0); /* written here */
+        buf_append_str(&name, TOKEN_VOLUME_PREFIX);
+        buf_append_str(&name, v->suffix);
+        json_set_str(d, volume, "name", name.data);
+        member_append(d, spec, "volumes", volume);
         buf_release(&name);
-        return;
     }
-    int code = json_parse(d, SLICE(TOKEN_VOLUME), &volume, NULL);
-    ASSERT(code == 0); /* written here */
-    json_set_str(d, volume, "name", name.data);
-    member_append(d, spec, "volumes", volume);
-    mount_token(d, json_get(spec, "initContainers"), name.data);
-    mount_token(d, json_get(spec, "containers"), name.data);
-    buf_release(&name);
+
+    const char *name = token_volume_of(spec);
+    mount_token(d, json_get(spec, "initContainers"), name);
+    mount_token(d, json_get(spec, "containers"), name);
 }
 
 static bool wants_token(const struct verb_facts *v, const struct json *account, const struct json *spec)

@@ -14,6 +14,17 @@ static size_t ranges_of(const struct admission *a, const struct json *const **re
     return view == NULL ? 0 : view->list(view, &kind_limitrange, a->v->namespace, NULL, ret);
 }
 
+/* A pod's resources change only through `resize`. */
+static bool is_bounded(const struct admission *a)
+{
+    const char *sub = a->v->subresource;
+    if (json_at(a->object, "metadata.deletionTimestamp") != NULL)
+        return false;
+    if (a->v->kind == &kind_pod)
+        return a->old == NULL || (sub != NULL && strcmp(sub, "resize") == 0);
+    return a->v->kind == &kind_persistentvolumeclaim && sub == NULL;
+}
+
 /* An item counts too, because each container is read again for it. */
 static size_t container_values(const struct json *range)
 {
@@ -103,7 +114,7 @@ static void fill_all(const struct admission *a, const struct json *range)
             fill(a->d, i.value, "limits", &limits, lists[l].sort, &notes);
         }
     }
-    if (notes.size > 0) {
+    if (notes.size > 0 && a->old == NULL) { /* a resize changes no annotation */
         char *text = arena_printf(&memory, "LimitRanger plugin set: %s", notes.data);
         struct json *metadata = json_ensure_object(a->d, a->object, "metadata");
         json_set_str(a->d, json_ensure_object(a->d, metadata, "annotations"), ANNOTATION, text);
@@ -115,7 +126,7 @@ static void fill_all(const struct admission *a, const struct json *range)
 int admission_limits_change(const struct admission *a, struct failure *f)
 {
     const struct json *const *ranges;
-    if (a->v->kind != &kind_pod || a->old != NULL)
+    if (a->v->kind != &kind_pod || !is_bounded(a))
         return 0;
     const int code = check_product(a, f);
     for (size_t i = 0, n = ranges_of(a, &ranges); i < n && code == 0; i++)
@@ -239,17 +250,6 @@ static void check_range(const struct admission *a, const struct json *range, str
             check_item(s, i.value, memory);
         }
     }
-}
-
-/* A pod's resources change only through `resize`. */
-static bool is_bounded(const struct admission *a)
-{
-    const char *sub = a->v->subresource;
-    if (json_at(a->object, "metadata.deletionTimestamp") != NULL)
-        return false;
-    if (a->v->kind == &kind_pod)
-        return a->old == NULL || (sub != NULL && strcmp(sub, "resize") == 0);
-    return a->v->kind == &kind_persistentvolumeclaim && sub == NULL;
 }
 
 int admission_limits_validate(const struct admission *a, struct failure *f)

@@ -1,6 +1,7 @@
 /* The admission plugin RuntimeClass: applies the overhead and scheduling constraints of a pod's class. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "common/kube/amounts.h"
@@ -47,19 +48,42 @@ static int select_nodes(const struct admission *a, struct json *spec, const stru
     return 0;
 }
 
+/* True if `wide` tolerates all that `narrow` does, and for as long. */
+static bool covers(const struct json *wide, const struct json *narrow)
+{
+    const struct slice key = json_string_at(wide, "key"), effect = json_string_at(wide, "effect");
+    const bool any_value = slice_is(json_string_at(wide, "operator"), "Exists");
+    if (json_equal(wide, narrow))
+        return true;
+
+    if (!slice_equal(key, json_string_at(narrow, "key")) && !(key.size == 0 && any_value))
+        return false;
+    if (effect.size > 0 && !slice_equal(effect, json_string_at(narrow, "effect")))
+        return false;
+    if (json_int_at(narrow, "tolerationSeconds", INT64_MAX) > json_int_at(wide, "tolerationSeconds", INT64_MAX))
+        return false;
+    return any_value || (slice_is(json_string_at(narrow, "operator"), "Equal") &&
+                         slice_equal(json_string_at(wide, "value"), json_string_at(narrow, "value")));
+}
+
+static bool any_covers(const struct json *tolerations, const struct json *narrow, bool counts_equal)
+{
+    for (struct json_iterator i = json_iterate(tolerations); json_next(&i);)
+        if (covers(i.value, narrow) && (counts_equal || !json_equal(i.value, narrow)))
+            return true;
+    return false;
+}
+
+/* The first toleration that matches a taint sets the time of eviction, so a narrower one must not precede the class's. */
 static void tolerate(const struct admission *a, struct json *spec, const struct json *tolerations)
 {
-    struct json_iterator i = json_iterate(tolerations);
-    while (json_next(&i)) {
-        bool has = false;
-        struct json_iterator own = json_iterate(json_get(spec, "tolerations"));
-        while (json_next(&own))
-            has |= json_equal(own.value, i.value);
-        if (json_type(json_get(spec, "tolerations")) != JSON_ARRAY)
-            json_set(a->d, spec, "tolerations", json_new_array(a->d));
-        if (!has)
-            json_append(json_get(spec, "tolerations"), json_copy(a->d, i.value));
-    }
+    for (struct json_iterator own = json_iterate(json_get(spec, "tolerations")); json_next(&own);)
+        if (any_covers(tolerations, own.value, false))
+            json_iterator_remove(&own);
+
+    for (struct json_iterator i = json_iterate(tolerations); json_next(&i);)
+        if (!any_covers(json_get(spec, "tolerations"), i.value, true))
+            member_append(a->d, spec, "tolerations", json_copy(a->d, i.value));
 }
 
 int admission_runtime_change(const struct admission *a, struct failure *f)

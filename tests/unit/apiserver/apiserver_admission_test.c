@@ -158,6 +158,11 @@ static void runtime_classes(void **state)
          NO "conflict: runtimeClass.scheduling.nodeSelector[vm] = yes; pod.spec.nodeSelector[vm] = no"},
         {DRY, WITH("'runtimeClassName':'vm','overhead':{'cpu':'0.25'}"), 201, ""},
         {DRY, WITH("'runtimeClassName':'vm','overhead':{'cpu':'1'}"), 403, NO "pod rejected: Pod"},
+        {"PATCH " RUNTIMES "/vm", "{'scheduling':{'tolerations':[{'effect':'NoExecute','operator':'Exists'}]}}", 200,
+         ""},
+        {DRY, WITH("'runtimeClassName':'vm'"), 201, "'tolerations':[{'operator':'Exists','effect':'NoExecute'}]"},
+        {DRY, WITH("'runtimeClassName':'vm','tolerations':[{'operator':'Exists'}]"), 201,
+         "'tolerations':[{'operator':'Exists'}]"},
     };
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
