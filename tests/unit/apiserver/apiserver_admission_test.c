@@ -261,13 +261,24 @@ static void asked_for(void **state)
     static const struct expectation rows[] = {
         LABEL("'" PS "enforce':'restricted'"),
         {DRY, POD(",'imagePullPolicy':'Never'"), 201, "'imagePullPolicy':'Always'"},
+        {DRY, WITH("'volumes':[{'name':'v','image':{'reference':'r:1','pullPolicy':'Never'}}]"), 201,
+         "'pullPolicy':'Always'"},
+        {"PATCH " NS "/pods/old", "{'metadata':{'labels':{'a':'b'}}}", 200, "'imagePullPolicy':'Never'"},
+        {"PATCH " NS "/pods/old", "{'spec':{'containers':[{'name':'c','image':'other','imagePullPolicy':'Never'}]}}",
+         422, "pod updates may not change"},
+        {"PATCH " NS "/pods/old/ephemeralcontainers", "{'spec':{'ephemeralContainers':[{'name':'e','image':'i:1'}]}}",
+         200, "'imagePullPolicy':'Always'"},
+        {"GET " NS "/pods/old", "", 200, "'imagePullPolicy':'Never'"},
         {"POST " NS "/services", "{'metadata':{'name':'s'},'spec':{'externalIPs':['1.2.3.4'],'ports':[{'port':1}]}}",
-         403, "services \\'s\\' is forbidden: Use of external IPs is denied by admission control."},
+         403, "services \\'s\\' is forbidden: Use of external IPs is denied by admission control'"},
         {DRY,
          WITH("'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{'topologyKey':'zone',"
               "'labelSelector':{}}]}}"),
          403, "has TopologyKey zone but only key kubernetes.io/hostname is allowed"},
     };
+    expect(f, "POST " NS "/pods",
+           "{'metadata':{'name':'old'},'spec':{'containers':[{'name':'c','image':'i','imagePullPolicy':'Never'}]}}",
+           201, "");
     assert_ok(apiserver_new(&f->d.env, &o, &second, NULL));
     direct_run_ms(&f->d, 1000);
     f->api = second;
@@ -295,6 +306,7 @@ static void each_phase_refuses_by_itself(UNUSED void **state)
     } rows[] = {
         {admission_pull_validate, POD(",'imagePullPolicy':'Always'"), 0},
         {admission_pull_validate, POD(",'imagePullPolicy':'Never'"), ERR_FORBIDDEN},
+        {admission_pull_validate, "{'spec':{'volumes':[{'image':{'pullPolicy':'Never'}}]}}", ERR_FORBIDDEN},
         {admission_runtime_change, WITH("'runtimeClassName':'vm','overhead':{'cpu':'1'}"), 0},
         {admission_runtime_change, WITH("'runtimeClassName':'vm','overhead':{'cpu':'2'}"), ERR_FORBIDDEN},
         {admission_runtime_validate, WITH("'runtimeClassName':'vm','overhead':{'cpu':'1'}"), 0},
