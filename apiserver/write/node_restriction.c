@@ -213,6 +213,8 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
 static int check_named(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {
     struct slice name = name_of(object == NULL ? old : object);
+    if (r->route.kind == &kind_lease && !slice_is(r->route.namespace, "kube-node-lease"))
+        return request_forbid(r, name, "can only access leases in the \"kube-node-lease\" system namespace");
     return slice_equal(name, node)
                ? 0
                : request_forbid(r, name, "can only access %s with the same name as the requesting node",
@@ -304,6 +306,14 @@ static int check_certificate_request(struct api_request *r, struct slice node, c
                                 SLICE_ARGS(node));
 }
 
+/* Roles that are bound to all nodes would otherwise apply to this user without any restriction. */
+static int check_unnamed(struct api_request *r)
+{
+    if (!slice_is(r->user.name, "system:node:") || !user_in_group(&r->user, SLICE("system:nodes")))
+        return 0;
+    return request_forbid(r, r->route.name, "could not determine node from user \"system:node:\"");
+}
+
 int node_restriction_check(struct api_request *r, const struct json *object, const struct json *old)
 {
     const struct kind *k = r->route.kind;
@@ -311,7 +321,7 @@ int node_restriction_check(struct api_request *r, const struct json *object, con
     if (k == &kind_node && netproxy_identity(&r->user, &node))
         return check_netproxy(r, object, old);
     if (!node_identity(&r->user, &node))
-        return 0;
+        return check_unnamed(r);
     if (k == &kind_node)
         return check_node(r, node, object, old);
     if (k == &kind_pod)
@@ -353,7 +363,7 @@ int node_restriction_token(struct api_request *r, const struct json *token_reque
     const struct json *ref = json_at(token_request, "spec.boundObjectRef");
     struct slice node, pod = json_string_at(ref, "name");
     if (!node_identity(&r->user, &node))
-        return 0;
+        return check_unnamed(r);
     if (!slice_is(json_string_at(ref, "kind"), "Pod") || !slice_is(json_string_at(ref, "apiVersion"), "v1") ||
         pod.size == 0)
         return request_forbid(r, r->route.name, "node requested token not bound to a pod");

@@ -36,8 +36,25 @@ static const struct kind *kind_of(struct api_request *r, const struct json *owne
     return NULL;
 }
 
+/* Such a user may name an owner whose kind is not served yet, as a restore does. */
+static bool may_finalize_anything(const struct api_request *r)
+{
+    const struct slice any = SLICE("*");
+    const struct attributes a = {.is_resource = true,
+                                 .verb = SLICE("update"),
+                                 .group = any,
+                                 .version = any,
+                                 .resource = any,
+                                 .subresource = SLICE("finalizers"),
+                                 .name = any};
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
+}
+
 static int check_blocking(struct api_request *r, const struct json *owner)
 {
+    if (may_finalize_anything(r))
+        return 0;
+
     const struct kind *k = kind_of(r, owner);
     if (k == NULL) {
         struct slice version = json_string_at(owner, "apiVersion"), name = json_string_at(owner, "kind");

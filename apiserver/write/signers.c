@@ -10,6 +10,7 @@ static bool may(const struct api_request *r, const char *verb, struct slice name
     struct attributes a = {.is_resource = true,
                            .verb = slice_str(verb),
                            .group = slice_str(r->route.kind->group),
+                           .version = SLICE("*"),
                            .resource = SLICE("signers"),
                            .name = name};
     return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);

@@ -527,13 +527,15 @@ static void a_node_gets_only_the_audiences_of_the_pod(void **state)
 static void roles_do_not_lift_the_node_restriction(void **state)
 {
     struct fixture *f = *state;
-    EXPECT(f, GRANT("system:node:n1", RULE("''", "'*'", "'*'")), CREATE(NS "/serviceaccounts", NAMED("default")),
-           CREATE("/api/v1/nodes", NAMED("n1")), CREATE("/api/v1/nodes", NAMED("n2")),
+    EXPECT(f, GRANT("system:node:n1", RULE("'*'", "'*'", "'*'")), GRANT("system:node:", RULE("''", "'*'", "'*'")),
+           CREATE(NS "/serviceaccounts", NAMED("default")), CREATE("/api/v1/nodes", NAMED("n1")),
+           CREATE("/api/v1/nodes", NAMED("n2")),
            CREATE(NS "/pods", "{'metadata':{'name':'p'},'spec':{'nodeName':'n1'," CONTAINERS "}}"),
            CREATE(NS "/persistentvolumeclaims",
                   "{'metadata':{'name':'c'},'spec':{" STORAGE "'resources':{'requests':{'storage':'1'}}}}"));
     static const struct expectation rows[] = {
         {"DELETE /api/v1/nodes/n2", "", 403, "is not allowed to modify node"},
+        {"POST /apis/coordination.k8s.io/v1/namespaces/default/leases", NAMED("n1"), 403, "can only access leases in"},
         {"PATCH /api/v1/nodes/n1",
          "{'spec':{'configSource':{'configMap':{'namespace':'default','name':'c','kubeletConfigKey':'k'}}}}", 403,
          "is not allowed to set configSource"},
@@ -550,6 +552,10 @@ static void roles_do_not_lift_the_node_restriction(void **state)
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         expect_as(f, n1, rows[i].line, rows[i].body, rows[i].status, rows[i].text);
+
+    const struct request unnamed = {.user = "system:node:"};
+    expect_as(f, unnamed, "DELETE /api/v1/nodes/n2", "", 403, "could not determine node");
+    expect_as(f, unnamed, "POST " NS "/serviceaccounts/default/token", "{}", 403, "could not determine node");
 }
 
 static void a_node_requests_certificates_for_its_own_name(void **state)
