@@ -288,19 +288,29 @@ void write_response(struct api_request *r, int64_t revision)
     }
 }
 
-static void fail_namespace(struct api_request *r, bool terminating)
+/* NamespaceLifecycle, for a new object. */
+static enum stage_end check_namespace(struct api_request *r, const struct json *object)
 {
-    if (!terminating) {
+    if (!r->route.kind->namespaced)
+        return STAGE_DONE;
+    const struct cached *namespace = view_namespace(r);
+    if (namespace != NULL ? !namespace->deleting : write_namespace_is_damaged(r))
+        return STAGE_DONE;
+
+    if (namespace == NULL) {
         failure_not_found(&r->failure, &kind_namespace, r->route.namespace);
     } else {
+        const struct slice name = json_string_at(object, "metadata.name");
         r->failure.cause_reason = "NamespaceTerminating";
         r->failure.cause_message = "namespace is being terminated";
         r->failure.cause_field = "metadata.namespace";
-        failure_forbidden(&r->failure, r->route.kind, buf_slice(&r->write->name),
+        failure_forbidden(&r->failure, r->route.kind,
+                          name.size > 0 ? name : json_string_at(object, "metadata.generateName"),
                           "unable to create new content in namespace %.*s because it is being terminated",
                           SLICE_ARGS(r->route.namespace));
     }
     request_fail(r);
+    return STAGE_OVER;
 }
 
 /* Adds Kubernetes' warnings that apply to `object` but not to `old`. */
@@ -430,6 +440,9 @@ static enum stage_end prepare(struct api_request *r)
     /* An apply or a PUT was authorized as patch or update, which does not include creating the object. */
     if (is_new(w) && w->kind != WRITE_CREATE && write_authorize_create(r) != 0)
         return STAGE_REFUSED;
+    /* First of all plugins: clients wait or give up on this error, and no webhook may act on such an object. */
+    if (is_new(w) && check_namespace(r, w->body) != STAGE_DONE)
+        return STAGE_OVER;
     /* The class of an existing PVC decides whether it may grow. */
     if (is_new(w) || (r->route.kind->update_needs_classes && r->route.sub == NULL && w->kind != WRITE_DELETE))
         classes_find(r, &w->facts);
@@ -534,13 +547,7 @@ static enum stage_end finish_admission(struct api_request *r)
     if (!w->creating)
         return STAGE_DONE;
     take_created_name(r);
-    if (!r->route.kind->namespaced)
-        return STAGE_DONE;
-    const struct cached *namespace = view_namespace(r);
-    if (namespace != NULL ? !namespace->deleting : write_namespace_is_damaged(r))
-        return STAGE_DONE;
-    fail_namespace(r, namespace != NULL);
-    return STAGE_OVER;
+    return check_namespace(r, w->result.object); /* again, because webhooks take time */
 }
 
 static enum stage_end convert(struct api_request *r)

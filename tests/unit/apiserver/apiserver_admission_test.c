@@ -229,6 +229,17 @@ static void pod_security(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
+static void the_namespace_is_checked_first(void **state)
+{
+    static const struct expectation rows[] = {
+        {"POST /api/v1/namespaces/shop/pods", WITH("'serviceAccountName':'a'"), 404, "namespaces \\'shop\\' not found"},
+        {"POST /api/v1/namespaces", "{'metadata':{'name':'shop'}}", 201, ""},
+        {"DELETE /api/v1/namespaces/shop", "", 200, ""},
+        {"POST /api/v1/namespaces/shop/pods", WITH("'serviceAccountName':'a'"), 403, "'reason':'NamespaceTerminating'"},
+    };
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
 /* --- flags --- */
 
 static void flags(void **state)
@@ -336,6 +347,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(priorities, setup, teardown),
         cmocka_unit_test_setup_teardown(runtime_classes, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_security, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_namespace_is_checked_first, setup, teardown),
         cmocka_unit_test(flags),
         cmocka_unit_test_setup_teardown(asked_for, setup, teardown),
     };
