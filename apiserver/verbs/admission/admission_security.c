@@ -7,6 +7,7 @@
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/admission/pod_security.h"
 #include "common/kube/fields.h"
+#include "common/map.h"
 #include "common/mem.h"
 
 #define PREFIX "pod-security.kubernetes.io/"
@@ -161,7 +162,8 @@ static struct slice label_of_object(const void *arg, const char *key)
     return json_string(json_get(json_at(arg, "metadata.labels"), key));
 }
 
-static void check_labels(struct check *c, const struct json *namespace)
+/* An invalid label that `old` has too may stay. */
+static void check_labels(struct check *c, const struct json *namespace, const struct json *old)
 {
     static const char *const levels[] = {PREFIX "enforce", PREFIX "audit", PREFIX "warn"}, *const versions[] = {
                                                                                                PREFIX "enforce-version",
@@ -175,6 +177,8 @@ static void check_labels(struct check *c, const struct json *namespace)
         if (value.data == NULL ||
             (i % 2 == 0 ? security_level_parse(value, &level) : security_version_parse(value, &version)))
             continue;
+        if (label_of_object(old, key).data != NULL && slice_equal(value, label_of_object(old, key)))
+            continue;
         size_t mark = check_enter(c, "metadata.labels");
         (void)check_enter_key(c, slice_str(key)); /* left together */
         check_fail_text(c, CHECK_INVALID, value, "%s",
@@ -184,35 +188,65 @@ static void check_labels(struct check *c, const struct json *namespace)
     }
 }
 
+/* The pods that have the same violations. */
+struct offenders {
+    struct slice first; /* by name, as the list is */
+    size_t count;
+};
+
+static void group_offenders(const struct admission *a, struct security_policy p, const struct json *const *pods,
+                            size_t count, struct map *groups)
+{
+    struct buf why = {0};
+    for (size_t i = 0; i < count; i++) {
+        buf_reset(&why);
+        if (has_exempt_class(a, pods[i]) || security_allows(p, pods[i], false, &why))
+            continue;
+
+        struct offenders *o = map_get(groups, buf_slice(&why));
+        if (o == NULL) {
+            o = NEW(struct offenders);
+            o->first = json_string_at(pods[i], "metadata.name");
+            (void)map_put(groups, buf_slice(&why), o); /* the key is new */
+        }
+        o->count++;
+    }
+    buf_release(&why);
+}
+
+static char *describe_offenders(const struct offenders *o, const char *why)
+{
+    if (o->count == 1)
+        return mem_printf("%.*s: %s", SLICE_ARGS(o->first), why);
+    return mem_printf("%.*s (and %zu other pod%s): %s", SLICE_ARGS(o->first), o->count - 1, o->count == 2 ? "" : "s",
+                      why);
+}
+
 /* Existing pods stay. Each distinct violation gets one warning. */
 static void warn_of_pods(const struct admission *a, struct security_policy p)
 {
-    const struct admission_view *view = a->v->view;
+    const struct slice name = json_string_at(a->object, "metadata.name");
     const struct json *const *pods;
-    struct slice name = json_string_at(a->object, "metadata.name");
-    struct strict found = {.count = 0};
-    size_t n = view->list(view, &kind_pod, name, NULL, &pods);
-    struct buf why = {0};
+    const size_t n = a->v->view->list(a->v->view, &kind_pod, name, NULL, &pods);
+    struct map groups = {0};
+    struct buf level = {0};
+    const struct map_entry *e;
     if (n > PODS_MAX)
         strict_note(a->v->notes, mem_printf("new PodSecurity enforce level only checked against the first %d of %zu "
                                             "existing pods",
                                             PODS_MAX, n));
-    for (size_t i = 0; i < MIN(n, (size_t)PODS_MAX); i++) {
-        buf_reset(&why);
-        if (!has_exempt_class(a, pods[i]) && !security_allows(p, pods[i], false, &why))
-            strict_note(&found, mem_printf("%.*s: %s", SLICE_ARGS(json_string_at(pods[i], "metadata.name")), why.data));
-    }
-    if (found.count > 0) {
-        buf_reset(&why);
-        security_policy_print(p, &why);
+
+    group_offenders(a, p, pods, MIN(n, (size_t)PODS_MAX), &groups);
+    security_policy_print(p, &level);
+    if (groups.size > 0)
         strict_note(a->v->notes,
                     mem_printf("existing pods in namespace \"%.*s\" violate the new PodSecurity enforce level \"%s\"",
-                               SLICE_ARGS(name), why.data));
-    }
-    for (size_t i = 0; i < found.count; i++)
-        strict_note(a->v->notes, mem_strdup(found.texts[i]));
-    strict_release(&found);
-    buf_release(&why);
+                               SLICE_ARGS(name), level.data));
+    for (size_t i = 0; (e = map_next(&groups, &i)) != NULL;)
+        strict_note(a->v->notes, describe_offenders(e->value, e->key));
+
+    MAP_RELEASE_WITH(&groups, mem_free);
+    buf_release(&level);
 }
 
 static bool is_same(struct security_policy a, struct security_policy b)
@@ -249,17 +283,13 @@ static void warn_of_exemption(const struct admission *a, const struct security_p
 
 static int validate_namespace(const struct admission *a, struct failure *f)
 {
-    struct check before = {.count = 0};
-    check_labels(&f->check, a->object);
-    check_labels(&before, a->old);
-    bool has_new_errors = f->check.count > before.count; /* existing invalid labels may stay */
-    check_clear(&before);
-    if (has_new_errors)
+    check_labels(&f->check, a->object, a->old);
+    if (f->check.count > 0)
         return failure_invalid(f, a->v->kind, json_string_at(a->object, "metadata.name"));
-    check_clear(&f->check);
+
     const struct security_policies all = policy_of(a, label_of_object, a->object);
     const struct security_policy now = all.enforce, was = policy_of(a, label_of_object, a->old).enforce;
-    bool stricter = now.level > was.level || (now.level == was.level && now.version != was.version);
+    bool stricter = now.level > was.level || now.version != was.version;
     if (a->v->notes == NULL || (a->old != NULL && (!stricter || now.level == SECURITY_PRIVILEGED)))
         return 0;
     if (json_has_slice(settings_of(a)->namespaces, json_string_at(a->object, "metadata.name")))

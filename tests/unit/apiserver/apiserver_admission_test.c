@@ -225,8 +225,19 @@ static void pod_security(void **state)
         {"PATCH /api/v1/namespaces/default", "{'metadata':{'labels':{'" PS "enforce':'baseline'}}}", 200,
          "Warning: existing pods in namespace \\'default\\' violate the new PodSecurity enforce level"},
         {"PATCH " NS "/pods/p", "{'metadata':{'labels':{'a':'b'}}}", 200, ""}, /* what runs stays */
+        {"POST " NS "/pods", "{'metadata':{'name':'q'},'spec':{'containers':[{'name':'c','image':'i'}]}}", 201, ""},
+        {"POST " NS "/pods", "{'metadata':{'name':'r'},'spec':{'containers':[{'name':'c','image':'i'}]}}", 201, ""},
     };
+    struct client c = {.status = 0};
     expect_all(*state, rows, ARRAY_LEN(rows));
+
+    client_send(*state, &c, "PATCH " NS, "application/json", "application/merge-patch+json",
+                SLICE("{\"metadata\":{\"labels\":{\"" PS "enforce\":\"restricted\"}}}"));
+    assert_int_equal(c.warning_count, 3);
+    assert_non_null(strstr(c.all_warnings.data, "q (and 1 other pod): allowPrivilegeEscalation"));
+    client_release(&c);
+    expect(*state, "PATCH " NS, "{'metadata':{'labels':{'" PS "enforce':'baseline','" PS "enforce-version':'v1.30'}}}",
+           200, "Warning: existing pods");
 }
 
 static void the_namespace_is_checked_first(void **state)
