@@ -74,9 +74,11 @@ static int of_webhook(const struct token_question *q, struct user *ret, struct e
 static int (*const sorts[])(const struct token_question *q, struct user *ret,
                             struct err *why) = {of_file, of_account, of_bootstrap, of_issuers, of_webhook};
 
+/* A front proxy passes its anonymous clients on under that name, and they must stay unauthenticated. */
 static void user_finish(struct api_request *r, struct user *u)
 {
-    if (!user_in_group(u, SLICE("system:authenticated")))
+    if (!slice_is(u->name, "system:anonymous") && !user_in_group(u, SLICE("system:unauthenticated")) &&
+        !user_in_group(u, SLICE("system:authenticated")))
         user_add_group(u, r->doc, SLICE("system:authenticated"));
     u->asked = &r->asked;
     u->basis = &r->basis;
@@ -141,8 +143,7 @@ int authn_request(struct api_request *r)
     user_from_peer(q->peer, r->doc, &r->user);
     if (named && q->remote_address != NULL) /* copied: the write may outlive the connection */
         r->user.address = json_string(json_new_str(r->doc, q->remote_address));
-    r->user.asked = &r->asked;
-    r->user.basis = &r->basis;
+    user_finish(r, &r->user);
     if (named)
         return 0;
     if (token.size > 0 && !r->browser_token.bad) {

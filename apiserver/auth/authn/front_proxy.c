@@ -48,7 +48,7 @@ static int add_groups(const struct front_proxy *p, const struct http_request *q,
     for (struct slice rest = slice_str(p->group_headers); rest.size > 0;) {
         struct slice name = slice_trim(slice_cut(&rest, ','));
         for (size_t i = 0; i < q->header_count; i++) {
-            if (!same_name(q->headers[i].name, name))
+            if (!same_name(q->headers[i].name, name) || q->headers[i].value.size == 0)
                 continue;
             if (u->group_count == USER_GROUPS_MAX - 1)
                 return err_set(reterr, ERR_UNAUTHORIZED, "the user has more than %d groups", USER_GROUPS_MAX - 1);

@@ -249,8 +249,7 @@ static int read_claims(struct oidc *o, struct slice token, struct pending_webhoo
     struct buf head = {0}, claims = {0};
     struct json *head_tree = NULL, *tree = NULL;
     int code = jwt_look(token, &head, &claims) == 0 && json_parse(d, buf_slice(&head), &head_tree, NULL) == 0 &&
-                       json_parse(d, buf_slice(&claims), &tree, NULL) == 0 &&
-                       slice_is(json_string_at(tree, "iss"), o->issuer->url)
+                       json_parse(d, buf_slice(&claims), &tree, NULL) == 0 && oidc_is_from(o->issuer, tree)
                    ? 0
                    : ERR_NOT_FOUND;
     if (code == 0 && !verify(o, token, json_string_at(head_tree, "kid"), &claims)) {

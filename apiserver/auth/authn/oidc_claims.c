@@ -11,6 +11,7 @@
 
 #define RESULT_BYTES_MAX ((size_t)1024 * 1024) /* size of the strings that one expression returns */
 #define EARLY_SECONDS 300                      /* allowed clock skew for a token that is not valid yet */
+#define GOOGLE "accounts.google.com"           /* this issuer may omit its scheme from a token */
 
 static const struct json *claim(const struct json *claims, struct slice name) { return json_get_slice(claims, name); }
 
@@ -39,12 +40,18 @@ static double seconds_of(const struct json *claims, const char *name)
     return is_number ? trunc(seconds) : NAN;
 }
 
+bool oidc_is_from(const struct oidc_issuer *issuer, const struct json *claims)
+{
+    const struct slice name = json_string_at(claims, "iss");
+    return slice_is(name, issuer->url) || (slice_is(name, GOOGLE) && strcmp(issuer->url, "https://" GOOGLE) == 0);
+}
+
 int oidc_check_validity(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr)
 {
     const double expires = seconds_of(claims, "exp"), begins = seconds_of(claims, "nbf");
     if (!isfinite(expires) || !isfinite(begins) || !isfinite(seconds_of(claims, "iat")))
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the claims exp, nbf and iat must be numbers");
-    if (!slice_is(json_string_at(claims, "iss"), issuer->url))
+    if (!oidc_is_from(issuer, claims))
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is from another issuer");
     if (expires <= (double)now_s)
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token has expired");

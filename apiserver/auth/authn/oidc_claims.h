@@ -36,6 +36,8 @@ struct oidc_issuer {
 
 void oidc_issuer_release(struct oidc_issuer *issuer); /* its CA and its expressions */
 
+bool oidc_is_from(const struct oidc_issuer *issuer, const struct json *claims);
+
 /* Checks the issuer, the times and the audience. ERR_UNAUTHORIZED with the reason. */
 int oidc_check_validity(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr);
 

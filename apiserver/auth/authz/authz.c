@@ -116,7 +116,8 @@ void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user
         ret->uid = slice_str(peer->uid);
     for (size_t i = 0; named && i < peer->organization_count; i++)
         user_add_group(ret, d, slice_str(peer->organizations[i]));
-    user_add_group(ret, d, named ? SLICE("system:authenticated") : SLICE("system:unauthenticated"));
+    if (!named)
+        user_add_group(ret, d, SLICE("system:unauthenticated"));
 }
 
 void attributes_resource(const struct attributes *a, struct buf *out)

@@ -277,6 +277,19 @@ static void test_claims(void **state)
     buf_release(&json);
 }
 
+static void only_google_may_omit_its_scheme(UNUSED void **state)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *claims = json_new_object(d);
+    json_set_str(d, claims, "iss", "accounts.google.com");
+    assert_true(oidc_is_from(&(struct oidc_issuer){.url = "https://accounts.google.com"}, claims));
+    assert_false(oidc_is_from(&(struct oidc_issuer){.url = "https://issuer.example"}, claims));
+
+    json_set_str(d, claims, "iss", "issuer.example");
+    assert_false(oidc_is_from(&(struct oidc_issuer){.url = "https://issuer.example"}, claims));
+    json_doc_free(d);
+}
+
 static void test_token_reviews(void **state)
 {
     static const struct {
@@ -559,6 +572,7 @@ static void test_requests(void **state)
         {"X-Remote-User", "mia", "front", "joe", "mia system:authenticated"},
         {"X-Remote-User", "mia", NULL, "joe", "joe system:authenticated"},
         {"X-Remote-User", "mia", NULL, NULL, "403"},
+        {"X-Remote-User", "system:anonymous", "front", NULL, "403"},
         {"X-Remote-Group", "devs", "front", NULL, "401"},
         {"X-Remote-Group", "devs", "front", "joe", "joe system:authenticated"},
     };
@@ -805,6 +819,7 @@ int main(void)
         cmocka_unit_test(test_front_proxies),
         cmocka_unit_test(test_extra_of_proxies),
         cmocka_unit_test(test_claims),
+        cmocka_unit_test(only_google_may_omit_its_scheme),
         cmocka_unit_test(test_token_reviews),
         cmocka_unit_test(test_configuration),
         cmocka_unit_test(test_requests),
