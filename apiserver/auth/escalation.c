@@ -52,6 +52,8 @@ static bool holds(struct grants *g, const struct attributes *a)
     for (size_t i = 0; i < g->held_count && !exhausted(g); i++) {
         const size_t at = (g->last + i) % g->held_count;
         g->steps += rule_size(g->held[at]);
+        if (a->name.size == 0 && json_size(json_get(g->held[at], "resourceNames")) > 0)
+            continue; /* a rule without names grants every name, which the name "" does not */
         if (rbac_rule_allows(g->held[at], a)) {
             g->last = at;
             return true;
@@ -130,6 +132,7 @@ static bool may_anyway(struct api_request *r, const char *verb, const char *reso
     struct attributes a = {.is_resource = true,
                            .verb = slice_str(verb),
                            .group = SLICE("rbac.authorization.k8s.io"),
+                           .version = SLICE("*"),
                            .resource = slice_str(resource),
                            .namespace = namespace,
                            .name = name};

@@ -5,9 +5,12 @@
 #include "apiserver/auth/auth.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/authz/rbac.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/env/clock.h"
+#include "common/kube/selector.h"
+#include "common/separated.h"
 
 /* Kinds that only ask about the caller need no more than a name. */
 static struct slice text_at(const struct json *o, const char *path)
@@ -94,7 +97,7 @@ static void spec_attributes(struct api_request *r, const struct json *o, struct 
     }
     ret->verb = text_at(resource, "verb");
     ret->group = text_at(resource, "group");
-    ret->version = text_at(resource, "version");
+    ret->version = text_at(resource, "version").size > 0 ? text_at(resource, "version") : SLICE("*");
     ret->resource = text_at(resource, "resource");
     ret->subresource = text_at(resource, "subresource");
     ret->namespace = text_at(resource, "namespace");
@@ -116,6 +119,70 @@ static void spec_user(struct api_request *r, const struct json *o, struct user *
                          "at least one of user or group must be specified");
 }
 
+static void print_field_term(const struct json *term, struct buf *out)
+{
+    const struct slice how = json_string_at(term, "operator"), key = json_string_at(term, "key");
+    const struct slice value = json_string(json_element(json_get(term, "values"), 0));
+    if (json_size(json_get(term, "values")) != 1 || !(slice_is(how, "In") || slice_is(how, "NotIn")) ||
+        strcspn(key.data, ",=!\\") < key.size)
+        return;
+
+    buf_printf(out, "%s%s%s", out->size > 0 ? "," : "", key.data, slice_is(how, "In") ? "=" : "!=");
+    for (size_t i = 0; i < value.size; i++) {
+        if (value.data[i] == ',' || value.data[i] == '=' || value.data[i] == '\\')
+            buf_append_char(out, '\\');
+        buf_append_char(out, value.data[i]);
+    }
+}
+
+static void print_label_term(const struct json *term, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *alone = json_new_object(d);
+    struct selector s = {0};
+    member_append(d, alone, "matchExpressions", json_copy(d, term));
+    if (selector_from_json(alone, &s, NULL) == 0) {
+        buf_append_str(out, out->size > 0 ? "," : "");
+        selector_print(&s, out);
+    }
+    selector_release(&s);
+    json_doc_free(d);
+}
+
+/* An invalid selector or term is left out, which only widens the question. The caller releases `ret`. */
+static void spec_selector(const struct json *attributes, const char *member, struct selector *ret)
+{
+    const struct json *given = json_get(attributes, member);
+    const bool of_fields = strcmp(member, "fieldSelector") == 0;
+    struct buf text = {0};
+    buf_append_slice(&text, json_string_at(given, "rawSelector"));
+    for (struct json_iterator i = json_iterate(json_get(given, "requirements")); json_next(&i);)
+        (of_fields ? print_field_term : print_label_term)(i.value, &text);
+
+    *ret = (struct selector){0};
+    if (text.size > 0 && text.size <= SELECTOR_BYTES_MAX)
+        (void)(of_fields ? selector_parse_fields : selector_parse_labels)(buf_slice(&text), ret, NULL); /* else it stays empty */
+    buf_release(&text);
+}
+
+static enum decision decide_with_selectors(struct api_request *r, const struct json *o, const struct user *u,
+                                           struct attributes a, struct ruling *ruling)
+{
+    struct selector fields, labels;
+    spec_selector(json_at(o, "spec.resourceAttributes"), "fieldSelector", &fields);
+    spec_selector(json_at(o, "spec.resourceAttributes"), "labelSelector", &labels);
+    const char *node = selector_required(&fields, "spec.nodeName");
+    a.fields = &fields;
+    a.labels = &labels;
+    if (node != NULL && separated_has(SLICE("list,watch,deletecollection"), ',', a.verb))
+        a.selected_node = slice_str(node);
+
+    const enum decision decision = modes_decide(r->api->authorizer, u, &a, ruling);
+    selector_release(&fields);
+    selector_release(&labels);
+    return decision;
+}
+
 static int access_review(struct api_request *r, struct json *o)
 {
     struct attributes a;
@@ -131,7 +198,7 @@ static int access_review(struct api_request *r, struct json *o)
                       json_at(o, "spec.resourceAttributes.namespace"), "must match metadata.namespace");
     if (r->failure.check.count > 0)
         return failure_invalid(&r->failure, r->route.kind, json_string_at(o, "metadata.name"));
-    enum decision decision = modes_decide(r->api->authorizer, u, &a, &ruling);
+    enum decision decision = decide_with_selectors(r, o, u, a, &ruling);
     struct json *status = json_new_object(r->doc);
     json_set_bool(r->doc, status, "allowed", decision == DECISION_YES);
     if (decision == DECISION_NO)

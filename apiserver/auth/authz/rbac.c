@@ -185,8 +185,10 @@ bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
         return false;
     struct json_iterator i = json_iterate(names);
     bool named = json_size(names) == 0;
-    while (!named && json_next(&i))
-        named = a->name.size > 0 && slice_equal(json_string(i.value), a->name);
+    /* The name "" matches a list or a create. A get without a name asks about all objects. */
+    const bool may_match = !named && (a->name.size > 0 || !slice_is(a->verb, "get"));
+    while (may_match && !named && json_next(&i))
+        named = slice_equal(json_string(i.value), a->name);
     return named;
 }
 

@@ -115,6 +115,16 @@ static void an_empty_subresource_matches_nothing(void **state)
     EXPECT(*state, GRANT("alice", RULE("''", "'*/','secrets/'", "'list'")), {"alice GET " NS "/secrets", "", 403, ""});
 }
 
+static void an_empty_name_matches_only_requests_without_one(void **state)
+{
+    EXPECT(*state,
+           GRANT("alice",
+                 "{'apiGroups':[''],'resources':['configmaps'],'resourceNames':[''],'verbs':['create','delete']}," RULE(
+                     "'rbac.authorization.k8s.io'", "'roles'", "'create'")),
+           {"alice POST " NS "/configmaps", NAMED("a"), 201, ""}, {"alice DELETE " NS "/configmaps/a", "", 403, ""},
+           {"alice POST " ROLES, ROLE("more", RULE("''", "'configmaps'", "'delete'")), 403, "not currently held"});
+}
+
 static void names_that_differ_after_a_nul_are_two_roles(void **state)
 {
     EXPECT(*state, CREATE(ROLES, ROLE("r", RULE("''", "'pods'", "'list'"))),
@@ -189,6 +199,25 @@ static void a_review_may_join_resource_and_subresource(void **state)
            REVIEW("alice", "'resource':'pods/status'", "true"), REVIEW("alice", "'resource':'pods/log'", "false"),
            REVIEW("alice", "'resource':'pods/status','subresource':'log'", "false"),
            REVIEW("bob", "'resource':'pods/status'", "false"));
+#undef REVIEW
+}
+
+static void a_review_passes_its_selectors_on(void **state)
+{
+#define REVIEW(verb, selector, allowed)                                                                                \
+    {"POST /apis/authorization.k8s.io/v1/subjectaccessreviews",                                                        \
+     "{'spec':{'user':'system:node:n1','groups':['system:nodes'],'resourceAttributes':{'verb':'" verb                  \
+     "','resource':'pods'," selector "}}}",                                                                            \
+     201, "'allowed':" allowed}
+#define ON_NODE(how, node)                                                                                             \
+    "'fieldSelector':{'requirements':[{'key':'spec.nodeName','operator':'" how "','values':['" node "']}]}"
+    EXPECT(*state, REVIEW("list", ON_NODE("In", "n1"), "true"), REVIEW("list", ON_NODE("NotIn", "n1"), "false"),
+           REVIEW("list", ON_NODE("In", "n1,a=b"), "false"), REVIEW("get", ON_NODE("In", "n1"), "false"),
+           REVIEW("watch", "'fieldSelector':{'rawSelector':'spec.nodeName=n1'}", "true"),
+           REVIEW("watch", "'fieldSelector':{'rawSelector':'spec.nodeName=n1,a'}", "false"),
+           REVIEW("list",
+                  "'labelSelector':{'requirements':[{'key':'a','operator':'Exists'},{'key':'b','operator':'New'}]}",
+                  "false"));
 #undef REVIEW
 }
 
@@ -913,11 +942,13 @@ int main(void)
         CASE(a_token_does_not_pass_to_a_new_object_of_the_same_name),
         CASE(a_user_named_star_is_one_user),
         CASE(an_empty_subresource_matches_nothing),
+        CASE(an_empty_name_matches_only_requests_without_one),
         CASE(names_that_differ_after_a_nul_are_two_roles),
         CASE(a_change_parses_only_the_changed_role),
         CASE(bindings_of_many_namespaces_come_and_go),
         CASE(namespaces_are_in_no_namespace),
         CASE(a_review_may_join_resource_and_subresource),
+        CASE(a_review_passes_its_selectors_on),
         CASE(create_does_not_allow_a_get_of_exec),
         CASE(get_does_not_allow_exec),
         CASE(constrained_impersonation),
