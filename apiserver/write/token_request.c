@@ -1,6 +1,7 @@
 /* Issues ServiceAccount tokens. core.c calls it for POST serviceaccounts/NAME/token. */
 #include "common/base.h"
 
+#include "apiserver/audit/audit.h"
 #include "apiserver/auth/authn/authn.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
@@ -35,7 +36,7 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
                                                       : NULL;
     struct slice version = json_string_at(ref, "apiVersion");
     bool core = slice_find(version, '/') == version.size; /* no group before the version */
-    if (k == NULL)
+    if (k == NULL || !core)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot bind token to object of type %s%.*s, Kind=%.*s",
                            core ? "/" : "", SLICE_ARGS(version), SLICE_ARGS(kind));
     const struct json *object = request_find_tree(r, k, r->route.namespace, name);
@@ -49,13 +50,19 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
     struct slice account = json_string_at(object, "spec.serviceAccountName"),
                  node = json_string_at(object, "spec.nodeName");
     if (k == &kind_pod && !slice_equal(account, r->route.name))
-        return token_invalid(r, "spec.boundObjectRef", json_get(ref, "name"),
-                             "the pod runs as another service account");
+        return failure_set(
+            &r->failure, ERR_BAD_REQUEST,
+            "cannot bind token for serviceaccount \"%.*s\" to pod running with different serviceaccount name.",
+            SLICE_ARGS(r->route.name));
     add_about(r->doc, own, k == &kind_pod ? "pod" : k == &kind_secret ? "secret" : "node", object);
-    const struct json *host =
-        k == &kind_pod && node.size > 0 ? request_find_tree(r, &kind_node, r->route.namespace, node) : NULL;
+    if (k != &kind_pod || node.size == 0)
+        return 0;
+
+    const struct json *host = request_find_tree(r, &kind_node, r->route.namespace, node);
     if (host != NULL)
         add_about(r->doc, own, "node", host);
+    else /* policies that confine a pod to its node read this name */
+        json_set_string(r->doc, json_ensure_object(r->doc, own, "node"), "name", node);
     return 0;
 }
 
@@ -109,6 +116,16 @@ static int claims_make(struct api_request *r, const struct json *o, const struct
     return code;
 }
 
+/* Later requests with the token carry the same ID, so the audit log shows who obtained it. */
+static void log_issue(struct api_request *r, const struct json *claims)
+{
+    const struct remarks remarks = audit_remarks(r);
+    struct buf id = {0};
+    buf_printf(&id, "JTI=%.*s", SLICE_ARGS(json_string_at(claims, "jti")));
+    remark(&remarks, "authentication.kubernetes.io/issued-credential-id", buf_slice(&id));
+    buf_release(&id);
+}
+
 static int token_issue(struct api_request *r, const struct json *account, struct json *o)
 {
     struct json *claims = json_new_object(r->doc);
@@ -138,6 +155,7 @@ static int token_issue(struct api_request *r, const struct json *account, struct
         struct json *meta = json_ensure_object(r->doc, o, "metadata");
         time_format(json_int_at(claims, "iat", 0) * 1000000, 0, until);
         json_set_str(r->doc, meta, "creationTimestamp", until);
+        log_issue(r, claims);
     }
     buf_release(&text);
     buf_release(&token);
@@ -164,6 +182,16 @@ static void token_admitted(struct api_request *r)
     buf_release(&out);
 }
 
+static int check_name(struct api_request *r)
+{
+    const struct json *given = json_at(unstored_object(r), "metadata.name");
+    if (json_string(given).size == 0 || slice_equal(json_string(given), r->route.name))
+        return 0;
+    check_fail_at(&r->failure.check, "metadata.name", CHECK_INVALID, given,
+                  "must match the service account name if specified");
+    return failure_invalid(&r->failure, &kind_tokenrequest, r->route.name);
+}
+
 /* Webhooks and policies see the request with its defaults. */
 static void token_admit(struct api_request *r)
 {
@@ -182,7 +210,8 @@ void token_begin(struct api_request *r)
     if (r->api->token_key == NULL) {
         request_fail_with(r, ERR_UNAVAILABLE,
                           "this apiserver cannot issue tokens: it has no --service-account-key-file");
-    } else if (unstored_parse(r, &kind_tokenrequest) != 0 || node_restriction_token(r, unstored_object(r)) != 0) {
+    } else if (unstored_parse(r, &kind_tokenrequest) != 0 || check_name(r) != 0 ||
+               node_restriction_token(r, unstored_object(r)) != 0) {
         request_fail(r);
     } else {
         token_admit(r);

@@ -295,8 +295,9 @@ static int list_services_as(struct fixture *f, const char *authorization, const 
 static void a_pod_impersonates_only_its_own_node(void **state)
 {
     struct fixture *f = *state;
+    /* The token names the node even before its Node exists. */
     EXPECT(
-        f, CREATE(NS "/serviceaccounts", NAMED("default")), CREATE("/api/v1/nodes", NAMED("n1")),
+        f, CREATE(NS "/serviceaccounts", NAMED("default")),
         CREATE(NS "/pods", "{'metadata':{'name':'p'},'spec':{'nodeName':'n1'," CONTAINERS "}}"),
         CREATE(RBAC "/clusterroles", ROLE("r", ON("'services'", "'impersonate-on:associated-node:list'")
                                                    WHOM("'nodes'", "associated-node", ""))),
@@ -519,7 +520,7 @@ static void a_mirror_pod_gives_its_node_no_token(void **state)
     create_mirror(f, uid, "", 201, "");
     request_token(f, "m", "", 403, "no relationship found");
     char *body = token_request(f, "m", "");
-    expect(f, "POST " NS "/serviceaccounts/default/token", body, 422, "another service account");
+    expect(f, "POST " NS "/serviceaccounts/default/token", body, 400, "different serviceaccount name");
     mem_free(body);
     mem_free(uid);
 }
