@@ -62,6 +62,7 @@ struct hook_call {
     struct api_request *request;
     struct hook *hook;
     char uid[UUID_TEXT_SIZE];
+    struct webhook_exchange exchange;
     struct webhook_server server;
     struct buf body;
     uint64_t began_ms;
@@ -138,7 +139,7 @@ static int take_response(struct api_request *r, struct hook *h, const struct web
         mem_free(key);
     }
     if (!a->allowed)
-        return webhook_refuses(name_of(h), a, &r->failure);
+        return webhook_refuses(name_of(h), r->route.kind, a, &r->failure);
     if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0)
         w->hooks->patch = a->patch;
     return 0;
@@ -162,8 +163,8 @@ static void responded(struct http_call *http, int status, const struct err *why)
         buf_append_str(&text, "failed to call webhook: ");
         if (status != 0)
             webhook_server_failure(&c->server, why, &text);
-        else if ((status = webhook_response_read(r->doc, http->http_status, buf_slice(&http->response), c->uid, &a,
-                                                 &bad)) != 0)
+        else if ((status = webhook_response_read(r->doc, http->http_status, buf_slice(&http->response), &c->exchange,
+                                                 &a, &bad)) != 0)
             buf_append_str(&text, bad.message);
         if (status == 0)
             (void)take_response(r, c->hook, &a); /* a denial is recorded in r->failure */
@@ -213,7 +214,9 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
         return;
     }
     random_uuid(&r->api->env->random, c->uid);
-    webhook_question(q, as, c->uid, &c->body);
+    /* Earlier releases ignored the patch of a validating webhook. */
+    c->exchange = (struct webhook_exchange){h->config, c->uid, r->write->hooks->mutating || r->api->release.lenient};
+    webhook_question(q, as, &c->exchange, &c->body);
     webhook_server_call(&c->server, buf_slice(&c->body), timeout_s, &c->http);
     c->http.body_bytes_max = WEBHOOK_RESPONSE_MAX;
     c->http.done = responded;

@@ -208,6 +208,12 @@ static void respond(struct http_call *c)
          "[{'op':'add','path':'/spec/containers/-','value':{'name':'side','image':'s'}}]"},
         {"/bad", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'remove','path':'/nothing'}]"},
         {"/rename", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'replace','path':'/metadata/name','value':'x'}]"},
+        {"/causes",
+         "'allowed':false,'status':{'code':422,'details':{'name':'m','causes':[{'message':'odd','field':'data.a'}]}}",
+         NULL},
+        {"/exists", "'allowed':false,'status':{'code':409,'reason':'AlreadyExists'}", NULL},
+        {"/no-with-bad-patch", "'allowed':false,'patchType':'JSONPatch'", "["},
+        {"/no-list", "'allowed':true,'patchType':'JSONPatch'", "{}"},
     };
     struct json_doc *d = json_doc_new();
     struct json *review = NULL;
@@ -241,6 +247,12 @@ static void respond(struct http_call *c)
         mem_free(rest);
         buf_release(&patch);
         c->http_status = 200;
+    }
+    if (strncmp(path, "/beta", 5) == 0 && slice_is(json_string_at(review, "apiVersion"), "admission.k8s.io/v1beta1")) {
+        c->http_status = 200;
+        buf_append_str(&c->response, "{\"response\":{\"allowed\":true,\"patch\":\"");
+        base64_append(&c->response, SLICE("[{\"op\":\"add\",\"path\":\"/data/by\",\"value\":\"beta\"}]"));
+        buf_append_str(&c->response, "\"}}");
     }
     json_doc_free(d);
     if (c->http_status == 0 && strncmp(path, "/garbage", 8) == 0) {
@@ -436,6 +448,36 @@ static void webhooks(void **state)
         static const struct expectation table[] = {__VA_ARGS__};                                                       \
         run(f, table, ARRAY_LEN(table));                                                                               \
     } while (0)
+
+#define HOOK_FOR(version, path, resource, more)                                                                        \
+    "{'name':'h.example.com','admissionReviewVersions':['" version                                                     \
+    "'],'sideEffects':'None','clientConfig':{'url':'https://10.0.0.9" path                                             \
+    "'},'rules':[{'apiGroups':[''],'apiVersions':['v1'],'operations':['*'],'resources':['" resource "']}]" more "}"
+
+static void script_begin(struct fixture *f, struct script *s)
+{
+    static const struct http_client_ops ops = {start, cancel};
+    *s = (struct script){.d = &f->d};
+    f->d.env.http = (struct http_client){&ops, s};
+    deferred_init(&s->answer, answer_all);
+}
+
+static void responses_of_webhooks(void **state)
+{
+    struct script s;
+    script_begin(*state, &s);
+    RUN(*state, MAKE_CHANGERS(HOOK_FOR("v1beta1", "/beta", "configmaps", "")),
+        {DRY, MAP("m", "'a':'1'"), 201, "'by':'beta'"}, DROP_CHANGERS, MAKE_JUDGES(HOOK("causes", "/causes", "")),
+        {DRY, MAP("m", ""), 422,
+         "'details':{'name':'m','kind':'ConfigMap','causes':[{'message':'odd','field':'data.a'}]}"},
+        DROP_JUDGES, MAKE_JUDGES(HOOK("exists", "/exists", "")), {DRY, MAP("m", ""), 409, "'reason':'AlreadyExists'"},
+        DROP_JUDGES, MAKE_JUDGES(HOOK("label", "/label", "")),
+        {DRY, MAP("m", ""), 500, "validating webhook may not return response.patch"}, DROP_JUDGES,
+        MAKE_CHANGERS(HOOK("no", "/no-with-bad-patch", ",'failurePolicy':'Ignore'")),
+        {DRY, MAP("m", ""), 400, "denied the request"}, DROP_CHANGERS,
+        MAKE_CHANGERS(HOOK("odd", "/no-list", ",'failurePolicy':'Ignore'")), {DRY, MAP("m", ""), 201, ""},
+        DROP_CHANGERS);
+}
 
 #define MUTATORS REG "/mutatingadmissionpolicies"
 #define MUTATOR_BINDINGS REG "/mutatingadmissionpolicybindings"
@@ -638,6 +680,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(policies, setup, teardown),
         cmocka_unit_test_setup_teardown(webhooks, setup, teardown),
+        cmocka_unit_test_setup_teardown(responses_of_webhooks, setup, teardown),
         cmocka_unit_test_setup_teardown(mutating_policies_are_validated, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate_custom_resources_with_parameters, setup, teardown),
