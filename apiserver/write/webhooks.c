@@ -18,6 +18,7 @@
 #include "apiserver/proxy/webhook_users.h"
 #include "apiserver/verbs/admission/policy_binding.h"
 #include "apiserver/verbs/admission/webhook.h"
+#include "apiserver/verbs/subresource.h"
 #include "apiserver/write/admission_config.h"
 #include "apiserver/write/mutations.h"
 #include "apiserver/write/snapshot.h"
@@ -34,6 +35,7 @@ struct hook {
     const struct json *config;           /* one of `webhooks`, or the spec of a policy */
     const struct json *configuration;    /* that has this webhook */
     const struct invocation *invocation; /* NULL: it is a webhook */
+    size_t index;                        /* among all mutating webhooks, or among the validating ones that are due */
     bool called;
     size_t seen; /* the object's change count after its response */
 };
@@ -105,6 +107,41 @@ static struct api_request *call_over(struct hook_call *c)
     return r;
 }
 
+/* Adds Kubernetes' audit annotation PREFIX.webhook.admission.k8s.io/round_R_index_I. */
+static void log_call(const struct api_request *r, const struct hook *h, const char *prefix, struct slice text)
+{
+    const struct remarks remarks = audit_remarks(r);
+    char *key =
+        mem_printf("%s.webhook.admission.k8s.io/round_%d_index_%zu", prefix, r->write->hooks->reinvoking, h->index);
+    remark(&remarks, key, text);
+    mem_free(key);
+}
+
+static void log_mutation(const struct api_request *r, const struct hook *h, bool mutated)
+{
+    struct buf text = {0};
+    if (r->audit == NULL || !r->write->hooks->mutating)
+        return;
+
+    buf_append_str(&text, "{\"configuration\":");
+    json_print_string(json_string_at(h->configuration, "metadata.name"), &text);
+    buf_append_str(&text, ",\"webhook\":");
+    json_print_string(name_of(h), &text);
+    buf_printf(&text, ",\"mutated\":%s}", mutated ? "true" : "false");
+    log_call(r, h, "mutation", buf_slice(&text));
+    buf_release(&text);
+}
+
+/* A Binding is no draft: the pod is derived from it again. An error is recorded. */
+static void bind_again(struct api_request *r, const struct json *patched, const struct json *before)
+{
+    struct write *w = r->write;
+    w->binding = patched;
+    w->hooks->made.changes += !json_equal(patched, before);
+    buf_reset(&w->result.bytes);
+    (void)verb_bind(&w->facts, r->doc, w->tree, patched, &w->result, &r->failure);
+}
+
 static int take_patch(struct api_request *r, struct hook *h, const struct kind *as, const struct json *operations)
 {
     struct mutations *made = &r->write->hooks->made;
@@ -114,13 +151,18 @@ static int take_patch(struct api_request *r, struct hook *h, const struct kind *
     review_make(r, r->doc, &q);
     if (review_in(&q, as, &q, &why) != 0) /* it has succeeded for the call */
         return failure_from(&r->failure, &why);
+    const bool binds = r->write->kind == WRITE_BIND;
     if (patch_json(r->doc, q.object, operations, &patched, &why) != 0 ||
-        mutations_keep(r, &q, as, patched, NULL, made, &why) != 0) {
+        (!binds && mutations_keep(r, &q, as, patched, NULL, made, &why) != 0)) {
         (void)err_wrap(&why, why.code, "cannot apply its patch"); /* returns the same code */
         return webhook_failed(name_of(h), why.message, &r->failure);
     }
+    if (binds)
+        bind_again(r, patched, q.object);
+
+    log_mutation(r, h, made->changes != h->seen);
     h->seen = made->changes;
-    return 0;
+    return r->failure.code;
 }
 
 /* Returns 0, or the error that rejects the request. */
@@ -140,7 +182,8 @@ static int take_response(struct api_request *r, struct hook *h, const struct web
     }
     if (!a->allowed)
         return webhook_refuses(name_of(h), r->route.kind, a, &r->failure);
-    if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0)
+    if (a->patch != NULL && w->hooks->mutating && (w->result.draft != NULL || w->kind == WRITE_BIND) &&
+        r->failure.code == 0)
         w->hooks->patch = a->patch;
     return 0;
 }
@@ -148,7 +191,9 @@ static int take_response(struct api_request *r, struct hook *h, const struct web
 static void note_failure(struct api_request *r, const struct hook *h, const char *why)
 {
     log_info(r->api->env->log, "webhook failed", "webhook=%.*s why=\"%s\"", SLICE_ARGS(name_of(h)), why);
-    if (!tolerates_failure(h))
+    if (tolerates_failure(h))
+        log_call(r, h, r->write->hooks->mutating ? "failed-open.mutation" : "failed-open.validating", name_of(h));
+    else
         webhook_failed(name_of(h), why, &r->failure);
 }
 
@@ -201,6 +246,7 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     c->hook = h;
     h->called = true;
     h->seen = r->write->hooks->made.changes;
+    log_mutation(r, h, false);
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
     if (webhook_server_find(r->api, &r->basis, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
         webhook_users_apply(users_of(r), &c->server, &why) != 0) {
@@ -286,19 +332,25 @@ static void list_hooks(struct api_request *r, bool mutating, bool policies, bool
     for (size_t i = 0; i < first; i++)
         w->hooks->list[w->hooks->count++] =
             (struct hook){.config = json_get(invocations[i].policy, "spec"), .invocation = &invocations[i]};
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0, before = 0; i < n; i++) {
         struct json_iterator each = json_iterate(json_get(configs[i], "webhooks"));
         while (json_next(&each))
             if (json_size(json_get(each.value, "rules")) > 0) /* unlike a binding, it matches nothing without them */
-                w->hooks->list[w->hooks->count++] = (struct hook){.config = each.value, .configuration = configs[i]};
+                w->hooks->list[w->hooks->count++] = (struct hook){
+                    .config = each.value, .configuration = configs[i], .index = before + each.position - 1};
+        before += json_size(json_get(configs[i], "webhooks"));
     }
+}
+
+static bool may_run_again(const struct hook *h)
+{
+    return h->called && slice_is(json_string_at(h->config, "reinvocationPolicy"), "IfNeeded");
 }
 
 /* Kubernetes repeats a policy after any policy's patch, even its own. */
 static bool runs_again(const struct hooks *all, const struct hook *h)
 {
-    return h->called && (h->seen != all->made.changes || (h->invocation != NULL && all->made.by_policy)) &&
-           slice_is(json_string_at(h->config, "reinvocationPolicy"), "IfNeeded");
+    return may_run_again(h) && (h->seen != all->made.changes || (h->invocation != NULL && all->made.by_policy));
 }
 
 /* In the first round, a policy's selectors have seen the object before any policy changed it. */
@@ -315,6 +367,8 @@ static void make_due(struct write *w, struct hook *h, const struct kind *as, con
     struct hooks *all = w->hooks;
     admission_uses(&w->view, kind_of(all->mutating), h->configuration);
     ARENA_GROW(&w->memory, all->due, all->due_count, all->due_capacity, 1);
+    if (!all->mutating)
+        h->index = all->due_count;
     all->due[all->due_count++] = (struct due){h, as, *q};
 }
 
@@ -345,6 +399,21 @@ static bool visit(struct api_request *r, struct hook *h, struct json_doc *d)
     return true;
 }
 
+/* The second round sees what the plugins give to an injected container, which counts as a change. An error is recorded. */
+static void run_plugins_between_rounds(struct api_request *r)
+{
+    struct write *w = r->write;
+    bool is_awaited = false;
+    for (size_t i = 0; i < w->hooks->count; i++)
+        is_awaited |= may_run_again(&w->hooks->list[i]);
+    if (!is_awaited || w->hooks->made.changes == 0 || r->route.kind != &kind_pod || !w->creating)
+        return;
+
+    const struct json *before = json_copy(r->doc, w->result.draft);
+    if (verb_mutated(&w->facts, r->doc, w->result.draft, NULL, &r->failure) == 0)
+        w->hooks->made.changes += !json_equal(json_get(before, "spec"), json_get(w->result.draft, "spec"));
+}
+
 /* Applies policies, up to the next mutating webhook that is due. */
 static void find_next(struct api_request *r)
 {
@@ -352,7 +421,9 @@ static void find_next(struct api_request *r)
     for (; all->next < 2 * all->count && all->due_count == 0 && r->failure.code == 0 && !r->write->left.exceeded;
          all->next++) {
         struct hook *h = &all->list[all->next % all->count];
-        if (all->next >= all->count && !runs_again(all, h))
+        if (all->next == all->count)
+            run_plugins_between_rounds(r);
+        if (all->next >= all->count && (r->failure.code != 0 || !runs_again(all, h)))
             continue;
         struct json_doc *d = json_doc_new_scratch();
         const bool is_done = visit(r, h, d);

@@ -361,12 +361,6 @@ static int check_writer(struct api_request *r, const struct json *old)
 
 static bool is_new(const struct write *w) { return !w->exists; }
 
-static void decide_eviction(void *arg)
-{
-    struct api_request *r = arg;
-    (void)evict_decide(r, r->write->tree); /* an error is recorded */
-}
-
 static int change_old(struct api_request *r)
 {
     struct write *w = r->write;
@@ -378,12 +372,7 @@ static int change_old(struct api_request *r)
         if (w->patch == PATCH_TYPE_APPLY)
             return verb_apply(v, r->doc, old, w->revision, w->body, w->force, &w->result, &r->failure);
         return verb_patch(v, r->doc, old, w->revision, w->patch, w->body, &w->result, &r->failure);
-    case WRITE_DELETE:
-        if (w->evicting)
-            request_on_loop(r, decide_eviction, r);
-        if (r->failure.code != 0)
-            return r->failure.code;
-        return verb_delete(v, r->doc, old, w->revision, &w->options, &w->result, &r->failure);
+    case WRITE_DELETE: return verb_delete(v, r->doc, old, w->revision, &w->options, &w->result, &r->failure);
     case WRITE_BIND: return verb_bind(v, r->doc, old, w->body, &w->result, &r->failure);
     case WRITE_SCALE: return verb_scale(v, r->doc, old, w->revision, w->body, &w->result, &r->failure);
     default: return verb_scale_patch(v, r->doc, old, w->revision, w->patch, w->body, w->force, &w->result, &r->failure);
@@ -434,6 +423,7 @@ static enum stage_end prepare(struct api_request *r)
     strict_release(&r->strict);
     strict_release(&r->notes);
     w->hooks = NULL;
+    w->binding = NULL;
     w->creating = is_new(w);
     if (is_new(w) && !makes(r))
         return miss(r);
@@ -550,6 +540,12 @@ static enum stage_end finish_admission(struct api_request *r)
     return check_namespace(r, w->result.object); /* again, because webhooks take time */
 }
 
+/* After all admission, because operators learn from their webhook of an eviction that their budget blocks. */
+static enum stage_end spend_budget(struct api_request *r)
+{
+    return !r->write->evicting || evict_decide(r, r->write->tree) == 0 ? STAGE_DONE : STAGE_REFUSED;
+}
+
 static enum stage_end convert(struct api_request *r)
 {
     struct write *w = r->write;
@@ -625,6 +621,7 @@ static const struct stage stages[] = {
     {.run = find_validating_webhooks, .weight = weight_of_webhooks},
     {.run = webhooks_call},
     {.run = convert, .weight = weight_of_conversion},
+    {.run = spend_budget},
     {.run = reserve},
     {.run = commit},
 };

@@ -96,6 +96,7 @@ struct write {
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */
     const struct json *body;
+    const struct json *binding;             /* WRITE_BIND: the body after a webhook's patch; NULL: there was none */
     void (*connect)(struct api_request *r); /* WRITE_CONNECT, WRITE_UNSTORED: called after admission */
     const char *options_kind;               /* the kind of its body: "v1 PodExecOptions" */
     const struct kind *unstored;            /* WRITE_UNSTORED: the kind of result.draft */

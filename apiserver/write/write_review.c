@@ -160,7 +160,7 @@ static void show_objects(struct api_request *r, struct review *q)
         q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_BIND || w->evicting) {
         q->operation = "CREATE";
-        q->object = w->body;
+        q->object = w->binding != NULL ? w->binding : w->body;
         q->body = w->evicting ? "policy/v1 Eviction" : "v1 Binding";
         q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_DELETE) {

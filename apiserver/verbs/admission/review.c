@@ -90,8 +90,10 @@ static bool in_namespace(const struct review *q, const struct json *selector)
     if (is_empty(selector) || (q->kind != &kind_namespace && q->namespace.size == 0) ||
         selector_from_json(selector, &s, NULL) != 0)
         return true;
+    /* Only a write of the Namespace itself is matched by its new labels. */
+    const bool by_new_labels = q->object != NULL && q->subresource == NULL;
     if (q->kind == &kind_namespace)
-        is = selector_matches_json(&s, json_at(q->object != NULL ? q->object : q->old, "metadata.labels"));
+        is = selector_matches_json(&s, json_at(by_new_labels ? q->object : q->old, "metadata.labels"));
     else
         is = selector_matches(&s, namespace_label, (void *)(uintptr_t)q);
     selector_release(&s);

@@ -479,6 +479,47 @@ static void responses_of_webhooks(void **state)
         DROP_CHANGERS);
 }
 
+#define EVICT "POST " NS "/pods/p/eviction", "{'apiVersion':'policy/v1','kind':'Eviction','metadata':{'name':'p'}}"
+#define PLAIN_POD "{'metadata':{'name':'p'},'spec':{'containers':[{'name':'c','image':'i'}]}}"
+
+static void webhooks_see_bindings_and_blocked_evictions(void **state)
+{
+    struct script s;
+    script_begin(*state, &s);
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        {"POST " NS "/pods", PLAIN_POD, 201, ""}, MAKE_CHANGERS(HOOK_FOR("v1", "/label", "pods/binding", "")),
+        {"POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'n'}}", 201, ""},
+        {"GET " NS "/pods/p", "", 200, "'labels':{'a':'b'}"},
+        {"PATCH " NS "/pods/p/status", "{'status':{'phase':'Running','conditions':[{'type':'Ready','status':'True'}]}}",
+         200, ""},
+        {"POST /apis/policy/v1/namespaces/default/poddisruptionbudgets",
+         "{'metadata':{'name':'b'},'spec':{'selector':{},'maxUnavailable':0}}", 201, ""},
+        MAKE_JUDGES(HOOK_FOR("v1", "/yes", "pods/eviction", "")), {EVICT, 429, "disruption budget"}, DROP_JUDGES,
+        MAKE_JUDGES(HOOK_FOR("v1", "/why", "pods/eviction", "")), {EVICT, 403, "not on my watch"});
+}
+
+static void a_webhook_is_called_again_after_the_plugins(void **state)
+{
+    struct script s;
+    script_begin(*state, &s);
+    /* This webhook is not idempotent, so its second call shows. */
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        MAKE_CHANGERS(HOOK_FOR("v1", "/inject", "pods", ",'reinvocationPolicy':'IfNeeded'")),
+        {"POST " NS "/pods", PLAIN_POD, 422, "Duplicate value"}, DROP_CHANGERS,
+        MAKE_CHANGERS(HOOK_FOR("v1", "/label", "pods", ",'reinvocationPolicy':'IfNeeded'")),
+        {"POST " NS "/pods", PLAIN_POD, 201, ""});
+    assert_int_equal(s.asked, 3);
+}
+
+static void a_status_cannot_take_a_namespace_out_of_a_selector(void **state)
+{
+    struct script s;
+    script_begin(*state, &s);
+    RUN(*state, {"PATCH " NS, "{'metadata':{'labels':{'a':'b'}}}", 200, ""},
+        MAKE_JUDGES(HOOK_FOR("v1", "/why", "namespaces/status", ",'namespaceSelector':{'matchLabels':{'a':'b'}}")),
+        {"PATCH " NS "/status", "{'metadata':{'labels':{'a':null}}}", 403, "not on my watch"});
+}
+
 #define MUTATORS REG "/mutatingadmissionpolicies"
 #define MUTATOR_BINDINGS REG "/mutatingadmissionpolicybindings"
 #define MERGE(text) "{'patchType':'ApplyConfiguration','applyConfiguration':{'expression':'" text "'}}"
@@ -681,6 +722,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(policies, setup, teardown),
         cmocka_unit_test_setup_teardown(webhooks, setup, teardown),
         cmocka_unit_test_setup_teardown(responses_of_webhooks, setup, teardown),
+        cmocka_unit_test_setup_teardown(webhooks_see_bindings_and_blocked_evictions, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_webhook_is_called_again_after_the_plugins, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_status_cannot_take_a_namespace_out_of_a_selector, setup, teardown),
         cmocka_unit_test_setup_teardown(mutating_policies_are_validated, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_mutate_custom_resources_with_parameters, setup, teardown),

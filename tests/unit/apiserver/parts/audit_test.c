@@ -349,6 +349,25 @@ static void test_events(void **state)
                 "ResponseComplete") "webhook.admission.keelson.io/not-asked\":\"webhook *w.example.com*was "
                                     "skipped: this pod is one of its backends, and its Service default/hook has no "
                                     "ready endpoint\""}},
+        /* a webhook that is skipped after a failure */
+        {"POST /apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations",
+         "{\"metadata\":{\"name\":\"m\"},\"webhooks\":[{\"name\":\"m.example.com\",\"admissionReviewVersions\":[\"v1\"]"
+         ",\"sideEffects\":\"None\",\"failurePolicy\":\"Ignore\",\"clientConfig\":{\"service\":{\"namespace\":"
+         "\"default\",\"name\":\"hook\"}},\"rules\":[{\"apiGroups\":[\"\"],\"apiVersions\":[\"v1\"],\"operations\":[\"*"
+         "\"],\"resources\":[\"secrets\"]}]}]}",
+         NULL,
+         NULL,
+         201,
+         {EVENT("Metadata", "RequestReceived"), EVENT("Metadata", "ResponseComplete")}},
+        {"POST /api/v1/namespaces/default/secrets",
+         "{\"metadata\":{\"name\":\"s\"}}",
+         NULL,
+         NULL,
+         201,
+         {EVENT("Metadata", "RequestReceived"),
+          EVENT("Metadata", "ResponseComplete") "\"mutation.webhook.admission.k8s.io/"
+                                                "round_0_index_0*mutated*false*failed-open.mutation.webhook.admission."
+                                                "k8s.io/round_0_index_0\":\"m.example.com\""}},
         {"GET /api/v1/pods?watch=1&timeoutSeconds=1",
          "",
          NULL,
