@@ -6,6 +6,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "apiserver/verbs/admission/policy_binding.h"
+#include "common/map.h"
 #include "common/mem.h"
 
 #define ANNOTATION_MAX (10 * 1024)
@@ -19,6 +20,7 @@ struct bound {
     struct strict *notes;
     const struct remarks *remarks;
     struct json *failures; /* failed validations of all bindings that have the action Audit */
+    struct map *published; /* the audit annotations of all bindings, as KEY NUL VALUE */
     struct failure *f;
 };
 
@@ -63,7 +65,7 @@ static void deny(const struct bound *b, struct slice reason, struct slice messag
 #define FAILURES_MAX 50 /* the annotation is printed again for each */
 #define FAILURES "validation.policy.admission.k8s.io/validation_failure"
 
-static void log_failure(const struct bound *b, struct slice message)
+static void log_failure(const struct bound *b, size_t index, struct slice message)
 {
     struct json_doc *d = b->remarks->doc;
     struct json *one = json_new_object(d);
@@ -71,6 +73,7 @@ static void log_failure(const struct bound *b, struct slice message)
     json_set_string(d, one, "message", message);
     json_set_string(d, one, "policy", name_of(b->policy));
     json_set_string(d, one, "binding", name_of(b->binding));
+    json_set_int(d, one, "expressionIndex", (int64_t)index);
     json_set(d, one, "validationActions", json_copy(d, json_at(b->binding, "spec.validationActions")));
     json_append(b->failures, one);
     json_print(b->failures, &text);
@@ -78,12 +81,18 @@ static void log_failure(const struct bound *b, struct slice message)
     buf_release(&text);
 }
 
-static void object_to(const struct bound *b, struct slice reason, struct slice message)
+static void take_effect(const struct bound *b)
 {
     admission_uses(b->q->view, &kind_validatingadmissionpolicy, b->policy);
     admission_uses(b->q->view, &kind_validatingadmissionpolicybinding, b->binding);
+}
+
+/* `index` is that of the validation. */
+static void object_to(const struct bound *b, size_t index, struct slice reason, struct slice message)
+{
+    take_effect(b);
     if (acts(b, "Audit") && b->remarks->all != NULL && json_size(b->failures) < FAILURES_MAX)
-        log_failure(b, message);
+        log_failure(b, index, message);
     if (acts(b, "Warn") && b->notes != NULL)
         strict_note(b->notes,
                     mem_printf("Validation failed for ValidatingAdmissionPolicy '%.*s' with binding '%.*s': "
@@ -93,11 +102,26 @@ static void object_to(const struct bound *b, struct slice reason, struct slice m
         deny(b, reason, message);
 }
 
-/* An error of the policy itself, which failurePolicy handles. */
+static bool errors_count(const struct bound *b)
+{
+    return !policy_ignores_errors(b->policy) &&
+           !work_budget_exceeded(work_budget_current()); /* the stage is void then */
+}
+
+/* An error of a validation or a condition counts as a failed validation. */
+static void fail_rule(const struct bound *b, size_t index, struct slice why)
+{
+    if (errors_count(b))
+        object_to(b, index, (struct slice){NULL, 0}, why);
+}
+
+/* Any other error denies whatever the binding's actions are: nothing may pass without its warning or audit record. */
 static void fail(const struct bound *b, struct slice why)
 {
-    if (!policy_ignores_errors(b->policy) && !work_budget_exceeded(work_budget_current())) /* the stage is void then */
-        object_to(b, (struct slice){NULL, 0}, why);
+    if (!errors_count(b))
+        return;
+    take_effect(b);
+    deny(b, (struct slice){NULL, 0}, why);
 }
 
 /* The messageExpression, else the message, else the rule itself. */
@@ -119,6 +143,43 @@ static void message_of(struct evaluation *e, const struct json *rule, struct buf
     buf_release(&why);
 }
 
+/* Joins the distinct values that the bindings and parameters of a policy give to one key. */
+static void publish(const struct bound *b, struct slice name, struct slice value)
+{
+    struct buf entry = {0}, all = {0};
+    if (b->remarks->all == NULL || value.size == 0)
+        return;
+
+    buf_printf(&entry, "%.*s/%.*s", SLICE_ARGS(name_of(b->policy)), SLICE_ARGS(name));
+    buf_append_char(&entry, '\0');
+    const bool is_first = map_put(b->published, buf_slice(&entry), b->published) == NULL;
+    buf_append(&entry, value.data, MIN(value.size, (size_t)ANNOTATION_MAX));
+    const struct slice before = is_first ? SLICE("") : json_string(json_get(b->remarks->all, entry.data));
+
+    if (before.size < ANNOTATION_MAX && map_put(b->published, buf_slice(&entry), b->published) == NULL) {
+        buf_printf(&all, "%.*s%s", SLICE_ARGS(before), is_first ? "" : ", ");
+        buf_append_slice(&all, slice_from(buf_slice(&entry), strlen(entry.data) + 1));
+        remark(b->remarks, entry.data, buf_slice(&all));
+    }
+    buf_release(&entry);
+    buf_release(&all);
+}
+
+/* An audit annotation that fails is an error of the policy, even without an audit log. */
+static void evaluate_annotations(const struct bound *b, struct evaluation *e)
+{
+    e->budget = EVALUATION_COST_MAX;
+    for (struct json_iterator i = json_iterate(json_at(b->policy, "spec.auditAnnotations")); json_next(&i);) {
+        struct buf text = {0};
+        struct cel_value v;
+        if (!evaluate(e, json_string_at(i.value, "valueExpression"), &v, &text))
+            fail(b, buf_slice(&text));
+        else if (v.kind == CEL_STRING)
+            publish(b, json_string_at(i.value, "key"), go_trim(v.text));
+        buf_release(&text);
+    }
+}
+
 static void evaluate_rules(const struct bound *b, struct evaluation *e)
 {
     struct json_iterator i = json_iterate(json_at(b->policy, "spec.validations"));
@@ -126,29 +187,16 @@ static void evaluate_rules(const struct bound *b, struct evaluation *e)
         struct buf text = {0};
         struct cel_value v = {.kind = CEL_NULL};
         if (!evaluate(e, json_string_at(i.value, "expression"), &v, &text)) {
-            fail(b, buf_slice(&text));
+            fail_rule(b, i.position - 1, buf_slice(&text));
         } else if (v.kind != CEL_BOOL || !v.boolean) {
             message_of(e, i.value, &text);
-            object_to(b, json_string_at(i.value, "reason"), buf_slice(&text));
+            object_to(b, i.position - 1, json_string_at(i.value, "reason"), buf_slice(&text));
         }
         buf_release(&text);
         if (e->budget == 0 && v.kind == CEL_ERROR)
             return;
     }
-    e->budget = EVALUATION_COST_MAX;
-    /* An audit annotation that fails is an error of the policy, even without an audit log. */
-    i = json_iterate(json_at(b->policy, "spec.auditAnnotations"));
-    while (json_next(&i)) {
-        struct buf text = {0};
-        struct cel_value v;
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name_of(b->policy)), SLICE_ARGS(json_string_at(i.value, "key")));
-        if (!evaluate(e, json_string_at(i.value, "valueExpression"), &v, &text))
-            fail(b, buf_slice(&text));
-        else if (v.kind == CEL_STRING && v.text.size > 0)
-            remark(b->remarks, key, slice_of(v.text.data, MIN(v.text.size, (size_t)ANNOTATION_MAX)));
-        mem_free(key);
-        buf_release(&text);
-    }
+    evaluate_annotations(b, e);
 }
 
 static void evaluate_with(void *arg, const struct json *params)
@@ -159,7 +207,7 @@ static void evaluate_with(void *arg, const struct json *params)
     evaluation_begin(&e, b->q, b->as, params);
     enum conditions met = review_conditions(&e, json_at(b->policy, "spec.matchConditions"), &why);
     if (met == CONDITIONS_ERROR)
-        fail(b, buf_slice(&why));
+        fail_rule(b, 0, buf_slice(&why));
     if (met == CONDITIONS_HOLD) {
         evaluation_add_variables(&e, json_at(b->policy, "spec.variables"));
         evaluate_rules(b, &e);
@@ -186,13 +234,19 @@ static void fail_conversion(const struct bound *b, const struct err *why)
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f)
 {
     const struct json *const *bindings;
+    struct map published = {0};
     if (review_is_exempt(q))
         return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
     size_t n = q->view->list(q->view, &kind_validatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
     for (size_t i = 0; i < n && !versions_wait(q->versions) && !work_budget_exceeded(work_budget_current()); i++) {
-        struct bound b = {
-            .q = q, .binding = bindings[i], .notes = notes, .remarks = remarks, .failures = failures, .f = f};
+        struct bound b = {.q = q,
+                          .binding = bindings[i],
+                          .notes = notes,
+                          .remarks = remarks,
+                          .failures = failures,
+                          .published = &published,
+                          .f = f};
         b.policy = q->view->get(q->view, &kind_validatingadmissionpolicy, (struct slice){NULL, 0},
                                 json_string_at(b.binding, "spec.policyName"));
         if (!policy_matches(q, b.policy, b.binding, &b.as))
@@ -206,6 +260,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
             fail_conversion(&b, &why);
         }
     }
+    map_release(&published);
     return f->code;
 }
 

@@ -110,7 +110,7 @@ void evaluation_begin(struct evaluation *e, const struct review *q, const struct
     e->resource = (struct cel_access){.group = slice_str(as->group),
                                       .resource = slice_str(as->plural),
                                       .subresource = slice_str(q->subresource == NULL ? "" : q->subresource),
-                                      .namespace = q->namespace,
+                                      .namespace = review_namespace(q),
                                       .name = q->name};
     const struct json *const given[] = {q->object, q->old, review_request(q, as), params, namespace};
     e->count = expressions_declare(e->variables);
@@ -188,10 +188,15 @@ enum conditions review_conditions(struct evaluation *e, const struct json *condi
     while (all != CONDITIONS_FAIL && e->budget > 0 && json_next(&i)) {
         struct cel_value v = {.kind = CEL_NULL};
         buf_append_str(&errors, failed > 0 ? ", " : "");
-        if (!evaluate(e, json_string_at(i.value, "expression"), &v, &errors))
+        const struct slice expression = json_string_at(i.value, "expression");
+        if (!evaluate(e, expression, &v, &errors)) {
             failed++;
-        else if (v.kind != CEL_BOOL || !v.boolean)
+        } else if (v.kind != CEL_BOOL) { /* a field's type is known only now, and it must not switch the rules off */
+            buf_printf(&errors, "expression '%.*s' must evaluate to bool", SLICE_ARGS(expression));
+            failed++;
+        } else if (!v.boolean) {
             all = CONDITIONS_FAIL;
+        }
     }
     if (all == CONDITIONS_HOLD && failed > 0) {
         buf_printf(why, failed > 1 ? "[%s]" : "%s", errors.data);

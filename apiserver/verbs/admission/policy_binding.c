@@ -38,7 +38,7 @@ const char *policy_each_params(const struct review *q, const struct json *policy
     struct slice namespace = json_string_at(ref, "namespace"), name = json_string_at(ref, "name");
     if (k == NULL)
         return "failed to configure policy: failed to find resource referenced by paramKind";
-    namespace = !k->namespaced ? SLICE("") : namespace.size > 0 ? namespace : q->namespace;
+    namespace = !k->namespaced ? SLICE("") : namespace.size > 0 ? namespace : review_namespace(q);
     if (k->namespaced && namespace.size == 0)
         return "failed to configure binding: cannot use namespaced paramRef in policy binding that matches "
                "cluster-scoped resources";

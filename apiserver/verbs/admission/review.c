@@ -175,6 +175,8 @@ static struct json *kind_of(const struct review *q, const struct kind *as)
     return o;
 }
 
+struct slice review_namespace(const struct review *q) { return q->kind == &kind_namespace ? q->name : q->namespace; }
+
 struct json *review_request(const struct review *q, const struct kind *as)
 {
     struct json_doc *d = q->d;
@@ -189,7 +191,7 @@ struct json *review_request(const struct review *q, const struct kind *as)
         json_set_str(d, o, "requestSubResource", q->subresource);
     if (q->name.size > 0)
         json_set_string(d, o, "name", q->name);
-    const struct slice namespace = q->kind == &kind_namespace ? q->name : q->namespace;
+    const struct slice namespace = review_namespace(q);
     if (namespace.size > 0)
         json_set_string(d, o, "namespace", namespace);
     json_set_str(d, o, "operation", q->operation);

@@ -35,6 +35,8 @@ bool review_matches(const struct review *q, const struct json *criteria, const c
 int review_in(const struct review *q, const struct kind *as, struct review *ret, struct err *reterr);
 /* The CEL variable `request`: an AdmissionRequest without uid and objects. */
 struct json *review_request(const struct review *q, const struct kind *as);
+/* The namespace of the request: a Namespace is its own. */
+struct slice review_namespace(const struct review *q);
 
 /* --- expressions --- */
 

@@ -136,6 +136,21 @@ static void policies(void **state)
          "Warning: 299 - 'Validation failed for ValidatingAdmissionPolicy ~p~ with binding ~b~: no"},
         DROP,
 
+        /* errors outside the validations deny, whatever the actions are */
+        MAKE(MAPS_RULE ",'paramKind':{'apiVersion':'v1','kind':'Secret'},'auditAnnotations':[{'key':'k','"
+                       "valueExpression':'string(object.data.a)'}]"),
+        {"POST " BINDINGS, "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Warn']}}", 201, ""},
+        {DRY, MAP("m", "'a':'1'"), 201, ""},
+        {DRY, MAP("m", "'b':'1'"), 422, "no such key: a"},
+        {"PATCH " BINDINGS "/b", "{'spec':{'paramRef':{'name':'absent','parameterNotFoundAction':'Deny'}}}", 200, ""},
+        {DRY, MAP("m", "'a':'1'"), 422, "no params found"},
+        DROP,
+        MAKE(MAPS_RULE
+             ",'matchConditions':[{'name':'c','expression':'object.data.a'}],'validations':[{'expression':'true'}]"),
+        BIND(""),
+        {DRY, MAP("m", "'a':'true'"), 422, "must evaluate to bool"},
+        DROP,
+
         /* what a binding is about */
         MAKE(MAPS_RULE ",'validations':[{'expression':'false'}]"),
         BIND(",'matchResources':{'objectSelector':{'matchLabels':{'strict':'yes'}}}"),

@@ -303,7 +303,7 @@ static void test_events(void **state)
          "{\"metadata\":{\"name\":\"short\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{\"apiGroups\":[\"\"],"
          "\"apiVersions\":[\"v1\"],\"operations\":[\"CREATE\"],\"resources\":[\"secrets\"]}]},\"validations\":[{"
          "\"expression\":\"object.metadata.name.size() < 3\",\"message\":\"too long\"}],\"auditAnnotations\":[{\"key\":"
-         "\"size\",\"valueExpression\":\"string(object.metadata.name.size())\"}]}}",
+         "\"size\",\"valueExpression\":\"string(object.metadata.name.size()) + ' '\"}]}}",
          NULL,
          NULL,
          201,
@@ -320,7 +320,9 @@ static void test_events(void **state)
          NULL,
          201,
          {EVENT("Metadata", "RequestReceived"),
-          EVENT("Metadata", "ResponseComplete") "validation_failure\":\"[{*too long*short*here*short/size\":\"4\""}},
+          EVENT(
+              "Metadata",
+              "ResponseComplete") "validation_failure\":\"[{*too long*short*here*expressionIndex*short/size\":\"4\""}},
         /* a webhook that is not asked about its own pod */
         {"POST /api/v1/namespaces/default/services",
          "{\"metadata\":{\"name\":\"hook\"},\"spec\":{\"selector\":{\"app\":\"hook\"},\"ports\":[{\"port\":443}]}}",
