@@ -158,8 +158,6 @@ static void add_variable(struct evaluation *e, struct slice name, struct slice e
 {
     struct buf why = {0};
     struct cel_value v = {.kind = CEL_NULL};
-    if (e->count == ARRAY_LEN(e->variables))
-        return;
     const struct expression *one = compiled(e, expression);
     if (one == NULL || one->program == NULL)
         (void)evaluate(e, expression, &v, &why); /* for its error message */
@@ -174,8 +172,21 @@ static void add_variable(struct evaluation *e, struct slice name, struct slice e
 
 void evaluation_add_variables(struct evaluation *e, const struct json *variables)
 {
-    for (struct json_iterator i = json_iterate(variables); json_next(&i);)
-        add_variable(e, json_string_at(i.value, "name"), json_string_at(i.value, "expression"));
+    if (json_size(variables) == 0)
+        return;
+
+    /* The name `variables` alone is for has(variables.x) and variables.?x. It holds those that are evaluated so far. */
+    const size_t whole = e->count++;
+    struct cel_entry *entries = arena_alloc(&e->arena, VARIABLES_MAX * sizeof *entries);
+    e->variables[whole] = (struct cel_variable){"variables", NULL};
+    e->values[whole] = cel_map_of_distinct(&e->run, entries, 0, NULL);
+
+    for (struct json_iterator i = json_iterate(variables); json_next(&i) && i.position <= VARIABLES_MAX;) {
+        const struct slice name = json_string_at(i.value, "name");
+        add_variable(e, name, json_string_at(i.value, "expression"));
+        entries[i.position - 1] = (struct cel_entry){cel_string(name), e->values[e->count - 1]};
+        e->values[whole] = cel_map_of_distinct(&e->run, entries, i.position, NULL);
+    }
 }
 
 enum conditions review_conditions(struct evaluation *e, const struct json *conditions, struct buf *why)

@@ -65,8 +65,8 @@ struct evaluation {
     struct expressions *kept;
     struct arena arena;
     struct cel_run run;
-    struct cel_variable variables[VARIABLES_GIVEN + VARIABLES_MAX];
-    struct cel_value values[VARIABLES_GIVEN + VARIABLES_MAX];
+    struct cel_variable variables[VARIABLES_GIVEN + 1 + VARIABLES_MAX];
+    struct cel_value values[VARIABLES_GIVEN + 1 + VARIABLES_MAX];
     size_t count;
     struct cel_access resource; /* the attributes of the request */
     uint64_t budget;            /* the cost that all further expressions may have */
@@ -78,7 +78,7 @@ void evaluation_end(struct evaluation *e);
 /* False if the expression does not compile or fails; `why` gets Kubernetes' message. The value lives as long as the
  * evaluation. */
 bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *ret, struct buf *why);
-/* Adds variables.NAME for each of a policy's variables. An error affects only the expressions that use it. */
+/* Adds `variables`, and variables.NAME for each of them. An error affects only the expressions that use it. */
 void evaluation_add_variables(struct evaluation *e, const struct json *variables);
 
 /* The result of a list of matchConditions. An error counts only if no condition is false, and is reported in `why`. */

@@ -105,6 +105,13 @@ static void policies(void **state)
         {DRY, MAP("m", "'a':'1'"), 201, ""},
         DROP,
 
+        MAKE(MAPS_RULE ",'variables':[{'name':'a','expression':'object.data.a'},{'name':'b','expression':'variables.?a."
+                       "orValue(~~)'}],'validations':[{'expression':'has(variables.b) && variables.b == ~1~'}]"),
+        BIND(""),
+        {DRY, MAP("m", "'a':'1'"), 201, ""},
+        {DRY, MAP("m", "'b':'1'"), 422, "no such key: a"},
+        DROP,
+
         /* conditions, and what is known of the request */
         MAKE(MAPS_RULE ",'matchConditions':[{'name':'one','expression':'request.name != ~free~'}],'validations':[{"
                        "'expression':'request.userInfo.username == ~nobody~'}]"),
