@@ -121,23 +121,26 @@ static const struct column columns[] = {
 
 #define ENDPOINTS_SHOWN 3
 
+static void append_endpoint(struct buf *out, const struct json *address, const struct json *port)
+{
+    const struct slice ip = json_string_at(address, "ip");
+    const bool bracketed = port != NULL && slice_find(ip, ':') < ip.size;
+    buf_printf(out, "%s%s%.*s%s", out->size == 0 ? "" : ",", bracketed ? "[" : "", SLICE_ARGS(ip), bracketed ? "]" : "");
+    if (port != NULL)
+        buf_printf(out, ":%d", (int)json_int_at(port, "port", 0));
+}
+
 /* "10.0.0.1:80,10.0.0.2:80 + 3 more..."; "<none>" */
 static void endpoints_text(const struct json *o, struct buf *out)
 {
     size_t all = 0;
     struct json_iterator s = json_iterate(json_get(o, "subsets"));
     while (json_next(&s)) {
-        struct json_iterator a = json_iterate(json_get(s.value, "addresses"));
-        while (json_next(&a)) {
-            struct json_iterator p = json_iterate(json_get(s.value, "ports"));
-            const size_t ports = json_size(json_get(s.value, "ports"));
-            for (size_t n = 0; n < MAX(ports, (size_t)1) && all + n < ENDPOINTS_SHOWN; n++) {
-                buf_printf(out, "%s%.*s", out->size == 0 ? "" : ",", SLICE_ARGS(json_string_at(a.value, "ip")));
-                if (json_next(&p))
-                    buf_printf(out, ":%d", (int)json_int_at(p.value, "port", 0));
-            }
-            all += MAX(ports, (size_t)1);
-        }
+        const struct json *addresses = json_get(s.value, "addresses"), *ports = json_get(s.value, "ports");
+        const size_t count = json_size(addresses) * MAX(json_size(ports), (size_t)1);
+        for (size_t n = 0; n < count && all + n < ENDPOINTS_SHOWN; n++)
+            append_endpoint(out, json_element(addresses, n % json_size(addresses)), json_element(ports, n / json_size(addresses)));
+        all += count;
     }
     if (all > ENDPOINTS_SHOWN)
         buf_printf(out, " + %zu more...", all - ENDPOINTS_SHOWN);

@@ -84,6 +84,10 @@ void fill_service_spec(struct json_doc *d, struct json *v)
     bool outside = service_spec_is_type(v, "NodePort") || service_spec_is_type(v, "LoadBalancer") ||
                    json_size(json_get(v, "externalIPs")) > 0;
     fill_ports(d, v);
+    if (!slice_is(json_string_at(v, "sessionAffinity"), "ClientIP"))
+        (void)json_remove(v, "sessionAffinityConfig"); /* absent is as good */
+    else if (json_at(v, "sessionAffinityConfig.clientIP.timeoutSeconds") == NULL)
+        json_set_int(d, json_ensure_object(d, v, "sessionAffinityConfig.clientIP"), "timeoutSeconds", AFFINITY_SECONDS);
     if (service_spec_is_type(v, "ExternalName"))
         return;
     if (json_get(v, "internalTrafficPolicy") == NULL) /* "" is refused: Go has a pointer there */
@@ -92,18 +96,12 @@ void fill_service_spec(struct json_doc *d, struct json *v)
         set_missing(d, v, "externalTrafficPolicy", "Cluster");
     if (service_spec_is_type(v, "LoadBalancer") && json_get(v, "allocateLoadBalancerNodePorts") == NULL)
         json_set_bool(d, v, "allocateLoadBalancerNodePorts", true);
-    if (!slice_is(json_string_at(v, "sessionAffinity"), "ClientIP"))
-        (void)json_remove(v, "sessionAffinityConfig"); /* absent is as good */
-    else if (json_at(v, "sessionAffinityConfig.clientIP.timeoutSeconds") == NULL)
-        json_set_int(d, json_ensure_object(d, v, "sessionAffinityConfig.clientIP"), "timeoutSeconds", AFFINITY_SECONDS);
 }
 
 static void check_node_port(struct check *c, const struct json *spec, const struct json *port)
 {
-    if (json_int_at(port, "nodePort", 0) != 0 &&
-        (service_spec_is_type(spec, "ClusterIP") || service_spec_is_type(spec, "ExternalName")))
-        check_fail_at(c, "nodePort", CHECK_FORBIDDEN, NULL, "may not be used when `type` is '%.*s'",
-                      SLICE_ARGS(json_string_at(spec, "type")));
+    if (json_int_at(port, "nodePort", 0) != 0 && service_spec_is_type(spec, "ClusterIP"))
+        check_fail_at(c, "nodePort", CHECK_FORBIDDEN, NULL, "may not be used when `type` is 'ClusterIP'");
 }
 
 static void check_target(struct check *c, const struct json *target)

@@ -20,6 +20,17 @@
 #define OUTSIDE_PORTS "provided port is not in the valid range. The range of valid ports is %d-%d"
 #define RESERVED_PORT "provided port is reserved for %s"
 
+static bool may_have_node_ports(const struct json *spec)
+{
+    return service_spec_is_type(spec, "NodePort") || service_spec_is_type(spec, "LoadBalancer");
+}
+
+/* The ports whose node ports the Service holds. An ExternalName Service may name some, to no effect. */
+static struct json *holding_ports(const struct json *spec)
+{
+    return service_spec_is_type(spec, "ExternalName") ? NULL : json_get(spec, "ports");
+}
+
 static bool wants_node_ports(const struct json *spec)
 {
     return service_spec_is_type(spec, "NodePort") ||
@@ -53,9 +64,19 @@ static void agree_on_address(struct json_doc *d, struct json *spec)
         json_set_string(d, spec, "clusterIP", first);
 }
 
+/* Kubernetes accepts the policy of an ExternalName Service, and hides it from every reader. */
+static void drop_unused_policy(struct json *spec)
+{
+    const struct slice policy = json_string_at(spec, "internalTrafficPolicy");
+    if (service_spec_is_type(spec, "ExternalName") && (slice_is(policy, "Cluster") || slice_is(policy, "Local")))
+        (void)json_remove(spec, "internalTrafficPolicy"); /* it is there */
+}
+
 void prepare_service_create(struct json_doc *d, struct json *o)
 {
-    agree_on_address(d, json_ensure_object(d, o, "spec"));
+    struct json *spec = json_ensure_object(d, o, "spec");
+    agree_on_address(d, spec);
+    drop_unused_policy(spec);
 }
 
 static bool node_port_is_used(const struct json *list, int64_t port)
@@ -99,8 +120,7 @@ static void drop_unchanged(struct json *spec, const struct json *was, const char
 
 static void drop_former(struct json *spec, const struct json *was)
 {
-    static const char *const inside[] = {"clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy",
-                                         "internalTrafficPolicy"};
+    static const char *const inside[] = {"clusterIP", "clusterIPs", "ipFamilies", "ipFamilyPolicy"};
     static const char *const balanced[] = {"allocateLoadBalancerNodePorts", "loadBalancerClass"};
     bool outside = service_spec_is_type(spec, "NodePort") || service_spec_is_type(spec, "LoadBalancer") ||
                    (service_spec_is_type(spec, "ClusterIP") && json_size(json_get(spec, "externalIPs")) > 0);
@@ -117,7 +137,7 @@ static void drop_former(struct json *spec, const struct json *was)
     if (!outside)
         drop_unchanged(spec, was, "externalTrafficPolicy");
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
-    bool release = wants_node_ports(was) && !wants_node_ports(spec) && same_node_ports(spec, was);
+    bool release = may_have_node_ports(was) && !may_have_node_ports(spec) && same_node_ports(spec, was);
     while (release && json_next(&i))
         (void)json_remove(i.value, "nodePort"); /* absent is as good */
 }
@@ -152,6 +172,7 @@ void prepare_service_update(struct json_doc *d, struct json *o, const struct jso
         json_int_at(spec, "healthCheckNodePort", 0) == 0 && json_get(was, "healthCheckNodePort") != NULL)
         json_set(d, spec, "healthCheckNodePort", json_copy(d, json_get(was, "healthCheckNodePort")));
     drop_former(spec, was);
+    drop_unused_policy(spec);
     if (service_spec_is_type(was, "LoadBalancer") && !service_spec_is_type(spec, "LoadBalancer"))
         json_set(d, json_ensure_object(d, o, "status"), "loadBalancer", json_new_object(d));
 }
@@ -231,7 +252,7 @@ void claim_service(const struct service_networks *n, const struct json *o, struc
     char field[64];
     for (size_t at = 0; at < IP_FAMILIES && wants_address(spec); at++)
         claim_address(n, spec, at, out);
-    struct json_iterator i = json_iterate(json_get(spec, "ports"));
+    struct json_iterator i = json_iterate(holding_ports(spec));
     while (json_next(&i)) {
         (void)snprintf(field, sizeof field, "spec.ports[%zu].nodePort", i.position - 1);
         (void)claim_port(n, out, json_int_at(i.value, "nodePort", 0), field); /* NULL: has it already */
@@ -266,7 +287,8 @@ static bool free_address_in(const struct service_network *n, const struct alloca
     const uint32_t size = service_network_size(n),
                    share = MIN(MAX((size + 1) / 16, ADDRESSES_ASKED_MIN), ADDRESSES_ASKED_MAX),
                    asked = MIN(share, size);
-    return pick_address(n, a, asked, size, text) || pick_address(n, a, MIN(1u, asked), asked, text);
+    const uint32_t reserved = ip_order(&n->all.first, &a->networks->list[0].all.first) == 0 ? 1 : 0;
+    return pick_address(n, a, asked, size, text) || pick_address(n, a, MIN(reserved, asked), asked, text);
 }
 
 static bool free_address(enum ip_family family, const struct allocator *a, char text[IP_TEXT_MAX])
@@ -405,10 +427,10 @@ static void check_new_port(const struct service_networks *n, const struct json *
 static int give_node_ports(struct json_doc *d, struct json *spec, const struct json *was, const struct allocator *a,
                            struct check *c, struct err *reterr)
 {
-    struct json_iterator i = json_iterate(json_get(spec, "ports"));
+    struct json_iterator i = json_iterate(holding_ports(spec));
     while (json_next(&i)) {
         int64_t asked = json_int_at(i.value, "nodePort", 0), given = 0;
-        if (asked != 0 && !node_port_is_used(json_get(was, "ports"), asked)) {
+        if (asked != 0 && !node_port_is_used(holding_ports(was), asked)) {
             size_t mark = check_enter(c, "spec.ports");
             (void)check_enter_index(c, i.position - 1); /* left with `mark` */
             check_new_port(a->networks, i.value, c);

@@ -157,7 +157,8 @@ static void test_ranges(void **state)
            {"PATCH " RANGES "/x", "{'spec':{'cidrs':['192.0.2.0/29']}}", 422, "spec.cidrs[0]"},
            {"POST " SERVICES, SERVICE("a", "192.0.2.3"), 422, "does not match"},
            {"POST " SERVICES, SERVICE("a", "192.0.2.1"), 201, ""}, {"DELETE " RANGES "/kubernetes", "", 200, ""},
-           {"POST " SERVICES, SERVICE("b", ""), 201, "'clusterIP':'192.0.2.2'"}, {"DELETE " RANGES "/x", "", 200, ""},
+           {"POST " SERVICES, SERVICE("b", ""), 201, "'clusterIP':'192.0.2.2'"}, {"DELETE " SERVICES "/a", "", 200, ""},
+           {"POST " SERVICES, SERVICE("a", ""), 201, "'clusterIP':'192.0.2.1'"}, {"DELETE " RANGES "/x", "", 200, ""},
            {"DELETE " SERVICES "/b", "", 200, ""}, {"POST " SERVICES, SERVICE("b", ""), 500, "range is full"});
     direct_run_ms(&f->d, 30000);
     EXPECT(f, {"GET " RANGES "/x", "", 200, "'reason':'Terminating'"}, {"DELETE " SERVICES "/a", "", 200, ""},
