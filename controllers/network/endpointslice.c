@@ -21,6 +21,7 @@ static void slice_keys(const struct view *v, struct object *slice, void (*add)(v
 {
     (void)v;
     controller_owner_key(slice, "Service", add, arg);
+    service_key_of_orphan(slice, add, arg);
 }
 
 struct adding {
@@ -35,12 +36,11 @@ static void add_services(void *arg, struct object *pod)
     service_keys_of_pod(a->view, pod, a->add, a->arg);
 }
 
-/* Endpoints show the zone that their node says. How zones share them follows with the next change of the Service's pods, or
+/* Endpoints need their node, and show its zone. How zones share them follows with the next change of the Service's pods, or
  * when all are looked at again: each node's change would else be one of all such Services. */
 static void keys_of_node(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
-    if (object_label(node, ZONE_LABEL).size > 0)
-        view_pods_on(v, node->name, add_services, &(struct adding){v, add, arg});
+    view_pods_on(v, node->name, add_services, &(struct adding){v, add, arg});
 }
 
 static bool zone_matters(const struct object *old, const struct object *new)
@@ -361,7 +361,7 @@ static void fill(struct slicing *s, struct part *part)
 /* A slice that would be deleted takes the pods that would need a new one, as in Kubernetes. */
 static void reuse(struct slicing *s, struct part *part)
 {
-    if (part->count > 0 || !s->families.has[part->family] || s->object->deleting)
+    if (part->count > 0 || !s->families.has[part->family])
         return;
     for (size_t i = 0; i < s->pods.count && part->count == 0 && s->of[part->family].homeless > 0; i++) {
         const struct service_pod *p = &s->pods.pods[i];
@@ -485,7 +485,19 @@ static void write_slices(struct slicing *s)
     for (enum ip_family f = 0; f < IP_FAMILIES; f++)
         if (s->families.has[f] && !s->object->deleting)
             create_missing(s, f);
+    if (!s->object->deleting && !s->plan->cut) /* only once their successors exist */
+        service_delete_orphans(s->view, s->plan, slice_str(s->object->key), MANAGER);
     mem_free(s->parts);
+}
+
+/* The pods of a deleted Node stay ready until they are collected, but no route leads to them. */
+static void drop_pods_without_node(const struct view *v, struct service_pods *l)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < l->count; i++)
+        if (l->pods[i].object->node.size == 0 || view_get(v, "nodes", l->pods[i].object->node) != NULL)
+            l->pods[kept++] = l->pods[i];
+    l->count = kept;
 }
 
 static void endpointslice_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -502,6 +514,8 @@ static void endpointslice_reconcile(const struct view *v, struct slice key, stru
     s.near = s.local || slice_is(distribution, "PreferSameZone") || slice_is(distribution, "PreferClose");
     s.families = service_families(s.service);
     service_pods_collect(&s.pods, v, plan, o, s.service, true);
+    if (!s.publish)
+        drop_pods_without_node(v, &s.pods);
     s.shares = zone_hints_wanted(s.service);
     set_hints(&s);
     write_slices(&s);

@@ -28,6 +28,7 @@ static void slice_keys(const struct view *v, struct object *slice, controller_ad
 {
     (void)v;
     controller_owner_key(slice, "Endpoints", add, arg);
+    service_key_of_orphan(slice, add, arg);
 }
 
 static void service_keys(const struct view *v, struct object *service, controller_add_fn *add, void *arg)
@@ -185,7 +186,8 @@ static void write(struct mirroring *m, const struct mirrored *s)
 {
     const struct object *o = s->object;
     if (o == NULL) {
-        create(m, s);
+        if (!m->object->deleting) /* garbage collection would delete it again */
+            create(m, s);
     } else if (s->endpoints == NULL) {
         plan_delete(m->plan, SLICES, o, "metadata.labels");
     } else {
@@ -206,8 +208,10 @@ static void write(struct mirroring *m, const struct mirrored *s)
 static void mirror_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "endpoints", key);
-    if (o == NULL || o->deleting)
-        return; /* garbage collection deletes the slices */
+    if (o == NULL) { /* garbage collection deletes the slices that it owned */
+        service_delete_orphans(v, plan, key, MANAGER);
+        return;
+    }
     struct mirroring m = {.plan = plan, .object = o, .tree = object_tree(o, plan->doc)};
     m.labels = json_copy(plan->doc, json_at(m.tree, "metadata.labels"));
     if (m.labels == NULL)
@@ -230,6 +234,8 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
     }
     for (const struct mirrored *s = m.slices; s != NULL && plan_has_capacity(plan, PLAN_ACTIONS_MAX); s = s->next)
         write(&m, s);
+    if (!plan->cut) /* only once their successors exist */
+        service_delete_orphans(v, plan, key, MANAGER);
     map_release(&m.unused);
 }
 

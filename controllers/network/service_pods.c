@@ -227,6 +227,41 @@ void service_set_trigger_time(const struct view *v, struct json_doc *d, struct j
         json_remove(json_get(metadata, "annotations"), SERVICE_TRIGGER_TIME);
 }
 
+#define SLICES "endpointslices.discovery.k8s.io"
+#define SERVICE_LABEL "kubernetes.io/service-name"
+#define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
+
+void service_key_of_orphan(const struct object *slice, controller_add_fn *add, void *arg)
+{
+    const struct slice name = object_label(slice, SLICE(SERVICE_LABEL));
+    if (slice->owner_count > 0 || name.size == 0)
+        return;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
+    add(arg, slice_str(key));
+    mem_free(key);
+}
+
+struct orphans {
+    struct plan *plan;
+    const char *manager;
+};
+
+static void delete_if_orphan(void *arg, struct object *slice)
+{
+    const struct orphans *o = arg;
+    if (slice->owner_count == 0 && !slice->deleting && slice_is(object_label(slice, SLICE(MANAGER_LABEL)), o->manager) &&
+        plan_has_capacity(o->plan, PLAN_ACTIONS_MAX))
+        plan_delete(o->plan, SLICES, slice, "metadata.labels");
+}
+
+void service_delete_orphans(const struct view *v, struct plan *plan, struct slice key, const char *manager)
+{
+    const struct slice namespace = slice_cut(&key, '/');
+    char label[] = SERVICE_LABEL, *name = arena_strdup(&plan->arena, key);
+    struct selector_term term = {.key = label, .operator = SELECTOR_EQUAL, .values = &name, .value_count = 1};
+    view_matching(v, SLICES, namespace, &(struct selector){&term, 1}, delete_if_orphan, &(struct orphans){plan, manager});
+}
+
 static bool port_equal(const struct json *a, const struct json *b)
 {
     static const char *const texts[] = {"name", "protocol", "appProtocol"};

@@ -68,6 +68,12 @@ bool service_pod_matters(const struct object *old, const struct object *new);
 void service_set_trigger_time(const struct view *v, struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
                               const struct object *old);
 
+/* Adds the key that an EndpointSlice names in its label, if it has no owner. */
+void service_key_of_orphan(const struct object *slice, controller_add_fn *add, void *arg);
+/* Deletes the slices that `manager` has made for the Service `key`, and that have lost their owner, as after a restore or
+ * a deletion with the policy Orphan. Nothing would update them, but proxies would use them. */
+void service_delete_orphans(const struct view *v, struct plan *plan, struct slice key, const char *manager);
+
 /* Equal lists of ports: name, port, protocol and appProtocol, absent as good as empty. */
 bool service_ports_equal(const struct json *a, const struct json *b);
 

@@ -106,7 +106,9 @@ static const char *set_wanted(struct zones *z, size_t endpoints)
         return "there are fewer endpoints than zones";
     for (size_t i = 0; i < z->count; i++) {
         z->list[i].wanted = (int64_t)((__int128)endpoints * WHOLE * z->list[i].processors / z->processors);
-        least += least_of(z->list[i].wanted);
+        const int64_t its_least = least_of(z->list[i].wanted);
+        z->list[i].wanted = MAX(z->list[i].wanted, its_least * WHOLE);
+        least += its_least;
     }
     return least > (int64_t)endpoints ? "the endpoints of a zone would be overloaded" : NULL;
 }

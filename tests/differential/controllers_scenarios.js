@@ -276,6 +276,7 @@ const scenarios = {
     patch('Endpoints', 'w', { metadata: { labels: null } }),
     patch('Service', 'w', { metadata: { labels: { a: 'b' } } }),
   ],
+  ...require('./controllers_network.js').scenarios,
   'endpoints: mirrored': [
     create(
       manualEndpoints([{ addresses: [{ ip: '192.0.2.7', hostname: 'h' }, { ip: '2001:db8::7' }], notReadyAddresses: [{ ip: '192.0.2.8' }], ports }]),

@@ -475,6 +475,8 @@ static void a_namespace_that_is_held_is_left_alone(void **state)
 
 static void add_backend(struct fake_view *v, const char *name, const char *ip, const char *meta, const char *ready)
 {
+    if (view_get(&v->view, "nodes", SLICE("n1")) == NULL)
+        fake_view_add(v, "nodes", "{\"metadata\":{\"name\":\"n1\",\"uid\":\"n\"}}");
     fake_view_add(v, "pods",
                   "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"%s\",\"namespace\":\"ns\",\"uid\":\"u-%s\",\"labels\":{\"app\":\"web\"}%s},"
                   "\"spec\":{\"nodeName\":\"n1\",\"containers\":[{\"name\":\"c\",\"ports\":[{\"name\":\"web\",\"containerPort\":8080}]}]},"

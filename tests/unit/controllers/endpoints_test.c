@@ -166,6 +166,134 @@ static void the_placeholder_takes_the_first_pods(void **state)
     plan_free(p);
 }
 
+#define SELECTING "\"selector\":{\"app\":\"db\"},\"clusterIP\":\"10.96.0.9\",\"ports\":[{\"port\":80}]"
+#define DELETED ",\"deletionTimestamp\":\"2023-11-14T22:13:00Z\",\"finalizers\":[\"example.com/hold\"]"
+
+static struct plan *slice(struct fake_view *v) { return fake_view_reconcile(v, &controller_endpointslice, "ns/db"); }
+
+static void add_pod_on(struct fake_view *v, int number, const char *node)
+{
+    fake_view_add(v, "pods",
+                  "{\"metadata\":{\"name\":\"p%d\",\"namespace\":\"ns\",\"uid\":\"u%d\",\"labels\":{\"app\":\"db\"}},"
+                  "\"spec\":{\"nodeName\":\"%s\"},\"status\":{\"podIP\":\"10.0.0.%d\",\"conditions\":[{\"type\":"
+                  "\"Ready\",\"status\":\"True\"}]}}",
+                  number, number, node, number + 1);
+}
+
+static void assert_endpoint_count(struct fake_view *v, size_t count)
+{
+    struct plan *p = slice(v);
+    assert_int_equal(json_size(json_get(fake_plan_find(p, PLAN_CREATE, 0)->body, "endpoints")), count);
+    plan_free(p);
+}
+
+static void an_endpoint_needs_its_node(void **state)
+{
+    struct fake_view *v = *state;
+    struct buf keys = {0};
+    add_service(v, SELECTING);
+    add_pod_on(v, 0, "n");
+    assert_endpoint_count(v, 0);
+    add_service(v, SELECTING ",\"publishNotReadyAddresses\":true");
+    assert_endpoint_count(v, 1);
+
+    add_service(v, SELECTING);
+    struct object *node = fake_view_add(v, "nodes", "{\"metadata\":{\"name\":\"n\"}}");
+    fake_view_keys(v, &controller_endpointslice, "nodes", node, &keys);
+    assert_string_equal(keys.data, "ns/db ");
+    assert_endpoint_count(v, 1);
+    buf_release(&keys);
+}
+
+static void slices_without_an_owner_are_deleted(void **state)
+{
+    static const struct {
+        const struct controller *controller;
+        const char *manager, *service;
+        size_t deletions;
+    } rows[] = {
+        {&controller_endpointslice, "endpointslice-controller.k8s.io", "db", 1},
+        {&controller_endpointslice, "endpointslice-controller.k8s.io", "other", 0},
+        {&controller_endpointslice, "example.com", "db", 0},
+        {&controller_endpointslice_mirror, "endpointslicemirroring-controller.k8s.io", "db", 1},
+        {&controller_endpointslice_mirror, "endpointslice-controller.k8s.io", "db", 0},
+    };
+    struct fake_view *v = *state;
+    add_service(v, SELECTING);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        fake_view_add(v, SLICES,
+                      "{\"metadata\":{\"name\":\"old\",\"namespace\":\"ns\",\"uid\":\"o\",\"labels\":{\"kubernetes.io/"
+                      "service-name\":\"%s\",\"endpointslice.kubernetes.io/managed-by\":\"%s\"}}}",
+                      rows[i].service, rows[i].manager);
+        struct plan *p = fake_view_reconcile(v, rows[i].controller, "ns/db");
+        assert_int_equal(fake_plan_count(p, PLAN_DELETE), rows[i].deletions);
+        plan_free(p);
+    }
+}
+
+static void a_terminating_service_keeps_a_slice_for_new_ports(void **state)
+{
+    struct fake_view *v = *state;
+    add_service(v, SELECTING);
+    add_pods(v, 0, 1, true);
+    struct plan *p = slice(v);
+    store(v, p);
+    plan_free(p);
+
+    fake_view_add(v, "services",
+                  "{\"metadata\":{\"name\":\"db\",\"namespace\":\"ns\",\"uid\":\"s\"" DELETED
+                  "},\"spec\":{\"selector\":{"
+                  "\"app\":\"db\"},\"clusterIP\":\"10.96.0.9\",\"ports\":[{\"port\":81}]}}");
+    p = slice(v);
+    assert_int_equal(p->count, 1);
+    assert_int_equal(json_int_at(json_element(json_get(p->actions[0].body, "ports"), 0), "port", 0), 81);
+    plan_free(p);
+}
+
+static void terminating_endpoints_update_their_slices_but_get_no_new_ones(void **state)
+{
+    struct fake_view *v = *state;
+    add_service(v, "");
+    add_endpoints(v, "", "{\"addresses\":[{\"ip\":\"192.0.2.9\"}],\"ports\":[{\"name\":\"sql\",\"port\":5432}]}");
+    struct plan *p = mirror(v);
+    store(v, p);
+    plan_free(p);
+
+    add_endpoints(v, DELETED, DATABASE);
+    p = mirror(v);
+    assert_int_equal(p->count, 1);
+    assert_int_equal(p->actions[0].kind, PLAN_UPDATE);
+    plan_free(p);
+}
+
+/* The share of the zone a is 1.3 of ten endpoints, which would overload a single one by more than a fifth. */
+static void a_zone_gets_its_least_number_of_endpoints(void **state)
+{
+    static const struct {
+        const char *name;
+        int cpus, pods;
+    } zones[] = {{"a", 26, 1}, {"b", 87, 5}, {"c", 87, 4}};
+    struct fake_view *v = *state;
+    int pods = 0, for_a = 0;
+    fake_view_add(v, "services",
+                  "{\"metadata\":{\"name\":\"db\",\"namespace\":\"ns\",\"uid\":\"s\",\"annotations\":{"
+                  "\"service.kubernetes.io/topology-mode\":\"Auto\"}},\"spec\":{" SELECTING "}}");
+    for (size_t i = 0; i < ARRAY_LEN(zones); i++) {
+        fake_view_add(v, "nodes",
+                      "{\"metadata\":{\"name\":\"%s\",\"labels\":{\"topology.kubernetes.io/zone\":\"%s\"}},\"status\":{"
+                      "\"allocatable\":{\"cpu\":\"%d\"},\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}}",
+                      zones[i].name, zones[i].name, zones[i].cpus);
+        for (int k = 0; k < zones[i].pods; k++)
+            add_pod_on(v, pods++, zones[i].name);
+    }
+
+    struct plan *p = slice(v);
+    for (struct json_iterator i = json_iterate(json_get(p->actions[0].body, "endpoints")); json_next(&i);)
+        for_a += slice_is(json_string_at(json_element(json_at(i.value, "hints.forZones"), 0), "name"), "a");
+    assert_int_equal(for_a, 2);
+    plan_free(p);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fake_view_setup, fake_view_teardown)
 
 int main(void)
@@ -175,6 +303,11 @@ int main(void)
         CASE(who_has_slices_gets_no_mirror),
         CASE(endpoints_have_room_for_who_is_ready),
         CASE(the_placeholder_takes_the_first_pods),
+        CASE(an_endpoint_needs_its_node),
+        CASE(slices_without_an_owner_are_deleted),
+        CASE(a_terminating_service_keeps_a_slice_for_new_ports),
+        CASE(terminating_endpoints_update_their_slices_but_get_no_new_ones),
+        CASE(a_zone_gets_its_least_number_of_endpoints),
     };
     return RUN_TESTS(tests);
 }
