@@ -598,6 +598,28 @@ static bool may_connect(const struct table *t, uint32_t client)
     return table_passes(t, &(struct connection){(10u << 24) + client, (10u << 24) + 1, POLICY_TCP, 80});
 }
 
+/* A pod gets another address when its sandbox is replaced, as after a reboot. */
+static void policies_follow_a_pods_new_address(void **state UNUSED)
+{
+    struct table t = {0};
+    struct policy_index b;
+    policy_index_init(&b, IP_V4, "n1", &fake, &t);
+    tell_policy(&b, "q",
+                "{\"podSelector\":{},\"ingress\":[{\"from\":[{\"podSelector\":{\"matchLabels\":{\"a\":\"1\"}}}]}]}");
+    tell_pod(&b, "server", "", "10.0.0.9");
+    tell_pod(&b, "client", "\"a\":\"1\"", "10.0.0.2");
+
+    tell_pod(&b, "server", "", "10.0.0.1");
+    assert_true(has(&t, mem_strdup(ISOLATED)));
+    assert_true(may_connect(&t, 2));
+
+    tell_pod(&b, "client", "\"a\":\"1\"", "10.0.0.3");
+    assert_true(may_connect(&t, 3));
+    assert_false(may_connect(&t, 2));
+    policy_index_release(&b);
+    table_release(&t);
+}
+
 static void long_selectors_hold(void **state)
 {
     struct table t = {0};
@@ -726,6 +748,7 @@ int main(void)
         cmocka_unit_test(as_the_words_say),
         cmocka_unit_test(pods_are_elements),
         cmocka_unit_test(one_address_twice),
+        cmocka_unit_test(policies_follow_a_pods_new_address),
         cmocka_unit_test(defaults),
         cmocka_unit_test(exceptions),
         cmocka_unit_test(long_selectors_hold),
