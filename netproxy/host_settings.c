@@ -24,6 +24,7 @@ struct setting {
     bool (*holds)(const char *name); /* NULL: it is set only once */
     const char *words[WORDS_MAX];
     enum failure failure;
+    const char *warning; /* the message with FAILURE_WARNS; NULL: a general one */
     bool has_held;
 };
 
@@ -58,7 +59,10 @@ static void list_settings(struct host_settings *h)
         /* Replies between pods of one bridge must pass the rules that translated the request. The module may be built
          * in, loaded by systemd, or absent. */
         {true, .words = {"modprobe", "-q", "br_netfilter"}, .failure = FAILURE_IS_USUAL},
-        {true, ENABLE("net.bridge.bridge-nf-call-iptables"), .failure = FAILURE_IS_USUAL},
+        {true, ENABLE("net.bridge.bridge-nf-call-iptables"), .failure = FAILURE_WARNS,
+         .warning =
+             "the kernel lacks br_netfilter, so NetworkPolicies and Services do not work between the pods of one "
+             "bridge: run modprobe br_netfilter"},
         {six, ENABLE("net.bridge.bridge-nf-call-ip6tables"), .failure = FAILURE_IS_USUAL},
 
         {h->conntrack_script.size > 0, "the limits of connection tracking",
@@ -84,7 +88,8 @@ static void continue_after(struct host_settings *h, struct setting *s, const str
         return;
     }
     if (why->code != 0)
-        log_warn(h->o.env->log, "cannot change a setting of the host", "reason=\"%s\"", why->message);
+        log_warn(h->o.env->log, s->warning != NULL ? s->warning : "cannot change a setting of the host",
+                 "reason=\"%s\"", why->message);
 
     s->is_due = false;
     s->has_held = s->has_held || (s->holds != NULL && s->holds(s->name));
