@@ -3,6 +3,8 @@
 
 #include "netproxy/services/conntrack_limits.h"
 
+#define SCALED_MAX 1048576 /* as in kube-proxy, for machines with very many CPUs */
+
 static void put_timeout(const char *state, unsigned ms, struct buf *out)
 {
     if (ms > 0)
@@ -21,8 +23,9 @@ void conntrack_limits_script(const struct conntrack_limits *l, const char *direc
         buf_printf(out,
                    "raise() { [ \"$(stat -c %%a $1)\" = 444 ] || [ \"$(cat $1)\" -ge $2 ] || echo $2 >$1; }\n"
                    "max=$(($(getconf _NPROCESSORS_ONLN) * %lld))\n"
+                   "max=$((max < %d ? max : %d))\n"
                    "max=$((max > %lld ? max : %lld))\n"
                    "raise nf_conntrack_max $max\n"
                    "raise nf_conntrack_buckets $((max / 4))\n",
-                   (long long)l->per_core, (long long)l->min, (long long)l->min);
+                   (long long)l->per_core, SCALED_MAX, SCALED_MAX, (long long)l->min, (long long)l->min);
 }

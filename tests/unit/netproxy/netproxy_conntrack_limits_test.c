@@ -31,10 +31,12 @@ static void check(const struct conntrack_limits *limits, const char *before, con
 static void the_larger_of_both_sizes_counts(void **state)
 {
     (void)state;
-    const long size = sysconf(_SC_NPROCESSORS_ONLN) * 32768;
+    const long size = MIN(sysconf(_SC_NPROCESSORS_ONLN) * 32768, 1048576L);
     char *wanted = mem_printf("%ld %ld 86400 3600\n", size, size / 4);
     check(&(struct conntrack_limits){32768, 8192, 86400000, 3600000}, "", wanted);
     check(&(struct conntrack_limits){1, 131072, 0, 0}, "", "131072 32768 432000 60\n");
+    check(&(struct conntrack_limits){2000000, 131072, 0, 0}, "", "1048576 262144 432000 60\n");
+    check(&(struct conntrack_limits){2000000, 4000000, 0, 0}, "", "4000000 1000000 432000 60\n");
     mem_free(wanted);
 }
 
