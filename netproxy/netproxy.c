@@ -78,7 +78,8 @@ struct netproxy {
     struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
     struct informer *nodes;  /* all, for the routes or the DNS endpoint; NULL: neither exists */
     struct informer *node;   /* only its own, if that was needed before `nodes`; else NULL */
-    bool needs_node;         /* a Service needs its zone or addresses */
+    bool needs_node;         /* a Service needs its zone or addresses, or a health check its state */
+    bool node_is_leaving;    /* it is being deleted, or the cluster autoscaler is about to */
     bool awaits_nodes;       /* so `unsynced` counts `nodes` */
     char *node_zone;         /* that the node says; NULL: none */
     unsigned unsynced, open; /* open: informers and the server */
@@ -441,14 +442,21 @@ static void update_all(void *arg)
     start_update(n);
 }
 
+/* The view keeps no other taint than ToBeDeletedByClusterAutoscaler. */
+static bool is_leaving(const struct json *node)
+{
+    return json_at(node, "metadata.deletionTimestamp") != NULL || json_size(json_at(node, "spec.taints")) > 0;
+}
+
 static void node_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
     struct slice zone = new == NULL ? (struct slice){0} : object_label(new, SLICE("topology.kubernetes.io/zone"));
     struct json_doc *d = json_doc_new();
-    const bool moved = node_balancer_set_node(&n->node_balancer, new == NULL ? NULL : object_tree(new, d));
+    const struct json *node = new == NULL ? NULL : object_tree(new, d);
+    const bool moved = node_balancer_set_node(&n->node_balancer, node);
+    n->node_is_leaving = node == NULL ? old != NULL : is_leaving(node);
     json_doc_free(d);
-    (void)old;
     if (!moved && slice_equal(zone, slice_str(n->node_zone)))
         return;
     mem_free(n->node_zone);
@@ -488,12 +496,10 @@ static void watch_nodes(struct netproxy *n)
                                                                        .arg = n});
 }
 
-/* The Node is followed once an object has `sign` in its text: each watch of each node costs the apiservers memory. At the
- * start it is awaited, because the first commit replaces an earlier netproxy's rules. */
-static void learn_node_for(struct netproxy *n, const struct object *o, const char *sign)
+/* The Node is followed only once it is needed: each watch of each node costs the apiservers memory. At the start it is
+ * awaited, because the first commit replaces an earlier netproxy's rules. */
+static void learn_node(struct netproxy *n)
 {
-    if (n->needs_node || o == NULL || memmem(o->json->data, o->json->size, sign, strlen(sign)) == NULL)
-        return;
     const bool is_awaited = n->unsynced > 0 && (n->nodes == NULL || !informer_synced(n->nodes));
     n->needs_node = true;
     n->unsynced += is_awaited;
@@ -513,6 +519,19 @@ static void learn_node_for(struct netproxy *n, const struct object *o, const cha
     mem_free(itself);
 }
 
+static void learn_node_for(struct netproxy *n, const struct object *o, const char *sign)
+{
+    if (!n->needs_node && o != NULL && memmem(o->json->data, o->json->size, sign, strlen(sign)) != NULL)
+        learn_node(n);
+}
+
+bool netproxy_node_is_leaving(struct netproxy *n)
+{
+    if (!n->needs_node && n->state == NETPROXY_SERVING && !n->routes_only)
+        learn_node(n);
+    return n->node_is_leaving;
+}
+
 static void service_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
@@ -520,6 +539,7 @@ static void service_changed(void *arg, struct object *old, struct object *new)
         warn_of_excess(n, new);
     changed_services_put_service(&n->watched, old, new);
     learn_node_for(n, new, NODE_BALANCER_CONDITION);
+    learn_node_for(n, new, "\"loadBalancerSourceRanges\"");
     start_update(n);
 }
 

@@ -47,6 +47,8 @@ void netproxy_confirm(struct netproxy *n, bool covers_node);
 bool netproxy_ready(const struct netproxy *n); /* the rules in the kernel are those of a complete list */
 void netproxy_waits(const struct netproxy *n, struct buf *out); /* appends why it is not */
 bool netproxy_has_rules(const struct netproxy *n); /* ready, whatever the DNS server does */
+/* True if load balancers should stop using the node. The first call begins to follow the Node; until it is known: false. */
+bool netproxy_node_is_leaving(struct netproxy *n);
 int64_t netproxy_updated_ms(const struct netproxy *n); /* wall time at which the kernel last took rules; 0: never */
 void netproxy_metrics(const struct netproxy *n, struct buf *out);
 /* The rules stay in the kernel. */

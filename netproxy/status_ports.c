@@ -41,11 +41,14 @@ static void serve_health(void *core, struct http_exchange *x)
         return;
     }
     const bool healthy = netproxy_has_rules(s->options.proxy);
+    const bool asks_for_node = slice_is(x->request.path, "/healthz"); /* a leaving node is no reason for a restart */
+    const bool is_leaving = asks_for_node && netproxy_node_is_leaving(s->options.proxy);
+    const char *eligibility = is_leaving ? "\"nodeEligible\":false," : "\"nodeEligible\":true,";
     time_format(netproxy_updated_ms(s->options.proxy) * 1000, 3, updated);
     time_format(clock_wall_ms(clock) * 1000, 3, now);
-    char *body = mem_printf("{\"lastUpdated\":\"%s\",\"currentTime\":\"%s\",\"healthy\":%s}", updated, now,
-                            healthy ? "true" : "false");
-    respond(x, healthy ? 200 : 503, "application/json", slice_str(body));
+    char *body = mem_printf("{\"lastUpdated\":\"%s\",\"currentTime\":\"%s\",%s\"healthy\":%s}", updated, now,
+                            asks_for_node ? eligibility : "", healthy ? "true" : "false");
+    respond(x, healthy && !is_leaving ? 200 : 503, "application/json", slice_str(body));
     mem_free(body);
 }
 

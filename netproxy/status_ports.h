@@ -14,7 +14,7 @@ struct uv_env;
 struct status_ports_options {
     struct env *env;
     struct uv_env *uv;
-    const struct netproxy *proxy;
+    struct netproxy *proxy;
     const char *mode;
     const char *health_address, *metrics_address; /* "": no such port */
 };

@@ -12,7 +12,7 @@
 #include "common/base.h"
 
 /* Every change of what the reductions keep needs a new version, or netproxy would get too little from older servers. */
-#define NETPROXY_VIEW_TYPE "application/json;keelson-view=netproxy.v1"
+#define NETPROXY_VIEW_TYPE "application/json;keelson-view=netproxy.v2"
 #define NETPROXY_VIEW_ACCEPT NETPROXY_VIEW_TYPE ", application/json"
 
 #endif

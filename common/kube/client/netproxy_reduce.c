@@ -25,8 +25,7 @@ static const struct reduction port_table = {REDUCE_FIELDS(port_fields)};
 static const struct reduce_field condition_fields[] = {{.path = "type"}};
 static const struct reduction condition_table = {REDUCE_FIELDS(condition_fields)};
 
-static const char *const service_labels[] = {"service.kubernetes.io/service-proxy-name",
-                                             "service.kubernetes.io/headless", NULL};
+static const char *const service_labels[] = {"service.kubernetes.io/service-proxy-name", NULL};
 static const char *const service_annotations[] = {"keelson.io/load-balancer-node", NULL};
 static const struct reduce_field service_fields[] = {
     IDENTITY,
@@ -59,7 +58,7 @@ enum { TERMINATES = 1 };
 static unsigned endpoint_traits(const struct reduce_source *s)
 {
     const bool terminates = slice_is(reduce_value(s, "conditions.terminating"), "true");
-    const bool drains = terminates && slice_is(reduce_value(s, "conditions.serving"), "true");
+    const bool drains = terminates && !slice_is(reduce_value(s, "conditions.serving"), "false");
     if (slice_is(reduce_value(s, "conditions.ready"), "false") && !drains)
         return REDUCE_DROP;
     return terminates ? TERMINATES : 0;
@@ -98,14 +97,25 @@ static unsigned address_traits(const struct reduce_source *s)
 static const struct reduce_field address_fields[] = {{.path = "type"}, {.path = "address"}};
 static const struct reduction address_table = {REDUCE_FIELDS(address_fields), .traits = address_traits};
 
+/* Other taints change often, and every node would be told. */
+static unsigned taint_traits(const struct reduce_source *s)
+{
+    return slice_is(reduce_value(s, "key"), "\"ToBeDeletedByClusterAutoscaler\"") ? 0 : REDUCE_DROP;
+}
+
+static const struct reduce_field taint_fields[] = {{.path = "key"}};
+static const struct reduction taint_table = {REDUCE_FIELDS(taint_fields), .traits = taint_traits};
+
 static const char *const node_labels[] = {"topology.kubernetes.io/zone", NODE_BALANCER_EXCLUDED, NULL};
 static const char *const node_annotations[] = {HOST_POD_NETWORK_ANNOTATION, HOST_WIREGUARD_ANNOTATION, NULL};
 static const struct reduce_field node_fields[] = {
     IDENTITY,
+    {.path = "metadata.deletionTimestamp"},
     {.path = "metadata.labels", .keys = node_labels},
     {.path = "metadata.annotations", .keys = node_annotations},
     {.path = "spec.podCIDR"},
     {.path = "spec.podCIDRs"},
+    {.path = "spec.taints", .of = &taint_table},
     {.path = "status.addresses", .of = &address_table},
 };
 static const struct reduction node_table = {REDUCE_FIELDS(node_fields)};

@@ -36,10 +36,12 @@ static void assert_keeps(void (*reduce)(struct slice json, struct buf *out), con
 static void services(void **state UNUSED)
 {
     assert_keeps(netproxy_reduce_service,
-                 "{" METADATA ",'labels':{'app':'x','service.kubernetes.io/headless':''}},'spec':{'selector':{'a':'b'},"
+                 "{" METADATA
+                 ",'labels':{'app':'x','service.kubernetes.io/service-proxy-name':''}},'spec':{'selector':{'a':'b'},"
                  "'ports':[{'port':80,'targetPort':81}]},'status':{'loadBalancer':{},'conditions':[{'type':'T',"
                  "'message':'m'}]}}",
-                 "{" IDENTITY ",'labels':{'service.kubernetes.io/headless':''}},'spec':{'ports':[{'port':80}]},"
+                 "{" IDENTITY
+                 ",'labels':{'service.kubernetes.io/service-proxy-name':''}},'spec':{'ports':[{'port':80}]},"
                  "'status':{'conditions':[{'type':'T'}]}}");
 }
 
@@ -53,6 +55,8 @@ static void endpoint_slices(void **state UNUSED)
         {SLICE_OF(ENDPOINT(true, true, false)), SLICE_OF("{'addresses':['10.0.0.1']}")},
         {SLICE_OF(ENDPOINT(true, false, true)), SLICE_OF(ENDPOINT(true, false, true))},
         {SLICE_OF(ENDPOINT(false, true, true)), SLICE_OF(ENDPOINT(false, true, true))},
+        {SLICE_OF("{'conditions':{'ready':false,'terminating':true}}"),
+         SLICE_OF("{'conditions':{'ready':false,'terminating':true}}")},
         {SLICE_OF(ENDPOINT(false, false, false)), "{" IDENTITY "}}"},
         {SLICE_OF(ENDPOINT(false, true, false)), "{" IDENTITY "}}"},
         {SLICE_OF(ENDPOINT(false, false, true)), "{" IDENTITY "}}"},
@@ -68,12 +72,18 @@ static void endpoint_slices(void **state UNUSED)
 
 static void nodes(void **state UNUSED)
 {
+    assert_keeps(
+        netproxy_reduce_node,
+        "{" METADATA ",'labels':{'a':'b','topology.kubernetes.io/zone':'z'}},'spec':{'podCIDR':'c',"
+        "'taints':[{'key':'other'}]},'status':{'conditions':[{}],'addresses':[{'type':'Hostname','address':'a'},"
+        "{'type':'ExternalIP','address':'e'}]}}",
+        "{" IDENTITY ",'labels':{'topology.kubernetes.io/zone':'z'}},'spec':{'podCIDR':'c'},"
+        "'status':{'addresses':[{'type':'ExternalIP','address':'e'}]}}");
     assert_keeps(netproxy_reduce_node,
-                 "{" METADATA ",'labels':{'a':'b','topology.kubernetes.io/zone':'z'}},'spec':{'podCIDR':'c',"
-                 "'taints':[]},'status':{'conditions':[{}],'addresses':[{'type':'Hostname','address':'a'},"
-                 "{'type':'ExternalIP','address':'e'}]}}",
-                 "{" IDENTITY ",'labels':{'topology.kubernetes.io/zone':'z'}},'spec':{'podCIDR':'c'},"
-                 "'status':{'addresses':[{'type':'ExternalIP','address':'e'}]}}");
+                 "{" METADATA ",'deletionTimestamp':'t'},'spec':{'taints':[{'key':'ToBeDeletedByClusterAutoscaler',"
+                 "'value':'1'}]}}",
+                 "{" IDENTITY
+                 ",'deletionTimestamp':'t'},'spec':{'taints':[{'key':'ToBeDeletedByClusterAutoscaler'}]}}");
 }
 
 static void pods(void **state UNUSED)
@@ -106,8 +116,8 @@ static void the_version_names_these_tables(void **state UNUSED)
     }
     assert_ok(fclose(source));
     /* Change both or neither. */
-    assert_string_equal(NETPROXY_VIEW_TYPE, "application/json;keelson-view=netproxy.v1");
-    assert_int_equal(hash_bytes(buf_slice(&literals)), 0x4d4408f2f2d399ec);
+    assert_string_equal(NETPROXY_VIEW_TYPE, "application/json;keelson-view=netproxy.v2");
+    assert_int_equal(hash_bytes(buf_slice(&literals)), 0xe653a7af3d72b7f0);
     buf_release(&literals);
 }
 
