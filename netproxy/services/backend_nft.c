@@ -34,6 +34,7 @@ struct backend {
     char *cidr;
     struct map chains;   /* name → backend; those of the next commit too */
     struct map hairpins; /* address → struct hairpin * */
+    struct map cluster_ips; /* address → the number of its rules */
     bool loaded;         /* the kernel holds what was committed */
     bool hides_pods, other_proxy;
     struct netfilter *kernel;
@@ -193,19 +194,22 @@ static void chain_external(struct picture *p, const struct rule *r, char name[64
     nft_then_goto(out, inner);
 }
 
-/* externalTrafficPolicy Local: the client's address is kept; pods and the node itself reach all endpoints. */
+/* externalTrafficPolicy Local: the client's address is kept; pods and the node itself reach all endpoints. Pods keep
+ * their address too, except at an address of the node: replies to another node's pod would not pass this one. */
 static void chain_external_local(struct picture *p, const struct rule *r, char name[64])
 {
-    char all[64];
+    char all[64], inner[64];
     size_t local = model_count_serving(r, true);
+    chain_inner(p, r, inner);
     chain_external(p, r, all);
-    (void)snprintf(name, 64, "local-%zu-of-%.40s", local, all);
+    const char *for_pods = r->on_node ? all : inner;
+    (void)snprintf(name, 64, "local-%zu-of-%.40s", local, for_pods);
     if (!chain_add(p, name))
         return;
     struct nft_batch *out = &p->backend->made;
     nft_rule(out, name);
     nft_if_network(out, NFT_SADDR, NFT_IS, p->backend->cidr);
-    nft_then_goto(out, all);
+    nft_then_goto(out, for_pods);
     nft_rule(out, name);
     nft_if_local(out, NFT_SADDR);
     nft_then_goto(out, all);
@@ -405,6 +409,25 @@ static void settle_hairpins(struct backend *b)
     }
 }
 
+/* The set has the address while any port of its Service has a rule. */
+static void use_cluster_ip(struct backend *b, const struct rule *r, bool more)
+{
+    if (r == NULL || r->external)
+        return;
+    char full[128];
+    const struct slice address = slice_str(r->address);
+    const uintptr_t before = (uintptr_t)map_get(&b->cluster_ips, address), after = more ? before + 1 : before - 1;
+    (void)snprintf(full, sizeof full, "cluster-ips %s", r->address);
+    if (before == 0)
+        add_element(b, slice_str(full), "");
+    if (after > 0) {
+        map_put(&b->cluster_ips, address, (void *)after);
+        return;
+    }
+    (void)map_remove(&b->cluster_ips, address); /* a number */
+    remove_element(b, slice_str(full));
+}
+
 /* A node port has none. */
 static struct ip address_of(const char *text)
 {
@@ -418,12 +441,15 @@ static void note_flows(struct backend *b, const struct rule *r, bool serves)
     if (r == NULL || r->protocol != RULE_UDP)
         return;
     const struct ip service = address_of(r->address);
-    conntrack_service(&b->flows, &service, r->port);
-    for (size_t i = 0; i < r->endpoint_count; i++)
-        conntrack_endpoint(
-            &b->flows,
-            &(struct conntrack_flow){service, address_of(r->endpoints[i].address), r->port, r->endpoints[i].port},
-            serves);
+    const size_t count = r->endpoint_count + r->bypassed_count;
+    if (serves && count == 0)
+        conntrack_spare_service(&b->flows, &service, r->port);
+    else
+        conntrack_service(&b->flows, &service, r->port);
+    for (size_t i = 0; i < count; i++) {
+        const struct rule_endpoint *e = i < r->endpoint_count ? &r->endpoints[i] : &r->bypassed[i - r->endpoint_count];
+        conntrack_endpoint(&b->flows, &(struct conntrack_flow){service, address_of(e->address), r->port, e->port}, serves);
+    }
 }
 
 void backend_note_flows(void *backend, const struct rule *before, const struct rule *after)
@@ -467,6 +493,8 @@ void backend_change(void *backend, const struct rule *before, const struct rule 
     release_elements(&is.elements);
     use_hairpins(b, after, true);
     use_hairpins(b, before, false);
+    use_cluster_ip(b, after, true);
+    use_cluster_ip(b, before, false);
     backend_note_flows(b, before, after);
 }
 
@@ -491,6 +519,7 @@ static void forget_all(struct backend *b)
 {
     nothing_pending(b);
     release_elements(&b->hairpins);
+    map_release(&b->cluster_ips);
     map_release(&b->chains);
     b->loaded = false;
     b->elements = 0;

@@ -19,7 +19,7 @@
 
 /* --- what is stale --- */
 
-enum known { KNOWN_NOT, KNOWN_SERVICE, KNOWN_SERVES, KNOWN_LEFT };
+enum known { KNOWN_NOT, KNOWN_SERVICE, KNOWN_SPARED, KNOWN_SERVES, KNOWN_LEFT };
 
 static void know(struct conntrack_changes *c, const struct conntrack_flow *f, enum known what)
 {
@@ -36,6 +36,11 @@ void conntrack_service(struct conntrack_changes *c, const struct ip *service, ui
     know(c, &(struct conntrack_flow){.service = *service, .service_port = port}, KNOWN_SERVICE);
 }
 
+void conntrack_spare_service(struct conntrack_changes *c, const struct ip *service, uint16_t port)
+{
+    know(c, &(struct conntrack_flow){.service = *service, .service_port = port}, KNOWN_SPARED);
+}
+
 void conntrack_endpoint(struct conntrack_changes *c, const struct conntrack_flow *flow, bool serves)
 {
     know(c, flow, serves ? KNOWN_SERVES : KNOWN_LEFT);
@@ -44,28 +49,24 @@ void conntrack_endpoint(struct conntrack_changes *c, const struct conntrack_flow
 void conntrack_release(struct conntrack_changes *c) { map_release(&c->flows); }
 
 /* A service's address is the proxy's alone: whatever does not lead to one of its endpoints is stale. The port of a node
- * port may be used by others at other addresses; there only what the proxy had sent on is, and what nobody has
- * translated, which loses nothing. */
+ * port may be used by others at other addresses; there a flow that is only masqueraded stays. One that nobody has
+ * translated loses nothing. The endpoint of a stale flow may be unknown: it may have left while netproxy was down. */
 bool conntrack_is_stale(const struct conntrack_changes *c, const struct conntrack_tuple *original,
                         const struct conntrack_tuple *reply)
 {
     struct conntrack_flow f = {.service = original->destination, .service_port = original->destination_port};
     if (original->protocol != PROTOCOL_UDP)
         return false;
-    if (known(c, f) != KNOWN_NOT) {
-        f.endpoint = reply->source;
-        f.endpoint_port = reply->source_port;
-        return known(c, f) != KNOWN_SERVES;
-    }
-    f.service = (struct ip){.size = 0};
-    if (known(c, f) == KNOWN_NOT)
+    const bool by_port = known(c, f) == KNOWN_NOT;
+    if (by_port)
+        f.service = (struct ip){.size = 0};
+    if (known(c, f) != KNOWN_SERVICE)
         return false;
-    if (ip_order(&reply->source, &original->destination) == 0 && reply->source_port == original->destination_port &&
-        ip_order(&reply->destination, &original->source) == 0 && reply->destination_port == original->source_port)
-        return true;
+    if (by_port && ip_order(&reply->source, &original->destination) == 0 && reply->source_port == original->destination_port)
+        return ip_order(&reply->destination, &original->source) == 0 && reply->destination_port == original->source_port;
     f.endpoint = reply->source;
     f.endpoint_port = reply->source_port;
-    return known(c, f) == KNOWN_LEFT;
+    return known(c, f) != KNOWN_SERVES;
 }
 
 /* --- the kernel's attributes --- */

@@ -23,6 +23,8 @@ struct conntrack_changes {
 };
 
 void conntrack_service(struct conntrack_changes *c, const struct ip *service, uint16_t port);
+/* Undoes conntrack_service for a Service without endpoints: its flows have nowhere else to go. */
+void conntrack_spare_service(struct conntrack_changes *c, const struct ip *service, uint16_t port);
 /* The last word about a flow counts. */
 void conntrack_endpoint(struct conntrack_changes *c, const struct conntrack_flow *flow, bool serves);
 void conntrack_release(struct conntrack_changes *c);

@@ -7,6 +7,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/services/health_ports.h"
+#include "netproxy/services/model.h"
 
 #include <stdio.h>
 
@@ -118,6 +119,9 @@ static void remove_port(struct health_ports *h, struct slice key)
 
 static uint16_t wanted_port(const struct json *service)
 {
+    if (model_service_ignored(service)) /* another proxy needs the port */
+        return 0;
+
     const int64_t port = json_int_at(service, "spec.healthCheckNodePort", 0);
     return slice_is(json_string_at(service, "spec.externalTrafficPolicy"), "Local") && port > 0 && port <= UINT16_MAX
                ? (uint16_t)port

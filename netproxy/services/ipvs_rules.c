@@ -19,10 +19,10 @@ static const char *address_of(const struct ipvs_rules *r, const struct rule *rul
 /* --- virtual servers --- */
 
 /* The first line has the scheduler options. With a Local policy, external addresses get only this node's endpoints,
- * because IPVS cannot distinguish internal clients. */
+ * because IPVS cannot distinguish internal clients. Without any, they get the others, for internal clients alone. */
 static void server_text(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {
-    const bool local = rule->external_local || rule->internal_local;
+    const bool local = rule->internal_local || (rule->external_local && model_count_serving(rule, true) > 0);
     buf_printf(out, "-s %s", r->scheduler);
     if (rule->affinity_seconds > 0)
         buf_printf(out, " -p %u", rule->affinity_seconds);
@@ -154,6 +154,8 @@ static void write_filter(const struct ipvs_rules *r, const struct rule *rule, st
     if (model_count_serving(rule, rule->external_local) == 0) {
         buf_append_str(out, "-A KUBE-SERVICES");
         match(r, rule, out);
+        if (rule->verdict == RULE_FORWARD)
+            buf_printf(out, " ! -s %s -m addrtype ! --src-type LOCAL", r->cidr);
         buf_printf(out, " -j %s\n", rule->verdict == RULE_REJECT ? "REJECT" : "DROP");
     } else if (!rule->external) {
         buf_append_str(out, "-A KUBE-SERVICES");

@@ -113,8 +113,7 @@ bool model_service_ignored(const struct json *service)
 {
     struct slice cluster_ip = json_string_at(service, "spec.clusterIP"), type = json_string_at(service, "spec.type");
     return cluster_ip.size == 0 || slice_is(cluster_ip, "None") || slice_is(type, "ExternalName") ||
-           label(service, "service.kubernetes.io/service-proxy-name") != NULL ||
-           label(service, "service.kubernetes.io/headless") != NULL;
+           label(service, "service.kubernetes.io/service-proxy-name") != NULL;
 }
 
 static bool read_port(const struct json *v, uint16_t *ret)
@@ -170,14 +169,14 @@ static void index_slices(struct work *w)
 
 enum readiness { READY, SERVING_TERMINATING };
 
-/* Absent conditions mean ready (discovery/v1: "nil should be interpreted as true"); serving falls back to ready. */
+/* Absent conditions mean ready, serving and not terminating (discovery/v1). */
 static bool endpoint_is(const struct json *endpoint, enum readiness which)
 {
     const struct json *conditions = json_get(endpoint, "conditions");
     bool ready = json_bool_at(conditions, "ready", true), terminating = json_bool_at(conditions, "terminating", false);
     if (which == READY)
         return ready;
-    return terminating && json_bool_at(conditions, "serving", ready);
+    return terminating && json_bool_at(conditions, "serving", true);
 }
 
 static enum model_hint hint_of(const struct json *hints, const char *here)
@@ -291,13 +290,43 @@ static struct candidates nearest(struct arena *arena, const struct candidates *c
     return near.count > 0 ? near : *c;
 }
 
+/* The endpoints of `c` that `taken` lacks. Both are sorted. */
+static struct candidates without(struct arena *arena, const struct candidates *c, const struct candidates *taken)
+{
+    struct candidates rest = {.items = arena_alloc(arena, MAX(c->count, (size_t)1) * sizeof *c->items)};
+    for (size_t i = 0; i < c->count; i++)
+        if (taken->count == 0 || bsearch(&c->items[i], taken->items, taken->count, sizeof *c->items, model_endpoint_order) == NULL)
+            rest.items[rest.count++] = c->items[i];
+    return rest;
+}
+
+/* The endpoints of both, sorted. Those that `base` lacks serve only local clients. */
+static struct candidates joined(struct arena *arena, const struct candidates *base, const struct candidates *more)
+{
+    const struct candidates added = without(arena, more, base);
+    if (added.count == 0)
+        return *base;
+
+    struct candidates both = {.items = arena_alloc(arena, (base->count + added.count) * sizeof *base->items)};
+    for (size_t i = 0; i < base->count; i++)
+        both.items[both.count++] = base->items[i];
+    for (size_t i = 0; i < added.count; i++) {
+        both.items[both.count] = added.items[i];
+        both.items[both.count++].only_local = true;
+    }
+    sort_endpoints(&both);
+    return both;
+}
+
 /* --- rules --- */
 
 /* What all rules of one service port share. */
 struct port_facts {
-    struct candidates all;       /* ready; else serving while terminating */
-    struct candidates near;      /* of them those that this node should use */
-    struct candidates for_local; /* the same, decided over this node's endpoints alone */
+    struct candidates near;      /* the ready ones that this node should use; else all that serve while terminating */
+    struct candidates for_local; /* this node's ready ones; else those of it that serve while terminating */
+    struct candidates external;  /* `near`, and with externalTrafficPolicy Local also `for_local` */
+    struct candidates serving;   /* of UDP: all that are ready or serve while terminating */
+    bool external_local;
     uint16_t port;
     enum rule_protocol protocol;
     unsigned affinity_seconds;
@@ -313,6 +342,11 @@ static void add_rule(struct work *w, const struct port_facts *f, const struct ru
     added->protocol = f->protocol;
     added->affinity_seconds = f->affinity_seconds;
     added->comment = f->comment;
+    if (f->serving.count > r->endpoint_count) {
+        const struct candidates rest = without(&out->arena, &f->serving, &(struct candidates){r->endpoints, r->endpoint_count, 0});
+        added->bypassed = rest.items;
+        added->bypassed_count = rest.count;
+    }
 }
 
 static void set_endpoints(struct rule *r, const struct candidates *c, bool others)
@@ -329,7 +363,7 @@ static void cluster_rule(struct work *w, const struct port_facts *f, const struc
         return;
     r.internal_local = slice_is(json_string_at(service, "spec.internalTrafficPolicy"), "Local");
     if (r.internal_local)
-        set_endpoints(&r, &f->for_local, f->all.count > 0);
+        set_endpoints(&r, &f->for_local, f->near.count > 0);
     else
         set_endpoints(&r, &f->near, false);
     add_rule(w, f, &r);
@@ -340,7 +374,20 @@ static int client_order(const void *a, const void *b)
     return ip_order(&((const struct ip_range *)a)->first, &((const struct ip_range *)b)->first);
 }
 
-/* Networks that meet become one: the kernel wants each address once. */
+static bool has_this_node(const struct work *w, const struct ip_range *ranges, size_t count)
+{
+    const struct model_node_ports *node = w->in->on_node;
+    size_t first = 0;
+    while (node != NULL && first < node->address_count && ip_family(&node->addresses[first]) != w->in->family)
+        first++;
+    for (size_t i = 0; node != NULL && first < node->address_count && i < count; i++)
+        if (ip_range_has(&ranges[i], &node->addresses[first]))
+            return true;
+    return false;
+}
+
+/* Networks that meet become one: the kernel wants each address once. A node that holds the load balancer's address uses
+ * it as the source of its own connections, so that address is allowed if the node is. */
 static void restrict_clients(struct work *w, const struct json *networks, size_t most, struct rule *r)
 {
     struct json_iterator at = json_iterate(networks);
@@ -349,6 +396,9 @@ static void restrict_clients(struct work *w, const struct json *networks, size_t
     while (at.position < most && json_next(&at))
         count += ip_network_read(slice_trim(json_string(at.value)), &c[count]) &&
                  ip_family(&c[count].first) == w->in->family;
+    struct ip own;
+    if (has_this_node(w, c, count) && ip_read(slice_str(r->address), &own))
+        c[count++] = (struct ip_range){own, own};
     qsort(c, count, sizeof *c, client_order);
     for (size_t i = 0; i < count; i++) {
         if (kept == 0 || ip_order(&c[i].first, &c[kept - 1].last) > 0)
@@ -365,12 +415,11 @@ static void restrict_clients(struct work *w, const struct json *networks, size_t
 static void external_rule(struct work *w, const struct port_facts *f, const struct json *service, struct slice address,
                           uint16_t port, const struct json *clients)
 {
-    struct rule r = {.port = port, .external = true};
+    struct rule r = {.port = port, .external = true, .external_local = f->external_local, .on_node = address.size == 0};
     if (address.size > 0 && !model_is_of(address, w->in->family, r.address))
         return;
-    r.external_local = slice_is(json_string_at(service, "spec.externalTrafficPolicy"), "Local");
     restrict_clients(w, clients, service_ranges_max(json_size(json_at(service, "spec.ports"))), &r);
-    set_endpoints(&r, r.external_local ? &f->all : &f->near, false);
+    set_endpoints(&r, &f->external, false);
     add_rule(w, f, &r);
 }
 
@@ -399,10 +448,13 @@ static void node_address_rules(struct work *w, const struct port_facts *f, const
     char text[IP_TEXT_MAX];
     if (p == NULL || map_get(&p->ports, slice_of(&key, sizeof key)) == NULL)
         return;
+    const size_t first = w->out->count;
     for (size_t i = 0; i < MIN(p->address_count, balancers_max(service)); i++) {
         ip_print(&p->addresses[i], text);
         external_rule(w, f, service, slice_str(text), f->port, json_at(service, "spec.loadBalancerSourceRanges"));
     }
+    for (size_t i = first; i < w->out->count; i++)
+        w->out->rules[i].on_node = true;
 }
 
 static void external_rules(struct work *w, const struct port_facts *f, const struct json *service,
@@ -440,25 +492,16 @@ size_t model_count_serving(const struct rule *r, bool stays_local)
     return count;
 }
 
-/* A load balancer goes on sending to this node until its health check fails, so terminating pods serve meanwhile. */
-static void add_terminating_local(struct arena *arena, struct port_facts *f)
+/* A load balancer goes on sending to this node until its health check fails, so its terminating pods serve meanwhile. */
+static void choose_endpoints(struct arena *arena, const struct candidates *ready, const struct candidates *terminating,
+                             struct port_facts *f)
 {
-    if (f->for_local.count == 0 || count_local(&f->all) > 0)
-        return;
-
-    struct rule_endpoint *both = arena_alloc(arena, (f->all.count + f->for_local.count) * sizeof *both);
-    size_t count = f->all.count;
-    memcpy(both, f->all.items, count * sizeof *both);
-    for (const struct rule_endpoint *e = f->for_local.items; e < f->for_local.items + f->for_local.count; e++) {
-        if (bsearch(e, f->all.items, f->all.count, sizeof *e, model_endpoint_order) != NULL)
-            continue;
-        both[count] = *e;
-        both[count++].only_local = true;
-    }
-
-    qsort(both, count, sizeof *both, model_endpoint_order);
-    f->all.items = both;
-    f->all.count = count;
+    f->for_local = count_local(ready) > 0 ? *ready : *terminating;
+    keep_local(arena, &f->for_local);
+    f->near = ready->count > 0 ? nearest(arena, ready) : *terminating;
+    f->external = f->external_local ? joined(arena, &f->near, &f->for_local) : f->near;
+    if (f->protocol == RULE_UDP)
+        f->serving = joined(arena, ready, terminating);
 }
 
 static void service_port(struct work *w, const struct json *service, struct slice key, const struct json *port)
@@ -469,16 +512,12 @@ static void service_port(struct work *w, const struct json *service, struct slic
         return;
     f.comment = arena_printf(&w->out->arena, "%.*s%s%.*s", SLICE_ARGS(key), name.size > 0 ? ":" : "", (int)name.size,
                              name.size > 0 ? name.data : "");
-    struct candidates terminating = {0};
-    endpoints_find(w, key, name, f.protocol, READY, &f.all);
+    f.external_local = slice_is(json_string_at(service, "spec.externalTrafficPolicy"), "Local");
+    struct candidates ready = {0}, terminating = {0};
+    endpoints_find(w, key, name, f.protocol, READY, &ready);
     endpoints_find(w, key, name, f.protocol, SERVING_TERMINATING, &terminating);
-    f.for_local = count_local(&f.all) > 0 ? f.all : terminating;
-    keep_local(&w->out->arena, &f.for_local);
-    if (f.all.count == 0)
-        f.all = terminating;
-    f.near = nearest(&w->out->arena, &f.all);
+    choose_endpoints(&w->out->arena, &ready, &terminating, &f);
     cluster_rule(w, &f, service);
-    add_terminating_local(&w->out->arena, &f);
     external_rules(w, &f, service, port);
     node_address_rules(w, &f, service);
 }
@@ -540,6 +579,9 @@ static void pack(struct rules *r)
             to->endpoints = packed.rules[i - 1].endpoints;
         else
             to->endpoints = arena_dup(&packed.arena, from->endpoints, from->endpoint_count * sizeof *from->endpoints);
+        to->bypassed = from->bypassed_count == 0
+                           ? NULL
+                           : arena_dup(&packed.arena, from->bypassed, from->bypassed_count * sizeof *from->bypassed);
         to->clients = from->client_count == 0
                           ? NULL
                           : arena_dup(&packed.arena, from->clients, from->client_count * sizeof *from->clients);

@@ -29,7 +29,7 @@ struct rule_endpoint {
     uint16_t port;
     bool local; /* on this node */
     enum model_hint hints[MODEL_HINT_SCOPES]; /* whether it should serve this node, and this node's zone */
-    bool only_local;      /* it is terminating, and serves only clients that must stay on this node */
+    bool only_local;      /* it serves only clients that must stay on this node: it is terminating, or hinted elsewhere */
     bool nodeless;        /* it names no node, as Endpoints written by hand usually do not */
 };
 
@@ -48,9 +48,12 @@ struct rule {
     bool external;                   /* a node port, external IP or balancer address, not the cluster address */
     bool external_local;             /* from outside the cluster only endpoints of this node; from inside all of them */
     bool internal_local;             /* the cluster address leads to endpoints of this node alone */
+    bool on_node;                    /* an address of this node, to which the pods of other nodes send too */
     unsigned affinity_seconds;       /* 0: none */
     struct rule_endpoint *endpoints; /* sorted by address and port */
     size_t endpoint_count;           /* 0 unless the verdict is RULE_FORWARD */
+    struct rule_endpoint *bypassed;  /* of UDP, sorted: other serving endpoints. They get no new flows, but keep theirs */
+    size_t bypassed_count;
     bool restricted;                 /* only clients with one of these addresses get in, none of them twice */
     struct ip_range *clients;
     size_t client_count;
@@ -68,7 +71,7 @@ struct rules {
 
 #define MODEL_NODE_ADDRESSES_MAX 8
 
-/* The ports of a LoadBalancer Service that are served on this node's own addresses. */
+/* This node's addresses, and the ports of a LoadBalancer Service that are served on them. */
 struct model_node_ports {
     struct ip addresses[MODEL_NODE_ADDRESSES_MAX];
     size_t address_count;

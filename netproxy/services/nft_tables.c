@@ -64,6 +64,7 @@ static void add_sets(struct nft_batch *b)
          .data = number,
          .dynamic_max = AFFINITY_CLIENTS_MAX},
         {.name = "hairpin", .key = NFT_KEY(NFT_SADDR, NFT_DADDR)},
+        {.name = "cluster-ips", .key = NFT_KEY(NFT_DADDR)},
         {.name = "restricted", .key = ip->service},
         {.name = "clients", .key = CLIENTS_KEY, .ranges = true},
     };
@@ -126,6 +127,16 @@ static void add_filter_hook(struct nft_batch *b, const char *chain, enum nft_hoo
     }
 }
 
+/* A packet that still has a cluster IP after translation is for no port of the Service, and would leave by the default
+ * route. */
+static void reject_other_ports(struct nft_batch *b, const char *chain)
+{
+    nft_rule(b, chain);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_NEW);
+    nft_if_in(b, NFT_KEY(NFT_DADDR), NFT_IS, "cluster-ips");
+    nft_then_goto(b, "reject-chain");
+}
+
 static void add_dnat_hook(struct nft_batch *b, enum nft_hook hook, const char *target, int priority)
 {
     const char *chain = hook == NFT_OUTPUT ? "nat-output" : "nat-prerouting";
@@ -161,6 +172,7 @@ static void add_snat_hook(struct nft_batch *b, const char *masqueraded_pods)
     nft_if_bits(b, NFT_CONNECTION_MARK, BACKEND_MASQUERADE, BACKEND_MASQUERADE);
     nft_then_masquerade(b, true);
     nft_rule(b, chain);
+    nft_if_any_bit(b, NFT_CONNECTION_STATUS, NFT_STATUS_DNAT); /* the set has the node's address for hostNetwork pods */
     nft_if_in(b, NFT_KEY(NFT_SADDR, NFT_DADDR), NFT_IS, "hairpin");
     nft_then_masquerade(b, true);
     if (masqueraded_pods != NULL)
@@ -181,7 +193,10 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
     add_snat_hook(b, masqueraded_pods);
     add_filter_hook(b, "filter-input", NFT_INPUT);
     add_filter_hook(b, "filter-forward", NFT_FORWARD);
+    reject_other_ports(b, "filter-forward");
     add_filter_hook(b, "filter-output", NFT_OUTPUT);
+    nft_add_base_chain(b, "filter-output-translated", "filter", NFT_OUTPUT, NFT_AT_FILTER);
+    reject_other_ports(b, "filter-output-translated");
 }
 
 /* The node's own queries have the DNS address as their source, which every node has. */

@@ -104,6 +104,16 @@ static bool same_endpoints(const struct rule *a, const struct rule *b)
     return true;
 }
 
+static bool same_bypassed(const struct rule *a, const struct rule *b)
+{
+    if (a->bypassed_count != b->bypassed_count)
+        return false;
+    for (size_t i = 0; i < a->bypassed_count; i++)
+        if (model_endpoint_order(&a->bypassed[i], &b->bypassed[i]) != 0)
+            return false;
+    return true;
+}
+
 static bool same_clients(const struct rule *a, const struct rule *b)
 {
     return a->restricted == b->restricted && a->client_count == b->client_count &&
@@ -114,7 +124,8 @@ static bool same(const struct rule *a, const struct rule *b)
 {
     return same_clients(a, b) && a->verdict == b->verdict && a->external == b->external &&
            a->external_local == b->external_local && a->internal_local == b->internal_local &&
-           a->affinity_seconds == b->affinity_seconds && same_endpoints(a, b);
+           a->on_node == b->on_node && a->affinity_seconds == b->affinity_seconds && same_endpoints(a, b) &&
+           same_bypassed(a, b);
 }
 
 static void report_changes(const struct rule *before, const struct rule *after, rule_table_changed_fn *changed,

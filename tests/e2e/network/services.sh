@@ -197,8 +197,12 @@ shut_out() { ! from_neighbour curl -s -m 1 203.0.113.9; }
 until_true 5 "it may not any more" shut_out
 kubectl patch service balanced -p '{"spec": {"loadBalancerSourceRanges": null}}' >/dev/null || fail "patch"
 until_true 5 "everybody may" on_node curl -sf -m 1 203.0.113.9
-kubectl delete service balanced >/dev/null || fail "delete"
 closed() { ! health_of "$here" >/dev/null; }
+kubectl label service balanced service.kubernetes.io/service-proxy-name=other >/dev/null || fail "label"
+until_true 5 "its port is left to another proxy" closed
+kubectl label service balanced service.kubernetes.io/service-proxy-name- >/dev/null || fail "unlabel"
+until_true 5 "its port is open again" has_one
+kubectl delete service balanced >/dev/null || fail "delete"
 until_true 5 "its port is closed" closed
 
 sctp_too() { # userspace carries none, and says so

@@ -94,7 +94,7 @@ static void one_endpoint_of_many(void **state)
     for (unsigned i = 0; i < SERVICES; i++)
         put(&w, i, i * ENDPOINTS, ENDPOINTS);
     commit(&w, "all services", begun_ms);
-    assert_int_equal(backend_figures(w.backend).elements, SERVICES / 10 * 9 * (ENDPOINTS + 1) + SERVICES / 100);
+    assert_int_equal(backend_figures(w.backend).elements, SERVICES / 10 * 9 * (ENDPOINTS + 2) + SERVICES / 100);
     for (unsigned i = 0; i < 5; i++) {
         begun_ms = now_ms();
         put(&w, SERVICES / 2 + i, (SERVICES / 2 + i) * ENDPOINTS + 1, ENDPOINTS); /* the first leaves, another comes */
@@ -183,6 +183,95 @@ static void clients_older_than_the_service(void **state)
     assert_int_equal(forgotten_by(b, &port, NULL), 0);
     assert_int_equal(backend_figures(b).failures, 0);
     backend_free(b);
+}
+
+/* --- a Service on loopback addresses --- */
+
+#define CLUSTER_IP "127.0.0.5"
+
+static void put_udp(struct world *w, const char *endpoints)
+{
+    static const char service_text[] =
+        "{\"metadata\":{\"name\":\"s\",\"namespace\":\"ns\"},\"spec\":{\"clusterIP\":\"" CLUSTER_IP
+        "\",\"ports\":[{\"port\":53,\"protocol\":\"UDP\"}]}}";
+    struct json_doc *d = json_doc_new();
+    struct json *service, *slice;
+    struct rules rules = {0};
+    char *text = mem_printf("{\"metadata\":{\"namespace\":\"ns\",\"labels\":{\"kubernetes.io/service-name\":\"s\"}},"
+                            "\"ports\":[{\"port\":5353,\"protocol\":\"UDP\"}],\"endpoints\":[%s]}",
+                            endpoints == NULL ? "" : endpoints);
+    assert_ok(json_parse(d, slice_str(service_text), &service, NULL));
+    assert_ok(json_parse(d, slice_str(text), &slice, NULL));
+    const struct json *services = service, *slices = slice;
+    if (endpoints != NULL)
+        model_rules(&(struct model_input){&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL}, &rules);
+    rule_table_put(&w->book, SLICE("ns/s"), &rules, backend_change, w->backend);
+    assert_ok(backend_commit(w->backend, NULL));
+    for (unsigned pieces = 0; backend_forget(w->backend); pieces++)
+        assert_true(pieces < 10000);
+    mem_free(text);
+    json_doc_free(d);
+}
+
+static void begin_on_loopback(struct world *w)
+{
+    skip_unless_permitted(unshare(CLONE_NEWNET) == 0, "network namespaces");
+    loopback_up();
+    assert_ok(backend_new("127.0.0.0/8", &w->backend, NULL));
+    backend_begin(w->backend);
+}
+
+static void end_on_loopback(struct world *w)
+{
+    backend_free(w->backend);
+    rule_table_release(&w->book);
+}
+
+/* False: a rule has rejected the datagram. */
+static bool can_send(const char *address, uint16_t port)
+{
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = inet_addr(address)};
+    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    const bool sent = sendto(fd, "x", 1, 0, (const struct sockaddr *)&to, sizeof to) == 1;
+    assert_int_equal(close(fd), 0);
+    return sent;
+}
+
+#define FIRST "{\"addresses\":[\"127.0.1.1\"]}"
+#define FIRST_ENDS "{\"addresses\":[\"127.0.1.1\"],\"conditions\":{\"ready\":false,\"terminating\":true}}"
+#define SECOND "{\"addresses\":[\"127.0.1.2\"]}"
+
+static void udp_flows_stay_while_their_endpoint_serves_or_none_does(void **state UNUSED)
+{
+    static const struct {
+        const char *endpoints;
+        uint64_t forgotten;
+    } steps[][2] = {{{FIRST_ENDS "," SECOND, 0}, {SECOND, 1}}, {{"", 0}, {SECOND, 1}}, {{"", 0}, {NULL, 1}}};
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        struct world w = {0};
+        begin_on_loopback(&w);
+        put_udp(&w, FIRST);
+        assert_true(can_send(CLUSTER_IP, 53));
+        for (size_t k = 0; k < ARRAY_LEN(steps[i]); k++) {
+            put_udp(&w, steps[i][k].endpoints);
+            assert_int_equal(backend_figures(w.backend).flows_forgotten, steps[i][k].forgotten);
+        }
+        end_on_loopback(&w);
+    }
+}
+
+static void other_ports_of_a_cluster_ip_are_rejected(void **state UNUSED)
+{
+    struct world w = {0};
+    begin_on_loopback(&w);
+    put_udp(&w, FIRST);
+    assert_true(can_send(CLUSTER_IP, 53));
+    assert_false(can_send(CLUSTER_IP, 54));
+    put_udp(&w, SECOND);
+    assert_false(can_send(CLUSTER_IP, 54));
+    put_udp(&w, NULL);
+    assert_true(can_send(CLUSTER_IP, 54));
+    end_on_loopback(&w);
 }
 
 /* --- network policies --- */
@@ -310,6 +399,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_endpoint_of_many),
         cmocka_unit_test(clients_older_than_the_service),
+        cmocka_unit_test(udp_flows_stay_while_their_endpoint_serves_or_none_does),
+        cmocka_unit_test(other_ports_of_a_cluster_ip_are_rejected),
         cmocka_unit_test(policies_over_many_pods),
     };
     return RUN_TESTS(tests);

@@ -21,7 +21,7 @@
 #define HTTP "\"ports\":[{\"name\":\"http\",\"port\":80"
 #define BALANCED "},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"203.0.113.9\"}]}}}"
 
-static const struct {
+static const struct thing {
     const char *name, *service, *endpoints;
 } things[] = {
     {"web", SERVICE("web", "\"clusterIP\":\"10.96.0.5\"," HTTP ",\"nodePort\":30080}]}}"),
@@ -49,21 +49,24 @@ static const struct json *parsed(struct json_doc *d, const char *text)
     return v;
 }
 
+static void put(struct rule_table *b, const struct thing *t, rule_table_changed_fn *changed, void *arg)
+{
+    struct json_doc *d = json_doc_new();
+    char *slice = mem_printf("{\"metadata\":{\"namespace\":\"ns\",\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
+                             "\"ports\":[{\"name\":\"http\",\"port\":8080}],\"endpoints\":[%s]}",
+                             t->name, t->endpoints);
+    const struct json *service = parsed(d, t->service), *slices = parsed(d, slice);
+    struct rules rules;
+    model_rules(&(struct model_input){&service, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL}, &rules);
+    rule_table_put(b, slice_str(t->name), &rules, changed, arg);
+    mem_free(slice);
+    json_doc_free(d);
+}
+
 static void put_all(struct rule_table *b, rule_table_changed_fn *changed, void *arg)
 {
-    for (size_t i = 0; i < ARRAY_LEN(things); i++) {
-        struct json_doc *d = json_doc_new();
-        char *slice =
-            mem_printf("{\"metadata\":{\"namespace\":\"ns\",\"labels\":{\"kubernetes.io/service-name\":\"%s\"}},"
-                       "\"ports\":[{\"name\":\"http\",\"port\":8080}],\"endpoints\":[%s]}",
-                       things[i].name, things[i].endpoints);
-        const struct json *service = parsed(d, things[i].service), *slices = parsed(d, slice);
-        struct rules rules;
-        model_rules(&(struct model_input){&service, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL}, &rules);
-        rule_table_put(b, slice_str(things[i].name), &rules, changed, arg);
-        mem_free(slice);
-        json_doc_free(d);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(things); i++)
+        put(b, &things[i], changed, arg);
 }
 
 static void read_all(FILE *from, struct buf *out)
@@ -123,7 +126,8 @@ static void nftables(void **state)
     compare("nft -t list table ip kube-proxy | sed '/hook output/{s/dstnat - 10/-110/; s/dstnat/-100/}' &&"
             " nft list "
             "table ip kube-proxy |"
-            " sed -nE 's/^\t+ *(elements = \\{ )?(([0-9]|tcp \\.)[^}]*[0-9a-z])(,| \\})$/\\2/p' | LC_ALL=C sort",
+            " sed -nE 's/^\t+ *(elements = \\{ )?(([0-9]|tcp \\.)[^}]*[0-9a-z])(,| \\})$/\\2/p' |"
+            " grep -F ' . ' | LC_ALL=C sort",
             "tests/data/services.nft");
     backend_free(b);
     rule_table_release(&book);
@@ -213,6 +217,23 @@ static void ipvs_text(void **state)
     ipvs_rules_write(&rules, &book, &text); /* nothing changed: the tables alone */
     assert_non_null(strstr(text.data, "<<'SERVERS'\nSERVERS\n"));
     assert_non_null(strstr(text.data, "<<'ADDRESSES'\nADDRESSES\n"));
+    ipvs_rules_release(&rules);
+    rule_table_release(&book);
+    buf_release(&text);
+}
+
+static void ipvs_serves_the_cluster_without_a_local_endpoint(void **state UNUSED)
+{
+    static const struct thing far = {
+        "far", SERVICE("far", "\"clusterIP\":\"10.96.0.7\",\"externalTrafficPolicy\":\"Local\"," HTTP "}]" BALANCED),
+        "{\"addresses\":[\"10.244.2.2\"],\"nodeName\":\"n2\"}"};
+    struct ipvs_rules rules = {.cidr = "10.244.0.0/16", .node_ip = "10.0.0.11", .scheduler = "rr"};
+    struct rule_table book = {0};
+    struct buf text = {0};
+    put(&book, &far, nothing, NULL);
+    ipvs_rules_write(&rules, &book, &text);
+    assert_non_null(strstr(text.data, "-a -t 203.0.113.9:80 -r 10.244.2.2:8080 -m -w 1\n"));
+    assert_non_null(strstr(text.data, "--dport 80 ! -s 10.244.0.0/16 -m addrtype ! --src-type LOCAL -j DROP\n"));
     ipvs_rules_release(&rules);
     rule_table_release(&book);
     buf_release(&text);
@@ -378,6 +399,7 @@ int main(void)
         cmocka_unit_test(nftables),
         cmocka_unit_test(iptables),
         cmocka_unit_test(ipvs_text),
+        cmocka_unit_test(ipvs_serves_the_cluster_without_a_local_endpoint),
         cmocka_unit_test(ipvs),
         cmocka_unit_test(userspace),
         cmocka_unit_test(whose_turn),

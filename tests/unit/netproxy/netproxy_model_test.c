@@ -7,6 +7,7 @@
 
 struct input {
     const char *zone;
+    struct model_node_ports node;
     struct json_doc *doc;
     const struct json *services[8], *slices[16];
     size_t service_count, slice_count;
@@ -40,7 +41,7 @@ static void begin(struct input *in) { *in = (struct input){.doc = json_doc_new()
 
 static void model(struct input *in, struct rules *r)
 {
-    struct model_input m = {in->services, in->service_count, in->slices, in->slice_count, "n1", "10.96.0.10", in->zone, IP_V4, NULL};
+    struct model_input m = {in->services, in->service_count, in->slices, in->slice_count, "n1", "10.96.0.10", in->zone, IP_V4, &in->node};
     model_rules(&m, r);
 }
 
@@ -139,6 +140,7 @@ static void endpoints_of_all_slices(void **state)
         size_t served;
     } cases[] = {{"\"ready\":true", 500},
                  {"\"ready\":false,\"serving\":true,\"terminating\":true", 500},
+                 {"\"ready\":false,\"terminating\":true", 500},
                  {"\"ready\":false,\"serving\":false,\"terminating\":true", 0},
                  {"\"ready\":false,\"serving\":true", 0}};
     struct input in;
@@ -225,7 +227,7 @@ static void labels_that_exclude_a_service(void **state)
     static const struct {
         const char *label;
         size_t rules;
-    } rows[] = {{"service.kubernetes.io/headless", 0}, {"service.kubernetes.io/service-proxy-name", 0}, {"app", 2}};
+    } rows[] = {{"service.kubernetes.io/headless", 2}, {"service.kubernetes.io/service-proxy-name", 0}, {"app", 2}};
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct input in;
         struct rules r;
@@ -295,6 +297,24 @@ static void clients_of_a_load_balancer(void **state)
     end(&in, &r);
 }
 
+static void a_load_balancers_own_address_is_allowed_if_the_node_is(void **state)
+{
+    (void)state;
+    for (int allowed = 0; allowed < 2; allowed++) {
+        struct input in;
+        struct rules r;
+        begin(&in);
+        in.node = (struct model_node_ports){.addresses = {ip_of_v4(allowed ? 0xc0000207 : 0xc0000307)}, .address_count = 1};
+        service(&in, "web",
+                WEB ",\"loadBalancerSourceRanges\":[\"192.0.2.0/24\"]},\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"203.0.113.9\"}]}");
+        model(&in, &r);
+        assert_int_equal(r.rules[2].client_count, 1 + allowed);
+        if (allowed)
+            assert_memory_equal(&r.rules[2].clients[1], (&(struct ip_range){ip_of_v4(0xcb007109), ip_of_v4(0xcb007109)}), sizeof(struct ip_range));
+        end(&in, &r);
+    }
+}
+
 /* Each family has the Service's address of it, its endpoints and the same node port. */
 static void both_families(void **state)
 {
@@ -332,6 +352,9 @@ static void both_families(void **state)
 #define FOR_NODE(address, node, zone)                                                                                  \
     "{\"addresses\":[\"" address "\"],\"nodeName\":\"n1\",\"hints\":{\"forZones\":[{\"name\":\"" zone "\"}],\"forNodes\":[{\"name\":\"" node "\"}]}}"
 
+#define ENDING_IN(address, zone)                                                                                       \
+    "{\"addresses\":[\"" address "\"],\"conditions\":{\"ready\":false,\"terminating\":true},\"hints\":{\"forZones\":[{\"name\":\"" zone "\"}]}}"
+
 /* By address; a node port with the policy Local keeps this node's endpoints, whoever they are meant for. */
 static void endpoints_of_the_zone(void **state)
 {
@@ -341,6 +364,7 @@ static void endpoints_of_the_zone(void **state)
         size_t count;
     } rows[] = {
         {"a", IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 1},
+        {"a", ENDING_IN("10.244.1.2", "b") "," ENDING_IN("10.244.2.2", "a"), 2},
         {"b", IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 1},
         {"c", IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 2},
         {NULL, IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 2},
@@ -361,10 +385,34 @@ static void endpoints_of_the_zone(void **state)
         model(&in, &r);
         assert_int_equal(r.count, 4);
         assert_int_equal(r.rules[0].endpoint_count, rows[i].count); /* node port */
-        assert_int_equal(r.rules[1].endpoint_count, i == 4 ? 3 : 2);
+        size_t local = 0;
+        for (struct json_iterator e = json_iterate(json_get(in.slices[1], "endpoints")); json_next(&e);)
+            local += slice_is(json_string_at(e.value, "nodeName"), "n1");
+        assert_int_equal(model_count_serving(&r.rules[1], true), local);
+        assert_int_equal(model_count_serving(&r.rules[1], false), rows[i].count); /* for clients in the cluster */
         assert_int_equal(r.rules[2].endpoint_count, rows[i].count);
         end(&in, &r);
     }
+}
+
+/* A terminating endpoint, and one of another zone. */
+static void udp_rules_name_the_serving_endpoints_that_they_bypass(void **state)
+{
+    (void)state;
+    struct input in;
+    struct rules r;
+    begin(&in);
+    in.zone = "a";
+    service(&in, "web", "\"clusterIP\":\"10.96.0.5\",\"ports\":[{\"name\":\"http\",\"port\":80},{\"port\":53,\"protocol\":\"UDP\"}]");
+    slice_for(&in, "web", HTTP ",{\"port\":53,\"protocol\":\"UDP\"}",
+              ENDING "," IN_ZONE("10.244.1.2", "n1", "a") "," IN_ZONE("10.244.2.2", "n2", "b"));
+    model(&in, &r);
+    assert_int_equal(r.rules[0].bypassed_count, 0);
+    assert_int_equal(r.rules[1].endpoint_count, 1);
+    assert_int_equal(r.rules[1].bypassed_count, 2);
+    assert_string_equal(r.rules[1].bypassed[0].address, "10.244.1.9");
+    assert_string_equal(r.rules[1].bypassed[1].address, "10.244.2.2");
+    end(&in, &r);
 }
 
 /* An earlier release stored such a Service. */
@@ -394,6 +442,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(endpoints_of_the_zone),
         cmocka_unit_test(clients_of_a_load_balancer),
+        cmocka_unit_test(a_load_balancers_own_address_is_allowed_if_the_node_is),
+        cmocka_unit_test(udp_rules_name_the_serving_endpoints_that_they_bypass),
         cmocka_unit_test(cluster_address_and_node_port),
         cmocka_unit_test(nothing_serves),
         cmocka_unit_test(terminating_only_when_nothing_else),

@@ -136,6 +136,7 @@ static void stale_entries(void **state)
         {SERVICE, 54, SERVICE, 54, CLIENT, false},           /* another service's */
         {NODE, 30053, NODE, 30053, CLIENT, true},            /* a node port, before there was one */
         {NODE, 30053, POD_1, 5353, NODE, true},              /* it has left */
+        {NODE, 30053, POD_2 + 1, 5353, NODE, true},          /* it left while netproxy was down */
         {NODE, 30053, POD_2, 5353, NODE, false},             /* it serves */
         {0x08080808, 30053, 0x08080808, 30053, NODE, false}, /* a server elsewhere, reached by masquerading */
     };
