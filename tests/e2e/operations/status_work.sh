@@ -2,6 +2,7 @@
 # check-all: operations
 # On a local cluster and on an installed host, keelson status names Ready nodes that start no pods and a KMS that fails,
 # but no user's mistake. The test renews the Lease of a stopped agent, which stands for one that ignores its pods.
+own_mounts=1
 . tests/e2e/lib/lib.sh
 hosts=1
 . tests/e2e/lib/hosts.bash
@@ -21,18 +22,29 @@ start_plugin() {
     plugin=$!
     helpers+=("$plugin")
 }
-# Every sandbox fails while this directory of the agent is a file.
-break_sandboxes() {
-    rmdir "$1/run" 2>/dev/null
-    touch "$1/run" && [ -f "$1/run" ] || fail "break $1"
+# The plugin fails on each node whose directory $work/broken names. The node's test container has no network.
+cover_bridge_plugin() {
+    mkdir "$work/cni" && cp /usr/lib/cni/bridge "$work/cni" && touch "$work/broken" || fail "copy the plugin"
+    cat >"$work/bridge" <<SH
+#!/bin/sh
+config=\$(cat)
+if [ "\$CNI_COMMAND" = ADD ] && printf %s "\$config" | grep -qFf "$work/broken"; then
+    echo '{"code": 11, "msg": "the plugin is broken"}'
+    exit 1
+fi
+printf %s "\$config" | "$work/cni/bridge"
+SH
+    chmod +x "$work/bridge" && mount --bind "$work/bridge" /usr/lib/cni/bridge || fail "cover the plugin"
 }
-renew_lease() { # node
+break_sandboxes() { echo "$1/" >>"$work/broken"; } # the agent's directory
+renew_lease() {                                    # node
     while [ "$SECONDS" -lt 1800 ] && sleep 5; do
         local_kubectl patch lease -n kube-node-lease "$1" -p "{\"spec\":{\"renewTime\":\"$(date -u +%FT%T.%6NZ)\"}}"
     done >/dev/null
 }
 
 step "two clusters with a KMS"
+cover_bridge_plugin
 echo key-1 >"$work/state"
 start_plugin
 cat >"$work/encryption.yaml" <<YAML
@@ -72,7 +84,7 @@ until_true 120 "no sandbox" has_problem 'the node node-3 is Ready, but .*default
 until_true 120 "the host" has_problem 'the node alpha is Ready, but .*default/unlucky.*Failed to create' host 1 status
 expect "only these nodes" '^2$' "$(keelson status -o json | jq '.problems | length')"
 kill -CONT "$agent"
-rm "$CLUSTER_DIR/data/node-3/run" "$work/1/data/node/run"
+: >"$work/broken"
 until_true 180 "the users' mistakes are no problem" keelson status
 until_true 180 "the host is healthy" host 1 status
 
