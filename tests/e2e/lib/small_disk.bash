@@ -1,4 +1,5 @@
 # A cluster whose node has a disk of its own: 300 MiB and 12,000 inodes of ext4. Sourced after lib.sh with `own_mounts`.
+needs containers loop-devices
 node=$CLUSTER_DIR/data/node-1
 
 release_disk() {

@@ -3,7 +3,6 @@
 # logs, and do not run again after a restart of the agent. Their neighbour is unharmed. Needs root.
 own_mounts=1
 . tests/e2e/lib/lib.sh
-needs containers loop-devices
 . tests/e2e/lib/small_disk.bash
 
 step "up"
