@@ -55,6 +55,16 @@ static enum pod_resize resize_judge(void *arg, const struct pod_resize_rival *ow
     return verdict;
 }
 
+static bool runs_a_pod(const struct nodeagent *a)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        if (*pod_worker_addresses(e->value) != '\0')
+            return true;
+    return false;
+}
+
+/* A NotReady node loses its running pods. They may be well, for example if the node has run out of addresses. */
 static void on_sandbox_tried(void *arg, const struct pod *p, const struct err *why)
 {
     struct nodeagent *a = arg;
@@ -64,7 +74,7 @@ static void on_sandbox_tried(void *arg, const struct pod *p, const struct err *w
     }
 
     runtime_monitor_suspect(a->monitor);
-    if (health_is_plain(p))
+    if (health_is_plain(p) && !runs_a_pod(a))
         health_failed(&a->health, p->uid, why->message, clock_monotonic_ms(&a->env->clock));
 }
 

@@ -1,6 +1,6 @@
 /* Decides whether this node can start pods. It cannot if the sandboxes of several pods have failed and none has
  * started since; a single failure may be the pod's fault. Failures expire, because a NotReady node gets no new pods
- * to try. Pure. nodeagent.c feeds it. */
+ * to try. Pure. nodeagent.c reports failures to it only while no pod runs. */
 #ifndef NODEAGENT_NODE_HEALTH_H
 #define NODEAGENT_NODE_HEALTH_H
 

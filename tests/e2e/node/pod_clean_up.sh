@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The clean-up after a pod frees its page cache, and follows no link or mount. A pod whose network cannot be removed
-# says why it does not finish. Only failures that no pod can cause make the Node NotReady. Needs root.
+# says why it does not finish. Failed sandboxes make the Node NotReady only if no pod can have caused them, and no pod
+# runs. Needs root.
 # check-all: node
 own_mounts=1
 . tests/e2e/lib/lib.sh
@@ -11,7 +12,7 @@ small_disk_up
 mkdir "$work/cni" "$work/foreign" && touch "$work/foreign/file" || fail "the directories"
 cat >"$work/cni/bridge" <<SH
 #!/bin/sh
-[ -e "$work/broken" ] || exec /usr/lib/cni/bridge
+grep -qsx "\$CNI_COMMAND" "$work/broken" || exec /usr/lib/cni/bridge
 echo '{"code": 11, "msg": "the plugin is broken"}'
 exit 1
 SH
@@ -64,7 +65,7 @@ step "a pod completes while the plugin fails"
 directory=$node/run/$(kubectl get pod job -o 'jsonpath={.metadata.uid}')
 mkdir "$directory/volumes/scratch/mount" &&
     nsenter -t "$agent" -m mount --bind "$work/foreign" "$directory/volumes/scratch/mount" || fail "the mount"
-touch "$work/broken"
+echo DEL >"$work/broken"
 trigger job
 until_output 30 "its Event" 'Warning +FailedKillPod +pod/job .*the plugin is broken' kubectl get events
 rm "$work/broken"
@@ -73,7 +74,6 @@ until_true 60 "its clean-up" test ! -e "$directory/sandbox"
 [ -e "$work/foreign/file" ] || fail "the clean-up has followed a link or a mount"
 expect "the bystander" " 1/1 +Running +0 " "$(kubectl get pod bystander)"
 
-step "pods whose own settings fail their sandboxes leave the Node Ready"
 three_pods() { # name, metadata, spec, container
     for i in 1 2 3; do
         echo "---
@@ -81,18 +81,29 @@ three_pods() { # name, metadata, spec, container
  spec: {nodeName: node-1, containers: [{name: main, image: 'keelson/demo:1', ${4:-}}], ${3:-}}}"
     done | kubectl create -f - >/dev/null 2>&1 || fail "create"
 }
+three_failures() { # number of pods; their retries take longer than the period of the Node's status
+    kubectl get events --field-selector reason=FailedCreatePodSandBox -o json |
+        jq -e ".items | group_by(.involvedObject.name) | map(select(map(.count) | add >= 3)) | length == $1"
+}
+
+step "a broken plugin leaves a Node Ready that runs a pod"
+echo ADD >"$work/broken"
+three_pods beside
+until_true 120 "their Events" three_failures 3
+refuse_output "the Node" NodeNotReady kubectl get events
+kubectl delete pod beside-{1,2,3} --timeout=60s >/dev/null && kubectl delete pod --all --timeout=60s >/dev/null ||
+    fail "delete"
+rm "$work/broken"
+
+step "so do pods whose own settings fail their sandboxes"
 three_pods memory '' '' 'resources: {limits: {memory: 128m}}'
 three_pods sysctl '' 'securityContext: {sysctls: [{name: net.ipv4.ip_local_port_range, value: none}]}'
 three_pods rate 'annotations: {kubernetes.io/ingress-bandwidth: "1"}'
-three_failures() { # their retries take longer than the period of the Node's status
-    kubectl get events --field-selector reason=FailedCreatePodSandBox -o json |
-        jq -e '.items | group_by(.involvedObject.name) | map(select(map(.count) | add >= 3)) | length == 9'
-}
-until_true 120 "their Events" three_failures
+until_true 120 "their Events" three_failures 12
 refuse_output "the Node" NodeNotReady kubectl get events
 
-step "a broken plugin does not"
-touch "$work/broken"
+step "a broken plugin makes a Node without running pods NotReady"
+echo ADD >"$work/broken"
 three_pods plain
 until_output 60 "not Ready" '^False$' node_condition Ready
 rm "$work/broken"
