@@ -16,6 +16,7 @@
 #include "common/mem.h"
 
 #define SECONDS_MIN 600
+#define PEM_BEGIN "-----BEGIN "
 
 static const char *const usages[] = {"any",
                                      "cert sign",
@@ -246,23 +247,63 @@ static void check_conditions(struct check *c, const struct json *v)
         size_t mark = check_enter_index(c, i.position - 1);
         if (seen_text_before(&seen, type))
             check_fail_text_at(c, "type", CHECK_DUPLICATE, type, "%s", "");
-        if (approved && slice_is(type, "Denied"))
-            check_fail_text_at(c, "type", CHECK_INVALID, type, "Approved and Denied conditions are mutually exclusive");
         check_leave(c, mark);
+        if (approved && slice_is(type, "Denied"))
+            check_fail_text(c, CHECK_INVALID, type, "Approved and Denied conditions are mutually exclusive");
     }
     seen_release(&seen);
+}
+
+/* Takes the next PEM block off `rest`, with the text up to the following one. Empty: there is none. */
+static struct slice next_block(struct slice *rest)
+{
+    const char *begin = rest->size == 0 ? NULL : memmem(rest->data, rest->size, PEM_BEGIN, strlen(PEM_BEGIN));
+    if (begin == NULL)
+        return SLICE("");
+    struct slice block = slice_from(*rest, (size_t)(begin - rest->data));
+    const char *end = memmem(begin + 1, block.size - 1, PEM_BEGIN, strlen(PEM_BEGIN));
+    *rest = slice_from(block, end == NULL ? block.size : (size_t)(end - begin));
+    return slice_of(begin, block.size - rest->size);
+}
+
+/* Every reader of the request sees this field, so a signer must not put a key there. */
+static void check_blocks(struct check *c, struct slice pem)
+{
+    const struct slice shown = SLICE("<certificate data>");
+    const size_t first = c->count;
+    size_t certificates = 0;
+    int64_t until;
+    for (struct slice block = next_block(&pem); block.size > 0; block = next_block(&pem)) {
+        struct slice rest = slice_from(block, strlen(PEM_BEGIN)), type = slice_cut(&rest, '-');
+        const bool is_certificate = slice_is(type, "CERTIFICATE");
+        if (is_certificate && pki_certificate_until(block, &until, NULL) == 0)
+            certificates++;
+        else if (c->count == first && is_certificate)
+            check_fail_text(c, CHECK_INVALID, shown, "x509: malformed certificate");
+        else if (c->count == first)
+            check_fail_text(c, CHECK_INVALID, shown, "only CERTIFICATE PEM blocks are allowed, found \"%.*s\"",
+                            (int)MIN(type.size, (size_t)64), type.data);
+    }
+    if (certificates > 0) /* earlier releases looked only for one */
+        check_mark_strict(c, first);
+    else if (c->count == first)
+        check_fail_text(c, CHECK_INVALID, shown, "must contain at least one CERTIFICATE PEM block");
 }
 
 static void check_certificate(struct check *c, const struct json *now, const struct json *was)
 {
     struct buf pem = {0};
-    int64_t until;
     if (json_same(now, was))
         return;
+    const size_t mark = check_enter(c, "status.certificate");
+    (void)base64_decode(json_string(now), &pem); /* decoding the object has checked it */
     if (was != NULL)
-        check_fail_at(c, "status.certificate", CHECK_FORBIDDEN, NULL, "updates may not modify existing certificate content");
-    else if (base64_decode(json_string(now), &pem) != 0 || pki_certificate_until(buf_slice(&pem), &until, NULL) != 0)
-        check_fail_text_at(c, "status.certificate", CHECK_INVALID, SLICE("<certificate data>"), "must contain at least one CERTIFICATE PEM block");
+        check_fail(c, CHECK_FORBIDDEN, NULL, "updates may not modify existing certificate content");
+    else if (pem.size > PKI_CSR_BYTES_MAX) /* it is parsed on the event loop */
+        check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", PKI_CSR_BYTES_MAX);
+    else
+        check_blocks(c, buf_slice(&pem));
+    check_leave(c, mark);
     buf_release(&pem);
 }
 
