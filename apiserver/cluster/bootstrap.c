@@ -1,18 +1,24 @@
 /* Makes what every cluster has from its first moment (bootstrap_objects.h), through the core itself; what is there already is left
- * alone, but for the authorities that extensions are told, which may be others since, and the rules that a role lacks. */
+ * alone, but for the authorities that extensions are told, which may be others since, and what a role or binding lacks.
+ *
+ *   creating ──all exist──▶ resting ──every minute──▶ restoring ──▶ resting
+ *      ▲────────────bootstrap_start──────────────────────┘ */
 #include "common/base.h"
 
 #include "apiserver/auth/settings.h"
 #include "apiserver/cluster/bootstrap_objects.h"
+#include "apiserver/cluster/bootstrap_repair.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/release.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
+#include "common/env/beat.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 
 #include <stdlib.h>
 
-#define AUTOUPDATE "rbac.authorization.kubernetes.io/autoupdate"
+#define RESTORE_MS 60000 /* as in Kubernetes */
 #define SYNC_POLL_MS 50  /* while a cache loads */
 #define PORT_UNTOLD 6443 /* when nothing is advertised: tests */
 
@@ -21,6 +27,7 @@ struct bootstrap {
     struct apiserver *api;
     size_t next;
     bool again; /* from the first one, as what it tells has changed */
+    bool restoring; /* the first pass is over: only deleted objects that are `restored` are created */
     struct timer retry;
 };
 
@@ -54,15 +61,15 @@ static void bootstrap_answered(struct self_call *c, int status, struct slice bod
     struct bootstrap *b = container_of(c, struct bootstrap, call);
     bool there = status == 200 || status == 201 || status == 409;
     struct bootstrap_object o;
-    if (there)
-        b->next++;
-    else if (bootstrap_object_at(b->next, &o))
+    if (!there && bootstrap_object_at(b->next, &o))
         log_warn(b->api->env->log, "cannot create a bootstrap object; retrying", "kind=%s name=%s status=%d why=\"%.*s\"", o.kind,
                  o.name, status, (int)MIN(body.size, (size_t)200), body.data);
+    if (there || b->restoring) /* the next pass tries again */
+        b->next++;
     loop_timer_start(&b->api->env->loop, &b->retry, there ? 0 : CACHE_RETRY_MS);
 }
 
-static const struct cached *find(const struct apiserver *a, const struct bootstrap_object *o)
+static enum cache_result find(const struct apiserver *a, const struct bootstrap_object *o, struct cached **ret)
 {
     struct route route;
     struct buf key = {0};
@@ -73,10 +80,9 @@ static const struct cached *find(const struct apiserver *a, const struct bootstr
         buf_printf(&key, "%.*s/", SLICE_ARGS(route.namespace));
     buf_append_str(&key, o->name);
     const struct watch_cache *c = a->caches[kinds_index(route.kind)];
-    struct cached *found;
-    const enum cache_result result = watch_cache_get(c, buf_slice(&key), &found);
+    const enum cache_result result = watch_cache_get(c, buf_slice(&key), ret);
     buf_release(&key);
-    return result == CACHE_FOUND ? found : NULL; /* the store decides the create that follows */
+    return result;
 }
 
 static bool tells(const struct cached *o, const char *authority)
@@ -89,42 +95,6 @@ static bool tells(const struct cached *o, const char *authority)
     bool told = memmem(json.data, json.size, text.data, text.size) != NULL;
     buf_release(&text);
     return told;
-}
-
-static bool has_rule(const struct json *rules, const struct json *rule)
-{
-    for (struct json_iterator i = json_iterate(rules); json_next(&i);)
-        if (json_equal(i.value, rule))
-            return true;
-    return false;
-}
-
-/* Replaces `body`, a built-in role, by the stored one with the rules that it lacks. False: it lacks none. As in
- * Kubernetes, no rule is removed, and an annotation protects the role. */
-static bool complete_role(const struct cached *found, struct buf *body)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *stored = NULL, *wanted = NULL;
-    bool lacks = false;
-    if (json_parse(d, bytes_slice(found->json), &stored, NULL) == 0 && json_parse(d, buf_slice(body), &wanted, NULL) == 0 &&
-        json_get(stored, "aggregationRule") == NULL &&
-        !slice_is(json_string(json_get(json_at(stored, "metadata.annotations"), AUTOUPDATE)), "false")) {
-        if (json_type(json_get(stored, "rules")) != JSON_ARRAY)
-            json_set(d, stored, "rules", json_new_array(d));
-        for (struct json_iterator i = json_iterate(json_get(wanted, "rules")); json_next(&i);)
-            if (!has_rule(json_get(stored, "rules"), i.value)) {
-                json_append(json_get(stored, "rules"), json_copy(d, i.value));
-                lacks = true;
-            }
-    }
-    if (lacks) {
-        struct buf text = {0};
-        json_print(stored, &text);
-        buf_release(body);
-        *body = text;
-    }
-    json_doc_free(d);
-    return lacks;
 }
 
 static unsigned port_of(const struct apiserver *a)
@@ -141,14 +111,15 @@ static const struct watch_cache *rivals_of(const struct apiserver *a, const stru
     return strcmp(o->kind, "StorageClass") == 0 ? a->caches[kinds_index(&kind_storageclass)] : NULL;
 }
 
+static bool is_rbac(const struct bootstrap_object *o) { return strstr(o->kind, "Role") != NULL; }
+
 /* Prints the object to write. False: the stored one needs no change. */
 static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, const struct cached *found)
 {
     const struct apiserver *a = b->api;
-    const bool is_role = strcmp(o->kind, "ClusterRole") == 0 || strcmp(o->kind, "Role") == 0;
     const bool is_stale_map =
         found != NULL && strcmp(o->kind, "ConfigMap") == 0 && (!tells(found, a->client_ca) || !tells(found, a->proxy_ca));
-    if (found != NULL && !is_role && !is_stale_map)
+    if (found != NULL && !is_rbac(o) && !is_stale_map)
         return false;
     if (rivals_of(a, o) != NULL && (watch_cache_count(rivals_of(a, o)) > 0 || release_is_imported(a)))
         return false;
@@ -159,7 +130,7 @@ static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, co
         facts.proxy = a->auth->front_proxy;
     buf_reset(&b->call.body);
     bootstrap_object_print(b->next, &facts, &b->call.body);
-    return found == NULL || !is_role || complete_role(found, &b->call.body);
+    return found == NULL || !is_rbac(o) || bootstrap_repair(bytes_slice(found->json), &b->call.body);
 }
 
 static void finish(struct bootstrap *b)
@@ -169,45 +140,69 @@ static void finish(struct bootstrap *b)
         loop_timer_start(&a->env->loop, &b->retry, SYNC_POLL_MS);
         return;
     }
-    if (a->bootstrapped) { /* it was looked at once more */
-        bootstrap_free(b);
+    const size_t objects = b->next;
+    b->next = 0;
+    b->restoring = true;
+    if (siblings_is_first(a->siblings))
+        loop_timer_start(&a->env->loop, &b->retry, beat_delay_ms(&a->env->clock, RESTORE_MS, 0));
+    if (a->bootstrapped)
         return;
-    }
     a->bootstrapped = true;
     a->hooks->bootstrapped(a);
-    log_info(a->env->log, "bootstrap complete", "objects=%zu", b->next);
-    bootstrap_free(b);
+    log_info(a->env->log, "bootstrap complete", "objects=%zu", objects);
+}
+
+enum need { NEEDS_NOTHING, NEEDS_CACHE, NEEDS_CREATE, NEEDS_UPDATE };
+
+/* Prints the object if it needs a write. */
+static enum need need_of(struct bootstrap *b, const struct bootstrap_object *o)
+{
+    struct cached *found;
+    if (b->restoring && !o->restored)
+        return NEEDS_NOTHING;
+    const enum cache_result result = find(b->api, o, &found);
+    if (b->restoring && result != CACHE_ABSENT)
+        return NEEDS_NOTHING;
+    if (result == CACHE_UNKNOWN && is_rbac(o)) /* a create would only tell that it exists */
+        return NEEDS_CACHE;
+    if (!body_print(b, o, found))
+        return NEEDS_NOTHING;
+    if (rivals_of(b->api, o) != NULL && !watch_cache_synced(rivals_of(b->api, o)))
+        return NEEDS_CACHE;
+    return found != NULL ? NEEDS_UPDATE : NEEDS_CREATE; /* the store decides the create */
 }
 
 static void bootstrap_step(struct timer *t)
 {
     struct bootstrap *b = container_of(t, struct bootstrap, retry);
     struct bootstrap_object o;
-    const struct cached *found = NULL;
-    bool more;
+    enum need need = NEEDS_NOTHING;
     b->next = b->again ? 0 : b->next;
+    b->restoring = b->restoring && !b->again;
     b->again = false;
-    while ((more = bootstrap_object_at(b->next, &o)) && !body_print(b, &o, found = find(b->api, &o)))
+    while (bootstrap_object_at(b->next, &o) && (need = need_of(b, &o)) == NEEDS_NOTHING)
         b->next++;
-    if (!more) {
+    if (need == NEEDS_NOTHING) {
         finish(b);
         return;
     }
-    if (rivals_of(b->api, &o) != NULL && !watch_cache_synced(rivals_of(b->api, &o))) {
+    if (need == NEEDS_CACHE) {
         loop_timer_start(&b->api->env->loop, &b->retry, SYNC_POLL_MS);
         return;
     }
     buf_reset(&b->call.path);
     buf_append_str(&b->call.path, o.path);
-    if (found != NULL)
+    if (need == NEEDS_UPDATE)
         buf_printf(&b->call.path, "/%s", o.name);
-    self_send(&b->call, found != NULL ? "PUT" : "POST");
+    self_send(&b->call, need == NEEDS_UPDATE ? "PUT" : "POST");
 }
 
 void bootstrap_start(struct apiserver *a)
 {
     if (a->bootstrap != NULL) {
         a->bootstrap->again = true;
+        if (a->bootstrap->restoring && !a->bootstrap->call.open)
+            loop_timer_start(&a->env->loop, &a->bootstrap->retry, 0);
         return;
     }
     struct bootstrap *b = NEW(struct bootstrap);

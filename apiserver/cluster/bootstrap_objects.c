@@ -184,21 +184,23 @@ static const struct part {
     const char *path, *kind;
     const char *(*name)(size_t at); /* NULL: there are no more */
     void (*print)(size_t at, const struct bootstrap_facts *facts, struct buf *out);
+    bool restored;
 } parts[] = {
-    {NAMESPACES, "Namespace", namespace_name, put_namespace},
-    {SERVICES, "Service", service_name, put_the_service},
-    {SYSTEM_MAPS, "ConfigMap", map_name, put_map},
-    {RBAC "clusterroles", "ClusterRole", bootstrap_role_name, put_role},
-    {RBAC "clusterrolebindings", "ClusterRoleBinding", bootstrap_binding_name, put_binding},
-    {RBAC "namespaces/kube-system/roles", "Role", bootstrap_system_role_name, put_system_role},
-    {RBAC "namespaces/kube-system/rolebindings", "RoleBinding", bootstrap_system_binding_name, put_system_binding},
-    {RBAC "namespaces/kube-public/roles", "Role", bootstrap_public_role_name, put_public_role},
-    {RBAC "namespaces/kube-public/rolebindings", "RoleBinding", bootstrap_public_role_name, put_public_binding},
-    {CLASSES, "PriorityClass", class_name, put_class},
-    {STORAGE, "StorageClass", storage_name, put_storage},
-    {LEVELS, "PriorityLevelConfiguration", bootstrap_level_name, put_level},
-    {SCHEMAS, "FlowSchema", bootstrap_schema_name, put_schema},
-    {GROUPS, "APIService", bootstrap_group_name, put_group},
+    {NAMESPACES, "Namespace", namespace_name, put_namespace, true},
+    {SERVICES, "Service", service_name, put_the_service, false},
+    {SYSTEM_MAPS, "ConfigMap", map_name, put_map, true},
+    {RBAC "clusterroles", "ClusterRole", bootstrap_role_name, put_role, false},
+    {RBAC "clusterrolebindings", "ClusterRoleBinding", bootstrap_binding_name, put_binding, false},
+    {RBAC "namespaces/kube-system/roles", "Role", bootstrap_system_role_name, put_system_role, false},
+    {RBAC "namespaces/kube-system/rolebindings", "RoleBinding", bootstrap_system_binding_name, put_system_binding,
+     false},
+    {RBAC "namespaces/kube-public/roles", "Role", bootstrap_public_role_name, put_public_role, false},
+    {RBAC "namespaces/kube-public/rolebindings", "RoleBinding", bootstrap_public_role_name, put_public_binding, false},
+    {CLASSES, "PriorityClass", class_name, put_class, false},
+    {STORAGE, "StorageClass", storage_name, put_storage, false},
+    {LEVELS, "PriorityLevelConfiguration", bootstrap_level_name, put_level, true},
+    {SCHEMAS, "FlowSchema", bootstrap_schema_name, put_schema, true},
+    {GROUPS, "APIService", bootstrap_group_name, put_group, false},
 };
 
 /* The part that contains object `*at`, which becomes the index within that part; NULL: past the end. */
@@ -217,7 +219,8 @@ bool bootstrap_object_at(size_t at, struct bootstrap_object *ret)
 {
     const struct part *part = find(&at);
     if (part != NULL)
-        *ret = (struct bootstrap_object){.path = part->path, .kind = part->kind, .name = part->name(at)};
+        *ret = (struct bootstrap_object){
+            .path = part->path, .kind = part->kind, .name = part->name(at), .restored = part->restored};
     return part != NULL;
 }
 

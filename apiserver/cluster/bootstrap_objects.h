@@ -9,6 +9,7 @@
 struct bootstrap_object {
     const char *path; /* URL path of the collection */
     const char *kind, *name;
+    bool restored; /* a running API server creates it again if it is deleted */
 };
 
 /* In the order of creation. False: past the end. */
