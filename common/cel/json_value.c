@@ -51,6 +51,7 @@ static struct cel_value view_new(struct cel_run *r, const struct json *v, const 
         *l = (struct cel_list){.size = json_size(v), .json = v, .element = cel_type_plain(CEL_DYN)};
         if (type->kind == CEL_LIST)
             l->element = type->parameters[0];
+        l->unordered = type->unordered ? type : NULL;
         return CEL_VALUE_OF(CEL_LIST, list, l);
     }
     struct cel_map *m = arena_alloc(r->arena, sizeof *m);

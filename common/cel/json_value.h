@@ -10,6 +10,7 @@ struct cel_list {
     size_t size;
     const struct json *json;
     const struct cel_type *element;
+    const struct cel_type *unordered; /* its type, if that is unordered */
 };
 
 struct cel_map {

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/cel/functions.h"
+#include "common/cel/unordered.h"
 #include "common/cel/text.h"
 
 #define OVERFLOW_INT "integer overflow"
@@ -92,6 +93,8 @@ static struct cel_value join_texts(struct cel_run *r, const struct cel_value *a)
 static struct cel_value join_lists(struct cel_run *r, const struct cel_value *a)
 {
     size_t n = cel_list_size(a[0].list), m = cel_list_size(a[1].list);
+    if (cel_list_is_unordered(a[0].list))
+        return cel_unordered_join(r, a[0].list, a[1].list);
     if (n == 0 || m == 0)
         return a[n == 0];
     if (!cel_reserve(r, (n + m) * sizeof(struct cel_value)))

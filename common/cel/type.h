@@ -45,7 +45,10 @@ struct cel_type {
     const struct cel_type *parameters[CEL_PARAMETERS_MAX]; /* a list's element type; a map's key and value types */
     const struct cel_field *fields;
     size_t fields_count;
-    bool open; /* for an object: every field exists, and is dyn */
+    bool open;                    /* for an object: every field exists, and is dyn */
+    bool omits_nulls;             /* for an object: a member that is null counts as absent */
+    bool unordered;               /* for a list: it is a set, or has keys */
+    const char *const *list_keys; /* the fields that identify its elements, NULL-terminated; NULL: none */
     unsigned number;
     uint64_t size_max;  /* the largest cel_size that the schema allows; 0 if not applicable */
     uint64_t bytes_min; /* size of the shortest value as JSON */

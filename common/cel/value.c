@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/cel/json_value.h"
+#include "common/cel/unordered.h"
 #include "common/cel/value.h"
 #include "common/table_hash.h"
 
@@ -184,12 +185,16 @@ static bool lists_equal(struct cel_run *r, struct cel_list *a, struct cel_list *
     size_t n = cel_list_size(a);
     if (n != cel_list_size(b))
         return false;
+    if (cel_list_is_unordered(a))
+        return cel_unordered_equal(r, a, b);
     const struct cel_value *x = cel_list_items(r, a), *y = cel_list_items(r, b);
     for (size_t i = 0; i < n; i++)
         if (!cel_equal(r, &x[i], &y[i]))
             return false;
     return true;
 }
+
+static bool find_entry(struct cel_run *r, struct cel_map *m, struct cel_value key, struct cel_value *ret);
 
 static bool maps_equal(struct cel_run *r, struct cel_map *a, struct cel_map *b)
 {
@@ -199,7 +204,7 @@ static bool maps_equal(struct cel_run *r, struct cel_map *a, struct cel_map *b)
     const struct cel_entry *x = cel_map_entries(r, a);
     for (size_t i = 0; i < n; i++) {
         struct cel_value other;
-        if (!cel_map_find(r, b, x[i].key, &other) || !cel_equal(r, &x[i].value, &other))
+        if (!find_entry(r, b, x[i].key, &other) || !cel_equal(r, &x[i].value, &other))
             return false;
     }
     return true;
@@ -346,7 +351,7 @@ const struct cel_entry *cel_map_entries(struct cel_run *r, struct cel_map *m)
     return m->entries;
 }
 
-bool cel_map_find(struct cel_run *r, struct cel_map *m, struct cel_value key, struct cel_value *ret)
+static bool find_entry(struct cel_run *r, struct cel_map *m, struct cel_value key, struct cel_value *ret)
 {
     if (m->entries == NULL && m->size <= LINEAR_MAX)
         return key.kind == CEL_STRING && cel_view_member(r, m, key.text, ret);
@@ -363,4 +368,9 @@ bool cel_map_find(struct cel_run *r, struct cel_map *m, struct cel_value key, st
     if (found != NULL)
         *ret = found->value;
     return found != NULL;
+}
+
+bool cel_map_find(struct cel_run *r, struct cel_map *m, struct cel_value key, struct cel_value *ret)
+{
+    return find_entry(r, m, key, ret) && !(ret->kind == CEL_NULL && m->type != NULL && m->type->omits_nulls);
 }
