@@ -7,6 +7,9 @@
 #include "common/buf.h"
 #include "common/err.h"
 
+/* Copies what the calls need of a CRD's spec.conversion.webhook, as the `webhook` of its kinds. */
+struct json *conversion_client(struct json_doc *d, const struct json *webhook);
+
 /* The request body. The objects are JSON, and the response must repeat `uid`. */
 void conversion_question(const struct kind *to, const char *uid, const struct slice *objects, size_t n,
                          struct buf *out);
