@@ -29,7 +29,7 @@
 /* The last seen state of a CRD. */
 struct defined {
     int64_t revision;
-    char *version;               /* UID and generation that its kinds were built from; NULL: it has no kinds */
+    char *version;               /* what its kinds were built from; NULL: it has no kinds */
     char *group, *words, *kinds; /* accepted names, each between two newlines */
     bool warning_due;            /* it has too many versions, and no Event has said so since they changed */
     uint64_t round;              /* the last scan that saw it */
@@ -118,6 +118,8 @@ static void take_names(struct definitions *s, struct defined *d, const struct js
         buf_printf(&words, "%.*s\n", SLICE_ARGS(json_string(i.value)));
     buf_printf(&kinds, "\n%.*s\n%.*s\n", SLICE_ARGS(json_string_at(names, "kind")),
                SLICE_ARGS(json_string_at(names, "listKind")));
+    if (d->words != NULL && (strcmp(d->words, words.data) != 0 || strcmp(d->kinds, kinds.data) != 0))
+        s->names_freed = true;
     forget_names(s, d);
     d->group = mem_slice_dup(json_string_at(tree, "spec.group"));
     d->words = mem_slice_dup(buf_slice(&words));
@@ -135,9 +137,11 @@ static void take_names(struct definitions *s, struct defined *d, const struct js
 static void serve(struct definitions *s, struct slice name, struct defined *d, const struct json *tree)
 {
     const bool established = custom_condition(tree, "Established");
+    const bool has_own_names = custom_served_names(tree) == json_at(tree, "spec.names");
     char *version = !established ? NULL
-                                 : mem_printf("%.*s %" PRId64, SLICE_ARGS(json_string_at(tree, "metadata.uid")),
-                                              json_int_at(tree, "metadata.generation", 0));
+                                 : mem_printf("%.*s %" PRId64 "%s%s", SLICE_ARGS(json_string_at(tree, "metadata.uid")),
+                                              json_int_at(tree, "metadata.generation", 0),
+                                              has_own_names ? "" : d->words, has_own_names ? "" : d->kinds);
     bool same = version == NULL ? d->version == NULL : d->version != NULL && strcmp(version, d->version) == 0;
     if (!same)
         registry_define(s->api->registry, name, established ? custom_kinds_new(tree) : NULL);
@@ -354,15 +358,15 @@ static bool delete_some(struct definitions *s, const struct kind *k, const struc
     return false;
 }
 
-/* The entry of the CRD's storage version; NULL: it was never served. */
+/* The entry of the CRD's storage version; NULL: it was never served, as when a built-in kind has its path. */
 static struct registry_entry *stored_entry(const struct definitions *s, const struct json *tree)
 {
-    struct json_iterator i = json_iterate(json_at(tree, "spec.versions"));
-    while (json_next(&i))
+    struct registry_entry *e = NULL;
+    for (struct json_iterator i = json_iterate(json_at(tree, "spec.versions")); e == NULL && json_next(&i);)
         if (json_bool_at(i.value, "storage", false))
-            return registry_find(s->api->registry, json_string_at(tree, "spec.group"), json_string_at(i.value, "name"),
-                                 json_string_at(tree, "spec.names.plural"));
-    return NULL;
+            e = registry_find(s->api->registry, json_string_at(tree, "spec.group"), json_string_at(i.value, "name"),
+                              json_string_at(tree, "spec.names.plural"));
+    return e != NULL && e->custom != NULL ? e : NULL;
 }
 
 /* Takes the next step for the first of `ending`. Its finalizer goes when it has no objects, according to a cache that was

@@ -3,7 +3,9 @@
 
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/print/json_path.h"
+#include "apiserver/kinds/conversion.h"
 #include "apiserver/kinds/custom_kinds.h"
+#include "apiserver/kinds/extension/custom_status.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
 #include "common/map.h"
@@ -125,17 +127,51 @@ static const char *warning_of(struct arena *a, const struct json *spec, const st
     return successor == NULL ? text : arena_printf(a, "%s; use %s/%s %s", text, k->group, successor, k->name);
 }
 
-static void kind_make(struct arena *a, const struct json *spec, const struct json *version, uint64_t hash,
+static void preserve_everywhere(struct json_doc *d, struct json *schema)
+{
+    if (json_type(schema) != JSON_OBJECT)
+        return;
+    json_set_bool(d, schema, "x-kubernetes-preserve-unknown-fields", true);
+    for (struct json_iterator i = json_iterate(json_get(schema, "properties")); json_next(&i);)
+        preserve_everywhere(d, i.value);
+    preserve_everywhere(d, json_get(schema, "items"));
+    if (json_type(json_get(schema, "additionalProperties")) == JSON_BOOL) /* it would prune the members' content */
+        (void)json_remove(schema, "additionalProperties");
+    preserve_everywhere(d, json_get(schema, "additionalProperties"));
+}
+
+/* Only a CRD of an imported cluster can have spec.preserveUnknownFields. Nothing is pruned from its objects. */
+static struct type *type_of_version(const struct json *spec, const struct json *version, const struct kind *k)
+{
+    struct custom_options o = {.group = k->group,
+                               .version = k->version,
+                               .kind = k->name,
+                               .metadata = &type_object_meta,
+                               .schema = json_at(version, "schema.openAPIV3Schema")};
+    if (!json_bool_at(spec, "preserveUnknownFields", false))
+        return custom_type_new(&o);
+
+    struct json_doc *d = json_doc_new();
+    struct json *open = json_copy(d, o.schema);
+    preserve_everywhere(d, open);
+    o.schema = open;
+    struct type *t = custom_type_new(&o);
+    json_doc_free(d);
+    return t;
+}
+
+static void kind_make(struct arena *a, const struct json *definition, const struct json *version, uint64_t hash,
                       struct kind *k)
 {
+    const struct json *spec = json_get(definition, "spec"), *names = custom_served_names(definition);
     *k = (struct kind){
         .group = text_at(a, spec, "group"),
         .version = text_at(a, version, "name"),
         .name = text_at(a, spec, "names.kind"),
-        .list_name = text_at(a, spec, "names.listKind"),
+        .list_name = text_at(a, names, "listKind"),
         .plural = text_at(a, spec, "names.plural"),
-        .singular = text_at(a, spec, "names.singular"),
-        .short_names = texts(a, json_at(spec, "names.shortNames")),
+        .singular = text_at(a, names, "singular"),
+        .short_names = texts(a, json_get(names, "shortNames")),
         .categories = texts(a, json_at(spec, "names.categories")),
         .namespaced = slice_is(json_string_at(spec, "scope"), "Namespaced"),
         .verbs = "delete,deletecollection,get,list,patch,create,update,watch",
@@ -148,18 +184,17 @@ static void kind_make(struct arena *a, const struct json *spec, const struct jso
         k->list_name = NULL;
     k->storage_prefix = arena_printf(a, "%s/%s", k->group, k->plural);
     k->deprecated = warning_of(a, spec, version, k);
-    k->type = custom_type_new(&(struct custom_options){.group = k->group,
-                                                       .version = k->version,
-                                                       .kind = k->name,
-                                                       .metadata = &type_object_meta,
-                                                       .schema = json_at(version, "schema.openAPIV3Schema")});
+    k->type = type_of_version(spec, version, k);
     set_subresources(a, version, k);
 }
 
-static uint64_t hash_of(const struct json *spec)
+static uint64_t hash_of(const struct json *definition)
 {
+    const struct json *names = custom_served_names(definition);
     struct buf text = {0};
-    json_print(spec, &text);
+    json_print(json_get(definition, "spec"), &text);
+    if (names != json_at(definition, "spec.names"))
+        json_print(names, &text);
     uint64_t hash = hash_bytes(buf_slice(&text));
     buf_release(&text);
     return hash | 1; /* 0 is for built-in kinds */
@@ -172,12 +207,12 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
     bool found = false;
     struct custom_kinds *k = mem_zalloc(sizeof *k + json_size(versions) * sizeof k->list[0]);
     struct json_iterator i = json_iterate(versions);
-    uint64_t hash = hash_of(spec);
+    uint64_t hash = hash_of(definition);
     const struct kind **all = arena_alloc(&k->arena, (json_size(versions) + 1) * sizeof(struct kind *));
     k->references = 1;
     if (slice_is(json_string_at(spec, "conversion.strategy"), "Webhook")) {
         k->doc = json_doc_new();
-        webhook = json_copy(k->doc, json_at(spec, "conversion.webhook.clientConfig"));
+        webhook = conversion_client(k->doc, json_at(spec, "conversion.webhook"));
     }
     while (json_next(&i)) {
         bool served = json_bool_at(i.value, "served", false), stored = json_bool_at(i.value, "storage", false);
@@ -187,7 +222,7 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
             k->stored = k->count;
         found = found || stored;
         k->list[k->count].served = served; /* objects and managers may still use a version that is not */
-        kind_make(&k->arena, spec, i.value, hash, &k->list[k->count].kind);
+        kind_make(&k->arena, definition, i.value, hash, &k->list[k->count].kind);
         all[k->count] = &k->list[k->count].kind;
         k->list[k->count].kind.versions = all;
         k->list[k->count++].kind.webhook = webhook;

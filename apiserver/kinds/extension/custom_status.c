@@ -29,6 +29,32 @@ bool custom_has_invalid_ca_bundle(const struct json *o)
     return invalid;
 }
 
+const struct json *custom_served_names(const struct json *definition)
+{
+    const struct json *accepted = condition_find(json_get(definition, "status"), "NamesAccepted");
+    const bool refused = slice_is(json_string_at(accepted, "status"), "False");
+    const struct json *kept = refused ? json_at(definition, "status.acceptedNames") : NULL;
+    return kept != NULL ? kept : json_at(definition, "spec.names");
+}
+
+static bool is_url(struct slice text)
+{
+    const char *colon = text.size == 0 ? NULL : memmem(text.data, text.size, "://", 3);
+    return colon != NULL && colon > text.data && colon + 3 < text.data + text.size && colon[3] != '/';
+}
+
+enum custom_approval custom_approval(const struct json *definition, struct slice *ret_text)
+{
+    const struct slice group = json_string_at(definition, "spec.group");
+    *ret_text = json_string(json_get(json_at(definition, "metadata.annotations"), APPROVAL_ANNOTATION));
+    if (!slice_is(group, "k8s.io") && !slice_is(group, "kubernetes.io") && !slice_has_suffix(group, SLICE(".k8s.io")) &&
+        !slice_has_suffix(group, SLICE(".kubernetes.io")))
+        return APPROVAL_NEEDLESS;
+    if (slice_has_prefix(*ret_text, SLICE("unapproved")))
+        return APPROVAL_BYPASSED;
+    return is_url(*ret_text) ? APPROVAL_GIVEN : APPROVAL_LACKING;
+}
+
 struct status {
     struct json_doc *d;
     const struct json *definition;
@@ -102,6 +128,26 @@ static void take_names(struct status *s)
     take_list(s, names, "categories");
 }
 
+/* Validation refuses a CRD that lacks the annotation. */
+static void set_approval(struct status *s)
+{
+    struct slice text;
+    struct buf message = {0};
+    const enum custom_approval approval = custom_approval(s->definition, &text);
+    if (approval != APPROVAL_GIVEN && approval != APPROVAL_BYPASSED)
+        return;
+
+    const bool given = approval == APPROVAL_GIVEN;
+    buf_append_str(&message, given ? "approved in " : "not approved: ");
+    if (given)
+        buf_append_slice(&message, text);
+    else
+        json_print_string(text, &message);
+    set_condition(s, "KubernetesAPIApprovalPolicyConformant", given,
+                  given ? "ApprovedAnnotation" : "UnapprovedAnnotation", message.data);
+    buf_release(&message);
+}
+
 static struct json *copy_or(struct json_doc *d, const struct json *v, struct json *otherwise)
 {
     return v == NULL || json_type(v) == JSON_NULL ? otherwise : json_copy(d, v);
@@ -132,6 +178,7 @@ struct json *custom_status(struct json_doc *d, const struct json *definition, co
             set_condition(&s, "Established", true, "InitialNamesAccepted", "the initial names have been accepted");
         else if (!custom_condition(definition, "Established")) /* an established CRD stays established */
             set_condition(&s, "Established", false, "NotAccepted", "not all names are accepted");
+        set_approval(&s);
     }
     buf_release(&s.message);
     json_set(d, status, "conditions", s.conditions);

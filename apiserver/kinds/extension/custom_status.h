@@ -19,4 +19,12 @@ struct json *custom_status(struct json_doc *d, const struct json *definition, co
 bool custom_condition(const struct json *definition, const char *type); /* is it True? */
 bool custom_has_invalid_ca_bundle(const struct json *definition);       /* its conversion webhook's */
 
+/* The names in the spec, unless another CRD has one of them. Then those that were last accepted. */
+const struct json *custom_served_names(const struct json *definition);
+
+/* A CRD in a group of Kubernetes itself says in this annotation who has approved it. */
+#define APPROVAL_ANNOTATION "api-approved.kubernetes.io"
+enum custom_approval { APPROVAL_NEEDLESS, APPROVAL_GIVEN, APPROVAL_BYPASSED, APPROVAL_LACKING };
+enum custom_approval custom_approval(const struct json *definition, struct slice *ret_text);
+
 #endif

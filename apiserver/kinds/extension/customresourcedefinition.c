@@ -28,7 +28,6 @@ static void check_simple_path(struct check *c, const struct json *v);
 static void check_spec_path(struct check *c, const struct json *v);
 static void check_status_path(struct check *c, const struct json *v);
 static void check_selector_path(struct check *c, const struct json *v);
-#define APPROVED "api-approved.kubernetes.io"
 
 static void check_names(struct check *c, const struct json *v);
 static void check_group(struct check *c, const struct json *v);
@@ -670,26 +669,21 @@ static void check_versions(struct check *c, const struct json *v)
 }
 
 /* "widgets.example.com"; and no version may go that objects may still be stored as. */
-#define APPROVED "api-approved.kubernetes.io"
 #define SEE ", see https://github.com/kubernetes/enhancements/pull/1111"
 
 /* Groups of the project itself: who takes their names says who allowed it. */
 static void check_approval(struct check *c, const struct json *v)
 {
-    struct slice group = json_string_at(v, "spec.group"), reason = json_string(json_get(json_at(v, "metadata.annotations"), APPROVED));
-    const char *colon = reason.size == 0 ? NULL : memmem(reason.data, reason.size, "://", 3);
-    bool url = colon != NULL && colon > reason.data && colon + 3 < reason.data + reason.size && colon[3] != '/';
-    bool ours = slice_is(group, "k8s.io") || slice_is(group, "kubernetes.io") || slice_has_suffix(group, SLICE(".k8s.io")) ||
-                slice_has_suffix(group, SLICE(".kubernetes.io"));
-    if (!ours || url || slice_has_prefix(reason, SLICE("unapproved")))
+    struct slice reason;
+    if (custom_approval(v, &reason) != APPROVAL_LACKING)
         return;
     size_t mark = check_enter(c, "metadata.annotations");
-    (void)check_enter_key(c, SLICE(APPROVED)); /* left with `mark` */
+    (void)check_enter_key(c, SLICE(APPROVAL_ANNOTATION)); /* left with `mark` */
     if (reason.size == 0)
-        check_fail(c, CHECK_REQUIRED, NULL, "protected groups must have approval annotation \"" APPROVED "\"" SEE);
+        check_fail(c, CHECK_REQUIRED, NULL, "protected groups must have approval annotation \"" APPROVAL_ANNOTATION "\"" SEE);
     else
         check_fail_text(c, CHECK_INVALID, reason,
-                        "protected groups must have approval annotation \"" APPROVED
+                        "protected groups must have approval annotation \"" APPROVAL_ANNOTATION
                         "\" with either a URL or a reason starting with \"unapproved\"" SEE);
     check_leave(c, mark);
 }

@@ -370,6 +370,8 @@ static void wrong_answers(void **state)
         {OBJECTS("{'apiVersion':'example.com/v2','kind':'Tab'}"), INVALID "must have the same name: a != "},
         {OBJECTS("{'apiVersion':'example.com/v2','kind':'Tab','metadata':{'name':'a','labels':{'b':1}}}"),
          INVALID "metadata.labels: must be a map of strings"},
+        {OBJECTS("{'apiVersion':'example.com/v2','kind':'Tab','metadata':{'name':'a','labels':{'/b':''}}}"),
+         INVALID "metadata.labels: Invalid value: \"/b\": prefix part must be non-empty"},
         {OBJECTS("{'apiVersion':'example.com/"
                  "v2','kind':'Tab','metadata':{'name':'a','labels':{'b':'c'},'finalizers':['x/y']},'two':'z'}"),
          NULL},
@@ -415,6 +417,33 @@ static void wrong_answers(void **state)
     json_doc_free(d);
 }
 
+static void a_webhook_that_only_speaks_v1beta1(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct json *definition = NULL, *versions = json_new_array(d);
+    struct buf question = {0}, out = {0};
+    char *text = quoted(DEFINITION), *review = quoted("{'response':{'result':{'status':'Success'},"
+                                                      "'convertedObjects':[{'apiVersion':'example.com/v2'}]}}");
+    const struct slice object = SLICE("{}");
+    assert_ok(json_parse(d, slice_str(text), &definition, NULL));
+    json_append(versions, json_new_string(d, SLICE("v1beta1")));
+    json_set(d, json_at(definition, "spec.conversion.webhook"), "conversionReviewVersions", versions);
+    struct custom_kinds *kinds = custom_kinds_new(definition);
+    const struct kind *from = &kinds->list[0].kind, *to = &kinds->list[1].kind;
+
+    conversion_question(to, "u", &object, 1, &question);
+    assert_non_null(strstr(question.data, "\"apiVersion\":\"apiextensions.k8s.io/v1beta1\""));
+    assert_ok(conversion_response(from, to, "u", &object, 1, 200, slice_str(review), &out, NULL));
+
+    buf_release(&question);
+    buf_release(&out);
+    custom_kinds_unref(kinds);
+    mem_free(text);
+    mem_free(review);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -426,6 +455,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_page_comes_from_the_history, setup, teardown),
         cmocka_unit_test_setup_teardown(scale_is_the_first_request_in_a_version, setup, teardown),
         cmocka_unit_test(wrong_answers),
+        cmocka_unit_test(a_webhook_that_only_speaks_v1beta1),
     };
     return RUN_TESTS(tests);
 }
