@@ -246,6 +246,15 @@ static void default_properties(struct json_doc *d, const struct json *schema, st
     mem_free(changes);
 }
 
+/* The value that replaces a null in a list or map; NULL: none. */
+static struct json *null_default(struct json_doc *d, const struct json *schema, const struct json *v)
+{
+    struct json *value = is_bare_null(schema, v) ? json_copy(d, json_get(schema, "default")) : NULL;
+    if (value != NULL)
+        custom_default(d, schema, value, false);
+    return value;
+}
+
 static void default_members(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
     const struct json *rest = custom_rest(schema);
@@ -256,10 +265,12 @@ static void default_members(struct json_doc *d, const struct json *schema, struc
         const struct json *property = json_get_slice(properties, i.key);
         if (root && custom_is_meta(i.key))
             continue;
-        if (property == NULL && rest != NULL && is_bare_null(rest, i.value) && json_get(rest, "default") == NULL)
+        if (property != NULL || rest == NULL || !is_bare_null(rest, i.value))
+            custom_default(d, property != NULL ? property : rest, i.value, false);
+        else if (json_get(rest, "default") == NULL)
             json_iterator_remove(&i);
         else
-            custom_default(d, property != NULL ? property : rest, i.value, false);
+            json_set_slice(d, v, i.key, null_default(d, rest, i.value));
     }
 }
 
@@ -271,8 +282,13 @@ static void custom_default(struct json_doc *d, const struct json *schema, struct
     if (json_type(v) == JSON_OBJECT)
         default_members(d, schema, v, root);
     struct json_iterator i = json_iterate(v);
-    while (json_type(v) == JSON_ARRAY && items != NULL && json_next(&i))
-        custom_default(d, items, i.value, false);
+    while (json_type(v) == JSON_ARRAY && items != NULL && json_next(&i)) {
+        struct json *replacement = null_default(d, items, i.value);
+        if (replacement != NULL)
+            json_replace_element(v, i.position - 1, replacement);
+        else
+            custom_default(d, items, i.value, false);
+    }
 }
 
 static void drop_nulls(const struct json *schema, struct json *v, bool root)

@@ -21,12 +21,14 @@ struct custom_rules {
     struct rule list[];
 };
 
+#define MESSAGE_BYTES_MAX 5120 /* a longer result of a messageExpression is ignored, as in Kubernetes */
+
 /* ---- types ---- */
 
 #define REQUEST_BYTES_MAX 3145728 /* Kubernetes' size estimate for values that a schema does not limit */
 
 /* A copy of the type with the maximum size that the schema allows. */
-static const struct cel_type *sized(struct arena *a, const struct cel_type *t, uint64_t size_max, uint64_t bytes_min)
+static struct cel_type *sized(struct arena *a, const struct cel_type *t, uint64_t size_max, uint64_t bytes_min)
 {
     struct cel_type *own = arena_alloc(a, sizeof *own);
     *own = *t;
@@ -112,6 +114,17 @@ static uint64_t object_bytes(const struct json *schema, const struct cel_type *t
     return bytes;
 }
 
+/* Then rules see the schema's own metadata, with its limits and further fields. */
+static bool declares_meta(const struct json *properties)
+{
+    static const char *const texts[] = {"apiVersion.type", "kind.type", "metadata.properties.name.type",
+                                        "metadata.properties.generateName.type"};
+    for (size_t i = 0; i < ARRAY_LEN(texts); i++)
+        if (!slice_is(json_string_at(properties, texts[i]), "string"))
+            return false;
+    return true;
+}
+
 static const struct cel_type *object_type(struct arena *a, const struct json *schema, bool root)
 {
     const struct json *properties = json_get(schema, "properties"), *rest = custom_rest(schema);
@@ -124,16 +137,18 @@ static const struct cel_type *object_type(struct arena *a, const struct json *sc
         uint64_t most = (REQUEST_BYTES_MAX - 2) / (value->bytes_min + 6); /* a key takes this much */
         return sized(a, cel_type_map(a, cel_type_plain(CEL_STRING), value), bound(schema, "maxProperties", most), 2);
     }
-    if (root) {
+    const bool implicit_meta = root && !declares_meta(properties);
+    if (implicit_meta) {
         fields[n++] = (struct cel_field){.name = "apiVersion", .type = open_text(a)};
         fields[n++] = (struct cel_field){.name = "kind", .type = open_text(a)};
         fields[n++] = (struct cel_field){.name = "metadata", .type = metadata_type(a)};
     }
     while (json_next(&i))
-        if (!root || !custom_is_meta(i.key))
+        if (!implicit_meta || !custom_is_meta(i.key))
             fields[n++] = (struct cel_field){escaped(a, i.key), arena_strdup(a, i.key),
                                              type_of(a, i.value, custom_embeds(i.value))};
     *t = (struct cel_type){.kind = CEL_OBJECT, .name = "object", .fields = fields, .fields_count = n};
+    t->omits_nulls = true;
     t->bytes_min = object_bytes(schema, t);
     return t;
 }
@@ -171,24 +186,42 @@ static const struct cel_type *text_type(struct arena *a, const struct json *sche
     return sized(a, cel_type_plain(CEL_STRING), most, 2);
 }
 
+static const char *const *list_keys(struct arena *a, const struct json *keys)
+{
+    const char **names = arena_alloc(a, (json_size(keys) + 1) * sizeof *names);
+    for (struct json_iterator i = json_iterate(keys); json_next(&i);)
+        names[i.position - 1] = escaped(a, json_string(i.value));
+    return names;
+}
+
+static const struct cel_type *list_type(struct arena *a, const struct json *schema)
+{
+    const struct slice kind = json_string_at(schema, "x-kubernetes-list-type");
+    const struct json *items = json_get(schema, "items");
+    const struct cel_type *item = type_of(a, items, custom_embeds(items));
+    const uint64_t most = (REQUEST_BYTES_MAX - 2) / (item->bytes_min + 1);
+    struct cel_type *t = sized(a, cel_type_list(a, item), bound(schema, "maxItems", most), 2);
+    t->unordered = slice_is(kind, "set") || slice_is(kind, "map");
+    if (slice_is(kind, "map"))
+        t->list_keys = list_keys(a, json_get(schema, "x-kubernetes-list-map-keys"));
+    return t;
+}
+
 static const struct cel_type *type_of(struct arena *a, const struct json *schema, bool root)
 {
     struct slice type = custom_int_or_string(schema) ? SLICE("") : json_string_at(schema, "type");
     if (slice_is(type, "object"))
         return object_type(a, schema, root);
-    if (slice_is(type, "array")) {
-        const struct json *items = json_get(schema, "items");
-        const struct cel_type *item = type_of(a, items, custom_embeds(items));
-        uint64_t most = (REQUEST_BYTES_MAX - 2) / (item->bytes_min + 1);
-        return sized(a, cel_type_list(a, item), bound(schema, "maxItems", most), 2);
-    }
+    if (slice_is(type, "array"))
+        return list_type(a, schema);
     if (slice_is(type, "string"))
         return text_type(a, schema);
     if (slice_is(type, "boolean"))
         return sized(a, cel_type_plain(CEL_BOOL), 0, 4);
     if (slice_is(type, "integer") || slice_is(type, "number"))
         return sized(a, cel_type_plain(slice_is(type, "integer") ? CEL_INT : CEL_DOUBLE), 0, 1);
-    return sized(a, cel_type_plain(CEL_DYN), REQUEST_BYTES_MAX - 2, 1); /* a number or a string */
+    const uint64_t most = MIN(bound(schema, "maxLength", REQUEST_BYTES_MAX), (uint64_t)REQUEST_BYTES_MAX) * 4;
+    return sized(a, cel_type_plain(CEL_DYN), MIN(most, (uint64_t)REQUEST_BYTES_MAX - 2), 1); /* a number or a string */
 }
 
 /* ---- compilation ---- */
@@ -310,7 +343,7 @@ static void message_of(struct cel_run *run, const struct rule *rule, const struc
 {
     struct cel_value text = rule->message == NULL ? cel_null() : cel_eval(run, rule->message, variables);
     struct slice given = text.kind == CEL_STRING ? go_trim(text.text) : SLICE("");
-    if (given.size > 0 && slice_find(given, '\n') == given.size)
+    if (given.size > 0 && given.size <= MESSAGE_BYTES_MAX && slice_find(given, '\n') == given.size)
         buf_append_slice(out, given);
     else
         default_message(rule->json, out);

@@ -9,6 +9,7 @@
 #include "common/cel/regex.h"
 #include "common/work_budget.h"
 
+#include <float.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -125,6 +126,47 @@ static void validate_enum(const struct validator *j, const struct json *allowed,
     buf_release(&list);
 }
 
+/* These errors have the path only in their message. */
+static void fail_without_path(struct check *c, const char *message)
+{
+    struct buf path = c->path;
+    c->path = (struct buf){0};
+    check_fail_text_at(c, "<nil>", CHECK_INVALID, SLICE(""), "%s", message);
+    buf_release(&c->path);
+    c->path = path;
+}
+
+/* One such value would keep a typed client from decoding a whole list. */
+static void validate_range(struct check *c, const struct json *schema, double n)
+{
+    const struct slice type = json_string_at(schema, "type"), format = json_string_at(schema, "format");
+    const bool overflows = slice_is(type, "integer")
+                               ? slice_is(format, "int32") && (n < INT32_MIN || n > INT32_MAX)
+                               : slice_is(type, "number") && slice_is(format, "float") && fabs(n) > (double)FLT_MAX;
+    if (!overflows)
+        return;
+    const size_t first = c->count;
+    char *message = mem_printf("Checked value must be of type %.*s with format %.*s in %s", SLICE_ARGS(type),
+                               SLICE_ARGS(format), place(c));
+    fail_without_path(c, message);
+    check_mark_strict(c, first);
+    mem_free(message);
+}
+
+/* Fractions get a tolerance. Earlier releases gave it to integers too. */
+static void validate_multiple(struct check *c, const struct json *step, const struct json *v)
+{
+    int64_t whole, divisor;
+    const double n = number_of(v);
+    const size_t first = c->count;
+    const bool is_near = fabs(remainder(n, number_of(step))) <= 1e-9 * fmax(1, fabs(n));
+    if (!is_near || (json_int(v, &whole) && json_int(step, &divisor) && whole % divisor != 0))
+        check_fail(c, CHECK_INVALID, v, "%s in body should be a multiple of %.*s", place(c),
+                   SLICE_ARGS(json_number_text(step)));
+    if (is_near)
+        check_mark_strict(c, first);
+}
+
 static void validate_number(struct check *c, const struct json *schema, const struct json *v)
 {
     const struct json *max = json_get(schema, "maximum"), *min = json_get(schema, "minimum"),
@@ -138,9 +180,10 @@ static void validate_number(struct check *c, const struct json *schema, const st
     if (min != NULL && (above ? n <= number_of(min) : n < number_of(min)))
         check_fail(c, CHECK_INVALID, v, "%s in body should be greater than %s%.*s", place(c),
                    above ? "" : "or equal to ", SLICE_ARGS(json_number_text(min)));
-    if (step != NULL && number_of(step) > 0 && fabs(remainder(n, number_of(step))) > 1e-9 * fmax(1, fabs(n)))
-        check_fail(c, CHECK_INVALID, v, "%s in body should be a multiple of %.*s", place(c),
-                   SLICE_ARGS(json_number_text(step)));
+    if (step != NULL && number_of(step) > 0)
+        validate_multiple(c, step, v);
+    if (fabs(n) > INT32_MAX)
+        validate_range(c, schema, n);
 }
 
 void custom_pattern_free(void *regex) { regex_free(regex); }
@@ -206,15 +249,11 @@ static size_t complaints(const struct validator *j, const struct json *schema, c
     return ret->count;
 }
 
-/* These errors have the path only in their message. */
 static void fail_choice(struct check *c, const char *format, const char *more)
 {
-    struct buf path = c->path;
-    c->path = (struct buf){0};
-    check_fail_text_at(c, "<nil>", CHECK_INVALID, SLICE(""), "\"%s\" %s%s", path.size == 0 ? "" : path.data, format,
-                       more);
-    buf_release(&c->path);
-    c->path = path;
+    char *message = mem_printf("\"%s\" %s%s", c->path.size == 0 ? "" : c->path.data, format, more);
+    fail_without_path(c, message);
+    mem_free(message);
 }
 
 /* Counts the schemas that match. If fewer than `wanted` match, reports the errors of the closest one. */
@@ -348,7 +387,7 @@ static void validate_embedded_metadata(struct check *c, const struct type *type,
     struct json_doc *d = json_doc_new();
     struct json *decoded = NULL;
     struct err why;
-    const struct slice name = json_string_at(v, "name");
+    const struct slice name = json_string_at(v, "name"), namespace = json_string_at(v, "namespace");
     const size_t mark = check_enter(c, "metadata");
     if (schema_decode(d, type, v, NULL, &decoded, &why) != 0)
         check_fail(c, CHECK_INVALID, v, "%s", why.message);
@@ -356,6 +395,11 @@ static void validate_embedded_metadata(struct check *c, const struct type *type,
         schema_check(c, type, decoded);
     if (name.size > 0 && name_check_path_segment(name, &why) != 0)
         check_fail_text_at(c, "name", CHECK_INVALID, name, "%s", why.message);
+
+    const size_t first = c->count;
+    if (namespace.size > 0 && name_check_label(namespace, &why) != 0)
+        check_fail_text_at(c, "namespace", CHECK_INVALID, namespace, "%s", why.message);
+    check_mark_strict(c, first);
     check_leave(c, mark);
     json_doc_free(d);
 }
@@ -419,6 +463,12 @@ static void validate_itself(const struct validator *j, const struct json *schema
     validate_choices(j, schema, v);
 }
 
+/* Such a write cannot repair the rest of the object, as when the schema requires a new member at its root. */
+static bool writes_status(const struct check *c)
+{
+    return c->subresource != NULL && strcmp(c->subresource, "status") == 0;
+}
+
 static void validate_value(const struct validator *j, const struct json *schema, const struct json *v,
                            const struct json *old, bool root)
 {
@@ -427,9 +477,9 @@ static void validate_value(const struct validator *j, const struct json *schema,
     inner.unchanged = j->unchanged || (old != NULL && json_equal(v, old));
     if (schema == NULL || (!rules && (inner.unchanged || !validate_type(j->c, schema, v))))
         return;
-    if (!rules)
+    if (!rules && !(root && writes_status(j->c)))
         validate_itself(j, schema, v);
-    else if (json_type(v) != JSON_NULL)
+    if (rules && json_type(v) != JSON_NULL)
         custom_rules_validate(j->compiled, schema, j->c,
                               &(struct custom_change){v, json_type(old) == JSON_NULL ? NULL : old, inner.unchanged},
                               root, j->budget);

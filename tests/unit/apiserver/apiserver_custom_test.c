@@ -52,6 +52,11 @@ static struct json *definition(struct json_doc *d, const char *schema)
 }
 
 #define SPEC(members) "{'type':'object','properties':{'spec':{'type':'object','properties':{" members "}}}}"
+#define RULE(text) "'x-kubernetes-validations':[{'rule':'" text "'}]"
+#define SET "'type':'array','maxItems':9,'x-kubernetes-list-type':'set','items':{'type':'integer'}"
+#define KEYED                                                                                                          \
+    "'type':'array','maxItems':9,'x-kubernetes-list-type':'map','x-kubernetes-list-map-keys':['k'],'items':{"          \
+    "'type':'object','required':['k'],'properties':{'k':{'type':'integer'},'v':{'type':'integer','nullable':true}}}"
 
 /* --- objects by their schema --- */
 
@@ -66,6 +71,21 @@ static const struct sample {
     {SPEC("'a':{'type':'integer','default':3}"), "{'a':null}", "{'a':3}"},
     {SPEC("'a':{'type':'integer'}"), "{'a':null}", "{}"},
     {SPEC("'a':{'type':'integer','nullable':true}"), "{'a':null}", "{'a':null}"},
+    {SPEC("'a':{'type':'array','items':{'type':'integer','default':3}}"), "{'a':[null,1,null]}", "{'a':[3,1,3]}"},
+    {SPEC("'a':{'type':'object','additionalProperties':{'type':'integer','default':3}}"),
+     "{'a':{'x':null,'y':1,'z':null}}", "{'a':{'x':3,'y':1,'z':3}}"},
+    {SPEC("'a':{'type':'object','properties':{'n':{'type':'integer','nullable':true}}," RULE("!has(self.n)") "}"),
+     "{'a':{'n':null}}", "{'a':{'n':null}}"},
+    {SPEC("'a':{" SET "," RULE("self + [2, 3] == [3, 2, 1]") "}"), "{'a':[1,2]}", "{'a':[1,2]}"},
+    {SPEC("'a':{" KEYED "," RULE("self + [self[0]] == [self[1], self[0]]") "}"), "{'a':[{'k':1},{'k':2}]}",
+     "{'a':[{'k':1},{'k':2}]}"},
+    {SPEC("'a':{'type':'integer','format':'int32'}"), "{'a':-2147483648}", "{'a':-2147483648}"},
+    {SPEC("'a':{'type':'integer','format':'int32'}"), "{'a':2147483648}",
+     "<nil>: Invalid value: '': Checked value must be of type integer with format int32 in spec.a\n"},
+    {SPEC("'a':{'type':'number','format':'float'}"), "{'a':-4e38}",
+     "<nil>: Invalid value: '': Checked value must be of type number with format float in spec.a\n"},
+    {SPEC("'a':{'type':'integer','multipleOf':2}"), "{'a':10000000001}",
+     "spec.a: Invalid value: 10000000001: spec.a in body should be a multiple of 2\n"},
     {SPEC("'a':{'type':'object','default':{},'properties':{'b':{'type':'boolean','default':true}}}"), "{}",
      "{'a':{'b':true}}"},
     {SPEC("'a':{'x-kubernetes-int-or-string':true},'b':{'x-kubernetes-int-or-string':true}"), "{'a':1,'b':'1%'}",
@@ -225,6 +245,20 @@ static void test_a_long_schema(void **state)
     json_doc_free(d);
 }
 
+static void test_an_imported_crd_may_preserve_unknown_fields(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct json *crd = definition(d, SPEC("'a':{'type':'array','items':{'type':'object'}}")), *read = NULL;
+    json_set_bool(d, json_get(crd, "spec"), "preserveUnknownFields", true);
+    struct custom_kinds *k = custom_kinds_new(crd);
+    const struct json *stored = widget(d, "example.com/v2", "{'a':[{'y':1}],'x':{'z':1}}");
+    assert_ok(convert_from_stored(&k->list[0].kind, d, stored, &read, NULL));
+    assert_true(json_equal(json_get(read, "spec"), json_get(stored, "spec")));
+    custom_kinds_unref(k);
+    json_doc_free(d);
+}
+
 static void test_unknown_fields_are_told(void **state)
 {
     (void)state;
@@ -253,6 +287,14 @@ static const struct change {
      "{'a':3}", "{'a':2}", "spec.a: Invalid value: 'integer': may not shrink\n"},
     {"a rule that holds", SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self >= oldSelf'}]}"),
      "{'a':3}", "{'a':4}", "{'a':4}"},
+    {"a set in another order", SPEC("'a':{" SET "," RULE("self == oldSelf") "}"), "{'a':[1,2]}", "{'a':[2,1]}",
+     "{'a':[2,1]}"},
+    {"another set", SPEC("'a':{" SET "," RULE("self == oldSelf") "}"), "{'a':[1,2]}", "{'a':[2,3]}",
+     "spec.a: Invalid value: 'array': failed rule: self == oldSelf\n"},
+    {"a keyed list in another order", SPEC("'a':{" KEYED "," RULE("self == oldSelf") "}"),
+     "{'a':[{'k':1,'v':null},{'k':2}]}", "{'a':[{'k':2},{'k':1,'v':null}]}", "{'a':[{'k':2},{'k':1,'v':null}]}"},
+    {"another value under the same key", SPEC("'a':{" KEYED "," RULE("self == oldSelf") "}"), "{'a':[{'k':1,'v':1}]}",
+     "{'a':[{'k':1,'v':2}]}", "spec.a: Invalid value: 'array': failed rule: self == oldSelf\n"},
     {"what was wrong and is the same", SPEC("'a':{'type':'integer','maximum':1},'b':{'type':'integer'}"),
      "{'a':3,'b':1}", "{'a':3,'b':2}", "{'a':3,'b':2}"},
     {"what was wrong and changes", SPEC("'a':{'type':'integer','maximum':1}"), "{'a':3}", "{'a':4}",
@@ -314,6 +356,9 @@ static const struct schema_case {
      "arrays, maps, and strings are declared)"},
     {SPEC("'a':{'type':'array','maxItems':1000,'items':{'type':'integer'},'x-kubernetes-validations':[{'rule':"
           "'self.all(x, self.exists(y, x == y))'}]}"),
+     ""},
+    {SPEC("'a':{'type':'array','maxItems':999,'items':{'x-kubernetes-int-or-string':true,'maxLength':9," RULE(
+         "self.contains(self)") "}}"),
      ""},
     {SPEC("'a':{'type':'array','items':{'type':'integer','x-kubernetes-validations':[{'rule':'self > oldSelf'}]}}"),
      "properties[spec].properties[a].items.x-kubernetes-validations[0].rule: Invalid value: 'self > oldSelf': oldSelf "
@@ -502,6 +547,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_objects_by_their_schema),
         cmocka_unit_test(test_a_long_schema),
+        cmocka_unit_test(test_an_imported_crd_may_preserve_unknown_fields),
         cmocka_unit_test(test_unknown_fields_are_told),
         cmocka_unit_test(test_changes),
         cmocka_unit_test(test_schemas),

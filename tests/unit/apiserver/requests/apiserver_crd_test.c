@@ -224,6 +224,14 @@ static void admission_does_not_keep_a_crd_terminating(void **state)
     expect(f, "GET " TABS "/a", "", 404, "");
 }
 
+static void expect_settled(struct fixture *f, const struct expectation *rows, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        expect_all(f, &rows[i], 1);
+        direct_run_ms(&f->d, 1000);
+    }
+}
+
 static void the_status_follows_the_bundle_and_the_names(void **state)
 {
 #define CRD CRDS "/tabs.example.com"
@@ -240,11 +248,58 @@ static void the_status_follows_the_bundle_and_the_names(void **state)
         {"GET " CRD, "", 200, "'acceptedNames':{'plural':'tabs','singular':'tab','kind':'Tab','listKind':'TabList'}"},
         {"GET " TABS, "", 200, ""},
     };
-    struct fixture *f = *state;
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        expect_all(f, &rows[i], 1);
-        direct_run_ms(&f->d, 1000);
-    }
+    expect_settled(*state, rows, ARRAY_LEN(rows));
+}
+
+#define NAMED(group, plural, kind)                                                                                     \
+    "{'metadata':{'name':'" plural "." group "','annotations':{'api-approved.kubernetes.io':'unapproved'}},'spec':{"   \
+    "'group':'" group "','scope':'Cluster','names':{'plural':'" plural "','kind':'" kind "'},'versions':[{"            \
+    "'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':" OPEN "}}]}}"
+
+static void a_name_is_served_once_it_is_free(void **state)
+{
+    static const struct expectation rows[] = {
+        {"POST " CRDS, NAMED("example.com", "ones", "One"), 201, ""},
+        {"POST " CRDS, NAMED("example.com", "twos", "Two"), 201, ""},
+        {"PATCH " CRDS "/ones.example.com", "{'spec':{'names':{'singular':'it'}}}", 200, ""},
+        {"PATCH " CRDS "/twos.example.com", "{'spec':{'names':{'singular':'it'}}}", 200, ""},
+        {"GET " CRDS "/twos.example.com", "", 200, "'reason':'SingularConflict'"},
+        {"GET /apis/example.com/v1", "", 200, "'name':'twos','singularName':'two'"},
+        {"PATCH " CRDS "/ones.example.com", "{'spec':{'names':{'singular':'one'}}}", 200, ""},
+        {"GET " CRDS "/twos.example.com", "", 200, "'reason':'NoConflicts'"},
+        {"GET /apis/example.com/v1", "", 200, "'name':'twos','singularName':'it'"},
+    };
+    expect_settled(*state, rows, ARRAY_LEN(rows));
+}
+
+static void a_crd_with_the_path_of_a_built_in_kind(void **state)
+{
+#define TWIN CRDS "/runtimeclasses.node.k8s.io"
+    static const struct expectation rows[] = {
+        {"POST /apis/node.k8s.io/v1/runtimeclasses", "{'metadata':{'name':'a'},'handler':'a'}", 201, ""},
+        {"POST " CRDS, NAMED("node.k8s.io", "runtimeclasses", "Twin"), 201, ""},
+        {"GET " TWIN, "", 200, "'type':'KubernetesAPIApprovalPolicyConformant','status':'False'"},
+        {"DELETE " TWIN, "", 200, ""},
+        {"GET " TWIN, "", 404, ""},
+        {"GET /apis/node.k8s.io/v1/runtimeclasses/a", "", 200, ""},
+    };
+    expect_settled(*state, rows, ARRAY_LEN(rows));
+}
+
+static void a_status_is_written_although_the_root_is_invalid(void **state)
+{
+#define WITH_STATUS ",'subresources':{'status':{}}"
+#define REQUIRING(names)                                                                                               \
+    "{'type':'object','required':[" names "],'properties':{'spec':{'type':'integer'},'status':{'type':'integer'}}}"
+    static const struct expectation rows[] = {
+        {"PATCH " TABS "/a/status", "{'status':1}", 200, "'status':1"},
+        {"PATCH " TABS "/a/status", "{'status':'x'}", 422, "must be of type integer"},
+        {"PATCH " TABS "/a", "{'metadata':{'labels':{'a':'b'}}}", 422, "spec: Required value"},
+    };
+    define(*state, 201, REQUIRING(""), WITH_STATUS);
+    expect(*state, "POST " TABS, TAB("a", ""), 201, "");
+    define(*state, 200, REQUIRING("'spec'"), WITH_STATUS);
+    expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
 static void invalid_utf8_is_replaced(void **state)
@@ -278,6 +333,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(watchers_see_the_deletions_of_a_crd, setup, teardown),
         cmocka_unit_test_setup_teardown(admission_does_not_keep_a_crd_terminating, setup, teardown),
         cmocka_unit_test_setup_teardown(the_status_follows_the_bundle_and_the_names, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_name_is_served_once_it_is_free, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_crd_with_the_path_of_a_built_in_kind, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_status_is_written_although_the_root_is_invalid, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_utf8_is_replaced, setup, teardown),
     };
     return RUN_TESTS(tests);
