@@ -9,6 +9,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
+#include "apiserver/kinds/custom_kinds.h"
 #include "apiserver/proxy/extension_openapi.h"
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/request/request.h"
@@ -27,6 +28,7 @@
 #define ASK_AGAIN_MS 10000 /* for an available server */
 #define ASK_SOON_MS 2000   /* for an unavailable server */
 #define ASK_TIMEOUT_MS 5000
+#define PROBE_TRIES 5             /* as in Kubernetes; each chooses an endpoint, so one bad replica is no outage */
 #define OPENAPI_V2_AGAIN_MS 60000 /* the document is large, and few read it */
 
 enum requesting { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
@@ -40,6 +42,7 @@ struct probed {
     bool gone;              /* deleted; the call in flight must complete first */
     struct verdict verdict; /* without a reason: no result yet */
     bool counted_down;      /* the latest change to unavailable is counted */
+    unsigned failures;      /* consecutive failed probes that have not changed the verdict */
     uint64_t due_ms;        /* when to probe again; 0: at once */
     enum requesting requesting;
     enum requesting next; /* the call to make at the next scan */
@@ -178,6 +181,15 @@ const struct extension *extensions_find(const struct apiserver *a, struct slice 
     return NULL;
 }
 
+static int version_order(const struct extension *p, const struct extension *q)
+{
+    char *a = mem_slice_dup(p->version), *b = mem_slice_dup(q->version);
+    const int order = custom_version_order(a, b);
+    mem_free(a);
+    mem_free(b);
+    return order;
+}
+
 static int by_rank(const void *a, const void *b)
 {
     const struct extension *p = *(const struct extension *const *)a, *q = *(const struct extension *const *)b;
@@ -186,7 +198,7 @@ static int by_rank(const void *a, const void *b)
     int order = slice_compare(p->group, q->group);
     if (order == 0 && p->version_rank != q->version_rank)
         return p->version_rank > q->version_rank ? -1 : 1;
-    return order != 0 ? order : slice_compare(p->version, q->version);
+    return order != 0 ? order : version_order(p, q);
 }
 
 size_t extensions_list(const struct apiserver *a, const struct extension **ret)
@@ -247,6 +259,12 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
         return;
     }
     s->seen = UINT64_MAX; /* its object may have changed meanwhile */
+    const bool retries = requested == ASKS_RESOURCES && !good && t->e.available && t->failures + 1 < PROBE_TRIES;
+    t->failures = retries ? t->failures + 1 : 0;
+    if (retries) { /* the probe stays due */
+        reconciler_wake(&s->reconciler);
+        return;
+    }
     if (requested == ASKS_OPENAPI) {
         if (!good || extension_take_openapi(&t->e, dial->body) != 0)
             buf_reset(&t->e.openapi);
@@ -333,7 +351,7 @@ static void write_condition(struct probed *t)
     char version[24];
     if (t->verdict.reason != NULL && !s->call.open && s->api->bootstrapped &&
         watch_cache_get(cache_of(s), slice_str(t->e.name), &o) == CACHE_FOUND &&
-        json_parse(d, bytes_slice(o->json), &tree, NULL) == 0)
+        json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 && json_at(tree, "spec.service") != NULL)
         conditions = verdict_conditions(d, tree, &t->verdict, clock_wall_ms(&s->api->env->clock));
     if (conditions != NULL) {
         struct json *patch = json_new_object(d);

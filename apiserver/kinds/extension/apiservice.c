@@ -7,6 +7,7 @@
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/env/clock.h"
 
 #include <stdio.h>
 
@@ -180,18 +181,21 @@ static void check_api_service(struct check *c, const struct json *v)
     buf_release(&wanted);
 }
 
-static void fill_status(struct json_doc *d, struct json *o)
+/* Nothing probes a local APIService, so it becomes available with the write that makes it local. */
+static void fill_status(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
 {
     static const char *const words[][2] = {{"type", "Available"},
                                            {"status", "True"},
                                            {"reason", "Local"},
                                            {"message", "Local APIServices are always available"}};
-    if (json_at(o, "spec.service") != NULL)
+    char now[TIME_TEXT_MAX];
+    if (json_at(o, "spec.service") != NULL || (old != NULL && json_at(old, "spec.service") == NULL))
         return;
+    time_format(now_us, 0, now);
     struct json *list = json_new_array(d), *condition = json_new_object(d), *status = json_new_object(d);
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         json_set_str(d, condition, words[i][0], words[i][1]);
-    json_set_string(d, condition, "lastTransitionTime", json_string_at(o, "metadata.creationTimestamp"));
+    json_set_str(d, condition, "lastTransitionTime", now);
     json_append(list, condition);
     json_set(d, status, "conditions", list);
     json_set(d, o, "status", status);
@@ -253,7 +257,7 @@ const struct kind kind_apiservice = {
     .columns = columns,
     .row = row,
     .check_name = name_check_path_segment,
-    .prepare_create = fill_status,
+    .complete = fill_status,
     .update_needs_version = true,
     .no_generation = true,
     .status_keeps = KEPT_ALL,

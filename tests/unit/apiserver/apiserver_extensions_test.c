@@ -282,6 +282,20 @@ static void away(void **state)
     expect(f, "GET /apis/example.com/v1", "", 404, "404 page not found");
 }
 
+static void the_order_of_versions_and_the_way_back(void **state)
+{
+#define VERSION(v) "{'metadata':{'name':'" v ".example.com'},'spec':{'group':'example.com','version':'" v "'," SPEC "}}"
+    static const struct expectation rows[] = {
+        {"POST " SERVICES, VERSION("v1beta1"), 201, ""},
+        {"POST " SERVICES, VERSION("v1beta2"), 201, ""},
+        {"GET /apis/example.com", "", 200, "'preferredVersion':{'groupVersion':'example.com/v1beta2'"},
+        {"GET " SERVICES "/v1beta1.example.com", "", 200, "'reason':'ServiceNotFound'"},
+        {"PATCH " SERVICES "/v1beta1.example.com", "{'spec':{'service':null}}", 200, ""},
+        {"GET " SERVICES "/v1beta1.example.com", "", 200, "'reason':'Local'"},
+    };
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -292,6 +306,7 @@ int main(void)
         cmocka_unit_test(its_openapi_2),
         cmocka_unit_test(who_asks),
         cmocka_unit_test_setup_teardown(away, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_order_of_versions_and_the_way_back, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
