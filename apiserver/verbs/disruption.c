@@ -61,6 +61,28 @@ static void say_insufficient(struct json_doc *d, struct json *budget, int64_t no
     json_append(list, made);
 }
 
+/* The counts of a budget whose controller has failed are stale, and would mislead. */
+static void explain_exhausted(struct slice name, const struct json *status, struct buf *out)
+{
+    const struct json *allowed = condition_find(status, "DisruptionAllowed");
+    const struct slice reason = json_string_at(allowed, "reason"), message = json_string_at(allowed, "message");
+    const bool explained = slice_is(json_string_at(allowed, "status"), "False") && message.size > 0,
+               failed = explained && slice_is(reason, "SyncFailed");
+    const int64_t desired = json_int_at(status, "desiredHealthy", 0), healthy = json_int_at(status, "currentHealthy", 0);
+
+    buf_printf(out, "The disruption budget %.*s ", SLICE_ARGS(name));
+    if (!failed && healthy <= desired) {
+        buf_printf(out, "needs %" PRId64 " healthy pods and has %" PRId64 " currently", desired, healthy);
+        return;
+    }
+
+    buf_append_str(out, "does not allow evicting pods currently");
+    if (failed)
+        buf_printf(out, " because it failed sync: %.*s", SLICE_ARGS(message));
+    else if (explained)
+        buf_printf(out, " (%.*s): %.*s", SLICE_ARGS(reason), SLICE_ARGS(message));
+}
+
 static int spend(struct json_doc *d, struct json *budget, struct slice pod, int64_t now_us, struct failure *f)
 {
     struct slice name = json_string_at(budget, "metadata.name");
@@ -78,9 +100,7 @@ static int spend(struct json_doc *d, struct json *budget, struct slice pod, int6
                         allowed < 0 ? "pdb disruptions allowed is negative"
                                     : "DisruptedPods map too big - too many evictions not confirmed by PDB controller");
     } else if (allowed == 0) {
-        buf_printf(&text, "The disruption budget %.*s needs %" PRId64 " healthy pods and has %" PRId64 " currently",
-                   SLICE_ARGS(name), json_int_at(status, "desiredHealthy", 0),
-                   json_int_at(status, "currentHealthy", 0));
+        explain_exhausted(name, status, &text);
         code = too_many(f, 0, text.data);
     }
     buf_release(&text);

@@ -242,8 +242,48 @@ static void take_metadata(struct json_doc *d, struct json *pod, const struct jso
     }
 }
 
-int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json *old, const struct json *body,
-              struct verb_result *ret, struct failure *f)
+/* The conflict names the subresource. `why` follows the pod's name. */
+static int refuse_binding(const struct verb_facts *v, struct failure *f, const char *why)
+{
+    f->details_kind = "pods/binding";
+    failure_about(f, v->kind, v->name);
+    return failure_set(f, ERR_CONFLICT, "Operation cannot be fulfilled on pods/binding \"%.*s\": pod %.*s %s",
+                       SLICE_ARGS(v->name), SLICE_ARGS(v->name), why);
+}
+
+static int check_bindable(const struct verb_facts *v, const struct json *pod, struct failure *f)
+{
+    const struct slice bound = json_string_at(pod, "spec.nodeName");
+    if (json_at(pod, "metadata.deletionTimestamp") != NULL)
+        return refuse_binding(v, f, "is being deleted, cannot be assigned to a host");
+    if (json_size(json_at(pod, "spec.schedulingGates")) > 0)
+        return refuse_binding(v, f, "has non-empty .spec.schedulingGates");
+    if (bound.size == 0)
+        return 0;
+
+    char *why = mem_printf("is already assigned to node \"%.*s\"", SLICE_ARGS(bound));
+    const int code = refuse_binding(v, f, why);
+    mem_free(why);
+    return code;
+}
+
+/* A scheduler names the pod that it has decided on. */
+static int binding_preconditions(const struct verb_facts *v, const struct json *binding, const struct json *pod,
+                                 int64_t revision, struct failure *f)
+{
+    const struct slice name = json_string_at(binding, "metadata.name"), uid = json_string_at(binding, "metadata.uid"),
+                       version = json_string_at(binding, "metadata.resourceVersion");
+    if (name.size > 0 && !slice_equal(name, v->name))
+        return failure_set(f, ERR_BAD_REQUEST, "name in URL does not match name in Binding object");
+    if (uid.size > 0 && !slice_equal(uid, json_string_at(pod, "metadata.uid")))
+        return failure_conflict_with(f, v->kind, v->name,
+                                     ": Precondition failed: UID in precondition: %.*s, UID in object meta: %.*s",
+                                     SLICE_ARGS(uid), SLICE_ARGS(json_string_at(pod, "metadata.uid")));
+    return version.size == 0 ? 0 : verb_preconditions(v, pod, revision, SLICE(""), version, f);
+}
+
+int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+              const struct json *body, struct verb_result *ret, struct failure *f)
 {
     struct json *binding = NULL;
     struct err why;
@@ -252,32 +292,13 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
     schema_check(&f->check, kind_binding.type, binding);
     if (f->check.count > 0)
         return failure_invalid(f, &kind_binding, v->name);
-    struct slice node = json_string_at(binding, "target.name"), bound = json_string_at(old, "spec.nodeName");
-    struct slice uid = json_string_at(binding, "metadata.uid");
-    if (uid.size > 0 && !slice_equal(uid, json_string_at(old, "metadata.uid")))
-        return failure_conflict_with(f, v->kind, v->name,
-                                     ": Precondition failed: UID in precondition: %.*s, UID in object meta: %.*s",
-                                     SLICE_ARGS(uid), SLICE_ARGS(json_string_at(old, "metadata.uid")));
-    if (json_at(old, "metadata.deletionTimestamp") != NULL)
-        return failure_conflict_with(f, v->kind, v->name, ": pod %.*s is being deleted, cannot be assigned to a host",
-                                     SLICE_ARGS(v->name));
-    if (json_size(json_at(old, "spec.schedulingGates")) > 0) {
-        f->details_kind = "pods/binding";
-        failure_about(f, v->kind, v->name);
-        return failure_set(f, ERR_CONFLICT,
-                           "Operation cannot be fulfilled on pods/binding \"%.*s\": pod %.*s has non-empty "
-                           ".spec.schedulingGates",
-                           SLICE_ARGS(v->name), SLICE_ARGS(v->name));
-    }
-    if (bound.size > 0) {
-        f->details_kind = "pods/binding";
-        failure_about(f, v->kind, v->name);
-        return failure_set(
-            f, ERR_CONFLICT,
-            "Operation cannot be fulfilled on pods/binding \"%.*s\": pod %.*s is already assigned to node "
-            "\"%.*s\"",
-            SLICE_ARGS(v->name), SLICE_ARGS(v->name), SLICE_ARGS(bound));
-    }
+    int code = binding_preconditions(v, binding, old, old_revision, f);
+    if (code == 0)
+        code = check_bindable(v, old, f);
+    if (code != 0)
+        return code;
+
+    const struct slice node = json_string_at(binding, "target.name");
     struct json *o = json_share(d, old);
     json_set_string(d, json_ensure_object(d, o, "spec"), "nodeName", node);
     admission_binding(v, d, binding);

@@ -16,8 +16,8 @@ void subresource_check(const struct verb_facts *v, struct check *c, const struct
 bool subresource_counts(const struct verb_facts *v);
 
 /* pods/binding: `body` is the Binding. */
-int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json *old, const struct json *body,
-              struct verb_result *ret, struct failure *f);
+int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+              const struct json *body, struct verb_result *ret, struct failure *f);
 
 /* The Scale of an object, and the object as a Scale, or a patch of one, wants it. */
 int scale_of(const struct json *object, const struct kind *k, int64_t revision, struct json_doc *d, struct json **ret);

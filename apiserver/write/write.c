@@ -373,7 +373,7 @@ static int change_old(struct api_request *r)
             return verb_apply(v, r->doc, old, w->revision, w->body, w->force, &w->result, &r->failure);
         return verb_patch(v, r->doc, old, w->revision, w->patch, w->body, &w->result, &r->failure);
     case WRITE_DELETE: return verb_delete(v, r->doc, old, w->revision, &w->options, &w->result, &r->failure);
-    case WRITE_BIND: return verb_bind(v, r->doc, old, w->body, &w->result, &r->failure);
+    case WRITE_BIND: return verb_bind(v, r->doc, old, w->revision, w->body, &w->result, &r->failure);
     case WRITE_SCALE: return verb_scale(v, r->doc, old, w->revision, w->body, &w->result, &r->failure);
     default: return verb_scale_patch(v, r->doc, old, w->revision, w->patch, w->body, w->force, &w->result, &r->failure);
     }

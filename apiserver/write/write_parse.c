@@ -231,6 +231,11 @@ static int parse_eviction(struct api_request *r)
     if (code == 0 && name.size > 0 && !slice_equal(name, r->route.name))
         code =
             failure_set(&r->failure, ERR_BAD_REQUEST, "name in URL does not match name in Eviction object");
+    if (code == 0 && json_bool_at(eviction, "deleteOptions." IGNORE_READ_ERROR, false)) {
+        check_fail_shown(&r->failure.check, "deleteOptions." IGNORE_READ_ERROR, CHECK_INVALID, "true",
+                         "can not be set for pod eviction, try after removing the option");
+        code = failure_invalid(&r->failure, &kind_eviction, r->route.name);
+    }
     bool query = w->dry_run;
     if (code == 0)
         code = delete_options_rest(r, json_get(eviction, "deleteOptions"));

@@ -553,7 +553,6 @@ static bool view_init(const struct json *o, const struct elements *containers, s
         if (terminated != NULL && json_int_at(terminated, "exitCode", 0) == 0)
             continue;
         if (sidecar && json_bool_at(i.value, "started", false)) {
-            v->total++;
             v->ready += json_bool_at(i.value, "ready", false) ? 1 : 0;
             continue;
         }
@@ -611,6 +610,8 @@ static void view(const struct json *o, struct pod_view *v)
 {
     struct slice reason = json_string_at(o, "status.reason");
     v->total = json_size(json_at(o, "spec.containers"));
+    for (struct json_iterator i = json_iterate(json_at(o, "spec.initContainers")); json_next(&i);)
+        v->total += slice_is(json_string_at(i.value, "restartPolicy"), "Always") ? 1 : 0;
     buf_append_slice(&v->reason, reason.size > 0 ? reason : json_string_at(o, "status.phase"));
     struct json_iterator i = json_iterate(json_at(o, "status.conditions"));
     while (json_next(&i)) {
@@ -705,6 +706,8 @@ static void prepare_create(struct json_doc *d, struct json *o)
 static int64_t grace_seconds(const struct json *o, int64_t asked)
 {
     struct slice phase = json_string_at(o, "status.phase");
+    if (asked > 0 && json_at(o, "metadata.deletionTimestamp") != NULL) /* its node may still be cleaning up */
+        return asked;
     if (json_string_at(o, "spec.nodeName").size == 0 || slice_is(phase, "Succeeded") || slice_is(phase, "Failed"))
         return 0;
     return asked >= 0 ? asked : json_int_at(o, "spec.terminationGracePeriodSeconds", 30);

@@ -114,10 +114,35 @@ static void test_budget_pays(void **state)
     const struct json *cause = json_element(json_at(v, "details.causes"), 0);
     assert_string_equal(json_string_at(cause, "reason").data, "DisruptionBudget");
     assert_string_equal(json_string_at(cause, "message").data,
-                        "The disruption budget guard needs 2 healthy pods and has 3 currently");
+                        "The disruption budget guard does not allow evicting pods currently");
     assert_int_equal(evict(f, "a", "", d, &v), 201);     /* on its way already */
     assert_int_equal(evict(f, "waits", "", d, &v), 201); /* never ran */
     assert_int_equal(evict(f, "ghost", "", d, &v), 404);
+    json_doc_free(d);
+}
+
+static void test_budget_explains(void **state)
+{
+    static const char *const rows[][2] = {
+        {"", "needs 2 healthy pods and has 2 currently"},
+        {"{\"type\":\"DisruptionAllowed\",\"status\":\"False\",\"reason\":\"SyncFailed\",\"message\":\"no scale\","
+         "\"lastTransitionTime\":\"2026-01-01T00:00:00Z\"}",
+         "does not allow evicting pods currently because it failed sync: no scale"},
+    };
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    pod(f, "a", "True");
+    budget(f, "guard", ",\"minAvailable\":2", "{\"observedGeneration\":1,\"currentHealthy\":2,\"desiredHealthy\":2}");
+
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char patch[256];
+        (void)snprintf(patch, sizeof patch, "{\"status\":{\"conditions\":[%s]}}", rows[i][0]); /* fits */
+        assert_int_equal(ask(f, "PATCH " PDBS "/guard/status", patch, d, &v), 200);
+        direct_run_ms(&f->d, 50);
+        assert_int_equal(evict(f, "a", "", d, &v), 429);
+        assert_non_null(strstr(json_string_at(json_element(json_at(v, "details.causes"), 0), "message").data, rows[i][1]));
+    }
     json_doc_free(d);
 }
 
@@ -349,6 +374,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_members_twice, setup, teardown),
         cmocka_unit_test_setup_teardown(test_collection_pages, setup, teardown),
         cmocka_unit_test_setup_teardown(test_budget_pays, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_budget_explains, setup, teardown),
         cmocka_unit_test_setup_teardown(test_budget_exceptions, setup, teardown),
         cmocka_unit_test_setup_teardown(test_names, setup, teardown),
         cmocka_unit_test_setup_teardown(test_deletions, setup, teardown),
