@@ -7,6 +7,8 @@
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
+#include <ctype.h>
+
 static void check_data(struct check *c, const struct json *v)
 {
     if (json_type(v) != JSON_OBJECT)
@@ -42,21 +44,27 @@ static const struct column columns[] = {
     {.name = NULL},
 };
 
+/* As kubectl names an object: "statefulset.apps/web". */
+static void owner_text(const struct json *owner, struct buf *out)
+{
+    struct slice version = json_string_at(owner, "apiVersion");
+    const struct slice kind = json_string_at(owner, "kind"), group = slice_cut(&version, '/');
+    for (size_t i = 0; i < kind.size; i++)
+        buf_append_char(out, (char)tolower((unsigned char)kind.data[i]));
+    if (version.data != NULL)
+        buf_printf(out, ".%.*s", SLICE_ARGS(group));
+    buf_printf(out, "/%.*s", SLICE_ARGS(json_string_at(owner, "name")));
+}
+
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
+    struct buf owner = {0};
     cells_add(out, json_string_at(o, "metadata.name"));
-    struct slice owner = {NULL, 0}, kind = {NULL, 0};
-    struct json_iterator i = json_iterate(json_at(o, "metadata.ownerReferences"));
-    while (json_next(&i)) {
-        if (!json_bool_at(i.value, "controller", false))
-            continue;
-        owner = json_string_at(i.value, "name");
-        kind = json_string_at(i.value, "kind");
-    }
-    if (owner.size > 0)
-        cells_printf(out, "%.*s/%.*s", SLICE_ARGS(kind), SLICE_ARGS(owner));
-    else
-        cells_str(out, "<none>");
+    for (struct json_iterator i = json_iterate(json_at(o, "metadata.ownerReferences")); json_next(&i);)
+        if (owner.size == 0 && json_bool_at(i.value, "controller", false))
+            owner_text(i.value, &owner);
+    cells_or(out, buf_slice(&owner), "<none>");
+    buf_release(&owner);
     cells_int(out, json_int_at(o, "revision", 0));
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
 }

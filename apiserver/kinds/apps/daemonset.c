@@ -5,6 +5,7 @@
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/decimal.h"
 #include "common/saturate.h"
 
 #include <inttypes.h>
@@ -224,7 +225,12 @@ static const struct type type_daemon_set = {.name = "DaemonSet",
                                             .fields = fields_daemon_set,
                                             .fill = fill_daemon_set};
 
-static void prepare_create(struct json_doc *d, struct json *o) { set_template_generation(d, o, 1); }
+/* A restored DaemonSet continues to count, so that no pod that it adopts has a number that comes again. */
+static void prepare_create(struct json_doc *d, struct json *o)
+{
+    const struct slice given = json_string(json_get(json_at(o, "metadata.annotations"), TEMPLATE_GENERATION));
+    set_template_generation(d, o, MAX(decimal_parse(given, INT32_MAX), (int64_t)1));
+}
 
 static void prepare_update(struct json_doc *d, struct json *o, const struct json *old)
 {

@@ -4,6 +4,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
@@ -78,9 +79,30 @@ static void check_claim_names(struct check *c, const struct json *templates)
     check_mark_strict(c, first);
 }
 
+/* The controller replaces these parts of the template, so they may hold placeholders. */
+static void forgive_replaced(struct check *c, const struct json *v)
+{
+    check_move(c, "template.spec.hostname", NULL);
+    if (json_string_at(v, "serviceName").size > 0)
+        check_move(c, "template.spec.subdomain", NULL);
+
+    struct names claims = {.count = 0};
+    for (struct json_iterator i = json_iterate(json_get(v, "volumeClaimTemplates")); json_next(&i);)
+        (void)names_add(&claims, json_string_at(i.value, "metadata.name")); /* a duplicate is harmless */
+    for (struct json_iterator i = json_iterate(json_at(v, "template.spec.volumes")); json_next(&i);) {
+        const size_t mark = check_enter_item(c, "template.spec.volumes", i.position - 1);
+        if (names_have(&claims, json_string_at(i.value, "name")))
+            check_move(c, "", NULL);
+        check_leave(c, mark);
+    }
+    names_release(&claims);
+}
+
 static void check_spec(struct check *c, const struct json *v)
 {
     c->claim_templates = NULL;
+    if (c->count > 0)
+        forgive_replaced(c, v);
     check_claim_names(c, json_get(v, "volumeClaimTemplates"));
     check_pods_spec(c, v, "statefulset", "StatefulSet");
 }
