@@ -1,6 +1,7 @@
 /* Event, core/v1. */
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/core/core.h"
@@ -98,7 +99,7 @@ const struct column event_columns[] = {
 
 static struct slice last_seen(const struct json *o)
 {
-    static const char *const times[] = {"series.lastObservedTime", "lastTimestamp", "eventTime"};
+    static const char *const times[] = {"series.lastObservedTime", "lastTimestamp", "firstTimestamp", "eventTime"};
     for (size_t i = 0; i < ARRAY_LEN(times); i++) {
         if (json_string_at(o, times[i]).size > 0)
             return json_string_at(o, times[i]);
@@ -111,17 +112,17 @@ static void object_text(const struct json *o, struct buf *out)
     struct slice kind = json_string_at(o, "involvedObject.kind");
     for (size_t i = 0; i < kind.size; i++)
         buf_append_char(out, kind.data[i] >= 'A' && kind.data[i] <= 'Z' ? (char)(kind.data[i] + 32) : kind.data[i]);
-    buf_append_char(out, '/');
-    buf_append_slice(out, json_string_at(o, "involvedObject.name"));
+    if (json_string_at(o, "involvedObject.name").size > 0)
+        buf_printf(out, "/%.*s", SLICE_ARGS(json_string_at(o, "involvedObject.name")));
 }
 
 static void source_text(const struct json *o, struct buf *out)
 {
     struct slice component = json_string_at(o, "source.component"), host = json_string_at(o, "source.host");
-    if (component.size == 0) {
+    if (component.size == 0)
         component = json_string_at(o, "reportingComponent");
+    if (host.size == 0)
         host = json_string_at(o, "reportingInstance");
-    }
     buf_append_slice(out, component);
     if (host.size > 0)
         buf_printf(out, ", %.*s", SLICE_ARGS(host));
@@ -141,10 +142,19 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     source_text(o, &text);
     cells_add(out, buf_slice(&text));
     buf_release(&text);
-    cells_add(out, json_string_at(o, "message"));
+    cells_add(out, go_trim(json_string_at(o, "message")));
     cells_age(out, first.size > 0 ? first : json_string_at(o, "eventTime"), now);
     cells_int(out, MAX(json_int_at(o, "series.count", json_int_at(o, "count", 1)), (int64_t)1));
     cells_add(out, json_string_at(o, "metadata.name"));
+}
+
+/* The garbage collector does not watch Events, so it would never remove its finalizers. */
+static void prepare_delete(struct json_doc *d, struct json *object)
+{
+    (void)d;
+    for (struct json_iterator i = json_iterate(json_at(object, "metadata.finalizers")); json_next(&i);)
+        if (is_one_of(json_string(i.value), WORDS("orphan", "foregroundDeletion")))
+            json_iterator_remove(&i);
 }
 
 static const char *const short_names[] = {"ev", NULL};
@@ -178,6 +188,7 @@ const struct kind kind_event = {
     .selectable = selectable,
     .columns = event_columns,
     .row = row,
+    .prepare_delete = prepare_delete,
     .update_creates = true,
     .expires = true,
     .cached_on_demand = true,

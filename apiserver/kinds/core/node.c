@@ -492,22 +492,30 @@ static void status_text(const struct json *o, struct buf *out)
         buf_append_str(out, ",SchedulingDisabled");
 }
 
+static void add_role(struct slice role, struct buf *out)
+{
+    if (role.size > 0)
+        buf_printf(out, "%s%.*s", out->size > 0 ? "," : "", SLICE_ARGS(role));
+}
+
+/* Sorted, and each once. The labels are sorted, so only the role of the older label needs a place. */
 static void roles_text(const struct json *o, struct buf *out)
 {
-    struct slice prefix = SLICE("node-role.kubernetes.io/");
-    struct json_iterator i = json_iterate(json_at(o, "metadata.labels"));
-    while (json_next(&i)) {
-        struct slice role = {0};
-        if (slice_has_prefix(i.key, prefix))
-            role = slice_from(i.key, prefix.size);
-        else if (slice_is(i.key, "kubernetes.io/role"))
-            role = json_string(i.value);
-        if (role.size == 0)
+    const struct slice prefix = SLICE("node-role.kubernetes.io/");
+    const struct json *labels = json_at(o, "metadata.labels");
+    struct slice older = json_string(json_get(labels, "kubernetes.io/role"));
+    for (struct json_iterator i = json_iterate(labels); json_next(&i);) {
+        if (!slice_has_prefix(i.key, prefix))
             continue;
-        if (out->size > 0)
-            buf_append_char(out, ',');
-        buf_append_slice(out, role);
+        const struct slice role = slice_from(i.key, prefix.size);
+        const int order = slice_compare(older, role);
+        if (order < 0)
+            add_role(older, out);
+        if (order <= 0)
+            older.size = 0;
+        add_role(role, out);
     }
+    add_role(older, out);
 }
 
 static struct slice address(const struct json *o, const char *type)

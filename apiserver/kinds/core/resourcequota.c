@@ -293,16 +293,14 @@ static const struct column columns[] = {
 static void amounts(const struct json *o, bool limits, struct cells *out)
 {
     struct buf text = {0};
-    struct json_iterator i = json_iterate(json_at(o, "spec.hard"));
+    struct json_iterator i = json_iterate(json_at(o, "status.hard"));
     const struct json *all_used = json_at(o, "status.used");
-    const struct json *all_hard = json_at(o, "status.hard");
     while (json_next(&i)) {
         if (slice_has_prefix(i.key, SLICE("limits.")) != limits)
             continue;
         struct slice used = json_string(json_get_slice(all_used, i.key));
-        struct slice hard = json_string(json_get_slice(all_hard, i.key));
         buf_printf(&text, "%s%.*s: %.*s/%.*s", text.size == 0 ? "" : ", ", SLICE_ARGS(i.key),
-                   SLICE_ARGS(used.size == 0 ? SLICE("0") : used), SLICE_ARGS(hard.size == 0 ? SLICE("0") : hard));
+                   SLICE_ARGS(used.size == 0 ? SLICE("0") : used), SLICE_ARGS(json_string(i.value)));
     }
     cells_add(out, buf_slice(&text));
     buf_release(&text);

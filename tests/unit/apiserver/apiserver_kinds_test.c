@@ -786,6 +786,43 @@ static void test_limits_and_quotas(void **state)
     json_doc_free(d);
 }
 
+static void test_cells(void **state)
+{
+    static const struct {
+        const char *path, *object, *cells;
+    } rows[] = {
+        {"/api/v1/namespaces/default/serviceaccounts",
+         "{\"metadata\":{\"name\":\"default\"}}",
+         "[\"default\",0,\"0s\"]"},
+        {"/api/v1/namespaces/default/pods",
+         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}],"
+         "\"initContainers\":[{\"name\":\"s\",\"image\":\"i\",\"restartPolicy\":\"Always\"}]}}",
+         "[\"p\",\"0/2\",\"Pending\",\"0\",\"0s\",\"<none>\",\"<none>\",\"<none>\",\"<none>\"]"},
+        {"/apis/apps/v1/namespaces/default/controllerrevisions",
+         "{\"metadata\":{\"name\":\"r\",\"ownerReferences\":[{\"apiVersion\":\"apps/v1\","
+         "\"kind\":\"StatefulSet\",\"name\":\"s\",\"uid\":\"u\",\"controller\":true}]},\"data\":{}}",
+         "[\"r\",\"statefulset.apps/s\",0,\"0s\"]"},
+        {"/api/v1/namespaces/default/resourcequotas",
+         "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"pods\":\"1\"}}}",
+         "[\"q\",\"\",\"\",\"0s\"]"},
+        {"/api/v1/namespaces/default/events",
+         "{\"metadata\":{\"name\":\"e\"},\"involvedObject\":{\"kind\":\"Pod\",\"namespace\":\"default\"},"
+         "\"message\":\" m \",\"source\":{\"component\":\"c\"},\"reportingInstance\":\"i\"}",
+         "[\"<unknown>\",\"\",\"\",\"pod\",\"\",\"c, i\",\"m\",\"<unknown>\",1,\"e\"]"},
+        {"/api/v1/nodes",
+         "{\"metadata\":{\"name\":\"n\",\"labels\":{\"kubernetes.io/role\":\"b\","
+         "\"node-role.kubernetes.io/a\":\"\",\"node-role.kubernetes.io/b\":\"\"}}}",
+         "[\"n\",\"Unknown\",\"a,b\",\"0s\",\"\",\"<none>\",\"<none>\","
+         "\"<unknown>\",\"<unknown>\",\"<unknown>\"]"},
+    };
+    struct json_doc *d = json_doc_new();
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        (void)make(*state, d, rows[i].path, rows[i].object); /* only its row matters */
+        shows(*state, rows[i].path, rows[i].cells);
+    }
+    json_doc_free(d);
+}
+
 static void test_budgets(void **state)
 {
     struct fixture *f = *state;
@@ -904,6 +941,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_default_classes, setup, teardown),
         cmocka_unit_test_setup_teardown(test_limits_and_quotas, setup, teardown),
         cmocka_unit_test_setup_teardown(test_budgets, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cells, setup, teardown),
         cmocka_unit_test_setup_teardown(test_component_statuses, setup, teardown),
         cmocka_unit_test_setup_teardown(test_component_statuses_of_a_client_that_left, setup, teardown),
     };
