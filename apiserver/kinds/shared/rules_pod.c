@@ -172,6 +172,15 @@ static void check_ephemeral_fields(struct check *c, const struct json *container
     }
 }
 
+static void check_ephemeral_volumes(struct check *c, const struct json *container)
+{
+    const size_t first = c->count;
+    check_recursive_mounts(c, container);
+    if (json_get(container, "volumeDevices") != NULL && !json_bool_at(c->pod_spec, "hostUsers", true))
+        check_fail_at(c, "volumeDevices", CHECK_FORBIDDEN, NULL, "when `hostUsers` is false");
+    check_mark_strict(c, first);
+}
+
 /* `others`: the names of the containers and init containers. */
 static void check_ephemeral_containers(struct check *c, const struct json *v, const struct map *volumes,
                                        const struct map *others)
@@ -189,6 +198,7 @@ static void check_ephemeral_containers(struct check *c, const struct json *v, co
         if (json_string(target).size > 0 && map_get(others, json_string(target)) == NULL)
             check_fail_at(c, "targetContainerName", CHECK_NOT_FOUND, target, "%s", "");
         check_ephemeral_fields(c, i.value);
+        check_ephemeral_volumes(c, i.value);
         check_leave(c, mark);
     }
 }

@@ -49,6 +49,14 @@ static void check_nomination(struct check *c, const struct json *pod, const stru
     check_mark_strict(c, first);
 }
 
+/* A write to the status can change annotations too. */
+static void check_annotation_values(struct check *c, const struct json *pod)
+{
+    const size_t first = c->count;
+    check_pod_annotations(c, pod);
+    check_mark_strict(c, first);
+}
+
 static void check_user(struct check *c, const struct json *v)
 {
     check_member(c, v, "uid", check_id);
@@ -110,6 +118,7 @@ void check_pod_status(struct check *c, const struct json *pod, const struct json
                       *first = json_get(json_element(json_at(pod, "status.hostIPs"), 0), "ip");
     check_items(c, pod, "status.conditions", check_condition);
     check_nomination(c, pod, old);
+    check_annotation_values(c, pod);
     check_member(c, pod, "status", check_generation);
     if (json_at(old, "status.qosClass") != NULL && !json_equal(class, json_at(old, "status.qosClass")))
         check_fail_at(c, "status.qosClass", CHECK_INVALID, class, "field is immutable");
