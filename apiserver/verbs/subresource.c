@@ -95,6 +95,8 @@ static void keep_metadata(const struct kind *k, struct json_doc *d, struct json 
     for (size_t i = 0; i < ARRAY_LEN(keepable); i++)
         if (k->status_keeps & keepable[i].flag)
             member_keep(d, json_get(o, "metadata"), json_get(old, "metadata"), keepable[i].name);
+    if (k->status_keeps == KEPT_ALL)
+        member_keep(d, json_get(o, "metadata"), json_get(old, "metadata"), "annotations");
 }
 
 void subresource_complete(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)

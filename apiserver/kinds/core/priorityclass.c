@@ -120,4 +120,5 @@ const struct kind kind_priorityclass = {
     .columns = columns,
     .row = row,
     .check_update = check_update,
+    .permanent = WORDS("system-node-critical", "system-cluster-critical"), /* the cluster's own pods need them */
 };

@@ -57,8 +57,56 @@ static void binding_of_a_terminating_pod(void **state)
     expect(*state, "DELETE " NS "/pods/p", "", 200, "");
 
     expect(*state, "POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'n'}}", 409,
-           "is being deleted");
+           "pods/binding \\\"p\\\": pod p is being deleted");
 }
+
+static void binding_of_another_pod(void **state)
+{
+    create_account(*state);
+    expect(*state, "POST " NS "/pods", POD("", ""), 201, "");
+
+    expect(*state, "POST " NS "/pods/p/binding", "{'metadata':{'name':'q'},'target':{'name':'n'}}", 400,
+           "does not match name in Binding");
+    expect(*state, "POST " NS "/pods/p/binding",
+           "{'metadata':{'name':'p','resourceVersion':'1'},'target':{'name':'n'}}", 409, "has been modified");
+}
+
+/* --- deletions --- */
+
+static void unsafe_eviction(void **state)
+{
+    expect(*state, "POST " NS "/pods/p/eviction", "{'metadata':{'name':'p'},'deleteOptions':" UNSAFE "}", 422,
+           "can not be set for pod eviction");
+}
+
+static void second_deletion_of_a_finished_pod(void **state)
+{
+    create_account(*state);
+    expect(*state, "POST " NS "/pods", POD("", ",'nodeName':'n'"), 201, "");
+    expect(*state, "DELETE " NS "/pods/p", "", 200, "");
+    expect(*state, "PATCH " NS "/pods/p/status", "{'status':{'phase':'Failed'}}", 200, "");
+
+    expect(*state, "DELETE " NS "/pods/p", "{'gracePeriodSeconds':20}", 200, "");
+    expect(*state, "GET " NS "/pods/p", "", 200, "\"deletionGracePeriodSeconds\":20");
+    expect(*state, "DELETE " NS "/pods/p", "{'gracePeriodSeconds':0}", 200, "");
+    expect(*state, "GET " NS "/pods/p", "", 404, "");
+}
+
+static void deletion_of_a_system_priority_class(void **state)
+{
+    expect(*state, "DELETE /apis/scheduling.k8s.io/v1/priorityclasses/system-node-critical", "", 403, "may not");
+    expect(*state, "DELETE /apis/scheduling.k8s.io/v1/priorityclasses/system-cluster-critical", "", 403, "may not");
+}
+
+static void foreground_deletion_of_an_event(void **state)
+{
+    expect(*state, "POST " NS "/events", "{'metadata':{'name':'e'},'involvedObject':{'namespace':'default'}}", 201, "");
+
+    expect(*state, "DELETE " NS "/events/e", "{'propagationPolicy':'Foreground'}", 200, "");
+    expect(*state, "GET " NS "/events/e", "", 404, "");
+}
+
+/* --- scale --- */
 
 static void scale_of_an_old_version(void **state)
 {
@@ -205,6 +253,11 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(writes_for_another_uid),
         CASE(binding_of_a_terminating_pod),
+        CASE(binding_of_another_pod),
+        CASE(unsafe_eviction),
+        CASE(second_deletion_of_a_finished_pod),
+        CASE(deletion_of_a_system_priority_class),
+        CASE(foreground_deletion_of_an_event),
         CASE(scale_of_an_old_version),
         CASE(create_in_a_removed_namespace),
         CASE(create_in_a_replaced_namespace),
