@@ -61,7 +61,7 @@ static void find_current(struct rollout *r)
 {
     const struct json *template = plain_template(r->plan->doc, r->deployment);
     for (size_t i = 0; i < r->count && r->current == NULL; i++)
-        if (json_equal(plain_template(r->plan->doc, r->sets[i].tree), template))
+        if (template_equal(plain_template(r->plan->doc, r->sets[i].tree), template))
             r->current = &r->sets[i];
 }
 

@@ -138,7 +138,7 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
     struct json *data = data_of(p->doc, set), *stable = stable_data(p->doc, data);
     int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number, next = saturate_add(newest, 1);
     for (size_t i = ret->count; i-- > 0 && ret->update == NULL;)
-        if (json_equal(stable_data(p->doc, json_get(ret->list[i].tree, "data")), stable))
+        if (template_equal(stable_data(p->doc, json_get(ret->list[i].tree, "data")), stable))
             ret->update = &ret->list[i];
     if (json_at(set, "metadata.deletionTimestamp") != NULL)
         return;

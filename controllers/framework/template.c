@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/kube/names.h"
+#include "common/kube/quantity.h"
 #include "common/map.h"
 #include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
@@ -60,6 +61,44 @@ struct json *template_stable(struct json_doc *d, const struct json *template)
         add_null_time(d, json_at(i.value, "ephemeral.volumeClaimTemplate"));
     return copy;
 }
+
+/* The member `key` of the object `parent` is a quantity, or a map of them. */
+static bool holds_quantities(struct slice parent, struct slice key)
+{
+    static const char *const places[][2] = {{"resources", "limits"},
+                                            {"resources", "requests"},
+                                            {"spec", "overhead"},
+                                            {"emptyDir", "sizeLimit"},
+                                            {"resourceFieldRef", "divisor"}};
+    for (size_t i = 0; i < ARRAY_LEN(places); i++)
+        if (slice_is(parent, places[i][0]) && slice_is(key, places[i][1]))
+            return true;
+    return false;
+}
+
+static bool equal_at(struct slice name, const struct json *a, const struct json *b, bool quantities)
+{
+    struct quantity x, y;
+    if (json_equal(a, b))
+        return true;
+    if (json_type(a) != json_type(b))
+        return false;
+    if (json_type(a) != JSON_OBJECT && json_type(a) != JSON_ARRAY)
+        return quantities && quantity_parse(json_string(a), &x, NULL) == 0 &&
+               quantity_parse(json_string(b), &y, NULL) == 0 && quantity_compare(x, y) == 0;
+
+    bool equal = json_size(a) == json_size(b);
+    for (struct json_iterator i = json_iterate(a), k = json_iterate(b); equal && json_next(&i) && json_next(&k);) {
+        if (json_type(a) == JSON_ARRAY)
+            equal = equal_at(name, i.value, k.value, false);
+        else
+            equal = equal_at(i.key, i.value, slice_equal(i.key, k.key) ? k.value : json_get_slice(b, i.key),
+                             quantities || holds_quantities(name, i.key));
+    }
+    return equal;
+}
+
+bool template_equal(const struct json *a, const struct json *b) { return equal_at(SLICE(""), a, b, false); }
 
 void template_hash(const struct json *value, int64_t collisions, char text[TEMPLATE_HASH_BYTES])
 {

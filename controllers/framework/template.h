@@ -12,6 +12,10 @@ struct json *pod_of_template(struct json_doc *d, const struct json *owner, const
  * are compared and hashed in this form, so that the spelling replaces no pod. */
 struct json *template_stable(struct json_doc *d, const struct json *template);
 
+/* Equality of two templates, or of two objects that contain one. Quantities are compared by value, so that another
+ * spelling replaces no pod. */
+bool template_equal(const struct json *a, const struct json *b);
+
 /* A hash of ten characters for names and labels. It depends only on the value and the collision count. */
 #define TEMPLATE_HASH_BYTES 11
 void template_hash(const struct json *value, int64_t collisions, char text[TEMPLATE_HASH_BYTES]);

@@ -89,6 +89,20 @@ static void one_for_each_template(void **state)
     assert_int_equal(f->r.count, 2);
 }
 
+#define WITH_MEMORY(amount) "a:1\",\"resources\":{\"limits\":{\"memory\":\"" amount "\"}},\"workingDir\":\"/"
+
+static void another_spelling_is_no_change(void **state)
+{
+    struct fixture *f = *state;
+    sync(f, WITH_MEMORY("1Gi"));
+    carry_out(f, "r1");
+
+    sync(f, WITH_MEMORY("1073741824"));
+    assert_int_equal(f->plan->count, 0);
+    sync(f, WITH_MEMORY("1073741825"));
+    assert_int_equal(fake_plan_count(f->plan, PLAN_CREATE), 1);
+}
+
 static void old_one_comes_back(void **state)
 {
     struct fixture *f = *state;
@@ -180,6 +194,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(one_for_each_template, setup, teardown),
         cmocka_unit_test_setup_teardown(names_stay_as_released, setup, teardown),
+        cmocka_unit_test_setup_teardown(another_spelling_is_no_change, setup, teardown),
         cmocka_unit_test_setup_teardown(old_one_comes_back, setup, teardown),
         cmocka_unit_test_setup_teardown(history_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(name_is_taken, setup, teardown),
