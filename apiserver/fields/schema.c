@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/fields/quantity_spelling.h"
 #include "apiserver/fields/schema.h"
 #include "common/env/clock.h"
 #include "common/kube/quantity.h"
@@ -294,7 +295,8 @@ static int decode_quantity(struct decoder *x, const struct field *f, const struc
         buf_append_slice(&text, given); /* Kubernetes stores it whole; only computations cap it */
     else
         quantity_print(q, &text);
-    *ret = json_new_string(x->d, buf_slice(&text));
+    const bool stays = !slice_equal(given, buf_slice(&text)) && quantity_spelling_stays(given, f->shape == FIELD_MAP);
+    *ret = json_new_string(x->d, stays ? given : buf_slice(&text));
     buf_release(&text);
     return 0;
 }

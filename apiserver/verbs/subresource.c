@@ -3,7 +3,6 @@
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
-#include "apiserver/fields/quantity_spelling.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
@@ -145,8 +144,6 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
     if (p == NULL) {
         if (kinds_subresource(v->kind, SLICE("status")) != NULL)
             member_keep(d, o, old, "status");
-        if (stored->type->rules == NULL)
-            quantity_spelling_keep(d, stored->type, o, old);
         return;
     }
     struct json *made = writes_a_member(p, stored) ? NULL : json_share(d, old);

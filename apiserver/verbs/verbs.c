@@ -6,6 +6,7 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
+#include "apiserver/fields/quantity_spelling.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/managed/apply.h"
 #include "apiserver/verbs/release.h"
@@ -246,7 +247,8 @@ int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct jso
     release_hold_back(v, &f->check, o, old);
     release_keep_nulls(v, d, o, old);
     f->check.subresource = v->subresource;
-    int code = validate(v, o, old, f);
+    const bool aligns = old != NULL && !writes_status_alone(v);
+    int code = validate(v, o, aligns ? quantity_spelling_align(d, verb_stored_kind(v)->type, old, o) : old, f);
     if (code == 0 && (old == NULL || v->subresource == NULL))
         code = allocate(v, d, o, old, f);
     if (code == 0) /* of what will be there */

@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/fields/quantity_spelling.h"
 #include "apiserver/kinds/stored_text.h"
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
@@ -108,8 +109,10 @@ static int count_generation(const struct verb_facts *v, struct json_doc *d, stru
     struct json *meta = json_get(canonical, "metadata");
     *ret = canonical;
     const char *also = v->kind->generation_path;
-    if (v->kind->no_generation || !subresource_counts(v) ||
-        (same_spec(canonical, old) && (also == NULL || json_same(json_at(canonical, also), json_at(old, also)))))
+    if (v->kind->no_generation || !subresource_counts(v))
+        return 0;
+    if (same_spec(canonical, quantity_spelling_align(d, verb_stored_kind(v)->type, old, canonical)) &&
+        (also == NULL || json_same(json_at(canonical, also), json_at(old, also))))
         return 0;
     bool had = json_get(meta, "generation") != NULL;
     json_set_int(d, meta, "generation", saturate_add(json_int_at(old, "metadata.generation", 0), 1));
