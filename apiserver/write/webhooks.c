@@ -139,7 +139,7 @@ static void bind_again(struct api_request *r, const struct json *patched, const 
     w->binding = patched;
     w->hooks->made.changes += !json_equal(patched, before);
     buf_reset(&w->result.bytes);
-    (void)verb_bind(&w->facts, r->doc, w->tree, patched, &w->result, &r->failure);
+    (void)verb_bind(&w->facts, r->doc, w->tree, w->revision, patched, &w->result, &r->failure);
 }
 
 static int take_patch(struct api_request *r, struct hook *h, const struct kind *as, const struct json *operations)
