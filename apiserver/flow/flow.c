@@ -3,6 +3,7 @@
 
 #include "apiserver/flow/flow_parts.h"
 #include "apiserver/flow/shares.h"
+#include "apiserver/request/selected_name.h"
 #include "common/ledger.h"
 #include "common/mem.h"
 #include "common/siblings.h"
@@ -103,17 +104,27 @@ static bool asks(const struct api_request *r, const char *words)
     return query.size > 0 && memmem(query.data, query.size, words, strlen(words)) != NULL;
 }
 
+static bool begins_with_objects(const struct api_request *watch)
+{
+    struct buf version = {0};
+    const bool resumes =
+        request_query(watch, "resourceVersion", &version) && version.size > 0 && !slice_is(buf_slice(&version), "0");
+    buf_release(&version);
+    return !resumes || asks(watch, "sendInitialEvents");
+}
+
 /* Estimates how many objects the request reads. */
 static size_t objects_of(const struct api_request *r)
 {
     const struct route *route = &r->route;
     const enum route_verb verb = route->verb;
-    bool many =
-        verb == ROUTE_LIST || verb == ROUTE_DELETECOLLECTION || (verb == ROUTE_WATCH && asks(r, "sendInitialEvents"));
-    if (!many || r->entry == NULL || r->entry->cache == NULL || asks(r, "metadata.name"))
+    bool many = verb == ROUTE_LIST || verb == ROUTE_DELETECOLLECTION || (verb == ROUTE_WATCH && begins_with_objects(r));
+    if (!many || r->entry == NULL || r->entry->cache == NULL)
         return 1;
     size_t n = watch_cache_count_in(r->entry->cache, route->kind->namespaced ? route->namespace : SLICE(""));
     struct buf text = {0};
+    if (n > FLOW_OBJECTS_OF_SEAT && request_selected_name(r, &text).size > 0)
+        n = 1;
     if (n > FLOW_OBJECTS_OF_SEAT && !asks(r, "Selector=") && request_query(r, "limit", &text)) {
         long long limit = strtoll(text.data, NULL, 10);
         n = limit > 0 ? MIN(n, (size_t)limit) : n;

@@ -106,14 +106,16 @@ static bool names_resource(const struct flow_words *w, const struct route *r)
     return false;
 }
 
-/* An exact path, or a prefix that ends with '*' after a '/'. */
+/* A path also names all that lies below it, with or without a final '*'. */
 static bool names_path(const struct flow_words *w, struct slice path)
 {
     if (names(w, path))
         return true;
     for (size_t i = 0; i < w->count; i++) {
         struct slice one = w->list[i];
-        if (slice_has_suffix(one, SLICE("/*")) && slice_has_prefix(path, slice_of(one.data, one.size - 1)))
+        one.size -= slice_has_suffix(one, SLICE("*"));
+        one.size -= slice_has_suffix(one, SLICE("/"));
+        if (slice_has_prefix(path, one) && path.size > one.size && path.data[one.size] == '/')
             return true;
     }
     return false;
