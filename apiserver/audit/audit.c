@@ -12,8 +12,12 @@
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/policy.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "apiserver/request/request.h"
+#include "apiserver/request/selected_name.h"
 #include "common/closing.h"
+#include "common/encoding/yaml.h"
 #include "common/env/clock.h"
 #include "common/kube/archive_api.h"
 #include "common/mem.h"
@@ -22,6 +26,8 @@
 
 #include <ctype.h>
 
+#define FORWARDED_MAX 16
+#define AGENT_BYTES_MAX 1024
 #define COLLECT_BYTES ((size_t)1024 * 1024) /* from each sibling in one event-loop iteration */
 
 struct audit {
@@ -221,30 +227,51 @@ static bool is_address(struct slice s)
     return good;
 }
 
+/* "10.0.0.1:80" or "[::1]:80". */
+static struct slice host_of(struct slice address)
+{
+    const char *colon = address.size == 0 ? NULL : memrchr(address.data, ':', address.size);
+    const struct slice host = colon == NULL ? SLICE("") : slice_of(address.data, (size_t)(colon - address.data));
+    return host.size > 2 && host.data[0] == '[' ? slice_of(host.data + 1, host.size - 2) : host;
+}
+
 /* The source IPs: those in the proxy headers, then the peer's address. */
 static struct json *sources(struct json_doc *d, const struct http_request *q)
 {
     struct json *list = json_new_array(d);
-    struct slice rest = http_header_get(q->headers, q->header_count, "X-Forwarded-For"),
-                 last = slice_str(q->remote_address);
-    while (rest.size > 0 && json_size(list) < 16) {
+    struct slice rest = http_header_get(q->headers, q->header_count, "X-Forwarded-For");
+    const struct slice real = http_header_get(q->headers, q->header_count, "X-Real-Ip");
+    const struct slice peer = host_of(slice_str(q->remote_address));
+    while (rest.size > 0 && json_size(list) < FORWARDED_MAX) {
         struct slice one = slice_trim(slice_cut(&rest, ','));
         if (is_address(one))
             json_append(list, json_new_string(d, one));
     }
-    while (last.size > 0 && last.data[last.size - 1] != ':')
-        last.size--;
-    if (last.size > 1)
-        json_append(list, json_new_string(d, slice_of(last.data, last.size - 1)));
+
+    if (is_address(real) && !json_has_slice(list, real))
+        json_append(list, json_new_string(d, real));
+    const size_t count = json_size(list);
+    if (peer.size > 0 && (count == 0 || !slice_equal(json_string(json_element(list, count - 1)), peer)))
+        json_append(list, json_new_string(d, peer));
     return list;
 }
 
-static struct json *object_reference(struct json_doc *d, const struct route *route)
+/* Anonymous clients could otherwise rotate the log away with few requests. */
+static void set_agent(struct audit_event *e, struct slice agent)
+{
+    struct buf text = {0};
+    buf_append(&text, agent.data, MIN(agent.size, (size_t)AGENT_BYTES_MAX));
+    buf_append_str(&text, agent.size > AGENT_BYTES_MAX ? "...TRUNCATED" : "");
+    member_set_nonempty(e->doc, e->event, "userAgent", buf_slice(&text));
+    buf_release(&text);
+}
+
+static struct json *object_reference(struct json_doc *d, const struct route *route, struct slice name)
 {
     struct json *ref = json_new_object(d);
     member_set_nonempty(d, ref, "resource", route->resource);
     member_set_nonempty(d, ref, "namespace", route->namespace);
-    member_set_nonempty(d, ref, "name", route->name);
+    member_set_nonempty(d, ref, "name", name);
     member_set_nonempty(d, ref, "apiGroup", route->group);
     member_set_nonempty(d, ref, "apiVersion", route->version);
     member_set_nonempty(d, ref, "subresource", route->subresource);
@@ -284,26 +311,40 @@ static void set_object(struct audit_event *e, const char *name, struct slice jso
     json_set(e->doc, e->event, name, tree);
 }
 
-/* A body may be JSON, YAML or protobuf. A patch is logged unchanged. */
+static const struct type *body_type(const struct route *r)
+{
+    if (r->verb == ROUTE_DELETE || r->verb == ROUTE_DELETECOLLECTION)
+        return &type_delete_options;
+
+    const struct subresource *s = r->sub;
+    const struct kind *own =
+        s == NULL ? NULL : kinds_find_name(slice_str(s->group), slice_str(s->version), slice_str(s->kind));
+    return (own != NULL ? own : r->kind)->type;
+}
+
+/* A body may be JSON, YAML or protobuf. */
 static void set_request(struct api_request *r)
 {
     struct slice type = request_content_type(r), body = r->x->request.body;
     struct json *tree = NULL;
     struct buf text = {0};
-    if (r->route.kind == NULL || body.size == 0 || r->route.verb == ROUTE_PATCH || slice_is(type, "application/json")) {
+    if (slice_is(type, "application/apply-patch+yaml") && !yaml_reads_as_json(body)) {
+        if (yaml_to_json(body, &text, NULL) == 0)
+            set_object(r->audit, "requestObject", buf_slice(&text));
+    } else if (r->route.kind == NULL || body.size == 0 || r->route.verb == ROUTE_PATCH ||
+               slice_is(type, "application/json")) {
         set_object(r->audit, "requestObject", body);
-        return;
-    }
-    if (request_body_tree(r, r->route.kind->type, &tree) == 0) {
+    } else if (request_body_tree(r, body_type(&r->route), &tree) == 0) {
         json_print(tree, &text);
         set_object(r->audit, "requestObject", buf_slice(&text));
-        buf_release(&text);
     }
+
+    buf_release(&text);
     failure_release(&r->failure); /* the handler reports the error itself */
 }
 
 /* As in Kubernetes, a client may choose the ID with Audit-Id, to follow one request through several servers. */
-static void event_make(struct api_request *r, const struct audit_choice *choice)
+static void event_make(struct api_request *r, const struct audit_choice *choice, struct slice name)
 {
     const struct http_request *q = &r->x->request;
     struct audit_event *e = NEW(struct audit_event);
@@ -331,15 +372,15 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
     json_set_str(e->doc, e->event, "verb", route_verb_name(&r->route));
     json_set(e->doc, e->event, "user", user_json(e->doc, &r->user));
     json_set(e->doc, e->event, "sourceIPs", sources(e->doc, q));
-    member_set_nonempty(e->doc, e->event, "userAgent", http_header_get(q->headers, q->header_count, "User-Agent"));
+    set_agent(e, http_header_get(q->headers, q->header_count, "User-Agent"));
     if (r->route.is_resource)
-        json_set(e->doc, e->event, "objectRef", object_reference(e->doc, &r->route));
+        json_set(e->doc, e->event, "objectRef", object_reference(e->doc, &r->route, name));
     json_set_str(e->doc, e->event, "requestReceivedTimestamp", when);
     buf_release(&uri);
 }
 
 /* The archive's changes include Secrets, so a policy that logs lists of Secrets logs that path too. */
-static struct audit_choice choose(const struct api_request *r, const struct user *user)
+static struct audit_choice choose(const struct api_request *r, const struct user *user, struct slice name)
 {
     struct attributes a = {.is_resource = r->route.is_resource,
                            .verb = slice_str(route_verb_name(&r->route)),
@@ -347,7 +388,7 @@ static struct audit_choice choose(const struct api_request *r, const struct user
                            .resource = r->route.resource,
                            .subresource = r->route.subresource,
                            .namespace = r->route.namespace,
-                           .name = r->route.name,
+                           .name = name,
                            .path = r->x->request.path};
     const struct audit_choice choice = audit_policy_choose(r->api->audit->policy, user, &a);
     if (choice.level != AUDIT_NONE || !slice_is(a.path, ARCHIVE_CHANGES_PATH))
@@ -369,12 +410,18 @@ void audit_received(struct api_request *r)
     if (r->api->audit == NULL || r->audit != NULL) /* a restarted request is already logged */
         return;
     bool refused = r->failure.code != 0;
-    const struct audit_choice choice = choose(r, refused ? NULL : &r->user);
-    if (choice.level == AUDIT_NONE)
+    struct buf scratch = {0};
+    const struct slice name = request_selected_name(r, &scratch);
+    const struct audit_choice choice = choose(r, refused ? NULL : &r->user, name);
+    if (choice.level != AUDIT_NONE) {
+        if (refused)
+            r->user = (struct user){.group_count = 0};
+        event_make(r, &choice, name);
+    }
+    buf_release(&scratch);
+    if (r->audit == NULL)
         return;
-    if (refused)
-        r->user = (struct user){.group_count = 0};
-    event_make(r, &choice);
+
     r->audit->refused = refused;
     if (refused)
         return;
@@ -470,6 +517,10 @@ void audit_started(struct api_request *r, int status)
         log_stage(r, AUDIT_STARTED);
 }
 
+bool audit_wants_response(const struct api_request *r) { return r->audit != NULL && logs_bodies(r, AUDIT_RESPONSE); }
+
+void audit_response(struct api_request *r, struct slice json) { set_object(r->audit, "responseObject", json); }
+
 void audit_answered(struct api_request *r, int status, struct slice body)
 {
     struct audit_event *e = r->audit;
@@ -477,8 +528,8 @@ void audit_answered(struct api_request *r, int status, struct slice body)
         return;
     set_status(e, status, body);
     set_name(r, body);
-    if (logs_bodies(r, AUDIT_RESPONSE))
-        set_object(e, "responseObject", body);
+    if (audit_wants_response(r))
+        audit_response(r, body);
 }
 
 /* A request without a response gets the status and message that Kubernetes records for it. */

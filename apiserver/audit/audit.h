@@ -42,6 +42,10 @@ void audit_started(struct api_request *r, int status);                        /*
 void audit_answered(struct api_request *r, int status, struct slice body);    /* a complete response */
 void audit_over(struct api_request *r);                                       /* the request is freed next */
 
+/* For a response whose body is not JSON: does the event need its object, and that object in JSON. */
+bool audit_wants_response(const struct api_request *r);
+void audit_response(struct api_request *r, struct slice json);
+
 /* The annotations that decisions add to the request's audit event. */
 struct remarks audit_remarks(const struct api_request *r);
 /* The value of the response's Audit-Id header; NULL: none. */

@@ -173,7 +173,8 @@ static bool resources_fit(const struct json *resources, const struct attributes 
         const struct json *names = json_get(i.value, "resourceNames"), *list = json_get(i.value, "resources");
         struct json_iterator r = json_iterate(list);
         struct slice group = json_string_at(i.value, "group");
-        if (!slice_equal(group, a->group) || (json_size(names) > 0 && !json_has_slice(names, a->name)))
+        const bool group_fits = slice_equal(group, a->group) || slice_is(group, "*");
+        if (!group_fits || (json_size(names) > 0 && !json_has_slice(names, a->name)))
             continue;
         if (json_size(list) == 0)
             return true;

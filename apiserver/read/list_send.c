@@ -10,6 +10,7 @@
 
 #include "apiserver/read/list_stream.h"
 
+#include "apiserver/audit/audit.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/protobuf.h"
@@ -273,10 +274,28 @@ static void keep_items(struct api_request *r, const struct piece *p)
     r->list->item_bytes += p->out.size;
 }
 
+static void audit_in_json(struct api_request *r, const struct piece *p)
+{
+    struct buf list = {0};
+    json_head(r, &list);
+    for (size_t i = 0; i < p->count; i++) {
+        struct bytes *json = cached_json(p->items[i].object);
+        buf_append_str(&list, i > 0 ? "," : "");
+        format_object(r->route.kind, r->accept.format, bytes_slice(json), 0, false, &list);
+        bytes_unref(json);
+    }
+    buf_append_str(&list, JSON_END);
+
+    audit_response(r, buf_slice(&list));
+    buf_release(&list);
+}
+
 static void respond_whole(struct api_request *r, const struct piece *p)
 {
     struct buf whole = head_of(r, body_of(p).size);
     ASSERT(p->last);
+    if (r->accept.protobuf && audit_wants_response(r))
+        audit_in_json(r, p);
     buf_append_slice(&whole, body_of(p));
     request_answer(r, 200, content_type(r), buf_slice(&whole));
     buf_release(&whole);

@@ -4,12 +4,14 @@
 #include "apiserver/audit/audit.h"
 #include "apiserver/audit/log.h"
 #include "apiserver/audit/policy.h"
+#include "apiserver/request/protobuf.h"
 #include "common/text_file.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/api/api_fixture.h"
 
 #include <stdio.h>
 
+#define MAPS "/api/v1/namespaces/default/configmaps"
 #define HEAD "apiVersion: audit.k8s.io/v1\nkind: Policy\n"
 
 static const char policy[] =
@@ -25,6 +27,7 @@ static const char policy[] =
          "- {level: Metadata, resources: [{group: '', resources: [secrets, configmaps]}]}\n"
          "- {level: Request, resources: [{group: ''}, {group: extensions}]}\n"
          "- {level: RequestResponse, resources: [{group: apps, resources: ['deployments/*', '*/scale']}]}\n"
+         "- {level: Request, resources: [{group: '*', resources: [widgets]}]}\n"
          "- {level: Metadata, verbs: [delete]}\n";
 
 static void test_levels(void **state)
@@ -53,6 +56,7 @@ static void test_levels(void **state)
         {"jane", "get", "apps|replicasets|scale|default|a", AUDIT_RESPONSE},
         {"jane", "delete", "apps|replicasets||default|a", AUDIT_METADATA},
         {"jane", "get", "apps|replicasets||default|a", AUDIT_NONE},
+        {"jane", "get", "example.com|widgets||default|a", AUDIT_REQUEST},
         {NULL, "get", "|pods||default|a", AUDIT_RESPONSE}, /* nobody knows who asks */
         {NULL, "delete", "/api", AUDIT_METADATA},
     };
@@ -433,10 +437,72 @@ static void test_events(void **state)
     direct_release(&f.d);
 }
 
+/* Sends the request, releases the client, and compares what the log has gained. */
+static void logs(struct fixture *f, struct memory_disk *disk, struct client *c, const char *line, const char *type,
+                 struct slice body, const char *pattern)
+{
+    const struct buf *log = memory_disk_get(disk, "audit.log");
+    const size_t before = log == NULL ? 0 : log->size;
+    client_send(f, c, line, PROTOBUF_TYPE, type, body);
+    direct_run_ms(&f->d, 100);
+
+    log = memory_disk_get(disk, "audit.log");
+    assert_non_null(log);
+    if (!fits(log->data + before, pattern))
+        fail_msg("%s: %s, not %s", line, log->data + before, pattern);
+    client_release(c);
+}
+
+static void test_forms_of_requests(void **state UNUSED)
+{
+    static const char rules[] =
+        HEAD "rules:\n- {level: RequestResponse, resources: [{resources: [configmaps], resourceNames: [a]}]}\n";
+    static const char dry_run[] = "k8s\0\x12\x05\x2a\x03"
+                                  "All";
+    char path[TEXT_FILE_PATH_MAX], agent[2000];
+    struct fixture f = {.api = NULL};
+    struct memory_disk disk;
+    struct audit *audit = NULL;
+    bool closed = false;
+    direct_init(&f.d);
+    memory_disk_init(&disk, &f.d.env);
+    assert_ok(text_file_of(SLICE(rules), path, NULL));
+    assert_ok(audit_new(&f.d.env, &(struct audit_flags){.policy_file = path, .path = "audit.log"}, &audit, NULL));
+    const struct apiserver_options o = {.store = (struct store_client *)&f.d, .audit = audit};
+    assert_ok(apiserver_new(&f.d.env, &o, &f.api, NULL));
+    direct_run_ms(&f.d, 100);
+
+    logs(&f, &disk, &(struct client){0}, "PATCH " MAPS "/a?fieldManager=m", "application/apply-patch+yaml",
+         SLICE("apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\n"), "\"requestObject\":{\"apiVersion\"");
+    logs(&f, &disk, &(struct client){0}, "GET " MAPS "?fieldSelector=metadata.name%3Da", NULL, SLICE(""),
+         "objectRef*\"name\":\"a\"*\"responseObject\":{\"kind\":\"ConfigMapList\"*\"name\":\"a\"");
+    logs(&f, &disk, &(struct client){0}, "DELETE " MAPS "/a", PROTOBUF_TYPE, SLICE(dry_run),
+         "\"requestObject\":{\"dryRun\":[\"All\"]}");
+
+    memset(agent, 'x', sizeof agent);
+    struct client proxied = {
+        .peer.address = "[::1]:7",
+        .headers = {{SLICE("X-Real-Ip"), SLICE("192.0.2.1")}, {SLICE("User-Agent"), slice_of(agent, sizeof agent)}},
+        .header_count = 2};
+    logs(&f, &disk, &proxied, "GET " MAPS "/a", NULL, SLICE(""), "[\"192.0.2.1\",\"::1\"]*x...TRUNCATED\"");
+
+    apiserver_close(f.api, on_closed, &f.closed);
+    direct_run_ms(&f.d, 100);
+    audit_close(audit, on_closed, &closed);
+    direct_run_ms(&f.d, 10);
+    assert_true(f.closed && closed);
+    memory_disk_clear(&disk);
+    direct_release(&f.d);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_bad_policies),
-                                       cmocka_unit_test(test_files),  cmocka_unit_test(test_clock_jump_removes_no_file),
-                                       cmocka_unit_test(test_bound),  cmocka_unit_test(test_events)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels),
+                                       cmocka_unit_test(test_bad_policies),
+                                       cmocka_unit_test(test_files),
+                                       cmocka_unit_test(test_clock_jump_removes_no_file),
+                                       cmocka_unit_test(test_bound),
+                                       cmocka_unit_test(test_events),
+                                       cmocka_unit_test(test_forms_of_requests)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
