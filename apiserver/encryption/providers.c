@@ -270,7 +270,8 @@ static bool names(const char *pattern, struct slice plural, struct slice group)
     return (slice_is(wanted, "*") || slice_equal(wanted, plural)) && (any_group || slice_equal(wanted_group, group));
 }
 
-static const struct rule *rule_for(const struct providers *p, struct slice key)
+/* The first entry behind `after` (NULL: of all) that names the key's resource. Later ones only decrypt. */
+static const struct rule *rule_after(const struct providers *p, const struct rule *after, struct slice key)
 {
     struct slice plural;
     const struct kind *k = kind_of_key(key, &plural);
@@ -279,13 +280,47 @@ static const struct rule *rule_for(const struct providers *p, struct slice key)
     struct slice group = k == NULL ? slice_cut(&plural, '/') : slice_str(k->group);
     if (k != NULL)
         plural = slice_str(k->plural);
-    for (size_t i = 0; i < p->rule_count; i++) {
+    for (size_t i = after == NULL ? 0 : (size_t)(after - p->rules) + 1; i < p->rule_count; i++) {
         for (size_t n = 0; n < p->rules[i].resource_count; n++) {
             if (names(p->rules[i].resources[n], plural, group))
                 return &p->rules[i];
         }
     }
     return NULL;
+}
+
+static const struct rule *rule_for(const struct providers *p, struct slice key) { return rule_after(p, NULL, key); }
+
+/* Why a name in the entry `rule` encrypts nothing. NULL: it has its effect. */
+static const char *why_void(const struct providers *p, size_t rule, const char *name)
+{
+    struct slice group = slice_str(name);
+    const struct slice plural = slice_cut(&group, '.');
+    if (strpbrk(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL)
+        return "use the plural in lower case";
+    if (slice_is(group, "events.k8s.io") || slice_is(group, "extensions"))
+        return "nothing is stored under this group";
+
+    for (const struct rule *r = p->rules; r < p->rules + rule; r++)
+        for (size_t n = 0; n < r->resource_count; n++)
+            if (strchr(r->resources[n], '*') != NULL && names(r->resources[n], plural, group))
+                return "a wildcard in an earlier entry covers it";
+    return NULL;
+}
+
+size_t providers_warn(const struct providers *p, struct log *log)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < p->rule_count; i++) {
+        for (size_t n = 0; n < p->rules[i].resource_count; n++) {
+            const char *name = p->rules[i].resources[n], *why = why_void(p, i, name);
+            count += why != NULL;
+            if (why != NULL)
+                log_warn(log, "an entry of the encryption configuration does not encrypt a resource that it names",
+                         "entry=%zu resource=%s why=\"%s\"", i, name, why);
+        }
+    }
+    return count;
 }
 
 void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const struct kms_settings *s), void *arg)
@@ -308,10 +343,12 @@ const char *providers_refusal(const struct providers *p, struct slice key)
 bool providers_ready(const struct providers *p, struct slice key, struct slice stored)
 {
     const struct rule *r = slice_has_prefix(stored, SLICE(KMS_MARK)) ? rule_for(p, key) : NULL;
-    for (size_t i = 0; r != NULL && i < r->key_count; i++) {
-        const struct slice prefix = slice_str(r->keys[i].prefix);
-        if (r->keys[i].kms != NULL && slice_has_prefix(stored, prefix))
-            return kms_ready(r->keys[i].kms->plugin, slice_from(stored, prefix.size));
+    for (; r != NULL; r = rule_after(p, r, key)) {
+        for (size_t i = 0; i < r->key_count; i++) {
+            const struct slice prefix = slice_str(r->keys[i].prefix);
+            if (r->keys[i].kms != NULL && slice_has_prefix(stored, prefix))
+                return kms_ready(r->keys[i].kms->plugin, slice_from(stored, prefix.size));
+        }
     }
     return true;
 }
@@ -371,25 +408,35 @@ static int open_with(const struct providers *p, const struct secret_key *k, stru
                                    : open_cbc(buf_slice(&k->secret), nonce, sealed, out);
 }
 
+static bool key_opens(const struct providers *p, const struct secret_key *k, struct slice key, struct slice stored,
+                      struct buf *out, bool *ret_outdated)
+{
+    const struct slice prefix = slice_str(k->prefix);
+    if (k->method == METHOD_IDENTITY || !slice_has_prefix(stored, prefix))
+        return false;
+
+    const struct slice sealed = slice_from(stored, prefix.size);
+    if (k->kms != NULL)
+        return kms_open(k->kms->plugin, key, sealed, out, ret_outdated) == 0;
+    return open_with(p, k, key, sealed, out) == 0;
+}
+
 enum opened providers_open(const struct providers *p, struct slice key, struct slice stored, struct buf *out,
                            bool *ret_outdated)
 {
-    const struct rule *r = rule_for(p, key);
+    const struct rule *first = rule_for(p, key);
     if (!slice_has_prefix(stored, SLICE(MARK))) {
-        *ret_outdated |= r != NULL && r->keys[0].method != METHOD_IDENTITY;
+        *ret_outdated |= first != NULL && first->keys[0].method != METHOD_IDENTITY;
         return OPENED_AS_IT_IS;
     }
-    for (size_t i = 0; r != NULL && i < r->key_count; i++) {
-        const struct secret_key *k = &r->keys[i];
-        struct slice prefix = slice_str(k->prefix);
-        if (k->method == METHOD_IDENTITY || !slice_has_prefix(stored, prefix))
-            continue;
-        const struct slice sealed = slice_from(stored, prefix.size);
-        if ((k->kms != NULL ? kms_open(k->kms->plugin, key, sealed, out, ret_outdated)
-                            : open_with(p, k, key, sealed, out)) != 0)
-            continue;
-        *ret_outdated |= i != 0;
-        return OPENED;
+
+    for (const struct rule *r = first; r != NULL; r = rule_after(p, r, key)) {
+        for (size_t i = 0; i < r->key_count; i++) {
+            if (!key_opens(p, &r->keys[i], key, stored, out, ret_outdated))
+                continue;
+            *ret_outdated |= r != first || i != 0;
+            return OPENED;
+        }
     }
     return OPENED_NOT;
 }

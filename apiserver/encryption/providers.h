@@ -18,6 +18,8 @@ struct providers;
 /* Parses the YAML. ERR_BAD_REQUEST names an invalid field; also the error of secretbox_load. */
 int providers_parse(struct slice yaml, struct providers **ret, struct err *reterr);
 void providers_free(struct providers *p); /* accepts NULL */
+/* Logs and counts the names without effect. Kubernetes refuses such a file, but earlier releases have accepted it. */
+size_t providers_warn(const struct providers *p, struct log *log);
 
 /* Gives each KMS provider its plugin, which must outlive `p`. Call it before any of the functions below. */
 void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const struct kms_settings *s), void *arg);

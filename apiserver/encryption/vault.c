@@ -216,6 +216,7 @@ static int load(struct config_watch *w, struct err *reterr)
     if (code != 0)
         return code;
     v->providers = fresh;
+    (void)providers_warn(fresh, v->env->log); /* the file applies nevertheless */
     v->codec.refusal = list_empty(&v->plugins) ? NULL : refusal;
     v->codec.ready = list_empty(&v->plugins) ? NULL : is_ready;
     keys_changed(v);

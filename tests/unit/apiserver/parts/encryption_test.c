@@ -154,6 +154,50 @@ static void test_rotation(void **state)
     }
 }
 
+static void test_key_of_a_later_entry(void **state UNUSED)
+{
+    const struct slice key = SLICE("/registry/secrets/default/a");
+    struct providers *writer = parse(SECRETS(GCM(KEY1)));
+    struct providers *reader = parse(SECRETS(GCM(KEY2)) "- {resources: [secrets], providers: [" GCM(KEY1) "]}");
+    struct buf stored = {0}, out = {0};
+    bool outdated = false;
+
+    assert_true(providers_seal(writer, key, SLICE("{}"), nonce, &stored));
+    assert_int_equal(providers_open(reader, key, buf_slice(&stored), &out, &outdated), OPENED);
+    assert_true(outdated);
+
+    providers_free(writer);
+    providers_free(reader);
+    buf_release(&stored);
+    buf_release(&out);
+}
+
+static void test_names_without_effect(void **state UNUSED)
+{
+    static const struct {
+        const char *first, *second;
+        size_t warnings;
+    } cases[] = {
+        {"secrets", "'*.*'", 0},    {"secrets", "secrets", 0},
+        {"'*.apps'", "secrets", 0}, {"'*.'", "'*.*'", 0},
+        {"'*.'", "secrets", 1},     {"'*.*'", "secrets, '*.apps'", 2},
+        {"pods", "Jobs.batch", 1},  {"ingresses.extensions", "events.events.k8s.io", 2},
+    };
+    struct direct d;
+    direct_init(&d);
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *text = mem_printf(HEAD "- {resources: [%s], providers: [{identity: {}}]}\n"
+                                     "- {resources: [%s], providers: [" GCM(KEY1) "]}",
+                                cases[i].first, cases[i].second);
+        struct providers *p = parse(text);
+        assert_int_equal(providers_warn(p, d.env.log), cases[i].warnings);
+        providers_free(p);
+        mem_free(text);
+    }
+    direct_release(&d);
+}
+
 static void test_wrong_cbc_key(void **state UNUSED)
 {
     const struct slice key = SLICE("/registry/secrets/default/a");
@@ -309,9 +353,15 @@ static void test_file_changes(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration), cmocka_unit_test(test_which),
-                                       cmocka_unit_test(test_rotation),      cmocka_unit_test(test_tampering),
-                                       cmocka_unit_test(test_wrong_cbc_key), cmocka_unit_test(test_known_answers),
-                                       cmocka_unit_test(test_file_changes),  cmocka_unit_test(test_envelope)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration),
+                                       cmocka_unit_test(test_which),
+                                       cmocka_unit_test(test_rotation),
+                                       cmocka_unit_test(test_tampering),
+                                       cmocka_unit_test(test_key_of_a_later_entry),
+                                       cmocka_unit_test(test_names_without_effect),
+                                       cmocka_unit_test(test_wrong_cbc_key),
+                                       cmocka_unit_test(test_known_answers),
+                                       cmocka_unit_test(test_file_changes),
+                                       cmocka_unit_test(test_envelope)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
