@@ -115,6 +115,8 @@ static int no_key(struct merger *m, const struct field *f, const struct json *el
     return code;
 }
 
+static bool is_deletion(const struct json *element) { return slice_is(json_string_at(element, "$patch"), "delete"); }
+
 static int merge_element(struct merger *m, const struct field *f, struct patch_list *out, const struct json *element)
 {
     const struct json *key = json_get(element, f->merge_key);
@@ -122,14 +124,13 @@ static int merge_element(struct merger *m, const struct field *f, struct patch_l
     if (json_type(element) != JSON_OBJECT || key == NULL)
         return no_key(m, f, element);
     size_t at = patch_list_find(out, key);
-    struct slice word = json_string_at(element, "$patch");
-    if (slice_is(word, "delete")) {
+    if (is_deletion(element)) {
         for (; at != SIZE_MAX; at = out->items[at].next) /* all elements with that key */
             out->items[at].value = NULL;
         return 0;
     }
     int code = 0;
-    if (at == SIZE_MAX || slice_is(word, "replace"))
+    if (at == SIZE_MAX)
         merged = plain_copy(m->d, element);
     else
         code = merge_object(m, f->object, out->items[at].value, element, &merged);
@@ -166,11 +167,13 @@ static int merge_list(struct merger *m, const struct field *f, const struct json
         return 0;
     }
     struct patch_list out;
-    struct json_iterator i = json_iterate(patch);
     int code = 0;
     patch_list_init(&out, f->merge_key, target);
-    while (code == 0 && json_next(&i))
-        code = merge_element(m, f, &out, i.value);
+    /* Deletions apply to the old list. kubectl puts them last, also where another element with that key stays. */
+    for (struct json_iterator i = json_iterate(patch); code == 0 && json_next(&i);)
+        code = is_deletion(i.value) ? merge_element(m, f, &out, i.value) : 0;
+    for (struct json_iterator i = json_iterate(patch); code == 0 && json_next(&i);)
+        code = is_deletion(i.value) ? 0 : merge_element(m, f, &out, i.value);
     if (code == 0)
         *ret = patch_list_ordered(&out, patch, target, m->d);
     patch_list_release(&out);
