@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
+#define ANNOTATIONS_BYTES_MAX (256 * 1024) /* validation refuses more */
 
 /* One apply under way. */
 struct applying {
@@ -271,6 +272,14 @@ static int take_over(struct applying *x, const struct json *object, struct failu
     return code;
 }
 
+static size_t bytes_of(const struct json *annotations)
+{
+    size_t bytes = 0;
+    for (struct json_iterator i = json_iterate(annotations); json_next(&i);)
+        bytes += i.key.size + json_string(i.value).size;
+    return bytes;
+}
+
 /* The annotation of client-side apply, where it is used, stays in step with what kubectl applies on this side. */
 static void follow_annotation(struct applying *x, struct json *object)
 {
@@ -284,6 +293,8 @@ static void follow_annotation(struct applying *x, struct json *object)
     field_value_print(config, &text);
     buf_append_char(&text, '\n');
     json_set_string(x->d, annotations, LAST_APPLIED, buf_slice(&text));
+    if (bytes_of(annotations) > ANNOTATIONS_BYTES_MAX) /* that limit is why large objects move to this side */
+        (void)json_remove(annotations, LAST_APPLIED);
     buf_release(&text);
 }
 

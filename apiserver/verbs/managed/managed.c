@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define UNINDEXED_ENTRIES_MAX 16
+#define ANCIENT "ancient-changes"
 
 void managed_release(struct managed *m)
 {
@@ -332,6 +333,24 @@ static const struct field_set *not_written(struct arena *a, const struct managed
     return field_nodes_set(&n, a);
 }
 
+/* Without the metadata that a write of the status leaves as it is. */
+static const struct field_set *without_kept(struct arena *a, const struct managed_writer *w, const struct field_set *s)
+{
+    static const struct {
+        enum kept_metadata flag;
+        const char *element;
+    } members[] = {{KEPT_FINALIZERS, "f:finalizers"}, {KEPT_LABELS, "f:labels"}, {KEPT_OWNERS, "f:ownerReferences"}};
+    struct field_nodes kept = {0}, root = {0};
+    if (w->subresource == NULL || field_set_find(s, SLICE("f:metadata")) == NULL || strcmp(w->subresource, "status") != 0)
+        return s;
+
+    for (size_t i = 0; i < ARRAY_LEN(members); i++)
+        if (w->stored->status_keeps & members[i].flag)
+            field_nodes_add(&kept, slice_str(members[i].element), true, NULL);
+    field_nodes_add(&root, SLICE("f:metadata"), false, field_nodes_set(&kept, a));
+    return field_set_without(a, s, field_nodes_set(&root, a));
+}
+
 const struct field_set *managed_countable(struct managed *m, const struct managed_writer *w, const struct field_set *s)
 {
     static const char *const root[] = {"f:apiVersion", "f:kind", "f:metadata", NULL};
@@ -346,7 +365,8 @@ const struct field_set *managed_countable(struct managed *m, const struct manage
                                            "f:managedFields",
                                            "f:resourceVersion",
                                            NULL};
-    return tracked(&m->arena, field_set_without(&m->arena, s, not_written(&m->arena, w)), root, metadata);
+    s = tracked(&m->arena, field_set_without(&m->arena, s, not_written(&m->arena, w)), root, metadata);
+    return without_kept(&m->arena, w, s);
 }
 
 void managed_changes(struct managed *m, const struct managed_writer *w, const struct json *before,
@@ -435,8 +455,11 @@ static void cap_updates(struct managed *m)
         struct managed_entry *e = &m->list[i];
         size_t count = 1;
         sets[0] = e->fields;
-        for (size_t k = next[i]; e->fields != NULL && k != 0 && updates > MANAGER_UPDATES_MAX; k = next[k]) {
-            e->manager = SLICE("ancient-changes");
+        for (size_t k = next[i]; e->fields != NULL && k != 0; k = next[k]) {
+            /* Of two entries with that name, the next read would drop one. */
+            if (updates <= MANAGER_UPDATES_MAX && !(count > 1 && slice_is(m->list[k].manager, ANCIENT)))
+                continue;
+            e->manager = SLICE(ANCIENT);
             e->subresource = (struct slice){NULL, 0};
             e->time = m->list[k].time;
             sets[count++] = m->list[k].fields;
