@@ -58,6 +58,7 @@ static int decode(const struct verb_facts *v, struct json_doc *d, const struct j
     if (code != 0)
         return decode_failure(f, v->kind, &why);
     keep_empty_lists(d, *ret, body);
+    meta_drop_repeated_owners(v, d, *ret, false);
     return as_stored(v, d, *ret, old, f);
 }
 
@@ -182,7 +183,10 @@ int verb_mutated(const struct verb_facts *v, struct json_doc *d, struct json *o,
         meta_keep(d, o, old);
         subresource_keep(v, d, o, old);
     }
-    int code = admission_change(&(struct admission){v, d, o, old}, f);
+    meta_drop_repeated_owners(v, d, o, true);
+    int code = old == NULL ? 0 : meta_no_new_finalizers(v, o, old, f);
+    if (code == 0)
+        code = admission_change(&(struct admission){v, d, o, old}, f);
     if (code != 0 || is_custom(v)) /* which has got the defaults of the webhook's version */
         return code;
     if (v->kind->drop_derived != NULL && old == NULL)
@@ -271,7 +275,8 @@ static int create_object(const struct verb_facts *v, struct json_doc *d, struct 
 {
     meta_set_type(v, d, o);
     struct json *meta = json_ensure_object(d, o, "metadata");
-    ret->had_version |= verb_revision_of(o).size > 0;
+    ret->applied = applied;
+    ret->had_version |= v->name.size == 0 && verb_revision_of(o).size > 0;
     int code = v->name.size > 0 ? meta_names_agree(v, d, o, f) : meta_namespace_agrees(v, d, o, f);
     if (code != 0)
         return code;
@@ -291,6 +296,8 @@ int verb_create(const struct verb_facts *v, struct json_doc *d, const struct jso
 {
     struct json *o = NULL;
     int code = decode(v, d, body, NULL, &o, f);
+    if (code == 0 && v->name.size > 0) /* a late PUT must not bring a deleted object back */
+        code = verb_preconditions(v, NULL, 0, json_string_at(o, "metadata.uid"), SLICE(""), f);
     return code == 0 ? create_object(v, d, o, false, ret, f) : code;
 }
 
@@ -298,6 +305,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
                  struct json *o, bool applied, struct verb_result *ret, struct failure *f)
 {
     meta_set_type(v, d, o);
+    ret->applied = applied;
     int code = meta_names_agree(v, d, o, f);
     if (code == 0)
         code = verb_preconditions(v, old, old_revision, json_string_at(o, "metadata.uid"), verb_revision_of(o), f);
@@ -396,8 +404,10 @@ int verb_patch(const struct verb_facts *v, struct json_doc *d, const struct json
     int code = patch_tree(d, type, v->kind->type, target, patch, &patched, f);
     if (code == 0 && schema_decode_next(d, v->kind->type, target, patched, v->strict, &o, &why) != 0)
         code = patch_failure(f, type, type == PATCH_TYPE_STRATEGIC ? patch : patched, why.message);
-    if (code == 0)
-        code = as_stored(v, d, o, old, f);
+    if (code != 0)
+        return code;
+    meta_drop_repeated_owners(v, d, o, true);
+    code = as_stored(v, d, o, old, f);
     return code != 0 ? code : verb_replace(v, d, old, old_revision, o, false, ret, f);
 }
 

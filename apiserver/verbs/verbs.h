@@ -20,7 +20,8 @@ struct verb_result {
     const struct json *labels; /* of a write to a subresource: as requested, though the old ones may be kept */
     bool answer_status;        /* a deletion that answers with a Status */
     bool name_generated;       /* from generateName: another attempt gets another name */
-    bool had_version;          /* a new object came with a resourceVersion */
+    bool had_version;          /* the object of a POST came with a resourceVersion */
+    bool applied;              /* the object must keep its managedFields */
     char uid[64];
 };
 
@@ -50,7 +51,7 @@ int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json
 
 struct delete_options {
     int64_t grace_seconds; /* -1: not said */
-    struct slice uid, resource_version;
+    struct slice uid, resource_version; /* preconditions; data NULL: none */
     const struct json *owners; /* OWNER_PRECONDITION; NULL: none */
     bool evicts;   /* an Eviction asks for it: the pod gets the condition DisruptionTarget */
     bool cascades; /* orphanDependents was false: a deletion that is not over is answered 202 */
@@ -65,6 +66,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
                  struct json *o, bool applied, struct verb_result *ret, struct failure *f);
 /* The resourceVersion of a request's object. Empty if it has none, or "0", which asks for no precondition either. */
 struct slice verb_revision_of(const struct json *o);
+/* `old` NULL: a PUT has found no object. */
 int verb_preconditions(const struct verb_facts *v, const struct json *old, int64_t old_revision, struct slice uid,
                        struct slice revision, struct failure *f);
 /* `o`, of `old`, as bytes to store; nothing to do when they are the same. */

@@ -18,8 +18,8 @@ static int delete_preconditions(const struct verb_facts *v, const struct json *o
     struct slice own = json_string_at(old, "metadata.uid");
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRId64, old_revision); /* fits */
-    bool another = o->uid.size > 0 && !slice_equal(o->uid, own);
-    if (!another && (o->resource_version.size == 0 || slice_is(o->resource_version, text)))
+    bool another = o->uid.data != NULL && !slice_equal(o->uid, own);
+    if (!another && (o->resource_version.data == NULL || slice_is(o->resource_version, text)))
         return 0;
     failure_about(f, v->kind, v->name);
     f->details_kind = v->kind->name;
@@ -91,8 +91,13 @@ static void mark_deleting(const struct verb_facts *v, struct json_doc *d, struct
         return;
     if (end.size > 0 && time_parse(end, &begin_us) == 0)
         begin_us -= saturate_us(left);
+    int64_t end_us = saturate_add(begin_us, saturate_us(grace));
+    if (end_us < v->now_us) { /* the node must not wait again, but 0 would remove a pod that still runs */
+        end_us = v->now_us;
+        grace = MIN(grace, (int64_t)1);
+    }
     char when[TIME_TEXT_MAX];
-    time_format(begin_us + saturate_us(grace), 0, when);
+    time_format(end_us, 0, when);
     bool marked = end.size > 0;
     json_set_str(d, meta, "deletionTimestamp", when);
     json_set_int(d, meta, "deletionGracePeriodSeconds", grace);
@@ -114,11 +119,13 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
     struct json *meta = json_ensure_object(d, gone, "metadata");
     (void)snprintf(ret->uid, sizeof ret->uid, "%.*s",
                    SLICE_ARGS(json_string_at(meta, "uid"))); /* a longer one is cut */
-    propagate(v, d, meta, o);
     int64_t grace = v->kind->grace_seconds == NULL ? 0 : v->kind->grace_seconds(old, o->grace_seconds);
+    const int64_t left = json_int_at(meta, "deletionGracePeriodSeconds", 0);
     bool again = json_get(meta, "deletionTimestamp") != NULL;
-    if (again && o->grace_seconds < 0)
-        grace = json_int_at(meta, "deletionGracePeriodSeconds", 0); /* asks for nothing new */
+    if (again) /* also of a finished pod, whose node may still be unmounting its volumes */
+        grace = o->grace_seconds < 0 ? left : o->grace_seconds;
+    if (left == 0 || grace < left) /* a request that does not shorten a running grace period changes nothing */
+        propagate(v, d, meta, o);
     if (v->kind->cleanup != NULL && !again)
         add_finalizer(d, meta, v->kind->cleanup);
     mark_deleting(v, d, gone, grace);

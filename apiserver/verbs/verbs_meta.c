@@ -6,6 +6,7 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/env/clock.h"
+#include "common/mem.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -108,11 +109,40 @@ void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json 
         json_set_int(d, meta, "generation", 1);
 }
 
+void meta_drop_repeated_owners(const struct verb_facts *v, struct json_doc *d, struct json *o, bool late)
+{
+    struct json *meta = json_get(o, "metadata");
+    const struct json *owners = json_get(meta, "ownerReferences");
+    if (json_size(owners) < 2)
+        return;
+
+    struct json *distinct = json_new_array(d);
+    struct seen seen = {0};
+    struct buf uids = {0};
+    for (struct json_iterator i = json_iterate(owners); json_next(&i);) {
+        if (seen_before(&seen, i.value))
+            buf_printf(&uids, ", %.*s", SLICE_ARGS(json_string_at(i.value, "uid")));
+        else
+            json_append(distinct, json_share(d, i.value));
+    }
+    seen_release(&seen);
+
+    if (uids.size > 0)
+        json_set(d, meta, "ownerReferences", distinct);
+    if (uids.size > 0 && v->notes != NULL)
+        strict_note(v->notes,
+                    mem_printf(".metadata.ownerReferences contains duplicate entries%s; API server dedups owner "
+                               "references in 1.20+, and may reject such requests as early as 1.24; please fix your "
+                               "requests; duplicate UID(s) observed: %s",
+                               late ? " after mutating admission happens" : "", uids.data + strlen(", ")));
+    buf_release(&uids);
+}
+
 /* Clients may leave it out, but who wants an object gone deletes it. */
 int meta_no_new_deletion(const struct verb_facts *v, const struct json *o, const struct json *old, struct failure *f)
 {
     struct slice now = json_string_at(o, "metadata.deletionTimestamp"), was = json_string_at(old, "metadata.deletionTimestamp");
-    if (now.size <= 10 || slice_equal(now, was))
+    if (now.size <= 10 || was.size > 0) /* meta_keep restores it */
         return 0;
     check_fail_text_at(&f->check, "metadata.deletionTimestamp", CHECK_INVALID, now, "field is immutable");
     return failure_invalid(f, v->kind, v->name);
@@ -140,7 +170,7 @@ struct slice verb_revision_of(const struct json *o)
 int verb_preconditions(const struct verb_facts *v, const struct json *old, int64_t old_revision, struct slice uid,
                        struct slice revision, struct failure *f)
 {
-    struct slice name = json_string_at(old, "metadata.name"), own = json_string_at(old, "metadata.uid");
+    struct slice name = old == NULL ? v->name : json_string_at(old, "metadata.name"), own = json_string_at(old, "metadata.uid");
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRId64, old_revision); /* fits */
     if (uid.size > 0 && !slice_equal(uid, own))

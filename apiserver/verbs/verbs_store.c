@@ -1,6 +1,7 @@
 /* From a tree to what is stored: canonical, bounded, and nothing at all where nothing changed. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/quantity_spelling.h"
@@ -38,7 +39,7 @@ static int print_stored(const struct verb_facts *v, const struct json *canonical
 {
     buf_reserve(out, PRINT_RESERVE);
     stored_text_print(v->kind, canonical, out);
-    if (out->size > OBJECT_BYTES_MAX) {
+    if (out->size > OBJECT_BYTES_MAX && !verb_deletion_is_due(v, canonical)) {
         failure_set(f, ERR_TOO_LARGE, "%s has %zu bytes; at most %d can be stored", v->kind->name, out->size,
                     OBJECT_BYTES_MAX);
         return failure_limit(f, LIMIT_OBJECT_BYTES);
@@ -46,6 +47,23 @@ static int print_stored(const struct verb_facts *v, const struct json *canonical
     if (is_too_deep(canonical, buf_slice(out)))
         return failure_set(f, ERR_BAD_REQUEST, "%s is nested deeper than %d levels", v->kind->name, JSON_DEPTH_MAX);
     return 0;
+}
+
+/* Sets the object and the bytes of `ret`. An object that fits only without its managedFields loses them. */
+static int print_result(const struct verb_facts *v, struct json_doc *d, const struct json *canonical,
+                        struct verb_result *ret, struct failure *f)
+{
+    ret->object = canonical;
+    const int code = print_stored(v, canonical, &ret->bytes, f);
+    if (code != ERR_TOO_LARGE || ret->applied || json_at(canonical, "metadata.managedFields") == NULL)
+        return code;
+
+    struct json *lean = object_shallow_copy(d, canonical);
+    (void)json_remove(json_get(lean, "metadata"), "managedFields"); /* it is there */
+    failure_release(f);
+    buf_reset(&ret->bytes);
+    ret->object = lean;
+    return print_stored(v, lean, &ret->bytes, f);
 }
 
 int verb_store_new(const struct verb_facts *v, struct json_doc *d, struct json *o, struct verb_result *ret,
@@ -56,8 +74,7 @@ int verb_store_new(const struct verb_facts *v, struct json_doc *d, struct json *
     if (schema_settle(d, verb_stored_kind(v)->type, NULL, o, &canonical, &why) != 0)
         return decode_failure(f, v->kind, &why);
     ret->action = VERB_PUT;
-    ret->object = canonical;
-    return print_stored(v, canonical, &ret->bytes, f);
+    return print_result(v, d, canonical, ret, f);
 }
 
 /* Are all members but metadata and status the same? Both are canonical. */
@@ -134,10 +151,9 @@ int verb_store(const struct verb_facts *v, struct json_doc *d, struct json *o, c
         count_generation(v, d, canonical, old, &canonical, &why) != 0)
         return decode_failure(f, v->kind, &why);
     keep_times(d, canonical, old);
-    ret->object = canonical;
-    int code = print_stored(v, canonical, &ret->bytes, f);
+    int code = print_result(v, d, canonical, ret, f);
     if (code == 0)
-        ret->action = is_equal(canonical, old) ? VERB_NOTHING : VERB_PUT;
+        ret->action = is_equal(ret->object, old) ? VERB_NOTHING : VERB_PUT;
     if (code == 0 && ret->action == VERB_PUT && verb_deletion_is_due(v, canonical))
         ret->action = VERB_DELETE;
     return code;

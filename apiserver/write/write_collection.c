@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/continue_token.h"
+#include "apiserver/cache/earlier_page.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -82,18 +83,25 @@ bool collection_skips(struct api_request *r, struct slice current, int64_t revis
 
 /* With a limit a deletecollection ends after one page of its list, and its answer says how to go on. Of a page that is
  * asked for by its token, what is there now counts: what has gone since need not be deleted. */
-static void collection_page(struct write *w, struct watch_cache *c)
+static int collection_page(struct api_request *r, struct watch_cache *c)
 {
+    struct write *w = r->write;
     struct cache_page page;
-    const bool known = watch_cache_select(c, &w->selection, buf_slice(&w->start), (size_t)w->limit, &page);
-    ASSERT(known); /* it was waited for */
+    if (w->list_revision >= watch_cache_changed(c)) {
+        const bool known = watch_cache_select(c, &w->selection, buf_slice(&w->start), (size_t)w->limit, &page);
+        ASSERT(known); /* it was waited for */
+    } else if (!earlier_page(c, &(struct earlier_page_options){r->route.kind, &w->selection, buf_slice(&w->start),
+                                                               (size_t)w->limit, w->list_revision}, &page)) {
+        return request_fail_with(r, ERR_EXPIRED, "The resourceVersion for the provided list is too old.");
+    }
     w->targets = page.objects;
     w->target_count = page.count;
     if (page.next == NULL)
-        return;
+        return 0;
     continue_token_make(w->list_revision, slice_str(page.next->key), &w->next_page);
     if (w->selection.labels.count + w->selection.fields.count == 0)
         w->remaining = (int64_t)page.rest;
+    return 0;
 }
 
 static void collection_listed(struct api_request *r, int status)
@@ -109,8 +117,14 @@ static void collection_listed(struct api_request *r, int status)
         request_fail_with(r, ERR_CONFLICT, "the CRD of %s is not terminating", r->route.kind->plural);
         return;
     }
-    w->list_revision = watch_cache_revision(c);
-    collection_page(w, c);
+    if (w->list_revision > watch_cache_revision(c)) {
+        request_fail_too_new(r, w->list_revision, watch_cache_revision(c));
+        return;
+    }
+    if (w->list_revision == 0) /* the client has named no exact one */
+        w->list_revision = watch_cache_revision(c);
+    if (collection_page(r, c) != 0)
+        return;
     if (w->target_count <= r->api->delete_collection_max) {
         collection_next(r);
         return;

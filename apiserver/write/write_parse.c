@@ -179,6 +179,14 @@ static int delete_options_rest(struct api_request *r, const struct json *options
     return r->failure.check.count == 0 ? 0 : failure_options(&r->failure, "DeleteOptions");
 }
 
+static void take_precondition(struct api_request *r, struct json *options, const char *name)
+{
+    struct buf text = {0};
+    if (request_query(r, name, &text) && text.size > 0)
+        json_set_string(r->doc, json_ensure_object(r->doc, options, "preconditions"), name, buf_slice(&text));
+    buf_release(&text);
+}
+
 /* DeleteOptions stand in the body, or in the query where there is none. */
 static int parse_delete(struct api_request *r)
 {
@@ -195,6 +203,9 @@ static int parse_delete(struct api_request *r)
             code = failure_from(&r->failure, &why);
     } else {
         options = json_new_object(r->doc);
+        take_precondition(r, options, "uid");
+        if (!w->collection) /* there it is the version of the list */
+            take_precondition(r, options, "resourceVersion");
         if (request_query(r, "propagationPolicy", &text))
             json_set_string(r->doc, options, "propagationPolicy", buf_slice(&text));
         if (request_query(r, IGNORE_READ_ERROR, &text))
@@ -272,7 +283,7 @@ static int parse_query(struct api_request *r)
     struct slice type = request_content_type(r);
     check_field_manager(r, strcmp(options, "PatchOptions") == 0 && !slice_is(type, "application/apply-patch+yaml") &&
                                request_query(r, "force", &text));
-    if (request_query(r, "dryRun", &text) && text.size > 0) {
+    if (request_query(r, "dryRun", &text)) {
         struct json *list = json_new_array(r->doc);
         json_append(list, json_new_string(r->doc, buf_slice(&text)));
         check_dry_run(r, list);
@@ -297,6 +308,19 @@ static void find_manager(struct api_request *r)
         managed_name_of_agent(agent, &r->write->manager);
 }
 
+/* A mistake here would delete more than the client has listed. */
+static int parse_match(struct api_request *r, struct slice match)
+{
+    if (slice_is(match, "NotOlderThan"))
+        return 0;
+    const int code = request_query_revision(r, false, &r->write->list_revision);
+    if (code != 0 || (slice_is(match, "Exact") && r->write->list_revision > 0))
+        return code;
+    check_fail_at(&r->failure.check, "resourceVersionMatch", CHECK_FORBIDDEN, NULL,
+                  "must be NotOlderThan, or Exact with a resourceVersion other than \"0\"");
+    return failure_options(&r->failure, "ListOptions");
+}
+
 /* Which objects a deletecollection is about: the query is that of a list. */
 static int parse_collection(struct api_request *r)
 {
@@ -309,6 +333,8 @@ static int parse_collection(struct api_request *r)
     w->limit = MAX(w->limit, (int64_t)0); /* a negative limit is none */
     if (code == 0 && request_query(r, "continue", &token) && token.size > 0)
         code = continue_token_parse(buf_slice(&token), &revision, &w->start, &r->failure);
+    if (code == 0 && request_query(r, "resourceVersionMatch", &token) && token.size > 0)
+        code = parse_match(r, buf_slice(&token));
     buf_release(&token);
     return code;
 }

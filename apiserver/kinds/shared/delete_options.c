@@ -4,8 +4,12 @@
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_preconditions[] = {
-    {.name = "uid", .type = FIELD_STRING, .proto = 1, .doc = "UID that the object must have."},
-    {.name = "resourceVersion", .type = FIELD_STRING, .proto = 2, .doc = "Version that the object must have."},
+    {.name = "uid", .type = FIELD_STRING, .proto = 1, .flags = FIELD_POINTER, .doc = "UID that the object must have."},
+    {.name = "resourceVersion",
+     .type = FIELD_STRING,
+     .proto = 2,
+     .flags = FIELD_POINTER,
+     .doc = "Version that the object must have."},
     {.name = NULL},
 };
 static const struct type type_preconditions = {.name = "Preconditions",
