@@ -706,8 +706,6 @@ static void prepare_create(struct json_doc *d, struct json *o)
 static int64_t grace_seconds(const struct json *o, int64_t asked)
 {
     struct slice phase = json_string_at(o, "status.phase");
-    if (asked > 0 && json_at(o, "metadata.deletionTimestamp") != NULL) /* its node may still be cleaning up */
-        return asked;
     if (json_string_at(o, "spec.nodeName").size == 0 || slice_is(phase, "Succeeded") || slice_is(phase, "Failed"))
         return 0;
     return asked >= 0 ? asked : json_int_at(o, "spec.terminationGracePeriodSeconds", 30);
