@@ -56,13 +56,20 @@ static struct json *plain_template(struct json_doc *d, const struct json *owner)
     return template;
 }
 
-/* The oldest of them, so that all who look choose the same. */
+/* Earlier releases made a set for each spelling of a quantity. Of equal sets the one with the last revision has the pods,
+ * and otherwise the oldest counts, so that all who look choose the same. */
 static void find_current(struct rollout *r)
 {
-    const struct json *template = plain_template(r->plan->doc, r->deployment);
-    for (size_t i = 0; i < r->count && r->current == NULL; i++)
-        if (template_equal(plain_template(r->plan->doc, r->sets[i].tree), template))
+    const struct json *template = plain_template(r->plan->doc, r->deployment), *found = NULL;
+    for (size_t i = 0; i < r->count; i++) {
+        const struct json *own = plain_template(r->plan->doc, r->sets[i].tree);
+        if (!template_equal(own, template))
+            continue;
+        if (found == NULL || (!json_equal(own, found) && r->sets[i].revision > r->current->revision)) {
             r->current = &r->sets[i];
+            found = own;
+        }
+    }
 }
 
 bool rollout_collect(struct rollout *r)

@@ -166,6 +166,23 @@ static void deployment_scales(void **state)
     plan_free(p);
 }
 
+#define WITH_MEMORY(amount) "i:1\",\"resources\":{\"limits\":{\"memory\":\"" amount "\"}},\"workingDir\":\"/"
+
+static void deployment_keeps_the_running_one_of_two_spellings(void **state)
+{
+    struct fake_view *v = *state;
+    add_set(v, "web-1", WITH_MEMORY("1073741824"), 0, 0, 1);
+    add_set(v, "web-2", WITH_MEMORY("1Gi"), 4, 4, 2);
+    for (int respelled = 0; respelled < 2; respelled++) {
+        add_deployment(v, 4, respelled ? WITH_MEMORY("1073741824") : WITH_MEMORY("1Gi"), "");
+        struct plan *p = fake_view_reconcile(v, &controller_deployment, "ns/web");
+        assert_int_equal(fake_plan_count(p, PLAN_CREATE), 0);
+        assert_int_equal(scaled_to(p, "ns/web-1"), -1);
+        assert_int_equal(scaled_to(p, "ns/web-2"), -1);
+        plan_free(p);
+    }
+}
+
 static void deployment_rolls_within_its_bounds(void **state)
 {
     struct fake_view *v = *state;
@@ -1090,6 +1107,7 @@ int main(void)
         CASE(replicaset_removes_the_cheapest),
         CASE(replicaset_at_rest_does_nothing),
         CASE(deployment_creates_its_set),
+        CASE(deployment_keeps_the_running_one_of_two_spellings),
         CASE(deployment_scales),
         CASE(deployment_rolls_within_its_bounds),
         CASE(deployment_waits_for_the_new_ones),
