@@ -249,9 +249,11 @@ struct orphans {
 static void delete_if_orphan(void *arg, struct object *slice)
 {
     const struct orphans *o = arg;
-    if (slice->owner_count == 0 && !slice->deleting && slice_is(object_label(slice, SLICE(MANAGER_LABEL)), o->manager) &&
-        plan_has_capacity(o->plan, PLAN_ACTIONS_MAX))
-        plan_delete(o->plan, SLICES, slice, "metadata.labels");
+    if (slice->owner_count > 0 || slice->deleting || !slice_is(object_label(slice, SLICE(MANAGER_LABEL)), o->manager) ||
+        !plan_has_capacity(o->plan, PLAN_ACTIONS_MAX))
+        return;
+    plan_delete(o->plan, SLICES, slice, "metadata.labels");
+    plan_waits(o->plan); /* it serves on if its successor is refused */
 }
 
 void service_delete_orphans(const struct view *v, struct plan *plan, struct slice key, const char *manager)

@@ -227,6 +227,7 @@ static void slices_without_an_owner_are_deleted(void **state)
                       rows[i].service, rows[i].manager);
         struct plan *p = fake_view_reconcile(v, rows[i].controller, "ns/db");
         assert_int_equal(fake_plan_count(p, PLAN_DELETE), rows[i].deletions);
+        assert_true(rows[i].deletions == 0 || fake_plan_find(p, PLAN_DELETE, 0)->waits);
         plan_free(p);
     }
 }
