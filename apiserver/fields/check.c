@@ -35,6 +35,18 @@ void check_clear(struct check *c)
     c->count = c->bytes = 0;
 }
 
+/* A full list may have lost errors. If its own were then removed, an invalid object would pass. */
+static bool is_full(const struct check *c) { return c->count == CHECK_ERRORS_MAX || c->bytes >= CHECK_BYTES_MAX; }
+
+static bool is_half_full(const struct check *c) { return c->count > CHECK_ERRORS_MAX / 2 || c->bytes > CHECK_BYTES_MAX / 2; }
+
+static void discard(struct check *c, struct check_error *e)
+{
+    c->bytes -= MIN(c->bytes, strlen(e->body));
+    mem_free(e->path);
+    mem_free(e->body);
+}
+
 /* "a[12].b" and "a[3].b" are one place. */
 static bool same_place(const char *a, const char *b)
 {
@@ -52,6 +64,8 @@ static bool same_place(const char *a, const char *b)
 void check_forgive(struct check *c, const struct check *before)
 {
     size_t kept = 0;
+    if (is_full(c) && !is_full(before))
+        return;
     for (size_t i = 0; i < c->count; i++) {
         bool known = false;
         for (size_t k = 0; k < before->count && !known; k++)
@@ -61,8 +75,7 @@ void check_forgive(struct check *c, const struct check *before)
             c->errors[kept++] = c->errors[i];
             continue;
         }
-        mem_free(c->errors[i].path);
-        mem_free(c->errors[i].body);
+        discard(c, &c->errors[i]);
     }
     c->count = kept;
 }
@@ -71,6 +84,14 @@ void check_mark_strict(struct check *c, size_t first)
 {
     for (size_t i = first; i < c->count; i++)
         c->errors[i].strict = true;
+
+    /* They may become warnings, so half of the list stays free for other errors. */
+    while (c->count > MAX(first, (size_t)1) && is_half_full(c))
+        discard(c, &c->errors[--c->count]);
+    if (first == 0 && c->count == 1 && strlen(c->errors[0].body) > CHECK_BYTES_MAX / 2) {
+        c->errors[0].body[CHECK_BYTES_MAX / 2] = '\0';
+        c->bytes = CHECK_BYTES_MAX / 2;
+    }
 }
 
 void check_at_most(struct check *c, const struct json *v, size_t most)
@@ -103,8 +124,7 @@ void check_drop_superseded(struct check *c)
             c->errors[kept++] = c->errors[i];
             continue;
         }
-        mem_free(c->errors[i].path);
-        mem_free(c->errors[i].body);
+        discard(c, &c->errors[i]);
     }
     c->count = kept;
 }
@@ -117,6 +137,8 @@ void check_forbid(struct check *c, const char *field, const char *text)
 
 void check_move(struct check *c, const char *field, const char *to)
 {
+    if (to == NULL && is_full(c))
+        return;
     size_t kept = 0, mark = check_enter(c, field), size = c->path.size;
     for (size_t i = 0; i < c->count; i++) {
         struct check_error *e = &c->errors[i];
@@ -128,7 +150,7 @@ void check_move(struct check *c, const char *field, const char *to)
         if (e->path != NULL)
             c->errors[kept++] = *e;
         else
-            mem_free(e->body);
+            discard(c, e);
     }
     c->count = kept;
     check_leave(c, mark);
@@ -215,8 +237,6 @@ static void append_value(const struct json *bad, struct buf *out)
             buf_append_char(out, text.data[i]);
     buf_release(&text);
 }
-
-static bool is_full(const struct check *c) { return c->count == CHECK_ERRORS_MAX || c->bytes >= CHECK_BYTES_MAX; }
 
 static struct check_error *next_error(struct check *c)
 {

@@ -2,6 +2,7 @@
 #define FIXTURE_TOKENS true
 #include "tests/support/api/api_expect.h"
 
+#include "apiserver/fields/check.h"
 #include "apiserver/request/server.h"
 
 #define NS "/api/v1/namespaces/default"
@@ -34,6 +35,65 @@ static void store(struct fixture *f, const char *key, const char *value)
 }
 
 static void create_account(struct fixture *f) { expect(f, "POST " NS "/serviceaccounts", NAMED("default"), 201, ""); }
+
+/* --- errors that are removed must not hide later ones --- */
+
+static void refuse_with_long_value(struct fixture *f, const char *request, const char *before, const char *after)
+{
+    struct buf body = {0};
+    buf_append_str(&body, before);
+    for (size_t i = 0; i < CHECK_BYTES_MAX; i++)
+        buf_append_char(&body, 'A');
+    buf_append_str(&body, after);
+    expect(f, request, body.data, 422, "is invalid");
+    buf_release(&body);
+}
+
+static void long_value_in_a_second_volume_source(void **state)
+{
+    create_account(*state);
+    refuse_with_long_value(*state, "POST " NS "/pods",
+                           "{'metadata':{'name':'p'},'spec':{'volumes':[{'name':'v','emptyDir':{},'hostPath':{'path':"
+                           "'/a','type':'",
+                           "'}}],'containers':[{'name':'c','image':'i','volumeMounts':[{'name':'v','mountPath':'/v',"
+                           "'subPath':'../..'}]}]}}");
+}
+
+static void long_placeholder_in_a_statefulset(void **state)
+{
+    refuse_with_long_value(*state, "POST /apis/apps/v1/namespaces/default/statefulsets",
+                           "{'metadata':{'name':'s'},'spec':{'selector':{'matchLabels':{'a':'b'}},'template':{'spec':"
+                           "{'containers':[{'name':'c','image':'i'}],'hostname':'",
+                           "'}}}}");
+}
+
+static void fill(struct check *c, size_t count, bool is_strict)
+{
+    for (size_t i = 0; i < count; i++) {
+        const size_t first = c->count;
+        check_fail_at(c, "a", CHECK_FORBIDDEN, NULL, "the same");
+        if (is_strict)
+            check_mark_strict(c, first);
+    }
+}
+
+static void many_lenient_or_old_errors(void **state)
+{
+    (void)state;
+    struct check now = {0}, before = {0};
+    fill(&now, CHECK_ERRORS_MAX, true);
+    fill(&now, 1, false);
+    assert_true(now.errors[0].strict);
+    assert_false(now.errors[now.count - 1].strict);
+    check_clear(&now);
+
+    fill(&before, 1, false);
+    fill(&now, CHECK_ERRORS_MAX, false);
+    check_forgive(&now, &before);
+    assert_true(now.count > 0);
+    check_clear(&now);
+    check_clear(&before);
+}
 
 /* --- preconditions --- */
 
@@ -251,6 +311,9 @@ static void signed_tokens_with_unfit_claims(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(long_value_in_a_second_volume_source),
+        CASE(long_placeholder_in_a_statefulset),
+        CASE(many_lenient_or_old_errors),
         CASE(writes_for_another_uid),
         CASE(binding_of_a_terminating_pod),
         CASE(binding_of_another_pod),
