@@ -246,31 +246,50 @@ static void default_properties(struct json_doc *d, const struct json *schema, st
     mem_free(changes);
 }
 
-/* The value that replaces a null in a list or map; NULL: none. */
-static struct json *null_default(struct json_doc *d, const struct json *schema, const struct json *v)
+static bool is_undeclared(const struct json *properties, struct slice key, bool root)
 {
-    struct json *value = is_bare_null(schema, v) ? json_copy(d, json_get(schema, "default")) : NULL;
-    if (value != NULL)
-        custom_default(d, schema, value, false);
-    return value;
+    return json_get_slice(properties, key) == NULL && !(root && custom_is_meta(key));
+}
+
+/* Gives the nulls of a list or map the default of `element`. Each element is taken out and added again, because
+ * replacing one would search for it. */
+static void default_nulls(struct json_doc *d, const struct json *element, const struct json *properties, struct json *v,
+                          bool root)
+{
+    const struct json *fallback = json_get(element, "default");
+    const bool is_list = json_type(v) == JSON_ARRAY;
+    if (fallback == NULL)
+        return;
+
+    struct member *all = mem_alloc((json_size(v) + 1) * sizeof *all);
+    size_t n = 0;
+    for (struct json_iterator i = json_iterate(v); json_next(&i); json_iterator_remove(&i)) {
+        const bool replaced = is_bare_null(element, i.value) && (is_list || is_undeclared(properties, i.key, root));
+        all[n++] = (struct member){i.key, replaced ? json_copy(d, fallback) : i.value};
+    }
+    for (size_t k = 0; k < n; k++) {
+        if (is_list)
+            json_append(v, all[k].value);
+        else
+            json_add_slice(d, v, all[k].name, all[k].value);
+    }
+    mem_free(all);
 }
 
 static void default_members(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
-    const struct json *rest = custom_rest(schema);
+    const struct json *rest = custom_rest(schema), *properties = json_get(schema, "properties");
     default_properties(d, schema, v, root);
-    const struct json *properties = json_get(schema, "properties");
+    default_nulls(d, rest, properties, v, root);
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
         const struct json *property = json_get_slice(properties, i.key);
         if (root && custom_is_meta(i.key))
             continue;
-        if (property != NULL || rest == NULL || !is_bare_null(rest, i.value))
-            custom_default(d, property != NULL ? property : rest, i.value, false);
-        else if (json_get(rest, "default") == NULL)
+        if (property == NULL && rest != NULL && is_bare_null(rest, i.value))
             json_iterator_remove(&i);
         else
-            json_set_slice(d, v, i.key, null_default(d, rest, i.value));
+            custom_default(d, property != NULL ? property : rest, i.value, false);
     }
 }
 
@@ -281,14 +300,12 @@ static void custom_default(struct json_doc *d, const struct json *schema, struct
         return;
     if (json_type(v) == JSON_OBJECT)
         default_members(d, schema, v, root);
-    struct json_iterator i = json_iterate(v);
-    while (json_type(v) == JSON_ARRAY && items != NULL && json_next(&i)) {
-        struct json *replacement = null_default(d, items, i.value);
-        if (replacement != NULL)
-            json_replace_element(v, i.position - 1, replacement);
-        else
-            custom_default(d, items, i.value, false);
-    }
+    if (json_type(v) != JSON_ARRAY || items == NULL)
+        return;
+
+    default_nulls(d, items, NULL, v, false);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        custom_default(d, items, i.value, false);
 }
 
 static void drop_nulls(const struct json *schema, struct json *v, bool root)
