@@ -213,6 +213,10 @@ static void a_review_passes_its_selectors_on(void **state)
     "'fieldSelector':{'requirements':[{'key':'spec.nodeName','operator':'" how "','values':['" node "']}]}"
     EXPECT(*state, REVIEW("list", ON_NODE("In", "n1"), "true"), REVIEW("list", ON_NODE("NotIn", "n1"), "false"),
            REVIEW("list", ON_NODE("In", "n1,a=b"), "false"), REVIEW("get", ON_NODE("In", "n1"), "false"),
+           {"POST /apis/authorization.k8s.io/v1/subjectaccessreviews",
+            "{'spec':{'user':'u','resourceAttributes':{'fieldSelector':{'requirements':[{'operator':'In',"
+            "'values':['n1']}]}}}}",
+            422, "fieldSelector.requirements[0].key: Required value"},
            REVIEW("watch", "'fieldSelector':{'rawSelector':'spec.nodeName=n1'}", "true"),
            REVIEW("watch", "'fieldSelector':{'rawSelector':'spec.nodeName=n1,a'}", "false"),
            REVIEW("list",
