@@ -69,7 +69,7 @@ static void bootstrap_answered(struct self_call *c, int status, struct slice bod
     loop_timer_start(&b->api->env->loop, &b->retry, there ? 0 : CACHE_RETRY_MS);
 }
 
-static enum cache_result find(const struct apiserver *a, const struct bootstrap_object *o, struct cached **ret)
+static enum cache_result find(const struct apiserver *a, const struct bootstrap_object *o, struct cached **ret, bool *paused)
 {
     struct route route;
     struct buf key = {0};
@@ -82,6 +82,7 @@ static enum cache_result find(const struct apiserver *a, const struct bootstrap_
     const struct watch_cache *c = a->caches[kinds_index(route.kind)];
     const enum cache_result result = watch_cache_get(c, buf_slice(&key), ret);
     buf_release(&key);
+    *paused = watch_cache_paused(c) != NULL;
     return result;
 }
 
@@ -158,12 +159,14 @@ enum need { NEEDS_NOTHING, NEEDS_CACHE, NEEDS_CREATE, NEEDS_UPDATE };
 static enum need need_of(struct bootstrap *b, const struct bootstrap_object *o)
 {
     struct cached *found;
+    bool paused;
     if (b->restoring && !o->restored)
         return NEEDS_NOTHING;
-    const enum cache_result result = find(b->api, o, &found);
+    const enum cache_result result = find(b->api, o, &found, &paused);
     if (b->restoring && result != CACHE_ABSENT)
         return NEEDS_NOTHING;
-    if (result == CACHE_UNKNOWN && is_rbac(o)) /* a create would only tell that it exists */
+    /* A repair needs the stored object. But a KMS outage must not keep the server from becoming ready. */
+    if (result == CACHE_UNKNOWN && is_rbac(o) && !paused)
         return NEEDS_CACHE;
     if (!body_print(b, o, found))
         return NEEDS_NOTHING;
