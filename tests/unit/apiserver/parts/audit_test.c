@@ -448,8 +448,11 @@ static void logs(struct fixture *f, struct memory_disk *disk, struct client *c, 
 
     log = memory_disk_get(disk, "audit.log");
     assert_non_null(log);
-    if (!fits(log->data + before, pattern))
-        fail_msg("%s: %s, not %s", line, log->data + before, pattern);
+    struct buf gained = {0};
+    buf_printf(&gained, "%.*s", (int)(log->size - before), log->data + before);
+    if (!fits(gained.data, pattern))
+        fail_msg("%s: %s, not %s", line, gained.data, pattern);
+    buf_release(&gained);
     client_release(c);
 }
 
