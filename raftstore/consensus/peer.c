@@ -164,7 +164,8 @@ static void make_padding(struct peer *p, void (*put_padding)(struct buf *out, si
 }
 
 /* A path with a wrong MTU carries heartbeats but no writes, so a leader behind it would stay and commit nothing. A
- * packet of full size now and then makes such a link fail like any other. */
+ * packet of full size now and then makes such a link fail like any other. Each connection begins with one: otherwise it
+ * would work for a moment, and followers that reconnect in turn would keep that leader's majority. */
 static void link_pad(struct link *l)
 {
     const uint64_t now_ms = clock_monotonic_ms(&l->peer->env->clock);
@@ -207,7 +208,7 @@ static void link_on_open(struct net_conn *c)
         return;
     }
     TRANSITION(l->state, FROM(LINK_DIALLING), LINK_UP);
-    l->open_ms = clock_monotonic_ms(&l->peer->env->clock);
+    l->open_ms = l->padding_due_ms = clock_monotonic_ms(&l->peer->env->clock);
     buf_reset(&l->out);
     put_hello(l);
     loop_defer(&l->peer->env->loop, &l->flush);

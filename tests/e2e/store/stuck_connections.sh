@@ -38,5 +38,27 @@ for i in 1 2 3; do
     [ $i = "$leader" ] || rs --endpoints "127.0.0.1:$((port + 10 + i))" --command-timeout 25s put key "$(seq 1000)" ||
         fail "member $i does not write a large value"
 done
-nft delete table ip cut
 ok "a leader that loses large packets is replaced"
+
+# If new connections worked for a moment, followers that reconnect in turn would keep such a leader.
+closings() { grep -c "connection to member closed\" member=0*a$leader bulk=0" "$dir/m$1.log"; }
+has_closed() { [ "$(closings "$1")" -ge "$2" ]; }
+await_closings() { # how many more, of each other member's connection
+    local i wanted=()
+    for i in 1 2 3; do wanted[i]=$(($(closings $i) + $1)); done
+    for i in 1 2 3; do
+        [ $i = "$leader" ] || until_true 60 "member $i reconnects" has_closed $i "${wanted[i]}"
+    done
+}
+term() { rs --endpoints "127.0.0.1:$((port + 10 + leader))" endpoint status | cut -d, -f7; }
+
+other=127.0.0.1:$((port + 11 + leader % 3))
+await_closings 1
+before=$(term) || fail "the former leader's term"
+for i in 1 2 3; do # at least one of these moves begins a new term
+    [ $i = "$leader" ] || until_true 30 "member $i leads" rs --endpoints "$other" move-leader "a$i"
+done
+await_closings 2
+is "the former leader's term" "$before" "$(term)"
+nft delete table ip cut
+ok "its new connections carry nothing"
