@@ -1,5 +1,5 @@
 /* Writing the log and reading it back; see wal.h. Driven by the driver and by completions of the disk seam. Invariants:
- * one write is under way at a time, batches follow each other without gaps, a block is written once, and an entry is
+ * one write is under way at a time, batches follow each other without gaps, a synced batch never changes, and an entry is
  * reported durable only after the sync of the batch that holds it. */
 #include "common/base.h"
 

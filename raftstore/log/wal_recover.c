@@ -5,7 +5,8 @@
  * Fatal: everything else. Damage before such a proof is loss of acknowledged data; this member must not vote again.
  *
  * After a recovery the next batch begins a new segment, whose header says where the old one ends. So torn blocks are never
- * written over and never looked at again. Only on a full disk does the log continue in a last segment that is not torn. */
+ * written over and never looked at again. Only on a full disk does the log continue in its last segment. The next batch then
+ * replaces the header of a torn one, whose rest looks like a torn batch again until later ones have covered it. */
 #include "common/base.h"
 
 #include "raftstore/log/wal_parts.h"
@@ -382,7 +383,7 @@ static void prepare_writing(struct wal_recovery *r)
     if (r->begun > 0) {
         const struct found *last = &r->found[r->begun - 1];
         w->next_number = last->number + 1;
-        if (keeps_space && !r->tail_cut && !w->reset_wanted && w->current_used < last->size)
+        if (keeps_space && !w->reset_wanted && w->current_used < last->size)
             continue_segment(w, last);
         w->trim_previous = !w->current_open;
     }

@@ -514,7 +514,7 @@ static void full_disk(void **state)
     teardown(&f);
 }
 
-/* Twenty restarts need no free byte, also if a power cut tears a batch before one of them. */
+/* Twenty restarts need no free byte, also if power cuts tear batches, and those that replace them. */
 static void restarts_on_full_disk(void **state)
 {
     (void)state;
@@ -539,13 +539,19 @@ static void restarts_on_full_disk(void **state)
             assert_int_equal(f.done, 2 * (start + 1));
 
             f.node->disk.is_full = true;
-            if (start == cut_at)
+            if (start >= cut_at)
                 append(&f, start + 2, start + 1, 4, 5000);
+            crash(&f);
+            if (start % 2 == 0)
+                continue;
+
+            assert_ok(open_log(&f, o, 0, 0));
+            append(&f, start + 2, start + 1, 1, 100);
             crash(&f);
         }
         teardown(&f);
     }
-    assert_true(torn > 0);
+    assert_true(torn > 19); /* more than one in some round */
 }
 
 /* A log that does not contain the snapshot's entry is void, and stays so. */
