@@ -117,11 +117,9 @@ done
 pids_of raftstore apiserver nodeagent | xargs kill -9
 recovers restart
 
-step "the host reboots with no byte free"
-# A reboot leaves the pid files. keelson kill removes them, and a log could take their blocks.
-cp -al "$work/1/pids" "$work/1/pids-at-reboot" || fail "keep the pid files"
+step "all processes end and start with no byte free"
 fill_unnoticed reboot
 for member in balance master node; do host 1 kill "$member" >/dev/null || fail "kill $member"; done
-cp -aln "$work/1/pids-at-reboot/." "$work/1/pids"
+cat /dev/zero >"$work/1/crumbs" 2>/dev/null # the blocks that this has freed
 for member in master balance node; do host 1 start "$member" || fail "start $member"; done
 recovers reboot

@@ -459,10 +459,18 @@ unsigned restarts_add(const struct cluster *c, const struct member *m, const cha
     return n;
 }
 
+/* The pid file of a stopped process, which keeps its block for a start on a full disk. */
+static char *spare_pid_file(const struct cluster *c, const struct member *m, const char *process)
+{
+    return mem_printf("%s/pids/.%s.%s", c->directory, m->name, process);
+}
+
 void process_forget(const struct cluster *c, const struct member *m, const char *process)
 {
-    char *path = pid_file(c, m, process);
-    (void)unlink(path); /* absent is as good */
+    char *path = pid_file(c, m, process), *spare = spare_pid_file(c, m, process);
+    if (rename(path, spare) != 0)
+        (void)unlink(path); /* absent is as good */
+    mem_free(spare);
     mem_free(path);
 }
 
@@ -477,15 +485,17 @@ static void child_fail(int report_fd, const char *what)
 }
 
 /* On a full disk it reuses the block of the previous file: the process may be the one that frees space. */
-static bool pid_file_write(const char *path, struct slice text)
+static bool pid_file_write(const char *path, const char *spare, struct slice text)
 {
     const int rv = file_write(path, text, 0644, NULL);
     if (rv != ERR_NO_SPACE)
         return rv == 0;
 
-    const int fd = open(path, O_WRONLY | O_NOFOLLOW | O_CLOEXEC); /* exec or exit follows */
+    const char *previous = path_is_absent(path) ? spare : path;
+    const int fd = open(previous, O_WRONLY | O_NOFOLLOW | O_CLOEXEC); /* exec or exit follows */
     errno = ENOSPC;
-    return fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && ftruncate(fd, (off_t)text.size) == 0;
+    return fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && ftruncate(fd, (off_t)text.size) == 0 &&
+           rename(previous, path) == 0;
 }
 
 static void child_main(const struct cluster *c, const struct member *m, const struct process_plan *p, int report_fd)
@@ -519,7 +529,7 @@ static void child_main(const struct cluster *c, const struct member *m, const st
         sockets_pass(&c->balancer_socket, 1);
     /* Written here, because the parent may be killed before it could do so. */
     char *pids = pid_file(c, m, p->name), *text = mem_printf("%d %llu\n", (int)getpid(), start_time((int)getpid()));
-    if (!pid_file_write(pids, slice_str(text)))
+    if (!pid_file_write(pids, spare_pid_file(c, m, p->name), slice_str(text)))
         child_fail(report_fd, pids);
     plan_health_address(c, m, p->name, name, sizeof name);
     (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
