@@ -34,13 +34,13 @@ static bool next_recent(struct slice *rest, struct slice metric, struct slice *r
     return false;
 }
 
-/* Other checks report a process that does not respond. */
-static void append_metrics(const char *address, struct tls *tls, struct buf *out)
+static int append_metrics(const char *address, struct tls *tls, struct buf *out)
 {
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS});
     struct err why;
-    (void)api_text(a, "/metrics", out, &why);
+    const int status = api_text(a, "/metrics", out, &why);
     api_close(a);
+    return status;
 }
 
 /* Takes ownership of the text. */
@@ -83,7 +83,7 @@ static void add_nodes(const struct health_probe *f, struct json *list)
         add(f, mem_printf("%u more nodes have a slow link", count - NODES_NAMED_MAX), list);
 }
 
-/* --- the stores of a local cluster --- */
+/* --- the masters of a local cluster --- */
 
 static bool is_silent(const struct members_state *s, const struct member *master)
 {
@@ -95,31 +95,39 @@ static bool is_silent(const struct members_state *s, const struct member *master
     return false;
 }
 
-/* No problem, because such a store may be starting, or out of reach only for this command. */
+/* No problem, because such a process may be starting, or out of reach only for this command. */
+static void add_silent(const struct health_probe *f, const char *what, const struct member *master, struct json *list)
+{
+    add(f, mem_printf("the %s of %s runs, but does not respond", what, master->name), list);
+}
+
 static void add_silent_stores(const struct cluster *c, const struct health_probe *f, struct json *list)
 {
     for (const struct member *m = c->members; m < c->members + c->masters; m++)
         if (is_silent(&f->masters, m) && process_state(c, m, "raftstore", NULL) == PROCESS_RUNNING)
-            add(f, mem_printf("the store of %s runs, but does not respond", m->name), list);
+            add_silent(f, "store", m, list);
 }
 
-/* --- webhooks --- */
+/* --- API servers and their webhooks --- */
 
-static void append_metrics_of_masters(const struct cluster *c, const struct health_probe *f, struct buf *out)
+/* master_checks.c judges the API servers of installed hosts. */
+static void ask_api_servers(const struct cluster *c, const struct health_probe *f, struct buf *metrics,
+                            struct json *list)
 {
     struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
     struct api_server servers[STORE_MEMBERS_MAX];
     const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
     for (size_t i = 0; i < count; i++)
-        append_metrics(servers[i].address, tls, out);
+        if (append_metrics(servers[i].address, tls, metrics) == ERR_TIMEOUT && !c->installed)
+            add_silent(f, "API server", &c->members[i], list);
     tls_unref(tls);
 }
 
-static void add_webhooks(const struct cluster *c, const struct health_probe *f, struct json *list)
+static void add_api_servers(const struct cluster *c, const struct health_probe *f, struct json *list)
 {
     struct buf metrics = {0};
     struct map named = {0};
-    append_metrics_of_masters(c, f, &metrics);
+    ask_api_servers(c, f, &metrics, list);
 
     for (struct slice rest = buf_slice(&metrics), name; next_recent(&rest, SLICE(SLOW_WEBHOOK_METRIC), &name);)
         if (map_put(&named, name, list) == NULL)
@@ -155,8 +163,8 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
     add_nodes(f, list);
     if (f->pods.code != 0)
         add(f, mem_printf("not all pending pods were checked: %s", f->pods.message), list);
-    if (c->masters > 0 && f->api.code == 0)
-        add_webhooks(c, f, list);
+    if (c->masters > 0 && (f->api.code == 0 || !c->installed))
+        add_api_servers(c, f, list);
     return list;
 }
 
