@@ -69,21 +69,17 @@ static void bootstrap_answered(struct self_call *c, int status, struct slice bod
     loop_timer_start(&b->api->env->loop, &b->retry, there ? 0 : CACHE_RETRY_MS);
 }
 
-static enum cache_result find(const struct apiserver *a, const struct bootstrap_object *o, struct cached **ret, bool *paused)
+/* Returns the cache of the object's kind, and appends the object's key in it. */
+static const struct watch_cache *locate(const struct apiserver *a, const struct bootstrap_object *o, struct buf *key)
 {
     struct route route;
-    struct buf key = {0};
     route_parse(&(struct http_request){.method = SLICE("GET"), .path = slice_str(o->path), .query = SLICE("")}, &route);
     route_set_kind(&route, kinds_find(route.group, route.version, route.resource));
     ASSERT(route.kind != NULL); /* the table's own paths */
     if (route.kind->namespaced)
-        buf_printf(&key, "%.*s/", SLICE_ARGS(route.namespace));
-    buf_append_str(&key, o->name);
-    const struct watch_cache *c = a->caches[kinds_index(route.kind)];
-    const enum cache_result result = watch_cache_get(c, buf_slice(&key), ret);
-    buf_release(&key);
-    *paused = watch_cache_paused(c) != NULL;
-    return result;
+        buf_printf(key, "%.*s/", SLICE_ARGS(route.namespace));
+    buf_append_str(key, o->name);
+    return a->caches[kinds_index(route.kind)];
 }
 
 static bool tells(const struct cached *o, const char *authority)
@@ -158,15 +154,18 @@ enum need { NEEDS_NOTHING, NEEDS_CACHE, NEEDS_CREATE, NEEDS_UPDATE };
 /* Prints the object if it needs a write. */
 static enum need need_of(struct bootstrap *b, const struct bootstrap_object *o)
 {
-    struct cached *found;
-    bool paused;
     if (b->restoring && !o->restored)
         return NEEDS_NOTHING;
-    const enum cache_result result = find(b->api, o, &found, &paused);
+
+    struct cached *found;
+    struct buf key = {0};
+    const struct watch_cache *cache = locate(b->api, o, &key);
+    const enum cache_result result = watch_cache_get(cache, buf_slice(&key), &found);
+    buf_release(&key);
     if (b->restoring && result != CACHE_ABSENT)
         return NEEDS_NOTHING;
     /* A repair needs the stored object. But a KMS outage must not keep the server from becoming ready. */
-    if (result == CACHE_UNKNOWN && is_rbac(o) && !paused)
+    if (result == CACHE_UNKNOWN && is_rbac(o) && watch_cache_paused(cache) == NULL)
         return NEEDS_CACHE;
     if (!body_print(b, o, found))
         return NEEDS_NOTHING;
