@@ -15,6 +15,9 @@ until_true 20 "etcd" theirs endpoint health
 
 step "each command, and what etcd says to it"
 same_commands
+version_in() { "$@" endpoint status -w json | jq -er '.[0].Status.version'; }
+expect "rsctl shows the version that etcdctl gets" "^$(version_in ours)$" \
+    "$(version_in "$bin/rsctl" --endpoints 127.0.0.1:25311)"
 
 both() { # what, input for etcdctl txn
     local a b
