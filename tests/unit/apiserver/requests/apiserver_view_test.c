@@ -310,13 +310,14 @@ static void omitted_events_do_not_expire_a_watch(void **state)
 
 /* --- requests --- */
 
-static void only_this_version_gets_the_view(void **state)
+static void only_known_versions_get_the_view(void **state)
 {
     static const struct {
         const char *accept;
         bool is_view;
     } rows[] = {
         {NETPROXY_VIEW_ACCEPT, true},
+        {"application/json;keelson-view=netproxy.v1, application/json", true},
         {NETPROXY_VIEW_TYPE "0, application/json", false},
         {"application/json, " NETPROXY_VIEW_TYPE, false},
         {NULL, false},
@@ -639,7 +640,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_node_status_only_moves_the_revision, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stalled_watch_gets_the_last_change_or_410, setup, teardown),
         cmocka_unit_test_setup_teardown(omitted_events_do_not_expire_a_watch, setup, teardown),
-        cmocka_unit_test_setup_teardown(only_this_version_gets_the_view, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_known_versions_get_the_view, setup, teardown),
         cmocka_unit_test_setup_teardown(a_long_list_is_complete, setup, teardown),
         cmocka_unit_test(clients_converge_to_the_standard_watch),
     };
