@@ -45,7 +45,7 @@ host 3 "${master[@]}" --host charlie --pods || fail "join as a master with pods"
 host 4 "${node[@]}" --host delta || fail "join as a node"
 read -ra node <<<"$(host 2 token | grep -oE 'join .*')"
 host 5 "${node[@]}" --host echo || fail "join with another master's token"
-expect "join another cluster" "belongs to another cluster: keelson down" "$(host 5 join "${node[1]}" --token "${node[3]}" --ca-hash "sha256:$(printf %064d 0)" 2>&1)"
+expect "a member with a wrong hash" "does not match the CA of the cluster" "$(host 5 join "${node[1]}" --token "${node[3]}" --ca-hash "sha256:$(printf %064d 0)" 2>&1)"
 expect "join once more" "this host has already joined" "$(host 5 "${node[@]}" 2>&1)"
 nodes() { [ "$(kubectl get nodes --no-headers | awk '{print $1, $2}' | tr '\n' ' ')" = "charlie Ready delta Ready echo Ready " ]; }
 until_true 20 "three nodes are Ready" nodes

@@ -36,7 +36,7 @@ unusable() {
     place own.key:store-ca.key && refuses 'cannot read .*/store-ca.crt' init --host h2
     place own.crt:ca.crt leaf.key:ca.key && refuses 'is not the key of' init --host h2
     place leaf.crt:ca.crt leaf.key:ca.key && refuses 'is not a self-signed CA' init --host h2
-    place dangling:ca.crt dangling:ca.key && refuses 'cannot read' init --host h2
+    place dangling:ca.crt dangling:ca.key && refuses 'cannot read .*: provide that file' init --host h2
     place own.crt:service-account.key && refuses 'service-account.key' init --host h2
     place own.key:front-proxy-ca.key && refuses 'front-proxy-ca.crt' up --masters 1 --nodes 0
 }
@@ -58,6 +58,8 @@ leftovers() {
     cmp "$work/own.key" "$pki/ca.key" || fail "the restore has left no CA"
     succeeds 2 init --host h2 && is_untouched
     ! cmp -s "$work/own.key" "$pki/ca.key" || fail "the new cluster has the CA of another one"
+    is_refused 'belongs to another cluster: keelson down' 2 "${master[@]}"
+    is_refused 'does not match the CA' 1 "${master[@]/#sha256:*/sha256:$(printf %064d 0)}"
     succeeds 2 down
 }
 # A join writes its keys before cluster.json. The cluster would still accept those of a killed node join.

@@ -292,7 +292,10 @@ static int check_origin(struct joining *j, const struct buf *own_ca, struct err 
         return 0;
 
     const int rv = fetch_cas(j, own_ca->data, reterr);
-    return rv == ERR_TLS ? ERR_IDENTITY : rv; /* a timeout says nothing about the cluster */
+    if (rv != ERR_TLS) /* a timeout says nothing about the cluster */
+        return rv;
+    return err_set(reterr, ERR_EXISTS,
+                   "this host belongs to another cluster: keelson down removes it from there and deletes its data");
 }
 
 /* Sets j->ca and j->is_revoked. */
@@ -306,9 +309,6 @@ static int same_cluster(struct joining *j, struct err *reterr)
         rv = knows_ca ? fetch_cas(j, own.data, reterr) : find_ca(j, reterr);
     if (!knows_ca && rv == 0)
         rv = check_origin(j, &own, reterr);
-    if (!knows_ca && rv == ERR_IDENTITY)
-        rv = err_set(reterr, ERR_EXISTS,
-                     "this host belongs to another cluster: keelson down removes it from there and deletes its data");
     j->is_revoked = rv == 0 && lineage_is_revoked(j->c, buf_slice(&j->ca));
     if (knows_ca && rv != 0) { /* a master without a quorum cannot read cluster-info */
         buf_reset(&j->ca);

@@ -230,8 +230,11 @@ static int check_ca_certificate(const struct cluster *c, const char *file, struc
     return rv;
 }
 
+/* A file that cannot be read now may be the only copy of a CA. */
 static int refuse_placed(const struct err *why, struct err *reterr)
 {
+    if (why->code != ERR_TLS)
+        return err_set(reterr, ERR_INVALID, "%.400s: provide that file, and run this again", why->message);
     return err_set(reterr, ERR_INVALID, "%.400s: correct the files, or move them away to get new ones", why->message);
 }
 
