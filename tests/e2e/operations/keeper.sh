@@ -36,6 +36,16 @@ kill -9 "$(pid_of master-2 scheduler)"
 until_true 20 "the scheduler runs a third time" is master-2 scheduler "running 2"
 awk "BEGIN{exit !($EPOCHREALTIME - $begin >= 2)}" || fail "it was started again as soon as the first time"
 
+step "a long log is rotated, but not the audit log"
+log=$CLUSTER_DIR/logs/master-2.scheduler.log
+{ head -c 11M /dev/zero && echo the last line; } | tee -a "$log" >"$CLUSTER_DIR/logs/audit.log"
+keelson stop balance >/dev/null && keelson start balance >/dev/null || fail "restart the supervisor"
+is_short() { [ "$(stat -c %s "$log")" -lt 1000000 ]; }
+until_true 20 "the log is rotated" is_short
+expect "the size of the copy" '^10485760$' "$(stat -c %s "$log.1")"
+grep -aq 'the last line' "$log.1" || fail "the copy lacks the log's end"
+expect "the rotated files" "^$log.1\$" "$(echo "$CLUSTER_DIR"/logs/*.1)"
+
 step "what is stopped"
 keelson stop master-3 >/dev/null || fail "stop"
 kill -9 "$(pid_of master-1 scheduler)"

@@ -210,7 +210,7 @@ static void look(struct timer *t)
     s->changed |= changes_take(s->changes);
     const bool files_changed = (s->changed & CHANGE_FILES) != 0 || s->file_is_wrong;
     if (files_changed && broken_on_purpose(&s->c)) {
-        if (!s->c.installed) /* its only task is the archive, which heals nothing */
+        if (!s->c.installed) /* its only tasks are the archive and the logs, which heal nothing */
             tasks_check(s->tasks, &s->c, s->changed, on_task_started, s);
         return;
     }

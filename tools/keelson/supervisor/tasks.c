@@ -12,6 +12,7 @@
 
 #include "common/mem.h"
 #include "tools/keelson/supervisor/changes.h"
+#include "tools/keelson/supervisor/log_rotation.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/backup/archive.h"
@@ -61,6 +62,8 @@ static const struct task {
     {"trial", trial_due_s, trial_run, .inputs = 0},
     {"upgrade", upgrade_conclude_due_s, upgrade_conclude, .inputs = 0},
     {"manifests", manifests_due_s, manifests_run, .inputs = CHANGE_FILES},
+    {"logs", log_rotation_due_s, log_rotation_run, .if_retired = true, .is_due_at_start = log_rotation_is_needed,
+     .is_also_local = true},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
 

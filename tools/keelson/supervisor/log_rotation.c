@@ -1,0 +1,94 @@
+/* Rotates the logs; see log_rotation.h. A log is copied and truncated, because its process keeps the file open. */
+#include "common/base.h"
+#include "tools/keelson/supervisor/log_rotation.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "tools/keelson/state/files.h"
+
+#define LOG_BYTES_MAX ((size_t)10 << 20)
+#define LOOK_S 60
+
+static char *path_of(const struct cluster *c, const struct member *m, const struct process_plan *p)
+{
+    return mem_printf("%s/logs/%s.%s.log", c->directory, m->name, p->name);
+}
+
+/* Appends each path with its terminator. The directory also holds the audit log, which the API server rotates. */
+static void list_long_logs(const struct cluster *c, struct buf *out)
+{
+    for (const struct member *m = c->members; !c->units && m < c->members + c->member_count; m++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
+            char *path = path_of(c, m, &plans[i]);
+            if (file_stamp(path).size > LOG_BYTES_MAX)
+                buf_append(out, path, strlen(path) + 1);
+            mem_free(path);
+            plan_release(&plans[i]);
+        }
+    }
+}
+
+static int copy_end(int fd, const char *path, struct err *reterr)
+{
+    struct buf text = {0};
+    char *copy = mem_printf("%s.1", path);
+    const int failure = lseek(fd, -(off_t)LOG_BYTES_MAX, SEEK_END) < 0 ? errno : fd_read_all(fd, LOG_BYTES_MAX, &text);
+    const int rv = failure != 0 ? err_set_errno(reterr, failure, "read %s", path)
+                                : file_write(copy, buf_slice(&text), 0644, reterr);
+    mem_free(copy);
+    buf_release(&text);
+    return rv;
+}
+
+/* Keeps the lines that the process has written during the copy. */
+static int drop_copied(int fd, const char *path, struct err *reterr)
+{
+    struct buf later = {0};
+    int failure = fd_read_all(fd, LOG_BYTES_MAX, &later);
+    if (failure == 0)
+        failure = ftruncate(fd, 0) != 0 ? errno : fd_write_all(fd, buf_slice(&later));
+    buf_release(&later);
+    return failure == 0 ? 0 : err_set_errno(reterr, failure, "empty %s", path);
+}
+
+static int rotate(const char *path, struct err *reterr)
+{
+    const int fd = open(path, O_RDWR | O_APPEND | O_CLOEXEC);
+    if (fd < 0)
+        return err_set_errno(reterr, errno, "open %s", path);
+
+    int rv = copy_end(fd, path, reterr);
+    if (rv == 0)
+        rv = drop_copied(fd, path, reterr);
+    (void)close(fd); /* a log is not synced */
+    return rv;
+}
+
+int64_t log_rotation_due_s(const struct cluster *c) { return c->units ? 0 : time(NULL) + LOOK_S; }
+
+bool log_rotation_is_needed(const struct cluster *c)
+{
+    struct buf paths = {0};
+    list_long_logs(c, &paths);
+    const bool is_needed = paths.size > 0;
+    buf_release(&paths);
+    return is_needed;
+}
+
+int log_rotation_run(const struct cluster *c, struct err *reterr)
+{
+    struct buf paths = {0};
+    int rv = 0;
+    list_long_logs(c, &paths);
+    for (struct slice rest = buf_slice(&paths); rest.size > 0;) {
+        const int status = rotate(slice_cut(&rest, '\0').data, reterr);
+        rv = status != 0 ? status : rv;
+    }
+    buf_release(&paths);
+    return rv;
+}
