@@ -159,6 +159,24 @@ void archive_index_sort(struct archive_index *x, size_t count)
         qsort(x->entries, x->count, sizeof x->entries[0], by_revision);
 }
 
+static int newest_first(const void *left, const void *right)
+{
+    const struct archive_entry *a = left, *b = right;
+    return a->is_timeline != b->is_timeline ? order(b->is_timeline, a->is_timeline) : order(b->end_ms, a->end_ms);
+}
+
+void archive_index_keep_newest(struct archive_index *x, size_t count)
+{
+    if (x->total <= count)
+        return;
+
+    qsort(x->entries, x->total, sizeof x->entries[0], newest_first);
+    x->unread += x->total - count;
+    x->total = count;
+    x->count = 0;
+}
+
+/* Nothing deletes the copies at a backup command's target, and a restore must work there after any time. */
 int archive_index_list(const char *directory, struct archive_index *ret, struct err *reterr)
 {
     struct archive_entry e;
@@ -167,16 +185,17 @@ int archive_index_list(const char *directory, struct archive_index *ret, struct 
     if (listing == NULL)
         return err_set_errno(reterr, errno, "read the archive %s", directory);
     errno = 0;
-    for (const struct dirent *f; ret->total <= ARCHIVE_FILES_MAX && (f = readdir(listing)) != NULL; errno = 0)
+    for (const struct dirent *f; (f = readdir(listing)) != NULL; errno = 0) {
         if (archive_entry_parse(f->d_name, &e))
             archive_index_add(ret, &e);
+        if (ret->total == 2 * ARCHIVE_FILES_MAX)
+            archive_index_keep_newest(ret, ARCHIVE_FILES_MAX);
+    }
     const int failure = errno;
     (void)closedir(listing);
     if (failure != 0)
         return err_set_errno(reterr, failure, "read the archive %s", directory);
-    if (ret->total > ARCHIVE_FILES_MAX)
-        return err_set(reterr, ERR_TOO_LARGE, "the archive %s has more than %d files: move the old ones away",
-                       directory, ARCHIVE_FILES_MAX);
+    archive_index_keep_newest(ret, ARCHIVE_FILES_MAX);
     archive_index_sort(ret, ret->total);
     return 0;
 }
@@ -201,7 +220,7 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
 {
     struct archive_index names;
     int rv = archive_index_list(directory, &names, reterr);
-    *ret = (struct archive_index){.directory = mem_strdup(directory)};
+    *ret = (struct archive_index){.directory = mem_strdup(directory), .unread = names.unread};
     for (size_t i = 0; i < names.count; i++)
         if (!names.entries[i].is_timeline)
             archive_index_add(ret, &names.entries[i]);
@@ -299,6 +318,9 @@ size_t archive_spans_print(const struct archive_index *x, const char *indent, st
     struct archive_span s, before = {0};
     size_t gaps = 0;
     archive_timelines_print(x, indent, out);
+    if (x->unread > 0)
+        buf_printf(out, "%s%zu older files were not read: move newer ones away to restore from them\n", indent,
+                   x->unread);
 
     for (size_t at = 0; archive_span_next(x, &at, &s); before = s) {
         if (before.last > 0)

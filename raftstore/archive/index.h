@@ -42,6 +42,7 @@ struct archive_index {
     size_t count, total, capacity;
     struct archive_timeline *timelines;
     size_t timeline_count, timeline_capacity;
+    size_t unread; /* older files of a directory that has more than ARCHIVE_FILES_MAX */
 };
 
 /* `cluster` selects whose history it is; NULL: that of the newest timeline. The history includes the ancestors up to
@@ -51,6 +52,8 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
 int archive_index_list(const char *directory, struct archive_index *ret, struct err *reterr);
 /* Adds an entry, which counts after the next archive_index_order. */
 void archive_index_add(struct archive_index *x, const struct archive_entry *e);
+/* Keeps the records of timelines and the newest other entries, `count` in all. Their order is lost. */
+void archive_index_keep_newest(struct archive_index *x, size_t count);
 void archive_index_order(struct archive_index *x, const char *cluster);
 void archive_index_sort(struct archive_index *x, size_t count); /* makes the first `count` entries the history */
 void archive_index_measure(struct archive_index *x);            /* sets `bytes` */

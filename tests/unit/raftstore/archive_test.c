@@ -128,6 +128,28 @@ static void spans_and_gaps_are_printed(void **state)
     archive_index_release(&x);
 }
 
+static void the_newest_of_too_many_files_can_be_restored(UNUSED void **state)
+{
+    struct archive_index x = {0};
+    struct buf text = {0};
+    add(&x, entry(30, 40, NOON + 3 * MINUTE));
+    add(&x, base(5, NOON));
+    add(&x, base(30, NOON + 2 * MINUTE));
+    add(&x, entry(5, 30, NOON + MINUTE));
+    archive_index_keep_newest(&x, 2);
+    archive_index_order(&x, NULL);
+    assert_int_equal(archive_spans_print(&x, "", &text), 0);
+    assert_string_equal(text.data,
+                        "2 older files were not read: move newer ones away to restore from them\n"
+                        "restorable from 2026-03-01T12:02:00Z to 2026-03-01T12:03:00Z (revisions 30 to 40)\n");
+
+    archive_index_add(&x, &(struct archive_entry){OURS, .is_timeline = true, .end_ms = NOON - MINUTE});
+    archive_index_keep_newest(&x, 1);
+    assert_true(x.total == 1 && x.entries[0].is_timeline);
+    buf_release(&text);
+    archive_index_release(&x);
+}
+
 static void files_expire_by_age_and_size_but_not_by_a_jump(void **state)
 {
     struct archive_index x = {0};
@@ -384,6 +406,7 @@ int main(void)
         cmocka_unit_test(a_wrong_clock_of_an_author_reorders_nothing),
         cmocka_unit_test(only_its_own_names_are_files_of_an_archive),
         cmocka_unit_test(spans_and_gaps_are_printed),
+        cmocka_unit_test(the_newest_of_too_many_files_can_be_restored),
         cmocka_unit_test(files_expire_by_age_and_size_but_not_by_a_jump),
         cmocka_unit_test(only_copied_files_that_help_go_early),
         cmocka_unit_test(a_restored_cluster_continues_the_history),
