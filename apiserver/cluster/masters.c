@@ -120,6 +120,16 @@ static void note(struct masters *m, struct slice address, int64_t revision, uint
     memcpy(made->address, address.data, address.size);
 }
 
+/* Without its key, a master that returns is news again. */
+static void forget_departed(struct masters *m)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < m->seen_count; i++)
+        if (m->seen[i].stored || m->seen[i].alive)
+            m->seen[kept++] = m->seen[i];
+    m->seen_count = kept;
+}
+
 static void judge_silence(struct masters *m, uint64_t now, uint64_t write_ms)
 {
     for (size_t i = 0; i < m->seen_count; i++) {
@@ -302,6 +312,7 @@ static void beat_done(struct store_call *call, int status, const struct err *why
     for (size_t i = 0; i < all->kv_count; i++)
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
     judge_silence(m, now, now - b->began_ms);
+    forget_departed(m);
     release_observe(a, all, &call->txn.results[siblings_is_first(a->siblings) ? 2 : 1].range);
     if (a->bootstrapped && siblings_is_first(a->siblings))
         write_service(m);

@@ -95,11 +95,27 @@ static void slow_writes_remove_only_a_silent_master(void **state)
     direct_run_ms(&f->d, 5000);
 }
 
+static void departed_masters_leave_room_for_new_ones(void **state)
+{
+    struct fixture *f = *state;
+    for (int i = 100; i < 140; i++) {
+        char *key = mem_printf("/registry/masterleases/10.0.0.%d", i);
+        direct_put(&f->d, slice_str(key), SLICE("{}"));
+        direct_run_ms(&f->d, 20000);
+        mem_free(key);
+    }
+
+    other_master_beats(f);
+    direct_run_ms(&f->d, 5000);
+    expect(f, ENDPOINTS "?resourceVersion=0", "", 200, BOTH);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_wait_for_the_store_lengthens_and_shortens_again, setup, teardown),
         cmocka_unit_test_setup_teardown(slow_writes_remove_only_a_silent_master, setup_master, teardown),
+        cmocka_unit_test_setup_teardown(departed_masters_leave_room_for_new_ones, setup_master, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
