@@ -870,12 +870,16 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
     }
     struct buf text = {0};
     char *path = mem_printf("%s/logs/%s.%s.log", c->directory, m->name, process);
-    if (text_file_read(path, &text, NULL) == 0 && text.size > 0) {
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    (void)lseek(fd, -OUTPUT_MAX, SEEK_END); /* a shorter log is read whole */
+    if (fd >= 0 && fd_read_all(fd, OUTPUT_MAX, &text) == 0 && text.size > 0) {
         size_t at = text.size - 1;
         while (at > 0 && (text.data[at - 1] != '\n' || --lines > 0))
             at--;
         buf_append_slice(out, slice_from(buf_slice(&text), at));
     }
+    if (fd >= 0)
+        (void)close(fd);
     buf_release(&text);
     mem_free(path);
 }
