@@ -38,12 +38,13 @@ awk "BEGIN{exit !($EPOCHREALTIME - $begin >= 2)}" || fail "it was started again 
 
 step "a long log is rotated, but not the audit log"
 log=$CLUSTER_DIR/logs/master-2.scheduler.log
-{ head -c 11M /dev/zero && echo the last line; } | tee -a "$log" >"$CLUSTER_DIR/logs/audit.log"
+{ head -c 11M /dev/zero && printf '\nthe last line\n'; } | tee -a "$log" >"$CLUSTER_DIR/logs/audit.log"
 keelson stop balance >/dev/null && keelson start balance >/dev/null || fail "restart the supervisor"
 is_short() { [ "$(stat -c %s "$log")" -lt 1000000 ]; }
 until_true 20 "the log is rotated" is_short
 expect "the size of the copy" '^10485760$' "$(stat -c %s "$log.1")"
 grep -aq 'the last line' "$log.1" || fail "the copy lacks the log's end"
+until_output 20 "the log keeps its end" '^the last line$' head -n 1 "$log"
 expect "the rotated files" "^$log.1\$" "$(echo "$CLUSTER_DIR"/logs/*.1)"
 
 step "what is stopped"

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -11,6 +12,7 @@
 #include "tools/keelson/state/files.h"
 
 #define LOG_BYTES_MAX ((size_t)10 << 20)
+#define KEPT_BYTES ((off_t)64 << 10) /* for keelson logs */
 #define LOOK_S 60
 
 static char *path_of(const struct cluster *c, const struct member *m, const struct process_plan *p)
@@ -35,23 +37,29 @@ static void list_long_logs(const struct cluster *c, struct buf *out)
 
 static int copy_end(int fd, const char *path, struct err *reterr)
 {
+    struct stat log;
+    if (fstat(fd, &log) != 0)
+        return err_set_errno(reterr, errno, "read %s", path);
+
     struct buf text = {0};
     char *copy = mem_printf("%s.1", path);
     const int failure = lseek(fd, -(off_t)LOG_BYTES_MAX, SEEK_END) < 0 ? errno : fd_read_all(fd, LOG_BYTES_MAX, &text);
     const int rv = failure != 0 ? err_set_errno(reterr, failure, "read %s", path)
-                                : file_write(copy, buf_slice(&text), 0644, reterr);
+                                : file_write(copy, buf_slice(&text), log.st_mode & 0777, reterr);
     mem_free(copy);
     buf_release(&text);
     return rv;
 }
 
-/* Keeps the lines that the process has written during the copy. */
+/* Keeps the last copied lines, and those that the process has written during the copy. */
 static int drop_copied(int fd, const char *path, struct err *reterr)
 {
     struct buf later = {0};
-    int failure = fd_read_all(fd, LOG_BYTES_MAX, &later);
+    int failure = lseek(fd, -KEPT_BYTES, SEEK_CUR) < 0 ? errno : fd_read_all(fd, LOG_BYTES_MAX, &later);
+    struct slice lines = buf_slice(&later);
+    (void)slice_cut(&lines, '\n'); /* it lacks its beginning */
     if (failure == 0)
-        failure = ftruncate(fd, 0) != 0 ? errno : fd_write_all(fd, buf_slice(&later));
+        failure = ftruncate(fd, 0) != 0 ? errno : fd_write_all(fd, lines);
     buf_release(&later);
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "empty %s", path);
 }
@@ -63,7 +71,7 @@ static int rotate(const char *path, struct err *reterr)
         return err_set_errno(reterr, errno, "open %s", path);
 
     int rv = copy_end(fd, path, reterr);
-    if (rv == 0)
+    if (rv == 0 || rv == ERR_NO_SPACE) /* the log may be what has filled the disk */
         rv = drop_copied(fd, path, reterr);
     (void)close(fd); /* a log is not synced */
     return rv;
