@@ -336,6 +336,8 @@ static int find_moment(const struct source_options *o, struct source *s, struct 
         rv = find_revision(s, &a, o->at, reterr);
     if (rv == 0 && s->archive != NULL)
         rv = check_revision(s, &a, reterr);
+    if (rv != 0 && a.index.unread > 0)
+        rv = err_wrap(reterr, rv, "%zu older files were not read; move newer ones away to use them", a.index.unread);
     archive_index_release(&a.index);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--at");
 }

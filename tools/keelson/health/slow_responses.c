@@ -118,7 +118,8 @@ static void ask_api_servers(const struct cluster *c, const struct health_probe *
     struct api_server servers[STORE_MEMBERS_MAX];
     const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
     for (size_t i = 0; i < count; i++)
-        if (append_metrics(servers[i].address, tls, metrics) == ERR_TIMEOUT && !c->installed)
+        if (append_metrics(servers[i].address, tls, metrics) == ERR_TIMEOUT && !c->installed &&
+            process_state(c, &c->members[i], "apiserver", NULL) == PROCESS_RUNNING)
             add_silent(f, "API server", &c->members[i], list);
     tls_unref(tls);
 }
