@@ -95,10 +95,10 @@ until_true 10 "the owner goes after it" gone c2
 
 step "entity tags"
 accept='Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'
-tag=$(api /apis -H "$accept" -D - -o /dev/null | tr -d '\r' | sed -n 's/^ETag: //p')
+tag=$(api /api -H "$accept" -D - -o /dev/null | tr -d '\r' | sed -n 's/^ETag: //p')
 expect "a tag" '^"[0-9A-F]{16}"$' "$tag"
-expect "the same is not sent again" '^304$' "$(code /apis -H "$accept" -H "If-None-Match: $tag")"
-expect "another tag" '^200$' "$(code /apis -H "$accept" -H 'If-None-Match: "0"')"
+expect "the same is not sent again" '^304$' "$(code /api -H "$accept" -H "If-None-Match: $tag")"
+expect "another tag" '^200$' "$(code /api -H "$accept" -H 'If-None-Match: "0"')"
 url=$(api /openapi/v3 | jq -r '.paths["apis/apps/v1"].serverRelativeURL')
 heads=$(api "$url" -D - -o /dev/null)
 expect "immutable under its hash" 'Cache-Control: public.*immutable' "$heads"

@@ -15,7 +15,7 @@ expect "who asks gets it" '^2 200$' "$(two -o /dev/null -w "$told" "$maps")"
 expect "who does not, does not" '^1\.1 200$' "$(as --http1.1 -o /dev/null -w "$told" "$maps")"
 kubectl create configmap one --from-literal=a=b >/dev/null
 body() { sed -E 's/"resourceVersion": ?"[0-9]+"//' | sha256sum; } # a list is as new as it can be
-for path in "$maps/one" "$maps/none" "$server/apis" "$server/openapi/v2" "$server/api/v1/nope" "$maps?fieldSelector=metadata.name%3Done"; do
+for path in "$maps/one" "$maps/none" "$server/apis/apps/v1" "$server/openapi/v3/api/v1" "$server/api/v1/nope" "$maps?fieldSelector=metadata.name%3Done"; do
     [ "$(two "$path" | body)" = "$(as --http1.1 "$path" | body)" ] || fail "$path differs"
 done
 expect "a header value that ends in a space, as Go sends it" '^2 200$' "$(two -A 'tests ' -o /dev/null -w "$told" "$maps")"

@@ -10,7 +10,7 @@ apiVersion: apiserver.config.k8s.io/v1
 kind: EncryptionConfiguration
 resources:
 - resources: [secrets, rolebindings.rbac.authorization.k8s.io]
-  providers: [{kms: {apiVersion: v2, name: mock, endpoint: "unix://$work/kms.sock"}}]
+  providers: [{kms: {apiVersion: v2, name: mock, endpoint: "unix://$work/kms.sock", timeout: 8s}}]
 YAML
 plugin_has() { echo "$*" >"$work/state.new" && mv "$work/state.new" "$work/state"; }
 start_ours() { # number of the port, flags…

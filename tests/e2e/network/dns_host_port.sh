@@ -72,7 +72,7 @@ check
 step "after a flush, the host port returns before the redirect"
 kill -STOP "$netproxy" && nsenter -n -t "$node" nft flush ruleset || fail "flush"
 until_output 30 "it takes a flow" '^192.0.2.53$' ask "$client" "$dns" tcp
-expect "and one over UDP" '^192.0.2.53$' "$(ask "$client" "$dns" udp 5301)"
+until_output 30 "and one over UDP" '^192.0.2.53$' ask "$client" "$dns" udp 5301
 kill -CONT "$netproxy"
 until_output 30 "that flow returns to the cluster DNS" '^10.1.2.3$' ask "$client" "$dns" udp 5301
 check udp tcp

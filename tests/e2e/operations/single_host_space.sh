@@ -82,6 +82,7 @@ until_true 30 "its container runs" kubectl exec bystander -- true
 kubectl delete pod writer --timeout 60s || fail "delete the writer"
 
 step "the API server and the store restart with no byte free"
+read -r agent _ <"$work"/1/pids/*.nodeagent && kill -STOP "$agent" || fail "pause the agent" # it would evict the pods
 for process in apiserver raftstore; do
     fallocate -l "$(($(free_mb) - 2))M" "$work/1/ballast-$process" 2>/dev/null # the second time, little is left
     cat /dev/zero >>"$work/1/ballast-$process" 2>/dev/null
@@ -89,6 +90,7 @@ for process in apiserver raftstore; do
     until_true 60 "the $process starts" grep -v "^$pid " "$work/1/pids/master.$process"
 done
 rm "$work/1"/ballast-*
+kill -CONT "$agent"
 until_true 90 "writes are accepted" writes
 
 has_spare() { (($(stat -c %s "$work"/1/data/master/store/log-* | tail -1) == 64 << 20)); }

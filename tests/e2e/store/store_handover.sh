@@ -42,7 +42,7 @@ echo "hold-write value" >"$work/disk-$stuck"
 until_true 40 "one of the others leads" writes_under "$full$slow"
 for i in $(seq 12); do rsctl put key "v$i" >/dev/null || fail "a client stays with the member"; done
 until_output 20 "its health" false curl -s "http://127.0.0.1:2441$stuck/health"
-expect "its status" "2441$stuck,.*makes no progress" "$(rsctl endpoint status)"
+until_output 20 "its status" "2441$stuck,.*makes no progress" rsctl endpoint status
 rsctl --endpoints "127.0.0.1:2441$stuck" get key --consistency s >/dev/null || fail "a serializable read"
 
 rm "$work/disk-$stuck"

@@ -21,11 +21,10 @@ until_true 20 "two connections to each peer" all_connected
 nft "add table ip cut; add chain ip cut in { type filter hook input priority 0; }
     add rule ip cut in tcp sport { $(dialing_ports | paste -sd,) } tcp dport $((port + 1))-$((port + 3)) drop" ||
     fail "nft"
-end=$((SECONDS + 14)) # the kernel gives up a connection after 15 s
 for i in 1 2 3; do
-    rs --endpoints "127.0.0.1:$((port + 10 + i))" --command-timeout $((end - SECONDS))s put key $i ||
-        fail "member $i does not write"
+    rs --endpoints "127.0.0.1:$((port + 10 + i))" --command-timeout 25s put key $i || fail "member $i does not write"
 done
+! grep 'bulk=1 why=".*timed out' "$dir"/m?.log || fail "a write waited for the kernel to give up its connection"
 ok "writes leave the old connections"
 
 leads() { [ "$(rs --endpoints "127.0.0.1:$((port + 10 + $1))" endpoint status | cut -d, -f5)" = " true" ]; }
