@@ -1,0 +1,53 @@
+#!/usr/bin/env bash
+# What make up builds on Debian, and what it asks of Docker or Podman on other systems, with a mock engine.
+# tests/machines/image.sh uses real engines.
+. tests/e2e/lib/lib.sh
+unset CLUSTER_DIR
+mkdir -p "$work"/{checkout,path} && cp -r --parents tools/container "$work/checkout" || fail "a checkout"
+install /dev/stdin "$work/path/uname" <<<$'#!/bin/sh\necho Darwin'
+install /dev/stdin "$work/path/engine" <<END
+#!/bin/sh
+case \$1 in
+container) exit 1 ;;
+info) echo "  rootless: \$ROOTLESS" ;;
+run) echo "\$*" >"$work/arguments" && echo "server: https://127.0.0.1:6443" >.cluster/admin.kubeconfig ;;
+logs) echo "keelson: warning: from the container" >&2 ;;
+esac
+END
+make_in_container() { PATH=$work/path:$PATH ENGINE=engine "$work/checkout/tools/container/make.sh" "$1" 2>&1; }
+
+step "on Debian, it builds only what it runs, on all cores, and shows its progress"
+install /dev/stdin "$work/path/nproc" <<<$'#!/bin/sh\necho 7'
+# Even a dry run starts the inner make. This one prints the lines of a real build, and builds nothing.
+install /dev/stdin "$work/path/inner-make" <<END
+#!/bin/sh
+echo "\$*" >"$work/arguments"
+[ -e "$work/plan" ] || make --dry-run MAKE=make "\$@" >"$work/plan" || exit
+case "\$*" in
+*--dry-run*) cat "$work/plan" ;;
+*) sed -n 's/^echo "\(  [^"]*\)".*/\1/p' "$work/plan" ;;
+esac
+END
+out=$(env -i "PATH=$work/path:$PATH" make --dry-run up MAKE=inner-make "B=$work/build" 2>&1) || fail "make up: $out"
+programs=$(sed -n "s,^echo .  LD $work/build/\([^\"]*\).*,\1,p" "$work/plan" | grep -v '^faults/\|^bin/jepsen-')
+expect "the programs, besides those of keelson chaos" \
+    '^apiserver controllers ingress keelson netproxy nodeagent raftstore rsctl scheduler$' \
+    "$(xargs basename -a <<<"$programs" | sort | xargs)"
+refuse "the sources" . "$(grep -oE '^echo .  CC (tests|tools/bench)/[^"]*' "$work/plan")"
+expect "the jobs" ' -j7 ' "$(<"$work/arguments")"
+total=$(grep -c '^echo "  ' "$work/plan")
+expect "a line at the start and for each tenth" '^11$' "$(grep -cE "^building: file [0-9]+ of $total, " <<<"$out")"
+expect "the last of them" "^building: file $total of $total, " "$out"
+refuse "a line for each file" '^  (CC|CXX|LD) ' "$out"
+
+step "an engine of root"
+out=$(ROOTLESS=false INGRESS=1 make_in_container up) || fail "make up: $out"
+expect "the output" "warning: from the container" "$out"
+expect "the privileges" " --privileged -v /lib/modules:/lib/modules:ro " "$(<"$work/arguments")"
+expect "the ports" '^(-p 127.0.0.1 ?){3}$' "$(grep -oE -- '-p [^:]*' "$work/arguments" | xargs -d '\n')"
+out=$(make_in_container down) || fail "make down: $out"
+refuse_output "what is left" . find "$work/checkout" -name .cluster -o -name bin
+
+step "a rootless engine"
+out=$(ROOTLESS=true make_in_container up) || fail "make up: $out"
+refuse "the privileges" "privileged|modules" "$(<"$work/arguments")"
