@@ -15,8 +15,8 @@ permits namespaces || export KEELSON_ISOLATED=denied # all tests then share one 
 sharing=0    # tests left
 in_shared=() # a command prefix that enters its network namespace
 
-script_of() { echo tests/e2e/*/"${1#e2e/}.sh"; }                           # step
-shares() { [[ $1 == e2e/* ]] && grep -qx one_master "$(script_of "$1")"; } # step
+script_of() { echo tests/e2e/*/"${1#e2e/}.sh"; }                                  # step
+shares() { [[ $1 == e2e/* ]] && grep -q '^[^#]*one_master' "$(script_of "$1")"; } # step
 
 share_network() {
     in_shared=(env "KEELSON_SHARED=$log/shared") # the first of its tests starts it
