@@ -1,10 +1,30 @@
 #!/usr/bin/env bash
 # The image, examples/compose.yaml, and make on a system other than Debian, as an ordinary user runs them with Debian
 # 13's Docker and Podman (engine.sh). It prints the start times, and asserts none. Needs root and a Debian mirror.
-#   tests/machines/image.sh [build privileged default compose make options rootless tests]
-# Without the stage `build`, it uses the image of the last run.
+#   tests/machines/image.sh [build privileged default compose make options rootless tests release]
+# Without the stage `build`, it uses the image of the last run. The stage `release` builds HEAD, without local changes.
 cd "$(dirname "$0")/../.." || exit
-[ -n "${MIRROR_RELAY:-}" ] || exec tests/machines/engine.sh tests/machines/image.sh "$@"
+[ $# -gt 0 ] || set -- build privileged default compose make options rootless tests release
+
+# The workstation has no git, and a release starts an engine of its own. So its archive arrives on standard input.
+build_release() {
+    local directory version
+    directory=$(mktemp -d) && version=$(git show HEAD:VERSION) || exit
+    if ! ENGINE=own tools/container/release.sh "$directory" 2>"$directory/log"; then
+        echo "FAILED: tools/container/release.sh: $(tail -n 40 "$directory/log")"
+    elif exec <"$directory/keelson-$version-image-$(dpkg --print-architecture).tar.gz"; then
+        released=$version:$(git rev-parse HEAD)
+    fi
+    rm -rf "$directory"
+    [ -n "$released" ] || exit
+}
+
+if [ -z "${MIRROR_RELAY:-}" ]; then
+    released=""
+    [[ " $* " != *" release "* ]] || build_release
+    exec tests/machines/engine.sh env "released=$released" tests/machines/image.sh "$@"
+fi
+[ -z "${released:-}" ] || cat >/run/release.tar.gz
 KEELSON_ISOLATED=1
 . tests/e2e/lib/lib.sh
 unset CLUSTER_DIR
@@ -55,16 +75,16 @@ stage_build() {
     must docker builder prune -f --keep-storage 8GB
 }
 
-run_privileged() {
+run_privileged() { # image
     must docker run -d --name keelson --privileged -p 127.0.0.1:6443:7443 -v keelson:/var/lib/keelson -v "$PWD:/out" \
-        -v /lib/modules:/lib/modules:ro -e STOP_SECONDS=120 keelson # the machine may be busy
+        -v /lib/modules:/lib/modules:ro -e STOP_SECONDS=120 "$1" # the machine may be busy
     await keelson
 }
 
 stage_privileged() {
     step "with --privileged, pods run"
     begin=$EPOCHREALTIME
-    run_privileged
+    run_privileged keelson
     deploy
     print_time "a pod runs" 10
     expect "the kubeconfig" '^user 600$' "$(stat -c '%U %a' "$KUBECONFIG")"
@@ -108,7 +128,7 @@ stage_privileged() {
     until_true 60 "a write" writes before-the-kill
     must docker kill keelson
     must docker rm keelson
-    run_privileged
+    run_privileged keelson
     has_written before-the-kill
     serves
     refuse "the log" 'could not' "$(docker logs keelson 2>&1)"
@@ -267,10 +287,29 @@ stage_tests() {
     refuse_output "files of root in the checkout" . find . ! -user user
 }
 
+# --- the image of a release ---
+
+stage_release() {
+    local version=${released%:*} commit=${released#*:}
+    step "docker load of a release's archive"
+    echo "  $(du -h /run/release.tar.gz | cut -f1) compressed"
+    must docker rmi "keelson:$version"
+    must docker load -i /run/release.tar.gz
+    must docker run --rm "keelson:$version" keelson --version
+    expect "the version" "^keelson $version \(commit ${commit:0:12}\)$" "$out"
+
+    step "its pods run"
+    run_privileged "keelson:$version"
+    deploy
+    must kubectl expose deployment web --port=80 --target-port=8080
+    serves
+    stops_in_order keelson
+    must docker rmi -f "keelson:$version"
+}
+
 install -d -o user -m 700 /run/user/1000
 printf 'ID=another\nPRETTY_NAME="Another Linux"\n' >/run/os-release
 mount --bind /run/os-release /etc/os-release || fail "cover /etc/os-release"
-[ $# -gt 0 ] || set -- build privileged default compose make options rootless tests
 for stage; do
     declare -F "stage_$stage" >/dev/null || fail "there is no stage $stage"
     remove_clusters
