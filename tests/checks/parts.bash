@@ -289,6 +289,8 @@ part_machines() {
     step busy 180 "the tutorial with systemd and cgroup v2" env MACHINE=1 bash tests/e2e/operations/tutorial.sh
     step alone 30 "OOM scores" env MEMORY=2G VIRTUAL_TIME=1 tests/machines/kernel.sh \
         env E2E_PATIENCE=20 bash tests/machines/oom_scores.sh
+    step alone 30 "a privileged container with cgroup v2" env MEMORY=2G VIRTUAL_TIME=1 tests/machines/kernel.sh \
+        env E2E_PATIENCE=20 bash tests/machines/container_cgroup.sh
     step alone 30 "huge pages" tests/machines/huge_pages.sh
     step alone 30 "the listing of IPVS" tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
     step alone 60 "Services with IPVS" env MEMORY=5G VIRTUAL_TIME=1 tests/machines/kernel.sh \
