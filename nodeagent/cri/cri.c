@@ -484,18 +484,30 @@ static void sandbox_start(struct call *c)
 
 static void sandbox_next(struct call *c);
 
+/* The anchors of host_expose.h are left to its withdrawal, because unmounting one unmounts the volume that stays. */
+static size_t put_unmounts(struct call *c, size_t n)
+{
+    static const char *const all[] = {"", NULL}, *const parts[] = {"/containers", "/volumes", "/" HOST_MEMORY, NULL};
+    for (const char *const *below = c->w.request->keeps_memory ? parts : all; *below != NULL; below++) {
+        c->w.argv[n++] = "--unmount";
+        c->w.argv[n++] = runtime_work_pod_directory(&c->w, *below);
+    }
+    return n;
+}
+
 /* Removes the pod's mounts and cgroup. */
 static void sandbox_clear(struct call *c)
 {
     const char *const roots[] = {c->rt->cgroupfs_root, c->rt->slice_root}; /* the driver may have changed */
     struct buf processes = {0};
-    size_t n = runtime_work_remove_arguments(&c->w);
-    c->w.argv[n++] = "--unmount";
-    c->w.argv[n++] = runtime_work_pod_directory(&c->w, "");
+    size_t n = put_unmounts(c, runtime_work_remove_arguments(&c->w));
     for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
         char *cgroup = cgroup_path_of(roots[i], c->w.request->pod, NULL);
-        if (roots[i] == c->rt->cgroup_root || host_cgroup_read("pids", cgroup, "cgroup.procs", &processes, NULL) == 0) {
+        const bool is_current = roots[i] == c->rt->cgroup_root;
+        const bool exists = is_current || host_cgroup_read("pids", cgroup, "cgroup.procs", &processes, NULL) == 0;
+        if (exists)
             host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
+        if (exists && !(is_current && c->w.request->keeps_memory)) {
             c->w.argv[n++] = "--cgroup";
             c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
         }

@@ -157,7 +157,8 @@ int host_self_program(char *path, size_t size, struct err *reterr); /* of this v
 
 /* What a pod keeps in memory: see host_linux_memory.c. All of it is for shims. The sandbox's mounts POD/memory, with the pod's
  * /dev/shm in it. The others begin from its mounts, to which they first add the volumes that FOLDER/memory.json lists as {"path",
- * "size", "gid", "pageSize"}, the last three optional, where they are not there yet. With "pageSize" it has huge pages. */
+ * "kept", "size", "gid", "pageSize"}, the last four optional, where they are not there yet. With "pageSize" it has huge pages.
+ * If an earlier sandbox's volume is still mounted at "kept", that one is taken. */
 #define HOST_MEMORY "memory"
 #define HOST_MEMORY_SHM "shm"
 int host_memory_open(const char *folder, struct err *reterr);
@@ -234,7 +235,7 @@ int host_shim_main(int argc, char **argv);
  *   shim …                        as above
  *   remove [--cgroup PATH] [--netns PATH] [--withdraw ROOT UID] [--kubelet-pod ROOT UID] [--unmount PATH] [--log PATH] PATH…
  *                                 host_cgroup_remove, host_netns_remove, host_expose_withdraw, host_expose_remove,
- *                                 host_unmount_below, host_remove_tree
+ *                                 host_unmount_below, host_remove_tree. HOST_KEEP_EMPTY_DIRS may precede --withdraw
  *   expose POD_DIRECTORY PID      see host_expose.h
  *   stage FOLDER                  host_memory_volumes_mount, host_subpaths_mount, for containers of another runtime
  *   unpack FILE FOLDER LAYERS LOWER

@@ -27,7 +27,9 @@
 
 #define LIST_BYTES_MAX ((size_t)4 * 1024 * 1024)
 #define STACKED_MOUNTS_MAX 16
+#define MISSING "volume %s is missing in " HOST_KUBELET "/pods"
 #define CSI_PLUGIN "kubernetes.io~csi" /* the drivers mount and unmount these */
+#define EMPTY_DIR_PLUGIN "kubernetes.io~empty-dir"
 
 char *host_path_in_mounts_of(int pid, const char *root, const char *path, struct arena *arena)
 {
@@ -66,14 +68,15 @@ static int mount_point_remove(const char *path, struct err *reterr)
 
 struct walk {
     const char *directory;
+    const char *kept; /* a directory with the names of the volumes that stay; NULL: none does */
     int status;
     struct err *reterr;
 };
 
 /* A missing directory has no entries. */
-static int walk(const char *directory, void (*each)(void *arg, const char *name), struct err *reterr)
+static int walk(const char *directory, const char *kept, void (*each)(void *arg, const char *name), struct err *reterr)
 {
-    struct walk w = {.directory = directory, .reterr = reterr};
+    struct walk w = {.directory = directory, .kept = kept, .reterr = reterr};
     (void)host_list(directory, each, &w, NULL);
     return w.status;
 }
@@ -86,11 +89,20 @@ static void on_mount_point(void *arg, const char *name)
     w->status = rv < 0 ? rv : w->status;
 }
 
+static void on_anchor(void *arg, const char *name)
+{
+    const struct walk *w = arg;
+    char *kept SCOPED_TEXT = w->kept == NULL ? NULL : mem_printf("%s/%s", w->kept, name);
+    if (kept == NULL || access(kept, F_OK) != 0)
+        on_mount_point(arg, name);
+}
+
 static void on_plugin(void *arg, const char *name)
 {
     struct walk *w = arg;
     char *path SCOPED_TEXT = mem_printf("%s/%s", w->directory, name);
-    const int rv = strcmp(name, CSI_PLUGIN) == 0 ? 0 : walk(path, on_mount_point, w->reterr);
+    const bool stays = strcmp(name, CSI_PLUGIN) == 0 || (w->kept != NULL && strcmp(name, EMPTY_DIR_PLUGIN) == 0);
+    const int rv = stays ? 0 : walk(path, NULL, on_mount_point, w->reterr);
     w->status = rv < 0 ? rv : w->status;
 }
 
@@ -101,12 +113,13 @@ static bool has_node_mounts(const char *root)
     return host_is_same_file(own, HOST_KUBELET "/pods");
 }
 
-int host_expose_withdraw(const char *root, const char *uid, struct err *reterr)
+int host_expose_withdraw(const char *root, const char *uid, bool keeps_empty_dirs, struct err *reterr)
 {
     char *anchors SCOPED_TEXT = mem_printf("%s/run/%s/anchors", root, uid);
     char *volumes SCOPED_TEXT = mem_printf(HOST_KUBELET "/pods/%s/volumes", uid);
-    const int first = walk(anchors, on_mount_point, reterr);
-    const int second = has_node_mounts(root) ? walk(volumes, on_plugin, reterr) : 0;
+    char *kept SCOPED_TEXT = keeps_empty_dirs ? mem_printf("%s/" EMPTY_DIR_PLUGIN, volumes) : NULL;
+    const int first = walk(anchors, kept, on_anchor, reterr);
+    const int second = has_node_mounts(root) ? walk(volumes, kept, on_plugin, reterr) : 0;
     return second < 0 ? second : first;
 }
 
@@ -123,13 +136,13 @@ int host_expose_remove(const char *root, const char *uid, struct err *reterr)
     static const char *const own[] = {"etc-hosts", "containers", "plugins", "volumeDevices"};
     char *pod SCOPED_TEXT = mem_printf("%s/kubelet/pods/%s", root, uid);
     char *volumes SCOPED_TEXT = mem_printf("%s/volumes", pod);
-    int rv = host_expose_withdraw(root, uid, reterr);
+    int rv = host_expose_withdraw(root, uid, false, reterr);
     for (size_t i = 0; i < ARRAY_LEN(own); i++) {
         char *path SCOPED_TEXT = mem_printf("%s/%s", pod, own[i]);
         const int removed = host_remove_tree(path, reterr);
         rv = removed < 0 ? removed : rv;
     }
-    (void)walk(volumes, on_empty, NULL);
+    (void)walk(volumes, NULL, on_empty, NULL);
     (void)rmdir(volumes); /* csi_records_remove removes what is left */
     (void)rmdir(pod);
     return rv;
@@ -201,7 +214,8 @@ static int target_mount(int tree, const char *target, const char *anchor, struct
     return 0;
 }
 
-/* After a failure the target is missing. An empty directory would make a backup succeed without the data. */
+/* A failure leaves no empty target, with which a backup would succeed without the data. An earlier mount goes only
+ * once its successor is at hand, because it may be the last one of a volume in memory. */
 static int volume_expose(const struct exposing *e, const struct json *volume, struct err *reterr)
 {
     const char *name = json_string_at(volume, "name").data, *source = json_string_at(volume, "source").data;
@@ -211,17 +225,22 @@ static int volume_expose(const struct exposing *e, const struct json *volume, st
     char *target SCOPED_TEXT = mem_printf(HOST_KUBELET "/pods/%s/volumes/%s", e->uid, below.data);
     char *plugin SCOPED_TEXT = mem_slice_dup(slice_of(target, (size_t)(strrchr(target, '/') - target)));
     char *anchor SCOPED_TEXT = mem_printf("%s/anchors/%s", e->pod_directory, name);
+    const int tree SCOPED_FD = source_get(e, source, json_bool_at(volume, "readOnly", false), reterr);
+    if (tree < 0) {
+        (void)rmdir(target); /* it stays if it is mounted */
+        return err_wrap(reterr, tree, MISSING, name);
+    }
+
     (void)mount_point_remove(anchor, NULL); /* an earlier sandbox may have left it; the new mount covers it */
     (void)mount_point_remove(target, NULL);
-    const int tree SCOPED_FD = source_get(e, source, json_bool_at(volume, "readOnly", false), reterr);
-    int rv = tree < 0 ? tree : host_mkdirs(plugin, (unsigned)json_int_at(volume, "mode", 0750), reterr);
+    int rv = host_mkdirs(plugin, (unsigned)json_int_at(volume, "mode", 0750), reterr);
     if (rv == 0)
         rv = target_mount(tree, target, e->has_anchors ? anchor : NULL, reterr);
     if (rv < 0) {
         (void)mount_point_remove(anchor, NULL);
         (void)mount_point_remove(target, NULL);
     }
-    return rv < 0 ? err_wrap(reterr, rv, "volume %s is missing in " HOST_KUBELET "/pods", name) : 0;
+    return rv < 0 ? err_wrap(reterr, rv, MISSING, name) : 0;
 }
 
 /* Otherwise the first container that uses such a volume would mount it, over the directory that is exposed here. */

@@ -40,10 +40,10 @@ static void netns_name_remove(const char *path)
 }
 
 /* What stays below HOST_KUBELET is only reported, because it must not hold up the pod's deletion. */
-static void exposed_remove(char *const *argv)
+static void exposed_remove(char *const *argv, bool keeps_empty_dirs)
 {
     struct err err;
-    const int rv = strcmp(argv[0], "--withdraw") == 0 ? host_expose_withdraw(argv[1], argv[2], &err)
+    const int rv = strcmp(argv[0], "--withdraw") == 0 ? host_expose_withdraw(argv[1], argv[2], keeps_empty_dirs, &err)
                                                       : host_expose_remove(argv[1], argv[2], &err);
     if (rv < 0)
         (void)complain(&err);
@@ -74,7 +74,8 @@ static int remove_main(int argc, char **argv)
 {
     struct err err;
     int status = 0;
-    for (int i = 1; i < argc; i++) {
+    const bool keeps_empty_dirs = argc > 1 && strcmp(argv[1], HOST_KEEP_EMPTY_DIRS) == 0;
+    for (int i = keeps_empty_dirs ? 2 : 1; i < argc; i++) {
         int rv = 0;
         if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc) {
             cgroup_remove(argv[++i]);
@@ -85,7 +86,7 @@ static int remove_main(int argc, char **argv)
         } else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc) {
             rv = host_unmount_below(argv[++i], &err);
         } else if ((strcmp(argv[i], "--withdraw") == 0 || strcmp(argv[i], "--kubelet-pod") == 0) && i + 2 < argc) {
-            exposed_remove(argv + i);
+            exposed_remove(argv + i, keeps_empty_dirs);
             i += 2;
         } else {
             rv = host_remove_tree(argv[i], &err);

@@ -1,5 +1,6 @@
 /* A pod's tmpfs; see HOST_MEMORY in host.h. It is mounted only in the mount namespace of the sandbox's shim. So it
- * outlives the agent, no other pod keeps it alive, and it disappears with the pod's processes. */
+ * outlives the agent, no other pod keeps it alive, and it disappears with the pod's processes. An emptyDir in memory
+ * also has a mount below HOST_KUBELET (host_expose.h), which carries it from one sandbox to the next. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -92,12 +93,14 @@ static int huge_pages_mount(const char *path, int64_t page_bytes, int64_t gid, s
 static int volume_mount(const struct json *volume, struct err *reterr)
 {
     char options[96];
-    const char *path = json_string(json_get(volume, "path")).data;
+    const char *path = json_string_at(volume, "path").data, *kept = json_string_at(volume, "kept").data;
     int64_t size = json_int_at(volume, "size", -1), gid = json_int_at(volume, "gid", -1);
     if (path == NULL)
         return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json has an invalid format");
     if (is_memory(path))
         return 0;
+    if (kept != NULL && is_memory(kept))
+        return mount(kept, path, NULL, MS_BIND, NULL) == 0 ? 0 : err_set_errno(reterr, errno, "mount %s", path);
     if (json_get(volume, "pageSize") != NULL)
         return huge_pages_mount(path, json_int_at(volume, "pageSize", 0), gid, reterr);
     int n = gid < 0 ? snprintf(options, sizeof options, "mode=01777")

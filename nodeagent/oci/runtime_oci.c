@@ -429,8 +429,10 @@ static void on_address_returned(struct netns_call *net, int status, const struct
         c->w.argv[n++] = "--netns";
         c->w.argv[n++] = c->netns;
     }
-    c->w.argv[n++] = "--cgroup";
-    c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
+    if (!c->w.request->keeps_memory) {
+        c->w.argv[n++] = "--cgroup";
+        c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
+    }
     mem_free(cgroup);
     c->w.argv[n++] = arena_printf(&c->w.arena, "%s/%s", c->rt->state, c->id); /* a shim that was killed has left it */
     runtime_work_help(&c->w, n, runtime_work_finish);

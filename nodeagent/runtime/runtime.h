@@ -52,6 +52,9 @@ struct runtime_call {
     size_t index;      /* of the container in pod->containers */
     unsigned attempt;  /* from 0 */
     int signal;
+    /* Of SANDBOX_STOP, if another sandbox follows: emptyDir volumes in memory stay, and so does the pod's cgroup, which
+     * their pages are charged to. A SANDBOX_STOP without it must precede POD_CLEAN and POD_REMOVE. */
+    bool keeps_memory;
     bool trims_logs;  /* of POD_CLEAN: only their last lines stay */
     bool raises_only; /* of POD_LIMITS */
     const struct pod_data *fetched; /* of VOLUMES_WRITE, SANDBOX_START and CONTAINER_START */

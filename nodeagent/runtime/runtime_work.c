@@ -356,6 +356,8 @@ size_t runtime_work_remove_arguments(struct runtime_work *w)
     const enum runtime_verb verb = w->request->verb;
     size_t n = 1;
     w->argv[n++] = "remove";
+    if (w->request->keeps_memory)
+        w->argv[n++] = HOST_KEEP_EMPTY_DIRS;
     if (verb == RUNTIME_SANDBOX_STOP || verb == RUNTIME_POD_REMOVE) {
         w->argv[n++] = verb == RUNTIME_SANDBOX_STOP ? "--withdraw" : "--kubelet-pod";
         w->argv[n++] = w->place->root;

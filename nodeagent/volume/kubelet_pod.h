@@ -7,7 +7,8 @@
  *                             volumes/PLUGIN/NAME            a bind mount (host_expose.h), or a CSI driver's files
  *                             volumeDevices/PLUGIN/NAME      a symbolic link to a block volume
  *
- * No pod depends on it, so no failure here stops a pod. Each refresh of the volumes adds what is missing. */
+ * No failure here stops a pod. Each refresh of the volumes adds what is missing. Between two sandboxes, only the
+ * mount here holds an emptyDir in memory. */
 #ifndef NODEAGENT_VOLUME_KUBELET_POD_H
 #define NODEAGENT_VOLUME_KUBELET_POD_H
 

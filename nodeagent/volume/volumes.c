@@ -11,6 +11,7 @@
 #include "nodeagent/volume/csi_records.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_volumes.h"
+#include "nodeagent/volume/kubelet_pod.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volume_files.h"
 #include "nodeagent/volume/volume_metrics.h"
@@ -27,6 +28,7 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
 {
     struct json *entry = json_new_object(v->doc);
     json_set_str(v->doc, entry, "path", path);
+    json_set_str(v->doc, entry, "kept", kubelet_pod_volume(v, volume));
     uint64_t page_bytes;
     if (volume->huge_medium != NULL && huge_pages_of_medium(v->pod, volume->huge_medium, &page_bytes, NULL) == 0)
         json_set_int(v->doc, entry, "pageSize", (int64_t)page_bytes);

@@ -243,9 +243,11 @@ bool pod_has_running_container(const struct pod *p, const struct pod_observed *o
     return false;
 }
 
+bool pod_has_sandbox_remains(const struct pod_observed *o) { return o->sandbox != POD_SANDBOX_NONE || o->memory_kept; }
+
 static bool has_stopped(const struct pod *p, const struct pod_observed *o)
 {
-    return o->sandbox == POD_SANDBOX_NONE && !pod_has_running_container(p, o);
+    return !pod_has_sandbox_remains(o) && !pod_has_running_container(p, o);
 }
 
 bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o) { return (p->deleting || o->expired) && has_stopped(p, o); }
@@ -403,7 +405,7 @@ static struct pod_action terminate(const struct pod *p, bool gone, const struct 
     struct pod_action stopping = stop_all(p, o, grace_ms, now_ms, &running);
     if (running)
         return stopping;
-    if (o->sandbox != POD_SANDBOX_NONE) /* ends what a KILL has not ended yet, too */
+    if (pod_has_sandbox_remains(o)) /* ends what a KILL has not ended yet, too */
         return now_ms < o->sandbox_backoff.retry_at_ms ? wait_for(left(o->sandbox_backoff.retry_at_ms, now_ms))
                                                        : act(POD_STOP_SANDBOX, 0);
     if (o->volumes_held || o->devices_held)
@@ -421,7 +423,7 @@ static struct pod_action halt(const struct pod *p, const struct pod_observed *o,
     if (running)
         return stopping;
 
-    if (o->sandbox == POD_SANDBOX_NONE || now_ms < o->sandbox_backoff.retry_at_ms)
+    if (!pod_has_sandbox_remains(o) || now_ms < o->sandbox_backoff.retry_at_ms)
         return wait_for(POD_NEVER);
     return act(POD_STOP_SANDBOX, 0);
 }
@@ -531,6 +533,20 @@ static struct pod_action run(const struct pod *p, const struct pod_observed *o, 
     return ephemeral.kind != POD_WAIT ? ephemeral : wait_for(MIN(own.wait_ms, ephemeral.wait_ms));
 }
 
+static bool has_memory_volume(const struct pod *p)
+{
+    for (size_t i = 0; i < p->volume_count; i++)
+        if (p->volumes[i].in_memory)
+            return true;
+    return false;
+}
+
+/* An emptyDir lives as long as its pod, also if it is in memory. */
+static struct pod_action stop_sandbox(const struct pod *p, const struct pod_observed *o)
+{
+    return (struct pod_action){.kind = POD_STOP_SANDBOX, .keeps_memory = has_memory_volume(p) && !pod_is_over(p, o)};
+}
+
 struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_observed *o, uint64_t now_ms)
 {
     if (gone || p->deleting)
@@ -544,9 +560,9 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
         if (running)
             return stopping;
     }
-    if (o->sandbox == POD_SANDBOX_ENDED || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o)))
+    if (o->sandbox == POD_SANDBOX_ENDED || (pod_has_sandbox_remains(o) && pod_is_over(p, o)))
         return now_ms < o->sandbox_backoff.retry_at_ms ? wait_for(left(o->sandbox_backoff.retry_at_ms, now_ms))
-                                                       : act(POD_STOP_SANDBOX, 0);
+                                                       : stop_sandbox(p, o);
     if (pod_is_finished(p, o))
         return clean_up(p, o, now_ms);
     if (p->unsupported != NULL || pod_is_over(p, o))

@@ -76,6 +76,7 @@ struct pod_observed_container {
 struct pod_observed {
     enum pod_sandbox_state sandbox;
     struct pod_backoff sandbox_backoff;
+    bool memory_kept; /* the last POD_STOP_SANDBOX had `keeps_memory`, so the pod's end needs another */
     char address[ADDRESSES_TEXT_MAX];
     bool cleaned; /* it has finished, and only its logs and the records of its status are left */
     struct pod_backoff clean_backoff;
@@ -132,6 +133,7 @@ struct pod_action {
     enum pod_action_kind kind;
     size_t index;
     int signal;
+    bool keeps_memory; /* of POD_STOP_SANDBOX: as in runtime_call */
     uint64_t wait_ms; /* POD_NEVER: only an event changes anything */
 };
 
@@ -165,6 +167,7 @@ bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it 
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
 bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* it will be Succeeded or Failed, but may still run */
 bool pod_is_stopping(const struct pod *p, const struct pod_observed *o); /* it is deleted, halted or over */
+bool pod_has_sandbox_remains(const struct pod_observed *o); /* a sandbox, or the memory that is kept for the next one */
 bool pod_has_running_container(const struct pod *p, const struct pod_observed *o);
 /* It is over, and its containers and sandbox have stopped. Only then does it get its final phase, give up its claims
  * and lose its files. */

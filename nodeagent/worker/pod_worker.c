@@ -166,6 +166,7 @@ void worker_call_runtime(struct pod_worker *w)
                                     .edits = w->devices.edits, .metrics = w->o->metrics, .warn = worker_volumes_warn, .done = on_called, .data = w};
     if (w->action.kind != POD_START_SANDBOX)
         (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
+    w->call.keeps_memory = w->action.keeps_memory;
     w->call.trims_logs = w->observed.is_over_own_limit; /* or each of its successors would leave as much again */
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
@@ -575,7 +576,7 @@ const char *pod_worker_addresses(const struct pod_worker *w) { return w->observe
 bool pod_worker_is_ending(const struct pod_worker *w)
 {
     const bool is_cleaning = w->state == WORKER_ACTING && w->action.kind == POD_CLEAN;
-    return worker_is_stopped_by_node(w) && (w->observed.sandbox != POD_SANDBOX_NONE || is_cleaning || w->status.writing || w->devices.impl != NULL);
+    return worker_is_stopped_by_node(w) && (pod_has_sandbox_remains(&w->observed) || is_cleaning || w->status.writing || w->devices.impl != NULL);
 }
 
 bool pod_worker_is_halting(const struct pod_worker *w)
@@ -605,7 +606,7 @@ bool pod_worker_is_over(const struct pod_worker *w)
 
 bool pod_worker_is_being_evicted(const struct pod_worker *w)
 {
-    return w->observed.evicted[0] != '\0' && w->observed.sandbox != POD_SANDBOX_NONE;
+    return w->observed.evicted[0] != '\0' && pod_has_sandbox_remains(&w->observed);
 }
 
 bool pod_worker_runs(const struct pod_worker *w, const char *container)

@@ -39,6 +39,7 @@ void worker_sandbox_stopped(struct pod_worker *w, int status, const struct err *
         return;
     }
     w->observed.sandbox = POD_SANDBOX_NONE;
+    w->observed.memory_kept = w->action.keeps_memory;
     w->observed.volumes_written = false;
 }
 

@@ -67,3 +67,39 @@ has_left_no_mount() { # UID of a deleted pod, its name
     [ -z "$mounts" ] || fail "mounts of $2 are left: $mounts"
     expect "its local volume" "^local$" "$(cat "$work/volumes/$2/file")"
 }
+
+# Kills the pause process of a pod with one container, and waits until that container is ready in the next sandbox.
+replace_sandbox() { # pod
+    local uid pid restarts status='jsonpath={.status.containerStatuses[0].restartCount}'
+    uid=$(uid_of "$1") && restarts=$(kubectl get pod "$1" -o "$status") || fail "$1 is missing"
+    for pid in $(pgrep -x pause); do
+        ! grep -qsF "pod$uid" "/proc/$pid/cgroup" || kill -9 "$pid"
+    done
+    until_output 60 "$1 has a new sandbox" "^$((restarts + 1)) true$" \
+        kubectl get pod "$1" -o "$status {.status.containerStatuses[0].ready}"
+}
+
+memory_outlives_sandbox() {
+    local uid cgroup
+    step "an emptyDir in memory outlives its sandbox, and still counts for its pod"
+    kubectl create -f - >/dev/null <<YAML || fail "create"
+---
+{apiVersion: v1, kind: Pod, metadata: {name: mindful}, spec: {nodeName: node-1, terminationGracePeriodSeconds: 0,
+  volumes: [{name: v, emptyDir: {medium: Memory, sizeLimit: 20Mi}}],
+  containers: [{name: main, image: 'keelson/demo:1', command: [sh, -c, 'trap exit TERM; sleep 1000 & wait'],
+    volumeMounts: [{name: v, mountPath: /v}, {name: v, mountPath: /part, subPath: part}]}]}}
+YAML
+    await_pod mindful
+    uid=$(uid_of mindful)
+    kubectl exec mindful -- sh -c 'echo kept >/part/f && head -c 16000000 /dev/zero >/v/large' || fail "writing"
+
+    replace_sandbox mindful
+    expect "its files and its size" '^kept kept .* 20480 ' \
+        "$(kubectl exec mindful -- sh -c 'cat /part/f /v/part/f; df -k /v' | xargs)"
+    cgroup=$(find /sys/fs/cgroup -name "pod$uid" -prune -exec find {} -maxdepth 1 -name memory.stat \; 2>/dev/null)
+    expect "the pod's cgroup" '^(total_)?shmem [0-9]{8}$' "$(cat "$cgroup")"
+
+    kubectl delete pod mindful --timeout "$((60 * patience))s" >/dev/null || fail "delete"
+    is_released() { ! grep -qsF "$uid" /proc/[0-9]*/mountinfo && [ ! -e "$cgroup" ]; }
+    until_true 30 "its mounts and its cgroup are gone" is_released
+}

@@ -4,9 +4,11 @@
 # check-all: kubelet
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
+common+=" memory_outlives_sandbox"
 own="options slow_repair slow_staging false_unpublish foreign_mount in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
+. tests/e2e/lib/kubelet_pods.bash
 install -D /dev/stdin "$work/path/fsck" <<END
 #!/bin/sh
 while [ -e "\$2.slow" ]; do touch "\$2.begun" && sleep 0.2; done

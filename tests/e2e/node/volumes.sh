@@ -2,6 +2,7 @@
 # Volumes as their users meet them: what pods write to a claim is there for the next one, after the node's agent was killed, too; a
 # volume that cannot be had is named in an event and waited for; a folder goes with its claim, or stays if the policy says so. Needs root.
 . tests/e2e/lib/lib.sh
+. tests/e2e/lib/kubelet_pods.bash
 needs containers loop-devices
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
@@ -209,6 +210,8 @@ until_true 20 "the claim's name is told" told 'FailedMount +pod/never +.*persist
 timeout 10 "$kubectl_program" delete pod never >/dev/null || fail "a pod that waits cannot be deleted"
 claim later
 until_true 30 "so does one whose claim came later" phase_is pod/early Succeeded
+
+memory_outlives_sandbox
 
 step "a folder goes with its claim, unless it is to stay"
 kept=$(folder_of later)

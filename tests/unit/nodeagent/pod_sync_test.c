@@ -255,8 +255,32 @@ static void lost_sandbox_is_made_anew(void **state)
     assert_int_equal(next(f, false).signal, SIGTERM);
     ended(f, 0, 137);
     expect(f, POD_STOP_SANDBOX, 0);
+    assert_false(next(f, false).keeps_memory);
     f->observed.sandbox = POD_SANDBOX_NONE;
     expect(f, POD_START_SANDBOX, 0);
+    close_pod(f);
+}
+
+static void memory_is_kept_only_for_another_sandbox(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"Memory\"}}],"
+                                     "\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
+    f->observed.sandbox = POD_SANDBOX_ENDED;
+    expect(f, POD_STOP_SANDBOX, 0);
+    assert_true(next(f, false).keeps_memory);
+    f->observed.sandbox = POD_SANDBOX_NONE;
+    f->observed.memory_kept = true;
+    expect(f, POD_START_SANDBOX, 0);
+
+    bool *const ends[] = {&f->pod->deleting, &f->observed.expired, &f->observed.terminal, &f->observed.halted};
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        *ends[i] = true;
+        expect(f, POD_STOP_SANDBOX, 0);
+        assert_false(next(f, false).keeps_memory);
+        assert_false(pod_is_finished(f->pod, &f->observed));
+        *ends[i] = false;
+    }
     close_pod(f);
 }
 
@@ -740,6 +764,7 @@ int main(void)
         cmocka_unit_test(deletion_takes_term_then_kill),
         cmocka_unit_test(deleted_before_its_start_it_fails),
         cmocka_unit_test(lost_sandbox_is_made_anew),
+        cmocka_unit_test(memory_is_kept_only_for_another_sandbox),
         cmocka_unit_test(unsupported_is_said),
         cmocka_unit_test(status_tells_it_all),
         cmocka_unit_test(sidecar_goes_on_beside_the_others),
