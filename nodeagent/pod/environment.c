@@ -282,7 +282,8 @@ static int put_services(struct environment *e, const struct environment_options 
 {
     const struct pod_ref *refs[] = {pod_data_find(o->data, POD_REF_SERVICES, ""), pod_data_find(o->data, POD_REF_MASTER, "kubernetes")};
     for (size_t i = 0; i < ARRAY_LEN(refs); i++)
-        if (refs[i] != NULL && refs[i]->tree == NULL && refs[i]->status != ERR_NOT_FOUND)
+        if (refs[i] != NULL && refs[i]->tree == NULL && refs[i]->status != ERR_NOT_FOUND &&
+            !(o->pod->is_static && refs[i]->kind == POD_REF_MASTER))
             return err_set(reterr, ERR_INVALID, "services have not yet been read at least once, cannot construct envvars: %s",
                            refs[i]->why.message);
     if (refs[0] != NULL && refs[0]->tree != NULL) {

@@ -73,7 +73,7 @@ bool pod_volume_has_token(const struct pod_volume *v)
 int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
 {
     struct pod_data *d = NEW(struct pod_data);
-    bool fits = p->is_static || add(d, POD_REF_MASTER, "kubernetes", 0); /* a static one may start before there is an API */
+    bool fits = add(d, POD_REF_MASTER, "kubernetes", 0);
     if (p->service_links)
         fits &= add(d, POD_REF_SERVICES, "", 0);
     if (p->runtime_class != NULL)
@@ -560,7 +560,8 @@ void pod_fetch_start(struct pod_fetch *f, struct env *env, struct shared_objects
     timer_init(&f->timer, on_late);
     list_init(&f->waiter.link);
     deferred_init(&f->waiter.wake, resolve_all);
-    loop_timer_start(&env->loop, &f->timer, POD_FETCH_MAX_MS);
+    const bool needs_nothing = p->is_static && d->count == 1 && d->refs[0].kind == POD_REF_MASTER;
+    loop_timer_start(&env->loop, &f->timer, needs_nothing ? POD_FETCH_STATIC_MS : POD_FETCH_MAX_MS);
     loop_defer(&env->loop, &f->waiter.wake);
     request_all(f);
 }

@@ -17,6 +17,7 @@
 #define POD_BUDGET_BYTES ((size_t)32 * 1024 * 1024)
 #define POD_BUDGET_WORK (2 * POD_BUDGET_BYTES)
 #define POD_FETCH_MAX_MS 10000 /* then what was known before is used */
+#define POD_FETCH_STATIC_MS 1000 /* a static pod starts without the API's Service then, because it may be the API server */
 
 enum pod_ref_kind {
     POD_REF_CONFIG_MAP,

@@ -81,7 +81,9 @@ void worker_data_fetch(struct pod_worker *w)
         worker_wake(w);
         return;
     }
-    if (w->action.kind != POD_FETCH && map_get(w->o->services, slice_str(w->pod->namespace)) != NULL)
+    const bool fetches_early =
+        map_get(w->o->services, slice_str(w->pod->namespace)) == NULL && (!w->pod->is_static || w->pod->service_links);
+    if (w->action.kind != POD_FETCH && !fetches_early)
         worker_data_drop_services(w, wanted);
     if (w->action.kind == POD_GET_IMAGE ||
         (w->action.kind == POD_WRITE_VOLUMES && w->observed.sandbox == POD_SANDBOX_NONE))

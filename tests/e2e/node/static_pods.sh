@@ -61,6 +61,7 @@ address=$(jq -r '.members[] | select(.name == "node-1") | .address' "$CLUSTER_DI
 agent() { curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --cert "$CLUSTER_DIR/pki/admin.crt" --key "$CLUSTER_DIR/pki/admin.key" "$@"; }
 out=$(manifest sent "from afar" | agent --data-binary @- "https://$address:10250/pods") && [ "$out" = ok ] || fail "POST: $out"
 until_true 15 "it runs" runs sent
+expect "the API's Service" '^10\.96\.0\.1$' "$(kubectl exec sent-node-1 -- sh -c 'echo $KUBERNETES_SERVICE_HOST')"
 expect "no manifest" "the object is not a v1 Pod" "$(agent --data-binary '{"kind": "Service"}' "https://$address:10250/pods")"
 expect "without a certificate" Unauthorized "$(curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --data-binary x "https://$address:10250/pods")"
 for name in node-1 https:node-1:10250; do
