@@ -452,12 +452,13 @@ static void put_addresses(struct builder *b, struct json *status)
 {
     json_set_string(b->d, status, "hostIP", addresses_first(b->o->host_ip));
     json_set(b->d, status, "hostIPs", addresses_list(b->d, b->o->host_ip));
-    if (b->observed->address[0] == '\0')
+    const char *address = b->observed->address[0] == '\0' && b->pod->host_network ? b->o->host_ip : b->observed->address;
+    if (address[0] == '\0')
         return;
-    json_set_string(b->d, status, "podIP", addresses_first(b->observed->address));
+    json_set_string(b->d, status, "podIP", addresses_first(address));
     char chosen[ADDRESSES_TEXT_MAX] = ""; /* an older agent has recorded all addresses of its pods */
-    for (struct slice rest = slice_str(b->observed->address); rest.size > 0;)
-        addresses_add(chosen, slice_cut(&rest, ','), addresses_begin_with_ipv6(b->observed->address));
+    for (struct slice rest = slice_str(address); rest.size > 0;)
+        addresses_add(chosen, slice_cut(&rest, ','), addresses_begin_with_ipv6(address));
     json_set(b->d, status, "podIPs", addresses_list(b->d, chosen));
 }
 

@@ -299,6 +299,21 @@ static void unsupported_is_said(void **state)
     close_pod(f);
 }
 
+static void a_pod_in_the_host_network_has_its_address_before_its_sandbox(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
+    struct json_doc *d = json_doc_new();
+    const struct pod_status_options o = {.pod = f->pod, .observed = &f->observed, .host_ip = "1.2.3.4,fd00::4"};
+    assert_null(json_get(pod_status_build(&o, d), "podIP"));
+    f->pod->host_network = true;
+    const struct json *status = pod_status_build(&o, d);
+    assert_slice_equal(json_string_at(status, "podIP"), "1.2.3.4");
+    assert_true(json_equal(json_get(status, "podIPs"), json_get(status, "hostIPs")));
+    json_doc_free(d);
+    close_pod(f);
+}
+
 static void status_tells_it_all(void **state)
 {
     (void)state;
@@ -767,6 +782,7 @@ int main(void)
         cmocka_unit_test(memory_is_kept_only_for_another_sandbox),
         cmocka_unit_test(unsupported_is_said),
         cmocka_unit_test(status_tells_it_all),
+        cmocka_unit_test(a_pod_in_the_host_network_has_its_address_before_its_sandbox),
         cmocka_unit_test(sidecar_goes_on_beside_the_others),
         cmocka_unit_test(sidecar_stops_last),
         cmocka_unit_test(readiness_gates),
