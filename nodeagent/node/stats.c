@@ -22,7 +22,7 @@ struct stats {
     struct nodeagent *agent;
     struct map meters; /* cgroup path and container attempt → struct meter * */
     uint64_t looks;
-    int64_t started_ms;
+    int64_t started_ms, booted_ms;
     struct process_counters runtime;
     struct disk_stats *disks;
     struct tls *client_tls, *server_tls;
@@ -71,11 +71,14 @@ static bool read_node_memory(struct buf *text, struct usage_reading *ret)
     return read;
 }
 
+/* 0: not known. A pod's start is not that of its cgroup. */
+static int64_t created_ms(const struct usage_entry *e) { return e->container == NULL ? 0 : e->started_ms; }
+
 /* Returns the meter of a cgroup, and creates it on first use. Each attempt of a container has its own, because a
  * restart resets the cgroup. */
 static struct usage_meter *meter_of(struct stats *s, const char *path, const struct usage_entry *e, bool look)
 {
-    char *key = mem_printf("%s@%lld", path, (long long)e->started_ms);
+    char *key = mem_printf("%s@%lld", path, (long long)created_ms(e));
     struct meter *m = map_get(&s->meters, slice_str(key));
     if (m == NULL && look) {
         m = NEW(struct meter);
@@ -102,7 +105,7 @@ static void record(struct stats *s, const char *meter, struct usage_entry *e, st
     struct usage_meter young = {0}, *m = meter_of(s, meter, e, ret == NULL);
     e->at_ms = clock_wall_ms(&s->agent->env->clock);
     e->reading.at_ms = clock_monotonic_ms(&s->agent->env->clock);
-    uint64_t age_ms = e->started_ms == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
+    uint64_t age_ms = created_ms(e) == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
     if (ret == NULL || m == NULL)
         usage_meter_sample(m == NULL ? &young : m, &e->reading, age_ms);
     if (ret != NULL) {
@@ -150,6 +153,7 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
         if (!pod_worker_runs(w, name))
             continue;
         if (!has_pod_entry) {
+            e.started_ms = pod_worker_start_time_ms(w);
             char *path = cgroup_path_of(agent_runtime_cgroup_root(s->agent), p, NULL);
             bool read = measure(s, path, &e, ret);
             mem_free(path);
@@ -170,7 +174,7 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
 
 void stats_measure_node(struct stats *s, struct usage_report *ret)
 {
-    (void)measure(s, "", &(struct usage_entry){0}, ret); /* reported as scrape_error */
+    (void)measure(s, "", &(struct usage_entry){.started_ms = s->booted_ms}, ret); /* reported as scrape_error */
 }
 
 void stats_measure_system(struct stats *s, struct usage_report *ret)
@@ -274,6 +278,7 @@ struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
     struct stats *s = NEW(struct stats);
     s->agent = a;
     s->started_ms = clock_wall_ms(&a->env->clock);
+    s->booted_ms = s->started_ms - (int64_t)clock_monotonic_ms(&a->env->clock);
     s->disks = disk_stats_new(a, o->self);
     s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     s->server_tls = o->server_tls == NULL ? NULL : tls_ref(o->server_tls);

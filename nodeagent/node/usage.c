@@ -371,6 +371,10 @@ static void print_pressure(const struct usage_pressure *p, struct buf *out)
 static void print_usage(const struct usage_entry *e, struct buf *out)
 {
     char time[TIME_TEXT_MAX];
+    time_format(e->started_ms * 1000, 0, time);
+    if (e->started_ms > 0)
+        buf_printf(out, "\"startTime\":\"%s\",", time);
+
     time_format(e->at_ms * 1000, 3, time);
     buf_printf(out, "\"cpu\":{\"time\":\"%s\",", time);
     if (e->window_ms > 0)
@@ -396,7 +400,6 @@ static void print_usage(const struct usage_entry *e, struct buf *out)
 
 static void print_entry(const struct usage_entry *e, struct buf *out)
 {
-    char time[TIME_TEXT_MAX];
     if (e->container == NULL) {
         buf_printf(out, "{\"podRef\":{\"name\":\"%s\",\"namespace\":\"%s\",\"uid\":\"%s\"},", e->pod, e->namespace,
                    e->uid);
@@ -404,10 +407,7 @@ static void print_entry(const struct usage_entry *e, struct buf *out)
         buf_append_str(out, ",\"containers\":[");
         return;
     }
-    time_format(e->started_ms * 1000, 0, time);
     buf_printf(out, "{\"name\":\"%s\",", e->container);
-    if (e->started_ms > 0)
-        buf_printf(out, "\"startTime\":\"%s\",", time);
     print_usage(e, out);
     buf_append_char(out, '}');
 }

@@ -80,7 +80,7 @@ struct usage_pressure usage_read_pressure(struct slice text); /* parses a file s
 struct usage_entry {
     const char *namespace, *pod, *uid; /* a report has copies; `pod` NULL: the node */
     const char *container;             /* NULL: the whole pod; without `pod`: a system container */
-    int64_t at_ms, started_ms;         /* wall time; started_ms only for containers */
+    int64_t at_ms, started_ms;         /* wall time; started_ms 0: not known */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
     struct usage_pressure pressure[USAGE_RESOURCES];

@@ -621,6 +621,12 @@ const char *pod_worker_container_id(const struct pod_worker *w, const char *cont
     return c == NULL ? "" : c->container_id;
 }
 
+int64_t pod_worker_start_time_ms(const struct pod_worker *w)
+{
+    int64_t us;
+    return time_parse(json_string_at(w->pod->tree, "status.startTime"), &us) == 0 ? us / 1000 : w->status.accepted_ms;
+}
+
 int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container)
 {
     struct pod_observed_container *c = worker_container((struct pod_worker *)w, container);

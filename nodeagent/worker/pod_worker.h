@@ -87,6 +87,7 @@ unsigned pod_worker_attempts(const struct pod_worker *w, const char *container);
 unsigned pod_worker_last_attempts(const struct pod_worker *w, const char *container); /* as pod_status_last_attempts */
 bool pod_worker_runs(const struct pod_worker *w, const char *container);
 const char *pod_worker_container_id(const struct pod_worker *w, const char *container); /* "": it has not started yet */
+int64_t pod_worker_start_time_ms(const struct pod_worker *w); /* wall: status.startTime */
 int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container); /* wall; of one that runs */
 bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const struct pod_volume *volume); /* now; see volumes_has_claim */
 

@@ -130,6 +130,8 @@ summary_has() { # condition for jq; $writer is that pod's entry
     kubectl get --raw /api/v1/nodes/node-1/proxy/stats/summary >"$work/summary" || return
     jq -e --argjson capacity "$capacity" '(.pods[] | select(.podRef.name == "writer")) as $writer | '"$1" "$work/summary" >/dev/null || { cat "$work/summary" && return 1; }
 }
+started=$(kubectl get pod writer -o 'jsonpath={.status.startTime}')
+until_true 20 "start times" summary_has "\$writer.startTime == \"$started\" and (.node.startTime | fromdate < now)"
 until_true 20 "the summary" summary_has '.node.fs.capacityBytes == $capacity and (.node.network.interfaces | length > 0) and ($writer |
     .network.name == "eth0" and .volume[0].pvcRef.name == "data" and .volume[1].usedBytes >= 1048576 and .volume[1].usedBytes < 2097152 and
     .containers[0].rootfs.usedBytes >= 2097152 and .containers[0].logs.usedBytes > 0 and ."ephemeral-storage".usedBytes >= 3145728)'
