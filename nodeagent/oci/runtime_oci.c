@@ -662,11 +662,27 @@ static void container_start(struct call *c)
 
 /* --- RUNTIME_CONTAINER_SIGNAL --- */
 
+static int signal_of(struct call *c)
+{
+    const struct runtime_call *r = c->w.request;
+    return r->signal != SIGTERM ? r->signal : runtime_work_stop_signal(runtime_work_attempt_directory(&c->w, r->attempt));
+}
+
+static void signal_directly(struct call *c)
+{
+    int pid = 0;
+    if (target_find(c, runtime_work_container(&c->w)->name, &pid, NULL) == 0 && pid > 0)
+        proc_kill(&c->rt->env->proc, pid, signal_of(c));
+    finish(c, 0);
+}
+
 static void on_signalled(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct call *c = run->data;
     if (status == 0 && exit->signal != 0)
         finish(c, err_set(&c->w.err, ERR_TIMEOUT, "%s timed out", run->argv[0]));
+    else if (status < 0 && status != ERR_CANCELED) /* the program has not started, as when process IDs run out */
+        signal_directly(c);
     else /* a container that ended meanwhile makes the runtime complain: its end is reported by its shim */
         finish_errno(c, status, status == 0 ? NULL : &run->err);
 }
@@ -677,16 +693,11 @@ static void container_signal(struct call *c)
     size_t n = runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv, &c->w.arena);
     c->w.argv[n++] = "kill";
     c->w.argv[n++] = c->id;
-    const int signal = c->w.request->signal != SIGTERM ? c->w.request->signal
-                                                       : runtime_work_stop_signal(runtime_work_attempt_directory(&c->w, c->w.request->attempt));
     if (runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid) == 0) { /* the runtime's state was in its memory */
-        int pid = 0;
-        if (target_find(c, runtime_work_container(&c->w)->name, &pid, NULL) == 0 && pid > 0)
-            proc_kill(&c->rt->env->proc, pid, signal);
-        finish(c, 0);
+        signal_directly(c);
         return;
     }
-    c->w.argv[n++] = arena_printf(&c->w.arena, "%d", signal);
+    c->w.argv[n++] = arena_printf(&c->w.arena, "%d", signal_of(c));
     c->w.argv[n] = NULL;
     c->w.run = (struct proc_run){.argv = c->w.argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = c->rt->request_ms,
                                .done = on_signalled, .data = c};

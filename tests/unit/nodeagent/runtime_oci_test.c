@@ -475,6 +475,22 @@ static void unused_images_make_room(void **state)
     mem_free(filler);
 }
 
+static void a_signal_arrives_although_the_runtime_cannot_start(void **state)
+{
+    struct fixture *f = *state;
+    pod_use(f, "{\"containers\":[{\"name\":\"a\",\"image\":\"keelson/demo:1\",\"command\":[\"sleep\",\"1000\"]}]}");
+    struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, kill = {.verb = RUNTIME_CONTAINER_SIGNAL, .signal = 9};
+    assert_ok(call_it(f, &sandbox));
+    start(f, 0, 0, sandbox.address);
+    char *program = mem_printf("%s/run/%s/sandbox/program", f->root, f->pod->uid);
+    assert_ok(host_write_file(program, SLICE("/missing/crun"), 0640, NULL));
+    mem_free(program);
+    assert_ok(call_it(f, &kill));
+    wait_end(f);
+    assert_int_equal(f->exit.code, 137);
+    stop_and_remove(f);
+}
+
 static void dev_shm_is_shared(void **state)
 {
     struct fixture *f = *state;
@@ -854,6 +870,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(image_settings_and_limits_are_seen, setup_configured, teardown),
         cmocka_unit_test_setup_teardown(the_memory_limit_holds_after_a_resize, setup, teardown),
         cmocka_unit_test_setup_teardown(huge_pages_are_mounted_and_limited, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_signal_arrives_although_the_runtime_cannot_start, setup, teardown),
         cmocka_unit_test_setup_teardown(dev_shm_is_shared, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_in_memory_only, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_outlive_their_pods, setup, teardown),
