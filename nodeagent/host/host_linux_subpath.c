@@ -39,13 +39,20 @@ static int open_resolving(int root, const char *path, int flags, unsigned resolv
     return -EAGAIN;
 }
 
+/* With O_PATH alone, the kernel would open an automount point itself, and not mount what belongs there. */
+static int open_mounted(int root, const char *path, unsigned resolve)
+{
+    const int fd = open_resolving(root, path, O_DIRECTORY, resolve);
+    return fd == -ENOTDIR ? open_resolving(root, path, 0, resolve) : fd;
+}
+
 /* Opens `path` below `root`, following only links that end below it. The kernel refuses every absolute link, so those
  * are resolved by name first. It still confines the result, whatever has changed meanwhile. */
 static int open_below(int root, const char *root_path, const char *path)
 {
     char base[PATH_MAX], real[PATH_MAX];
     char *whole SCOPED_TEXT = mem_printf("%s/%s", root_path, path);
-    const int fd = open_resolving(root, path, 0, RESOLVE_BENEATH);
+    const int fd = open_mounted(root, path, RESOLVE_BENEATH);
     if (fd != -EXDEV || realpath(root_path, base) == NULL)
         return fd;
     if (realpath(whole, real) == NULL) {
@@ -57,7 +64,7 @@ static int open_below(int root, const char *root_path, const char *path)
     if (strncmp(real, base, size) != 0 || (real[size] != '/' && real[size] != '\0'))
         return fd;
     char *relative SCOPED_TEXT = mem_printf(".%s", real + size);
-    return open_resolving(root, relative, 0, RESOLVE_BENEATH);
+    return open_mounted(root, relative, RESOLVE_BENEATH);
 }
 
 /* The type is checked before the file is really opened, because opening a device has effects. O_NONBLOCK keeps a
@@ -133,7 +140,9 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
 /* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
 static int mount_get(const char *root, const char *path, struct err *reterr)
 {
-    int volume SCOPED_FD = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
+    int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC); /* as in open_mounted */
+    if (volume < 0 && errno == ENOTDIR)
+        volume = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
     if (volume < 0)
         return err_set_errno(reterr, errno, "open %s", root);
     int place SCOPED_FD = reach(volume, root, path);

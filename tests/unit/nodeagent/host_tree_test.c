@@ -176,10 +176,31 @@ static void a_volume_that_is_bound_into_a_tree_keeps_its_files(void **state)
     assert_ok(host_remove_tree("pod", NULL));
 }
 
+/* Most kernels have an automount point at `tracing` in debugfs, so this needs no daemon. */
+static void a_sub_path_triggers_automounts(void **state)
+{
+    (void)state;
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
+    assert_ok(mkdir("a", 0700) | mkdir("b", 0700) | mkdir("c", 0700));
+    const bool has_automount = mount("none", "a", "debugfs", 0, NULL) == 0 && access("a/tracing/events", F_OK) == 0 &&
+                               mount("none", "b", "debugfs", 0, NULL) == 0 &&
+                               mount("none", "c", "debugfs", 0, NULL) == 0;
+    const struct slice list = SLICE("[{\"volume\": \"v\", \"root\": \"b\", \"path\": \"tracing\"},"
+                                    " {\"volume\": \"v\", \"root\": \"c/tracing\", \"path\": \"events\"}]");
+    assert_ok(host_write_file(HOST_SUBPATHS ".json", list, 0600, NULL));
+
+    const bool works = !has_automount ||
+                       (host_subpaths_mount(".", -1, -1, NULL) == 0 && access(HOST_SUBPATHS "/0/events", F_OK) == 0 &&
+                        access(HOST_SUBPATHS "/1/enable", F_OK) == 0);
+    assert_ok(host_unmount_below(*state, NULL));
+    assert_true(works);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_volume_that_is_bound_into_a_tree_keeps_its_files, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_sub_path_triggers_automounts, setup, teardown),
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),
         cmocka_unit_test_setup_teardown(options_are_read_without_asking_the_file_system, setup, teardown),
