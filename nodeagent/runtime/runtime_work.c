@@ -473,6 +473,7 @@ struct volumes runtime_work_volumes(struct runtime_work *w)
                             .pod_directory = runtime_work_pod_directory(w, ""),
                             .sandbox = sandbox,
                             .only_new = sandbox > 0 && w->request->verb == RUNTIME_VOLUMES_WRITE,
+                            .needs_mount_points = w->place->needs_mount_points,
                             .metrics = w->request->metrics,
                             .clock = &w->place->env->clock,
                             .arena = &w->arena};

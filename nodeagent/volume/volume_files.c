@@ -175,7 +175,8 @@ static int put_token(struct volume_files *v, const struct pod *p, const struct p
     return rv;
 }
 
-/* The volume is mounted read-only, so the runtime cannot create them. A subPath may be a file, which needs no directory. */
+/* The volume is mounted read-only, so the runtime cannot create them. A subPath may be a file, which a directory
+ * would keep from being mounted. */
 static void find_mount_points(struct volume_files *v, const struct pod *p, const struct pod_volume *volume)
 {
     struct buf found = {0};
@@ -185,7 +186,7 @@ static void find_mount_points(struct volume_files *v, const struct pod *p, const
             if (strcmp(outer->volume, volume->name) != 0 || (outer->sub_path != NULL && *outer->sub_path != '\0'))
                 continue;
             for (const struct pod_mount *m = c->mounts; m < c->mounts + c->mount_count && spend(v, MOUNT_WORK, 0, NULL) == 0; m++)
-                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && m->sub_path == NULL &&
+                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && (m->sub_path == NULL || v->with_sub_paths) &&
                     path_spend(v, m->path + size + 1, NULL) == 0)
                     buf_append(&found, &(const char *){m->path + size + 1}, sizeof(const char *));
         }

@@ -25,6 +25,7 @@ struct volume_files {
     struct map by_path;        /* → struct volume_file * */
     unsigned mode;             /* of the volume's directory */
     int64_t gid;               /* the pod's fsGroup; -1: none */
+    bool with_sub_paths;       /* set by the caller: those get mount points too, as under a kubelet */
     const char **mount_points; /* relative: where containers mount other volumes inside this one */
     size_t mount_point_count;
 };
