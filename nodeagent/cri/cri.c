@@ -739,7 +739,8 @@ static void on_staged(struct runtime_work *w, int status)
 static int container_config(struct call *c)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
-    struct binds b = {.directory = c->directory, .image_uid = json_int_at(c->image, "uid.value", 0)};
+    struct binds b = {
+        .directory = c->directory, .image_uid = json_int_at(c->image, "uid.value", 0), .restricts_sources = true};
     int rv = runtime_work_binds(&c->w, &b);
     if (rv == 0 && c->w.request->pod->strict_groups && !c->rt->place.features.strict_groups)
         rv = err_set(&c->w.err, ERR_INVALID,

@@ -182,10 +182,23 @@ static int machine_mount_get(int machine, const char *root, const char *path, st
     return err_set_errno(reterr, number, "leave the host's mount namespace");
 }
 
-static int bind_below(const char *root, const char *path, int machine, const char *target, struct err *reterr)
+static int mount_restrict(int tree, unsigned restrictions, struct err *reterr)
 {
+    struct mount_attr attributes = {.attr_set = ((restrictions & HOST_NO_EXEC) != 0 ? MOUNT_ATTR_NOEXEC : 0) |
+                                                ((restrictions & HOST_NO_SUID) != 0 ? MOUNT_ATTR_NOSUID : 0) |
+                                                ((restrictions & HOST_NO_DEVICES) != 0 ? MOUNT_ATTR_NODEV : 0)};
+    if (restrictions != 0 && mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+        return err_set_errno(reterr, errno, "set its mount options");
+    return 0;
+}
+
+static int bind_below(const struct json *part, int machine, const char *target, struct err *reterr)
+{
+    const char *root = json_string_at(part, "root").data, *path = json_string_at(part, "path").data;
     int tree SCOPED_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
-    int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
+    int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(part, "restrictions", 0), reterr);
+    if (rv == 0)
+        rv = mount_put(tree, target, reterr);
     if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
         return err_set(reterr, ERR_INVALID,
                        "%s is not on a shared mount, which mountPropagation Bidirectional requires", root);
@@ -227,7 +240,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         else if (shared && mounts < 0)
             rv = err_set(reterr, ERR_INVALID,
                          "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
-        else if ((rv = bind_below(root, path, shared ? mounts : -1, target, reterr)) < 0)
+        else if ((rv = bind_below(at.value, shared ? mounts : -1, target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
         mem_free(target);

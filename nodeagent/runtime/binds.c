@@ -48,13 +48,15 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
     return rv;
 }
 
-/* Lists a source for the shim to mount: a subPath of the volume, or a path in the host's mount namespace. */
-static int sub_path_list(struct binds *b, const struct pod_mount *m, const char **source, struct err *reterr)
+/* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
+ * gets `restrictions`. */
+static int sub_path_list(struct binds *b, const struct pod_mount *m, unsigned restrictions, const char **source,
+                         struct err *reterr)
 {
     bool is_shared = m->propagation == POD_MOUNTS_SHARED;
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
-    if (rv < 0 || (*path == '\0' && !is_shared))
+    if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0))
         return rv;
     struct json *part = json_new_object(b->doc);
     json_set_str(b->doc, part, "volume", m->volume);
@@ -63,6 +65,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const char 
     if (m->expand) /* for messages, because the path may come from a Secret */
         json_set_str(b->doc, part, "expression", m->sub_path);
     json_set_bool(b->doc, part, "shared", is_shared);
+    json_set_int(b->doc, part, "restrictions", restrictions);
     *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
     json_append(b->subpaths, part);
     return 0;
@@ -84,6 +87,13 @@ bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real
     return m->read_only || real->read_only || real->kind == POD_VOLUME_FILES;
 }
 
+static unsigned option_restrictions(const struct pod_volume *real)
+{
+    return (volume_claim_has_option(real, "noexec") ? HOST_NO_EXEC : 0) |
+           (volume_claim_has_option(real, "nosuid") ? HOST_NO_SUID : 0) |
+           (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
+}
+
 /* crun would mount it without the options that the administrator gave the file system or the PersistentVolume. */
 static unsigned restrictions_of(const struct pod_volume *real, const struct json *found)
 {
@@ -92,10 +102,7 @@ static unsigned restrictions_of(const struct pod_volume *real, const struct json
     if (real->kind == POD_VOLUME_EMPTY_DIR || real->kind == POD_VOLUME_FILES)
         return 0;
 
-    return (unsigned)json_int_at(found, "restrictions", 0) |
-           (volume_claim_has_option(real, "noexec") ? HOST_NO_EXEC : 0) |
-           (volume_claim_has_option(real, "nosuid") ? HOST_NO_SUID : 0) |
-           (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
+    return (unsigned)json_int_at(found, "restrictions", 0) | option_restrictions(real);
 }
 
 static int bind_volume(struct binds *b, const struct volumes *volumes, const struct pod_mount *m, struct err *reterr)
@@ -117,11 +124,11 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
         rv = err_set(reterr, ERR_INVALID,
                      "mountPropagation Bidirectional of volume %s is supported only for hostPath and local volumes",
                      m->volume);
-    if (rv == 0 && (m->sub_path != NULL || m->propagation == POD_MOUNTS_SHARED))
-        rv = sub_path_list(b, m, &source, reterr);
+    if (rv == 0)
+        rv = sub_path_list(b, m, b->restricts_sources ? option_restrictions(&real) : 0, &source, reterr);
     if (rv < 0)
         return rv;
-    if (source == whole && strcmp(m->path, "/etc") == 0)
+    if ((source == whole || m->sub_path == NULL) && strcmp(m->path, "/etc") == 0)
         b->etc_names = json_get(found, "names");
 
     const bool is_image = real.kind == POD_VOLUME_IMAGE;

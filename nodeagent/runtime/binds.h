@@ -23,10 +23,11 @@ struct binds {
     const struct pod_data *fetched;
     const struct json *found; /* by the names of volumes: the output of `inspect` (host_volumes.h) */
     struct environment_facts facts;
-    bool own_users;      /* user namespace: the shim mounts all sources first (HOST_STAGE) */
-    bool can_recurse;    /* the runtime can make mounts recursively read-only */
-    const char *shm;     /* source of /dev/shm; NULL for an older agent's pod: one per container */
-    struct arena *arena; /* memory for the results */
+    bool own_users;         /* user namespace: the shim mounts all sources first (HOST_STAGE) */
+    bool restricts_sources; /* the runtime takes no mount options, so a mount of the source has a volume's */
+    bool can_recurse;       /* the runtime can make mounts recursively read-only */
+    const char *shm;        /* source of /dev/shm; NULL for an older agent's pod: one per container */
+    struct arena *arena;    /* memory for the results */
 
     struct oci_bind *binds; /* parents come before nested mounts */
     size_t count;
