@@ -4,8 +4,8 @@
 # check-all: kubelet
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
-common+=" memory_outlives_sandbox"
-own="options slow_repair slow_staging false_unpublish foreign_mount in_use shutdown"
+common+=" options host_path_options foreign_mount memory_outlives_sandbox"
+own="slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -113,21 +113,34 @@ read_only() {
     remove reader
 }
 
-# The tests' kubelet has its own mount namespace, from which the flags of a remount do not propagate.
 options() {
+    local agent
     step "a local directory gets its mount options"
     must create -f <(
         local_claim inert 'mountOptions: [noexec, nosuid]'
         annotations='volume.beta.kubernetes.io/mount-options: ro' local_claim fixed
-        mkdir "$work/plain" && claim plain "hostPath: {path: $work/plain}, mountOptions: [ro]"
-        user limited "$idle" inert fixed plain
+        user limited "$idle" inert fixed
     )
     runs limited
-    out=$(kubectl exec limited -- grep -E ' /(inert|fixed|plain) ' /proc/mounts)
-    on_containerd || expect "mountOptions" '/inert [^ ]+ rw,nosuid.*,noexec' "$out"
+    out=$(kubectl exec limited -- cat /proc/mounts)
+    # The tests' kubelet has its own mount namespace, from which the flags of a remount do not propagate.
+    ! on_kubelet || { read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent" && out=$(<"/proc/$agent/mounts"); }
+    expect "mountOptions" '/inert [^ ]+ rw,nosuid.*,noexec' "$out"
     expect "the older annotation" '/fixed [^ ]+ ro,' "$out"
-    expect "a hostPath volume's" '/plain [^ ]+ ro,' "$out"
     remove limited
+}
+
+host_path_options() {
+    step "a hostPath PersistentVolume gets its mount options, which a kubelet refuses"
+    mkdir "$work/plain" || fail "mkdir"
+    must create -f <(claim plain "hostPath: {path: $work/plain}, mountOptions: [ro]" && user bound "$idle" plain)
+    if on_kubelet; then
+        until_true 40 "the Event" told "FailedMount +pod/bound .*mount options are not supported"
+    else
+        runs bound
+        expect "its mount" '/plain [^ ]+ ro,' "$(kubectl exec bound -- cat /proc/mounts)"
+    fi
+    remove bound
 }
 
 sub_paths() {
@@ -219,7 +232,8 @@ foreign_mount() {
     nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed" || fail "mount"
 
     remove lender
-    until_true 30 "the agent says why" grep -q "still mounted at $work/borrowed" "$CLUSTER_DIR"/logs/node-1*
+    until_true 30 "the agent says why" \
+        grep -qE "still mounted (at |by other references .*)$work/borrowed" "$CLUSTER_DIR"/logs/node-1*
     expect "the calls" 'Unpublish$' "$(story lent)"
     nsenter -t "$agent" -m umount "$work/borrowed" || fail "umount"
     until_output 60 "it is released" 'Unstage$' story lent
