@@ -28,9 +28,12 @@ count() { # file of a pod's folder, "" for that itself: how many pods have it
 }
 at_least() { count "$1" && [ "$n" -ge "$2" ]; }
 at_most() { count "$1" && [ "$n" -le "$2" ]; }
-at_once() { # command…: until_true would look too seldom
-    local end=$((SECONDS + 100))
-    until "$@"; do [ "$SECONDS" -lt "$end" ] || fail "$*: there are $n"; done
+at_once() { # command…: until_true would look too seldom. The time limit begins anew whenever the count changes.
+    local end=0 last=none
+    until "$@"; do
+        [ "${n:-}" = "$last" ] || last=${n:-} end=$((SECONDS + 100 * patience))
+        [ "$SECONDS" -lt "$end" ] || fail "$*: there are $n"
+    done
 }
 started_once() { # label
     local name
