@@ -40,7 +40,8 @@ is_reported_and_recovers() {
     until_output 20 "the member is unhealthy" false health 1
     until_output 20 "its status" "makes no progress" status 1
     until_output 20 "its ComponentStatus" "NO PROGRESS" kubectl get componentstatuses
-    until_output 30 "keelson status" 'PROBLEM: the store of the master [^ ]+ responds, but makes no progress' keelson status
+    until_output 30 "keelson status" 'PROBLEM: the store of the master [^ ]+ responds, but makes no progress' \
+        keelson status
     for i in 2 3; do until_output 20 "member $i is healthy" true health $i; done
     rm "$work/disk"
     until_output 30 "the member recovers" true health 1

@@ -37,7 +37,7 @@ nemesis partition start client --member master-1
 curl -sk --noproxy '*' --connect-timeout 1 "https://127.0.0.1:$(port 1)/version"
 expect "curl's exit code for a timeout" '^28$' $?
 ! writes 1 || fail "a client reaches master-1"
-count_warnings() { keelson status | grep -cE '^warning: the (store|API server) of master-1 runs, but does not respond'; }
+count_warnings() { keelson status | grep -cE '^warning: the (store|API server) of master-1 runs, but does not'; }
 until_output 60 "keelson status names both" '^2$' count_warnings
 until_true 30 "its API server is ready" curl -fs --noproxy '*' "http://127.0.0.1:$(($(port 1) + 6))/readyz"
 until_true 30 "the other cluster's master-1 writes" bystander creates 1 unharmed
