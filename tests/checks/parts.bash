@@ -25,6 +25,7 @@ several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
 skips_of_make_test() {
     skips 'unit/(public_tests|cel_public)_test|e2e/released:' "their files are not in the repository"
     skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the part machines has"
+    skips 'unit/host_tree_test.*automounts' "a kernel may lack the automount point in debugfs"
 }
 
 part_test() {

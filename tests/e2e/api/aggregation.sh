@@ -74,6 +74,23 @@ serve(Notes, clients=sys.argv[0].replace("notes.py", "front.crt"))
 PYTHON
 serve_https notes 0
 
+# Other tests change these documents on a shared cluster.
+api() { # path, further arguments of curl
+    curl -sS -m 20 --cacert "$CLUSTER_DIR/pki/ca.crt" --cert "$CLUSTER_DIR/pki/admin.crt" \
+        --key "$CLUSTER_DIR/pki/admin.key" "${@:2}" "$(sed -n 's/^ *server: //p' "$KUBECONFIG")$1"
+}
+groups() { api /apis -H 'Accept: application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList' "$@"; }
+unless_tag() { groups -H "If-None-Match: $tag" -o /dev/null -w '%{http_code}'; }
+
+step "the documents without it"
+tag=$(groups -D - -o /dev/null | tr -d '\r' | sed -n 's/^etag: //Ip')
+expect "the tag of /apis" '^"[0-9A-F]{16}"$' "$tag"
+expect "the same is not sent again" '^304$' "$(unless_tag)"
+for path in /apis /openapi/v2; do
+    expect "$path over HTTP/2" '^2 200$' "$(api "$path" --http2 -o "$work/two" -w '%{http_version} %{http_code}')"
+    api "$path" --http1.1 | cmp - "$work/two" || fail "$path differs over HTTP/1.1"
+done
+
 step "an APIService"
 name=v1.aggregation.example.com
 service() { # caBundle
@@ -115,6 +132,7 @@ kubectl wait --for=condition=Available --timeout=10s "apiservice/$name" >/dev/nu
 step "its objects"
 note() { printf '{"apiVersion":"aggregation.example.com/v1","kind":"Note","metadata":{"name":"%s"}}' "$1" | kubectl create --validate=false -f - "${@:2}" 2>&1; }
 expect "in discovery" '^notes +nt +aggregation.example.com/v1 +true +Note$' "$(kubectl api-resources --api-group=aggregation.example.com 2>&1)"
+expect "the former tag of /apis" '^200$' "$(unless_tag)"
 expect "made" 'note.aggregation.example.com/one created' "$(note one)"
 expect "who made it" 'user: kubernetes-admin$' "$(kubectl get nt one -o yaml 2>&1)"
 expect "of which groups" 'groups: system:masters,system:authenticated$' "$(kubectl get notes one -o yaml 2>&1)"

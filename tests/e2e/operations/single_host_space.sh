@@ -122,6 +122,8 @@ recovers restart
 step "all processes end and start with no byte free"
 fill_unnoticed reboot
 for member in balance master node; do host 1 kill "$member" >/dev/null || fail "kill $member"; done
+# keelson kill sets the pid files aside, and a reboot leaves them stale. The store and the agent get the second case.
+for file in "$work"/1/pids/.*.{raftstore,nodeagent}; do mv "$file" "${file/pids\/./pids/}" || fail "no $file"; done
 cat /dev/zero >"$work/1/crumbs" 2>/dev/null # the blocks that this has freed
 for member in master balance node; do host 1 start "$member" || fail "start $member"; done
 recovers reboot

@@ -189,10 +189,11 @@ static void a_sub_path_triggers_automounts(void **state)
                                     " {\"volume\": \"v\", \"root\": \"c/tracing\", \"path\": \"events\"}]");
     assert_ok(host_write_file(HOST_SUBPATHS ".json", list, 0600, NULL));
 
-    const bool works = !has_automount ||
-                       (host_subpaths_mount(".", -1, -1, NULL) == 0 && access(HOST_SUBPATHS "/0/events", F_OK) == 0 &&
-                        access(HOST_SUBPATHS "/1/enable", F_OK) == 0);
+    const bool works = has_automount && host_subpaths_mount(".", -1, -1, NULL) == 0 &&
+                       access(HOST_SUBPATHS "/0/events", F_OK) == 0 && access(HOST_SUBPATHS "/1/enable", F_OK) == 0;
     assert_ok(host_unmount_below(*state, NULL));
+    if (!has_automount)
+        skip();
     assert_true(works);
 }
 
