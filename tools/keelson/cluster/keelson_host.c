@@ -501,7 +501,7 @@ static bool pid_file_write(const char *path, const char *spare, struct slice tex
 static void child_main(const struct cluster *c, const struct member *m, const struct process_plan *p, int report_fd)
 {
     char path[128], name[64];
-    char *log = mem_printf("%s/logs/%s.%s.log", c->directory, m->name, p->name);
+    char *log = process_log_path(c, m, p->name);
     int fd = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
     int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     if (fd < 0 || null_fd < 0)
@@ -853,6 +853,11 @@ void leftovers(const struct cluster *c, struct buf *out)
     buf_release(&mounts);
 }
 
+char *process_log_path(const struct cluster *c, const struct member *m, const char *process)
+{
+    return mem_printf("%s/logs/%s.%s.log", c->directory, m->name, process);
+}
+
 const char *log_location(const struct cluster *c, char *text, size_t size)
 {
     if (c->units)
@@ -869,7 +874,7 @@ void log_tail(const struct cluster *c, const struct member *m, const char *proce
         return;
     }
     struct buf text = {0};
-    char *path = mem_printf("%s/logs/%s.%s.log", c->directory, m->name, process);
+    char *path = process_log_path(c, m, process);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     (void)lseek(fd, -OUTPUT_MAX, SEEK_END); /* a shorter log is read whole */
     if (fd >= 0 && fd_read_all(fd, OUTPUT_MAX, &text) == 0 && text.size > 0) {

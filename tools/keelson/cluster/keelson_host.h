@@ -48,6 +48,7 @@ void haproxies_end(const struct cluster *c, const struct member *m, long spared_
 void process_protect(const struct cluster *c, const struct member *m, const char *process);
 void haproxies_protect(const struct cluster *c, const struct member *m); /* an older release may have started them */
 
+char *process_log_path(const struct cluster *c, const struct member *m, const char *process); /* without systemd */
 /* Returns the directory of the logs, or the command that shows them, for messages. */
 const char *log_location(const struct cluster *c, char *text, size_t size);
 void log_tail(const struct cluster *c, const struct member *m, const char *process, unsigned lines, struct buf *out);

@@ -9,16 +9,12 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/state/files.h"
 
 #define LOG_BYTES_MAX ((size_t)10 << 20)
 #define KEPT_BYTES ((off_t)64 << 10) /* for keelson logs */
 #define LOOK_S 60
-
-static char *path_of(const struct cluster *c, const struct member *m, const struct process_plan *p)
-{
-    return mem_printf("%s/logs/%s.%s.log", c->directory, m->name, p->name);
-}
 
 /* Appends each path with its terminator. The directory also holds the audit log, which the API server rotates. */
 static void list_long_logs(const struct cluster *c, struct buf *out)
@@ -26,7 +22,7 @@ static void list_long_logs(const struct cluster *c, struct buf *out)
     for (const struct member *m = c->members; !c->units && m < c->members + c->member_count; m++) {
         struct process_plan plans[KEELSON_PROCESSES_MAX];
         for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
-            char *path = path_of(c, m, &plans[i]);
+            char *path = process_log_path(c, m, plans[i].name);
             if (file_stamp(path).size > LOG_BYTES_MAX)
                 buf_append(out, path, strlen(path) + 1);
             mem_free(path);
