@@ -23,6 +23,7 @@ SCRIPT_PATH = re.compile(r"(?:(?<![^\s(])\. |\bsource[ =])\"?(?:\$\w+/|\$\(.*?\)
 # Tests read no page and no end-to-end test, and the C sources are in their programs.
 NOT_DATA = re.compile(r"\.(c|cc|h|md)$|^tests/e2e/")
 VARIABLES = re.compile(r"(KEELSON|CMOCKA|LD|LC|GLIBC|OPENSSL|SHELLCHECK|VALGRIND)_|.*SAN_OPTIONS|.*PATH$|(TZ|LANG|CC)$")
+LINT_VARIABLES = ("CPATH", "C_INCLUDE_PATH", "PYTHONPATH", "SHELLCHECK_OPTS")
 digests: dict[tuple[int, int], str] = {}  # by device and inode, because unit tests share programs
 
 
@@ -50,12 +51,15 @@ def sources(*patterns: str) -> list[str]:
     return [name for name in names.split("\0") if os.path.isfile(name)]
 
 
-def machine(more_variables: Iterable[str] = ()) -> str:
+def software(variables: Iterable[str]) -> str:
     """The packages stand for the tools, libraries and system headers."""
-    variables = {name for name in os.environ if VARIABLES.match(name)} | (set(more_variables) & set(os.environ))
+    environment = [(name, os.environ[name]) for name in sorted(set(variables) & set(os.environ))]
+    return key_of(digest(__file__), digest("/var/lib/dpkg/status"), environment)
+
+
+def machine(more_variables: list[str]) -> str:
     privileges = re.findall(r"^(?:Uid|CapEff|Seccomp):.*", Path("/proc/self/status").read_text(), re.MULTILINE)
-    environment = [(name, os.environ[name]) for name in sorted(variables)]
-    return key_of(digest(__file__), digest("/var/lib/dpkg/status"), os.uname()[2:], privileges, environment)
+    return key_of(software([*filter(VARIABLES.match, os.environ), *more_variables]), os.uname()[2:], privileges)
 
 
 def outside_data() -> list[str]:
@@ -91,7 +95,7 @@ def with_includes(path: str) -> set[str]:
 
 def lint_keys(paths: list[str], tool: str) -> Iterator[tuple[str, str]]:
     settings = sources("*.clang-*", "*shellcheckrc", "*pyproject.toml", "tools/lint.sh", "tools/older_files.txt")
-    common = key_of(machine(), tool, digest(shutil.which(tool) or ""), contents(settings))
+    common = key_of(software(LINT_VARIABLES), tool, digest(shutil.which(tool) or ""), contents(settings))
 
     for path in paths:
         yield key_of(common, path, contents(with_includes(path))), path
