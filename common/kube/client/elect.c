@@ -16,12 +16,12 @@
 #define NEW_CLUSTER_MS 100
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
 #define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
+#define ROLL_CALL_PAUSE_WRITES 12 /* the time of so many writes passes between two roll calls of the standby */
 #define NEXT_SERVER_MS 100
 #define WRITE_ATTEMPTS 4
 /* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
 #define LOST_READS_PER_DOUBLING 6
 #define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
-#define STANDBY_FACTOR_MAX 3 /* the standby lets a fenced holder be so many times as slow as its own writes */
 #define PERIOD_FACTOR_MAX 4  /* slow renewals still reach a standby that knows only quick writes in time */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
@@ -34,7 +34,8 @@
  * an API server notices when their process exits.
  *
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
- * other candidates. The holder alone may be slow, so the standby limits its wait where fencing makes that safe. */
+ * other candidates. The holder alone may be slow, as behind a lossy link. So the standby then starts roll calls, which
+ * compare the holder's speed with that of its own writes. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -44,6 +45,7 @@ struct elector {
     bool hurries;         /* the Lease has changed during the call in flight, so the next look follows at once */
     bool is_named;        /* the record names us as the standby */
     uint64_t roll_call_ms, roll_call_end_ms; /* the holder must renew between them; an end of 0: no roll call is open */
+    uint64_t next_roll_call_ms; /* the standby starts none before */
     uint64_t claim_ms;    /* from then on we may take the standby's vacant place; 0: it is not vacant */
     uint64_t term_version;
     struct informer *watch; /* NULL unless it leads or stands by */
@@ -166,10 +168,11 @@ static struct kube_call new_call(struct elector *e, const struct patience *p,
 }
 
 /* An API server repeats a write when a guard has changed. So writes that stay rather slow get the first doubling early. */
-static uint64_t with_repetitions_ms(struct elector *e, uint64_t took_ms)
+static void note_write(struct elector *e, uint64_t took_ms)
 {
-    const uint64_t repeated_ms = WRITE_ATTEMPTS * patience_lasting_ms(&e->writes, took_ms);
-    return MAX(took_ms, MIN(repeated_ms, (uint64_t)e->writes.base_ms));
+    const uint64_t lasting_ms = patience_lasting_ms(&e->writes, took_ms);
+    patience_responded(&e->writes, MAX(took_ms, MIN(WRITE_ATTEMPTS * lasting_ms, (uint64_t)e->writes.base_ms)));
+    e->next_roll_call_ms = e->called_ms + MAX(ROLL_CALL_PAUSE_WRITES * lasting_ms, (uint64_t)e->options.retry_ms);
 }
 
 static void call_ended(struct elector *e, struct patience *p, int status)
@@ -179,13 +182,17 @@ static void call_ended(struct elector *e, struct patience *p, int status)
 
     if (status == 0) {
         e->lost_reads = 0;
-        patience_responded(p, p == &e->writes ? with_repetitions_ms(e, took_ms) : took_ms);
+        if (p == &e->writes)
+            note_write(e, took_ms);
+        else
+            patience_responded(p, took_ms);
     } else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) { /* an earlier one is that of a connect */
         if (p == &e->writes || e->lost_reads++ % LOST_READS_PER_DOUBLING == 0)
             patience_expired(p, patience_factor(p));
     }
 
-    if (e->roll_call_end_ms != 0 && e->called_ms >= e->roll_call_ms)
+    /* An earlier read may have waited for the dead leader's API server. An earlier write has started the roll call. */
+    if (e->roll_call_end_ms != 0 && (e->called_ms >= e->roll_call_ms || p == &e->writes))
         e->roll_call_end_ms = MAX(e->roll_call_end_ms, e->roll_call_ms + ROLL_CALL_REQUESTS * took_ms);
 }
 
@@ -372,7 +379,7 @@ static void observe(struct elector *e, const struct json *lease)
 }
 
 /* The time until we may take the Lease from another holder, or from none. A fenced holder can do no harm, so the standby
- * waits only until that holder must have stopped by itself, is far slower than the standby, or has missed a roll call. */
+ * waits only until that holder must have stopped by itself, or has missed a roll call. */
 static uint64_t expires_in(const struct elector *e, const struct json *lease, bool defers)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
@@ -381,7 +388,6 @@ static uint64_t expires_in(const struct elector *e, const struct json *lease, bo
         end += HEAD_START_MS;
     } else if (e->stands_by && has_fenced_holder(lease)) {
         end = MIN(end, e->observed_ms + e->seen_lease_ms * e->options.renew_ms / e->options.lease_ms);
-        end = MIN(end, e->observed_ms + (uint64_t)e->options.renew_ms * STANDBY_FACTOR_MAX * patience_factor(&e->writes));
         end = e->roll_call_end_ms != 0 ? MIN(end, e->roll_call_end_ms) : end;
     }
     return end > now ? end - now : 0;
@@ -446,14 +452,17 @@ static void patched(struct kube_call *call, int status, struct slice body, const
     end_if_closing(e);
 }
 
-/* The version makes sure that only one candidate succeeds. */
-static void claim_standby(struct elector *e, const struct json *lease)
+/* Claims the place, or vacates it as a roll call. The version makes sure that only one candidate succeeds. */
+static void write_standby(struct elector *e, const struct json *lease, bool claims)
 {
     struct buf patch = {0};
     buf_append_str(&patch, "{\"metadata\":{\"resourceVersion\":");
     json_print_string(json_string_at(lease, "metadata.resourceVersion"), &patch);
     buf_append_str(&patch, ",\"annotations\":{\"" STANDBY_ANNOTATION "\":");
-    json_print_string(slice_str(e->identity), &patch);
+    if (claims)
+        json_print_string(slice_str(e->identity), &patch);
+    else
+        buf_append_str(&patch, "null");
     buf_append_str(&patch, "}}}");
     e->claim_ms = 0;
     e->call = new_call(e, &e->writes, patched);
@@ -466,6 +475,13 @@ static bool may_become_standby(const struct elector *e)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
     return e->claim_ms != 0 && now >= e->claim_ms && now - e->observed_ms < e->options.retry_ms / 2;
+}
+
+static bool is_roll_call_due(const struct elector *e, const struct json *lease)
+{
+    const bool is_lengthened = json_int_at(lease, "spec.leaseDurationSeconds", 0) > duration_s(e, 1);
+    return e->is_named && is_lengthened && has_fenced_holder(lease) && e->roll_call_end_ms == 0 &&
+           clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
 static void release(struct elector *e);
@@ -488,7 +504,11 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
     }
     const uint64_t left = ours ? 0 : expires_in(e, lease, defers);
     if (left > 0 && is_candidate && is_vacant && (e->stands_by || may_become_standby(e))) {
-        claim_standby(e, lease);
+        write_standby(e, lease, true);
+        return;
+    }
+    if (left > 0 && is_candidate && is_roll_call_due(e, lease)) {
+        write_standby(e, lease, false);
         return;
     }
     if (left > 0) {

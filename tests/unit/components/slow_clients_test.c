@@ -305,29 +305,46 @@ static void a_slow_leader_stops_before_its_successor_starts(void **state)
 {
     (void)state;
     start_electors();
-    w.http.delayed = A;
-    w.http.delayed_ms = 2000;
+    w.http.write_ms = 2000;
     run(30000);
     assert_int_equal(lease_seconds(), 10);
+    assert_int_equal(w.terms, 1);
 
     w.http.frozen = A;
-    run(10000);
+    run(10000 + 2 * w.http.write_ms);
     assert_true(elector_leads(w.electors[1]));
+}
+
+static void a_quick_standby_replaces_a_leader_that_alone_is_slow(void **state)
+{
+    (void)state;
+    start_electors();
+    w.may_overlap = true;
+    w.http.delayed = A;
+    w.http.delayed_ms = 2000;
+    run(9000);
+    assert_true(elector_leads(w.electors[1]));
+
+    run(120000);
+    assert_int_equal(w.terms, 2);
+    assert_int_equal(w.leaders, 1);
 }
 
 static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(void **state)
 {
     (void)state;
-    start_electors();
+    start_elector(0);
     w.http.delayed = A;
     for (w.http.delayed_ms = 2000; w.http.delayed_ms <= 5000; w.http.delayed_ms += 1500)
         run(30000);
     assert_int_equal(lease_seconds(), 40);
-    assert_int_equal(w.terms, 1);
 
-    w.http.frozen = A;
     w.may_overlap = true;
-    run(14000);
+    start_elector(1);
+    for (int i = 0; i < 300 && !elector_stands_by(w.electors[1]); i++)
+        run(100);
+    w.http.frozen = A;
+    run(4000);
     assert_true(elector_leads(w.electors[1]));
 
     w.http.frozen = w.http.delayed = NULL;
@@ -336,14 +353,43 @@ static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(vo
     assert_ok(create_within(w.clients[1], 100));
 }
 
+/* Most stalls lengthen the Lease, so the standby starts a roll call while writes are quick again. */
+static void a_leader_survives_stalls_of_the_store(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.counted = "PATCH " B LEASE;
+    for (unsigned i = 0; i < 40; i++) {
+        for (w.http.write_ms = 1500 + 20 * i; w.http.write_ms > 0;
+             w.http.write_ms -= 20) /* all responses end together */
+            run(20);
+        run(2000 + 1370 * (i % 7));
+    }
+    assert_true(w.http.count > 10);
+    assert_int_equal(w.terms, 1);
+    assert_true(elector_stands_by(w.electors[1]));
+}
+
+static void roll_calls_pause_while_all_writes_are_slow(void **state)
+{
+    (void)state;
+    start_electors();
+    w.http.write_ms = 2000;
+    w.http.counted = "PATCH " B LEASE;
+    run(240000);
+    assert_in_range(w.http.count, 2, 30);
+    assert_int_equal(w.terms, 1);
+}
+
 static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
 {
     (void)state;
     start_electors();
-    w.http.delayed = A;
-    w.http.delayed_ms = 2000;
+    w.http.write_ms = 2000;
     run(30000);
 
+    w.http.write_ms = 0;
+    w.http.delayed = A;
     w.http.delayed_ms = 100;
     for (int i = 0; i < 2000 && lease_seconds() != 5; i++) /* 10 ms each */
         continue;
@@ -803,7 +849,10 @@ int main(void)
         CASE(a_new_standby_leaves_an_overdue_renewal_alone),
         CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
+        CASE(a_quick_standby_replaces_a_leader_that_alone_is_slow),
         CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
+        CASE(a_leader_survives_stalls_of_the_store),
+        CASE(roll_calls_pause_while_all_writes_are_slow),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
         CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
