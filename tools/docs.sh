@@ -28,7 +28,7 @@ own_help() { # program, command
 
 # Each command has its own section, so the overview only names them.
 overview() { # program
-    "$bin/$1" --help | awk '/^      [a-z]/ { next }
+    "$bin/$1" --help | awk '
         /^  [a-z]/ { names = names " " ($1 == "keelson" ? $2 : $1); next }
         names != "" { print " " names; names = "" }
         { print }

@@ -8,6 +8,7 @@
 struct keelson_verb {
     const char *name;
     int (*run)(struct keelson_args a);
+    const char *summary; /* its one line in the list of commands */
     const char *usage, *about, *example;
 };
 
