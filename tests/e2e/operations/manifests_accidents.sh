@@ -56,7 +56,7 @@ printf %s "$(map unended tail)" >"$files/unended.yaml"
 for directory in vanished retired; do namespace "$directory" >"$files/$directory/c.yaml"; done
 for directory in cleared tree/a tree/b; do map "${directory#*/}" >"$files/$directory/c.yaml"; done
 echo '# nothing yet' >"$files/placeholder.yaml"
-echo 'manifests: {prune: true}' >"$work/config"
+echo 'manifests: {prune: true, confirmData: false}' >"$work/config" # as in an upgraded cluster
 succeeds 1 init --host h1 --config "$work/config"
 use 1
 until_true 30 "the namespaces" active_are 10

@@ -31,7 +31,7 @@ static const char everything[] =
     "ingress: {nginx: true, gatewayAPI: true}\n"
     "disable: {dns: true, serviceProxy: true, networkPolicy: true}\n"
     "audit: Request\n"
-    "manifests: {prune: true}\n"
+    "manifests: {prune: true, confirmData: true}\n"
     "archive: {keep: 2d, size: 1Gi, every: 5s, copy: true, differences: true}\n"
     "backup:\n"
     "  every: 1d\n"

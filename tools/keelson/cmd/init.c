@@ -31,6 +31,24 @@ static int create(struct cluster *c, struct err *reterr)
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
+/* An upgraded or restored cluster gets none of these, for the reason beside each. */
+static void set_new_defaults(const struct config *given, struct cluster *c)
+{
+    static const char *const keys[] = {
+        "nodeLoadBalancer",      /* it opens ports on the nodes */
+        "policiesCoverNode",     /* pods may reach the API or the DNS without an egress rule */
+        "defaultAppArmor",       /* the profile denies mounts, which containers may rely on */
+        "archive.copy",          /* a backup command may copy every file to the same place */
+        "archive.differences",   /* the cluster may be rolled back to 1.0, which cannot read them */
+        "manifests.confirmData", /* a script may rely on pruning without a question */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        const struct setting *s = setting_find(keys[i]);
+        if (config_value(given, s) == NULL)
+            setting_set(s, c, SLICE("true"));
+    }
+}
+
 static int init(const struct install_options *o, struct err *reterr)
 {
     struct cluster c = {0};
@@ -39,21 +57,8 @@ static int init(const struct install_options *o, struct err *reterr)
         return err_set(reterr, ERR_EXISTS, "this host has already joined a cluster (%s)", c.directory);
     if (rv == 1)
         (void)printf("resuming the installation in %s\n", c.directory);
-    /* Only here, so that an upgraded or restored cluster opens no ports on its nodes. */
-    if (rv == 0 && config_value(o->config, setting_find("nodeLoadBalancer")) == NULL)
-        c.node_load_balancer = true;
-    /* The pods of an existing cluster may reach the API or the DNS without an egress rule. */
-    if (rv == 0 && config_value(o->config, setting_find("policiesCoverNode")) == NULL)
-        c.policies_cover_node = true;
-    /* The profile denies mounts, which the containers of an existing cluster may rely on. */
-    if (rv == 0 && config_value(o->config, setting_find("defaultAppArmor")) == NULL)
-        c.default_apparmor = true;
-    /* An existing backup command may copy every file to the same place. */
-    if (rv == 0 && config_value(o->config, setting_find("archive.copy")) == NULL)
-        c.archive_copy = true;
-    /* An upgraded cluster may be rolled back to 1.0, which cannot read them. */
-    if (rv == 0 && config_value(o->config, setting_find("archive.differences")) == NULL)
-        c.archive_differences = true;
+    if (rv == 0)
+        set_new_defaults(o->config, &c);
     if (rv == 0)
         rv = create(&c, reterr);
     if (rv >= 0)

@@ -88,9 +88,7 @@ void reading_record(const struct reading *r, const char *path, const struct json
     (void)json_remove(entry, "mayHaveMoved");
 }
 
-/* Applying the complete file again would not bring back what these held. A custom resource may be a database.
- * An Ingress or a NetworkPolicy may guard the pods that stay. */
-static bool may_hold_or_guard_data(const struct json *entry)
+bool may_hold_or_guard_data(const struct json *entry)
 {
     const struct slice group = documents_group(entry);
     if (slice_find(group, '.') < group.size && !slice_has_suffix(group, SLICE(".k8s.io")))
@@ -164,12 +162,11 @@ void reading_note_moves(const struct reading *r, const struct json *earlier_file
     }
 }
 
-bool reading_may_lose_data(const struct reading *r, const struct json *entry)
+bool reading_may_have_cut_off(const struct reading *r, const struct json *entry)
 {
     const struct slice path = json_string_at(entry, "source.path");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
-    return may_hold_or_guard_data(entry) &&
-           (json_bool_at(entry, "mayHaveMoved", false) || (file != NULL && !shows_its_end(file, entry)));
+    return json_bool_at(entry, "mayHaveMoved", false) || (file != NULL && !shows_its_end(file, entry));
 }
 
 static bool is_truncated(const struct json *file, const struct json *entry)

@@ -29,11 +29,17 @@ void reading_find_cuts(struct reading *r, const struct json *missing);
 /* Adds the other accidents, and requires that all files were read. The files in `placeholders`
  * were already empty while no object was missing. */
 void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders);
+/* Applying the complete file again would not bring back what these held. A custom resource may be a database.
+ * An Ingress or a NetworkPolicy may guard the pods that stay. */
+bool may_hold_or_guard_data(const struct json *entry);
+
+/* --- only for clusters without manifests.confirmData --- */
+
 /* Marks the entries of the missing objects that may have moved into the lost end of another file. `earlier_files` is
  * the last pass's `files`. The keys of `declared` are the IDs of the objects in the files. */
 void reading_note_moves(const struct reading *r, const struct json *earlier_files, const struct map *declared);
-/* True if the missing object may hold or guard data, and a file may be cut between two documents. That is the same
- * text as an edit that removes the later ones, so it is no accident that stops other work. */
-bool reading_may_lose_data(const struct reading *r, const struct json *entry);
+/* True if the missing object may have followed a cut between two documents. That is the same text as an edit that
+ * removes the later ones, so it is no accident that stops other work. */
+bool reading_may_have_cut_off(const struct reading *r, const struct json *entry);
 
 #endif

@@ -184,7 +184,8 @@ static bool take_confirmation(const struct pass *p)
 
 static bool awaits_confirmation(const struct pass *p, const struct json *missing)
 {
-    return !json_bool_at(missing, "confirmed", false) && reading_may_lose_data(&p->reading, missing);
+    return !json_bool_at(missing, "confirmed", false) && may_hold_or_guard_data(missing) &&
+           (p->c->confirm_pruned_data || reading_may_have_cut_off(&p->reading, missing));
 }
 
 static struct json *unconfirmed_missing(struct pass *p, bool confirms)
@@ -500,13 +501,16 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
                        p->unreported);
 
     const char *user = find_user(p, entry);
-    if (user == NULL && awaits_confirmation(p, entry))
-        return err_set(reterr, ERR_CONFLICT,
-                       "it may hold or guard data, and a file may be cut off. "
-                       "To delete the missing objects, run: touch %s/" CONFIRMATION,
-                       p->c->directory);
-    if (user == NULL || json_bool_at(entry, "goesInUse", false))
+    if (user == NULL ? !awaits_confirmation(p, entry) : json_bool_at(entry, "goesInUse", false))
         return objects_delete(&p->objects, entry, reterr);
+
+    const int exists = objects_exist(&p->objects, entry, reterr); /* the user or another master may have deleted it */
+    if (exists <= 0)
+        return exists;
+    if (user == NULL)
+        return err_set(reterr, ERR_CONFLICT,
+                       "it may hold or guard data%s. To delete the missing objects, run: touch %s/" CONFIRMATION,
+                       p->c->confirm_pruned_data ? "" : ", and a file may be cut off", p->c->directory);
 
     json_set_bool(p->d, entry, "goesInUse", false);
     return err_set(reterr, ERR_CONFLICT,

@@ -117,6 +117,23 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     return rv;
 }
 
+int objects_exist(struct objects *o, const struct json *reference, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *response = NULL;
+    struct buf path = {0};
+    int rv = find_path(o, reference, true, &path, reterr);
+    if (rv == 0) {
+        const int status = api_request(o->api, "GET", path.data, NULL, d, &response, reterr);
+        rv = status == 404 ? ERR_NOT_FOUND : result_of(o, status, response, reterr);
+    }
+
+    const bool exists = rv == 0 && json_same(json_at(response, "metadata.uid"), json_get(reference, "uid"));
+    buf_release(&path);
+    json_doc_free(d);
+    return rv == 0 || rv == ERR_NOT_FOUND ? exists : rv;
+}
+
 int objects_delete(struct objects *o, const struct json *reference, struct err *reterr)
 {
     struct json *applied = json_new_object(o->d), *response;

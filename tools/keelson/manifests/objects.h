@@ -19,6 +19,8 @@ struct objects {
 int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr);
 /* Appends the UID of the namespace into which the object would be applied. */
 int objects_namespace_uid(struct objects *o, const struct json *object, struct buf *out, struct err *reterr);
+/* Returns 1 if the object still has that UID, 0 if it is gone, or an error. */
+int objects_exist(struct objects *o, const struct json *reference, struct err *reterr);
 /* Deletes the object only if it still has that UID. Returns 1 if it has, 0 if the object was gone, or an error. */
 int objects_delete(struct objects *o, const struct json *reference, struct err *reterr);
 

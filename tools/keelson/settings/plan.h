@@ -86,7 +86,7 @@ struct cluster {
     bool is_copy;       /* an ephemeral copy of another cluster, which it must not contact; not stored */
     unsigned simulated; /* the number of simulated nodes that an ephemeral cluster adds; not stored */
     bool trial;         /* a restored copy beside an original that may be alive (upgrade/trial.h) */
-    bool default_apparmor, strict_rules, encrypt_secrets, prune_manifests;
+    bool default_apparmor, strict_rules, encrypt_secrets, prune_manifests, confirm_pruned_data;
     bool disable_dns, disable_service_proxy, disable_network_policy, node_load_balancer, policies_cover_node;
     bool ingress_nginx, gateway_api;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
