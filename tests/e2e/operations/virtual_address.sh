@@ -80,6 +80,14 @@ until_true 15 "it responds" outside get configmap first
 until_output 30 "status names it" "PROBLEM: the process balance of the master" host "$(who)" status
 kill -CONT "$pid"
 
+step "the load balancer of its holder exits at each start"
+holder=$(who)
+read -r pid _ <"$work/$holder/pids/balance.balance"
+kill -STOP "$pid" && printf '%0100d' 0 >"$work/$holder/apiservers" && kill -KILL "$pid" || fail "an invalid target"
+until_true 15 "another master has it" moved
+until_true 15 "it responds" outside get configmap first
+rm "$work/$holder/apiservers"
+
 step "its keeper dies, too, and cannot give it up"
 holder=$(who)
 read -r pid _ <"$work/$holder/pids/balance.keeper"

@@ -1,14 +1,5 @@
 /* The masters' virtual address, a task of the supervisor. One master at a time assigns it to the interface of its
- * subnet, and that master's API load balancer listens on it.
- *
- *   ready ──▶ candidate ──wins the Lease──▶ holds the address ──loses the Lease, or not ready──▶ releases it
- *
- * A master is ready if its API server is, apart from a KMS, its load balancer does not hang, and it has not just paused.
- *
- * The address expires in the kernel a few seconds after its last renewal. So a dead or hung process loses it before
- * another master can win the Lease.
- *
- * A copy of the cluster has a Lease of its own. So the winner takes the address only while no other machine has it, and keeps asking. Of two holders, a restored cluster that has not taken over gives way. */
+ * subnet, and that master's API load balancer listens on it. holder.h decides which master that is. */
 #ifndef TOOLS_KEELSON_BALANCER_ADDRESS_H
 #define TOOLS_KEELSON_BALANCER_ADDRESS_H
 
