@@ -321,13 +321,25 @@ static struct process *server_of(const struct step *s)
     return world_master(s->subject)->processes[ONE_OF(s->variant, PROGRAM_STORE, PROGRAM_APISERVER)];
 }
 
-static const char *crash_server(const struct step *s, bool is_on) { return crash(s, is_on, server_of(s)); }
+/* These two serve the virtual address. */
+static struct process *frontend_of(const struct step *s)
+{
+    return world_master(s->subject)->processes[ONE_OF(s->variant, PROGRAM_BALANCER, PROGRAM_KEEPER)];
+}
 
-static const char *freeze_server(const struct step *s, bool is_on)
+static const char *freeze_process(const struct step *s, bool is_on, struct process *target)
 {
     if (is_on)
-        pause_for(server_of(s), s->duration_us);
-    return TEXT("%s is frozen", server_of(s)->name);
+        pause_for(target, s->duration_us);
+    return TEXT("%s is frozen", target->name);
+}
+
+static const char *crash_server(const struct step *s, bool is_on) { return crash(s, is_on, server_of(s)); }
+static const char *freeze_server(const struct step *s, bool is_on) { return freeze_process(s, is_on, server_of(s)); }
+static const char *crash_frontend(const struct step *s, bool is_on) { return crash(s, is_on, frontend_of(s)); }
+static const char *freeze_frontend(const struct step *s, bool is_on)
+{
+    return freeze_process(s, is_on, frontend_of(s));
 }
 
 static const char *hang_disk(const struct step *s, bool is_on)
@@ -344,10 +356,11 @@ static const char *split_from_all(const struct step *s, bool is_on)
 }
 
 const struct fault master_faults[] = {
-    {crash_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},   {freeze_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
-    {hang_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},      {fill_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
-    {cut_power, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},      {isolate, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
-    {split_from_all, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {crash_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},    {freeze_server, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {hang_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},       {fill_disk, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {cut_power, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},       {isolate, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {split_from_all, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},  {crash_frontend, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
+    {freeze_frontend, FAULT_OUTAGE, UPSETS_ALL, 1, NULL},
 };
 const size_t master_fault_count = ARRAY_LEN(master_faults);
 

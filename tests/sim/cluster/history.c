@@ -17,6 +17,7 @@
 #include "tests/sim/cluster/timeline.h"
 #include "tests/sim/cluster/undo.h"
 #include "tests/sim/cluster/users.h"
+#include "tests/sim/cluster/virtual_address.h"
 
 #define STUCK_US (18 * MINUTE) /* a controller's backoff reaches 1000 seconds, as in Kubernetes */
 #define SETTLE_US (60 * MINUTE)
@@ -69,12 +70,14 @@ static bool await(bool (*holds)(void), uint64_t limit_us, const char *invariant)
     return false;
 }
 
+static bool has_address(void) { return !world.shape->has_virtual_address || virtual_address_is_held(); }
+
 static bool has_booted(void)
 {
     size_t nodes = 0, leaders = 0;
     FOR_EACH(node, "Node") { nodes++; }
     FOR_EACH_PROCESS(p) { leaders += program_leads(p); }
-    return nodes == world.shape->nodes && leaders == 2 && progress_shortfall().record == NULL;
+    return nodes == world.shape->nodes && leaders == 2 && has_address() && progress_shortfall().record == NULL;
 }
 
 static bool await_users(void) { return await(users_are_idle, SETTLE_US, "requests get responses"); }
@@ -175,6 +178,8 @@ static void run_phases(const struct script *script)
 
     if (!play(script) || !perform(&operation_lift_guards) || !settle())
         return;
+    if (!await(has_address, MINUTE, "a master takes the virtual address"))
+        return;
 
     if (await(archives_are_current, STUCK_US, "the archives catch up"))
         for (size_t i = 0; i < world.shape->masters; i++)
@@ -186,8 +191,10 @@ void history_run(const struct run *run, struct outcome *outcome)
     const struct shape *s = &run->script->shape;
     world_begin(run, outcome);
     timeline_add(
-        "cluster", "masters=%zu nodes=%zu balancers=%d page=%u requests=%u compaction_ms=%u scheduler_calls=%u",
-        s->masters, s->nodes, s->has_balancers, s->page_objects, s->requests_max, s->compaction_ms, s->scheduler_calls);
+        "cluster",
+        "masters=%zu nodes=%zu balancers=%d address=%d page=%u requests=%u compaction_ms=%u scheduler_calls=%u",
+        s->masters, s->nodes, s->has_balancers, s->has_virtual_address, s->page_objects, s->requests_max,
+        s->compaction_ms, s->scheduler_calls);
 
     if (!run->script->is_undo)
         run_phases(run->script);

@@ -18,11 +18,40 @@ static void check_standby(struct process *p, const struct http_call *call)
         timeline_violation("a standby only reads", "", "%s sends %s %s", p->name, call->method, call->url);
 }
 
+static void end_health_call(void *arg)
+{
+    struct http_call *call = arg;
+    const int status = (int)(intptr_t)call->impl;
+    struct err why = {0};
+    if (status == 0)
+        call->http_status = 200;
+    else
+        err_set(&why, status, "%s", err_text(status));
+    call->done(call, status, &why);
+}
+
+/* The load balancer's health port needs libuv. It responds as soon as that process runs. */
+static void start_health_call(struct process *p, struct http_call *call)
+{
+    const struct sim_node *balancer = p->host->processes[PROGRAM_BALANCER]->node;
+    const uint64_t pause_us = MAX(balancer->paused_until_us, world_now()) - world_now();
+    const uint64_t timeout_us = call->timeout_ms * MS;
+    const int status = pause_us < timeout_us ? 0 : ERR_TIMEOUT;
+
+    call->impl = (void *)(intptr_t)(balancer->up ? status : ERR_CONNECT);
+    process_later(p, MIN(pause_us, timeout_us), end_health_call, call);
+}
+
 static void start(void *process, struct http_call *call)
 {
     struct process *p = process;
     if (call->external) {
         webhook_review_start(p, call);
+        return;
+    }
+
+    if (strcmp(call->url, "http://" BALANCER_HEALTH "/livez") == 0) {
+        start_health_call(p, call);
         return;
     }
 

@@ -11,6 +11,7 @@
 
 #include "common/table_hash.h"
 #include "tests/sim/cluster/invariants.h"
+#include "tests/sim/cluster/virtual_address.h"
 
 #include <stdio.h>
 
@@ -56,15 +57,24 @@ struct end {
 struct connection {
     struct list link;
     char address[NET_ADDRESS_MAX];
+    bool is_virtual; /* to the virtual address; its SYN decides the server's host */
     struct end client, server;
 };
 
 static struct list connections = {&connections, &connections};
-static struct map listeners; /* by address */
+static struct map listeners; /* by key_of */
+
+/* Each master listens on the virtual address. The result lasts until the next call. */
+static struct slice key_of(const struct host *h, const char *address)
+{
+    static char key[NET_ADDRESS_MAX + 16];
+    snprintf(key, sizeof key, "%s %s", h->name, address);
+    return slice_str(key);
+}
 
 /* --- links --- */
 
-static bool is_cut(const struct host *from, const struct host *to)
+bool network_is_cut(const struct host *from, const struct host *to)
 {
     return from->cuts[to->index] > 0 || to->power_cuts > 0;
 }
@@ -234,7 +244,7 @@ static void become_open(struct end *e)
 /* The kernel responds, even if the process is paused. */
 static void receive_syn(struct end *e)
 {
-    const struct listener *l = map_get(&listeners, slice_str(e->connection->address));
+    const struct listener *l = map_get(&listeners, key_of(e->host, e->connection->address));
     if (l == NULL) {
         end_within(e, 0, ERR_CONNECT);
         return;
@@ -251,7 +261,7 @@ static void establish(struct end *e)
     if (is_client) {
         post(e, SEGMENT_ESTABLISHED, SLICE(""));
     } else {
-        const struct listener *l = map_get(&listeners, slice_str(e->connection->address));
+        const struct listener *l = map_get(&listeners, key_of(e->host, e->connection->address));
         e->net = l == NULL ? NULL : l->net->on_accept(l->net);
     }
     if (e->net == NULL) {
@@ -321,13 +331,37 @@ static void retransmit(struct end *e, const struct segment *g)
         arm(e, &e->arrival, world_now() + RETRANSMIT_US + MIN(waited_us, 5 * SECOND));
 }
 
+/* A later holder of the virtual address does not know the connection. */
+static void reset_if_moved(struct connection *c, const struct host *holder)
+{
+    if (holder == NULL || holder == c->server.host)
+        return;
+
+    end_within(&c->client, 0, ERR_EOF);
+    end_within(&c->server, KEEPALIVE_US, ERR_EOF);
+}
+
+/* A master without the virtual address neither sends nor receives on it. */
+static bool passes_virtual_address(struct end *e, const struct segment *g)
+{
+    struct connection *c = e->connection;
+    if (e == &c->client)
+        return virtual_address_is_on(c->server.host);
+
+    struct host *holder = virtual_address_route(c->client.host);
+    if (holder != NULL && g->kind == SEGMENT_SYN)
+        e->host = holder;
+    reset_if_moved(c, holder);
+    return holder == e->host;
+}
+
 static void on_arrival(UNUSED struct sim *s, struct sim_event *event)
 {
     struct end *e = container_of(event, struct end, arrival);
     struct segment *g = LIST_FIRST(&e->inbox, struct segment, link);
     if (g == NULL || (e->is_paused && e->state == END_OPEN))
         return;
-    if (is_cut(e->peer->host, e->host)) {
+    if ((e->connection->is_virtual && !passes_virtual_address(e, g)) || network_is_cut(e->peer->host, e->host)) {
         retransmit(e, g);
         return;
     }
@@ -348,7 +382,7 @@ static int listen_at(void *process, struct net_listener *net, const struct net_l
 
     struct listener *l = net->impl = LASTING(struct listener);
     *l = (struct listener){process, net, o->tls != NULL};
-    const struct listener *earlier = map_put(&listeners, slice_str(o->address), l);
+    const struct listener *earlier = map_put(&listeners, key_of(l->process->host, o->address), l);
     ASSERT(earlier == NULL);
     return 0;
 }
@@ -388,8 +422,9 @@ static void connect_to(void *process, struct net_conn *net, const struct net_con
     struct process *p = process;
     struct connection *c = NEW(struct connection);
     snprintf(c->address, sizeof c->address, "%s", o->address);
+    c->is_virtual = slice_has_prefix(slice_str(o->address), SLICE(VIRTUAL_IP ":"));
     end_init(&c->client, c, &c->server, p->host);
-    end_init(&c->server, c, &c->client, host_at(o->address));
+    end_init(&c->server, c, &c->client, c->is_virtual ? world_master(0) : host_at(o->address));
     list_push_back(&connections, &c->link);
 
     struct end *e = net->impl = &c->client;
@@ -421,6 +456,12 @@ static void write_parts(struct net_conn *net, const struct slice *parts, size_t 
     for (size_t at = 0; at < all.size; at += most)
         post(e, SEGMENT_DATA, slice_of(all.data + at, MIN(most, all.size - at)));
     net->write_bytes_pending = e->unsent_bytes;
+
+    /* Segments wait for a paused server, but its kernel would have acknowledged those before the address moved. */
+    struct connection *c = e->connection;
+    const struct process *server = c->server.process;
+    if (c->is_virtual && e == &c->client && server != NULL && server->node->paused_until_us > world_now())
+        reset_if_moved(c, virtual_address_route(e->host));
 }
 
 static void pause_reading(struct net_conn *net, bool is_paused)

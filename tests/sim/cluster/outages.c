@@ -7,6 +7,7 @@
 #include "tests/sim/cluster/faults.h"
 #include "tests/sim/cluster/programs.h"
 #include "tests/sim/cluster/timeline.h"
+#include "tests/sim/cluster/virtual_address.h"
 
 #include <stdio.h>
 
@@ -14,24 +15,26 @@
 #define WRITE_EVERY_US (250 * MS)
 #define WRITE_TIMEOUT_MS 10000
 #define MASTER_OUTAGE_US_MAX (5 * SECOND)
-#define BALANCER_OUTAGE_US_MAX (15 * SECOND)
+#define SHARED_OUTAGE_US_MAX (15 * SECOND) /* of the load balancer and the virtual address */
 #define RECOVERY_US_MAX (15 * SECOND)
 
 static struct probe {
-    const struct host *master; /* NULL: the load balancer */
+    const char *name;
+    const struct host *master; /* NULL: any healthy master may serve it */
     struct kube_client *client;
     struct kube_call calls[WRITE_TIMEOUT_MS * MS / WRITE_EVERY_US + 1]; /* `data` is set while one is in flight */
     uint64_t since_us;                                                  /* its last write, or the end of its fault */
     bool is_recovering;                                                 /* it has not written since its fault */
-} probes[MASTERS_MAX + 1];
+} probes[PROBES_MAX];
 
-/* The seed selects one kind of fault. Each master gets it in turn, so it hits the leader and the balancer's choice. */
+/* The seed selects one kind of fault. Each master gets it in turn, so it hits the leader, the balancer's choice and
+ * the holder of the virtual address. */
 void outages_script_draw(struct script *s, uint64_t seed)
 {
     const unsigned round = (unsigned)(seed / master_fault_count), masters = ONE_OF(round, 3, 5, 5),
                    sick = ONE_OF(round, 1, 1, 2);
     *s = (struct script){.seed = seed, .has_probes = true};
-    s->shape = (struct shape){.masters = masters, .nodes = 2, .has_balancers = true};
+    s->shape = (struct shape){.masters = masters, .nodes = 2, .has_balancers = true, .has_virtual_address = true};
 
     for (unsigned turn = 0; turn < masters; turn++)
         for (unsigned i = 0; i < sick; i++)
@@ -60,9 +63,9 @@ static void judge(struct probe *p)
 
     uint64_t *longest_us = &world.outcome->outages_us[p - probes];
     *longest_us = MAX(*longest_us, outage_us);
-    if (outage_us > (p->master != NULL ? MASTER_OUTAGE_US_MAX : BALANCER_OUTAGE_US_MAX))
-        timeline_violation("a sick master harms no other", "", "no write through %s for %.1f s",
-                           p->master != NULL ? p->master->name : "the load balancer", (double)outage_us / SECOND);
+    if (outage_us > (p->master != NULL ? MASTER_OUTAGE_US_MAX : SHARED_OUTAGE_US_MAX))
+        timeline_violation("a sick master harms no other", "", "no write through %s for %.1f s", p->name,
+                           (double)outage_us / SECOND);
 }
 
 static void on_written(struct kube_call *call, int status, UNUSED struct slice body, UNUSED const struct err *why)
@@ -103,25 +106,38 @@ static void write_next(void *probe)
                KUBE_PATCH_APPLY, slice_str(body));
 }
 
+static void start_probe(struct probe *p, const char *name, const char *url, const struct host *master)
+{
+    const struct kube_client_options o = {
+        .endpoints = &url, .endpoint_count = 1, .tls = world.tls, .user_agent = "probe"};
+
+    *p = (struct probe){
+        .name = name, .master = master, .client = kube_client_new(&desk()->node->env, &o), .since_us = world_now()};
+    process_later(desk(), 0, write_next, p);
+}
+
 void outages_start_probes(void)
 {
-    for (size_t i = 0; i <= world.shape->masters; i++) {
-        const struct host *master = i == 0 ? NULL : world_master(i - 1);
-        const char *url = master == NULL ? TEXT("https://%s:" BALANCER_PORT, world_node(0)->ip)
-                                         : TEXT("https://%s:" API_PORT, master->ip);
-        const struct kube_client_options o = {
-            .endpoints = &url, .endpoint_count = 1, .tls = world.tls, .user_agent = "probe"};
+    const char *balancer = TEXT("https://%s:" BALANCER_PORT, world_node(0)->ip);
+    start_probe(&probes[PROBE_BALANCER], "the load balancer", balancer, NULL);
+    start_probe(&probes[PROBE_ADDRESS], "the virtual address", "https://" VIRTUAL_IP ":" API_PORT, NULL);
 
-        probes[i] = (struct probe){
-            .master = master, .client = kube_client_new(&desk()->node->env, &o), .since_us = world_now()};
-        process_later(desk(), 0, write_next, &probes[i]);
+    for (size_t i = 0; i < world.shape->masters; i++) {
+        const struct host *master = world_master(i);
+        start_probe(&probes[PROBE_FIRST_MASTER + i], master->name, TEXT("https://%s:" API_PORT, master->ip), master);
     }
 }
 
-void outages_report(const struct outcome *worst)
+void outages_report(const struct outcome *longest)
 {
-    printf("longest outages: load balancer %.2f s", (double)worst->outages_us[0] / SECOND);
-    for (size_t i = 1; i <= MASTERS_MAX && worst->outages_us[i] != 0; i++)
-        printf(", healthy m%zu %.2f s", i - 1, (double)worst->outages_us[i] / SECOND);
+    const uint64_t *us = longest->outages_us;
+    uint64_t worst_us = 0;
+    for (size_t i = 0; i < PROBES_MAX; i++)
+        worst_us = MAX(worst_us, us[i]);
+
+    printf("worst outage %.2f s: load balancer %.2f s, virtual address %.2f s", (double)worst_us / SECOND,
+           (double)us[PROBE_BALANCER] / SECOND, (double)us[PROBE_ADDRESS] / SECOND);
+    for (size_t i = PROBE_FIRST_MASTER; i < PROBES_MAX && us[i] != 0; i++)
+        printf(", healthy m%zu %.2f s", i - PROBE_FIRST_MASTER, (double)us[i] / SECOND);
     printf("\n");
 }

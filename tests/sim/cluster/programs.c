@@ -15,6 +15,7 @@
 #include "tests/sim/cluster/http.h"
 #include "tests/sim/cluster/timeline.h"
 #include "tests/sim/cluster/users.h"
+#include "tests/sim/cluster/virtual_address.h"
 #include "tools/keelson/balancer/balancer.h"
 
 #define STORE_PORT "2379"
@@ -169,8 +170,9 @@ static void start_scheduler(struct process *p)
 
 static void start_balancer(struct process *p)
 {
+    const char *further = p->host->processes[PROGRAM_KEEPER] != NULL ? "," VIRTUAL_IP ":" API_PORT : "";
     const struct balancer_options o = {
-        .listen = TEXT("%s:" BALANCER_PORT, p->host->ip),
+        .listen = TEXT("%s:" BALANCER_PORT "%s", p->host->ip, further),
         .targets = list_masters(API_PORT, false),
         .one_master = p->host->processes[PROGRAM_AGENT] != NULL,
     };
@@ -211,6 +213,7 @@ static const struct {
     [PROGRAM_CONTROLLERS] = {"controllers", "system:kube-controller-manager", "", start_controllers},
     [PROGRAM_SCHEDULER] = {"scheduler", "system:kube-scheduler", "", start_scheduler},
     [PROGRAM_ARCHIVER] = {"archiver", "", "", archiver_start},
+    [PROGRAM_KEEPER] = {"keeper", "admin", "system:masters", virtual_address_start},
     [PROGRAM_BALANCER] = {"balancer", "keelson:balance", "", start_balancer},
     [PROGRAM_AGENT] = {"nodeagent", "system:node:", "system:nodes", start_agent},
     [PROGRAM_USER] = {"user", USER_NAME, "system:masters", users_start},

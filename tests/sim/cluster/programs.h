@@ -6,6 +6,7 @@
 
 #define API_PORT "6443"
 #define BALANCER_PORT "6444"
+#define BALANCER_HEALTH "localhost:1" /* http_client.c responds in its place */
 
 void program_identify(struct process *p); /* sets its name and user */
 void program_start(struct process *p);

@@ -6,6 +6,8 @@
 
 #define INVARIANTS_MAX 32
 
+enum { PROBE_BALANCER, PROBE_ADDRESS, PROBE_FIRST_MASTER, PROBES_MAX = PROBE_FIRST_MASTER + MASTERS_MAX };
+
 struct run {
     const struct script *script;
     bool has_timeline, is_verbose;
@@ -19,8 +21,7 @@ struct outcome {
     char object[128];
     uint64_t trace, simulated_us, commits;
     uint64_t applied[INVARIANTS_MAX]; /* how often each safety invariant had something to check */
-    uint64_t
-        outages_us[MASTERS_MAX + 1]; /* outages.h: the longest through the load balancer, and through each master */
+    uint64_t outages_us[PROBES_MAX];  /* outages.h: the longest of each client */
 };
 
 struct outcome run_script(struct run run);

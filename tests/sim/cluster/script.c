@@ -40,6 +40,7 @@ static void draw_shape(struct draw *d)
     s->masters = ONE_OF(any(d), 3, 3, 3, 3, MASTERS_MAX);
     s->nodes = ONE_OF(any(d), 2, 2, 3, NODES_MAX);
     s->has_balancers = below(d, 3) > 0;
+    s->has_virtual_address = s->has_balancers && s->nodes == 2; /* more could exceed SIM_PROCESSES_MAX */
 
     s->page_objects = ONE_OF(any(d), 0, 3, 20);
     s->requests_max = ONE_OF(any(d), 0, 0, 50);

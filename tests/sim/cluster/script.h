@@ -11,7 +11,8 @@
 /* A limit of 0 is the product's default. */
 struct shape {
     size_t masters, nodes;
-    bool has_balancers; /* as installed hosts; otherwise each client has all API servers or stores */
+    bool has_balancers;       /* as installed hosts; otherwise each client has all API servers or stores */
+    bool has_virtual_address; /* needs the balancers */
     unsigned page_objects, requests_max, compaction_ms, finished_pods, snapshot_log_bytes;
     unsigned scheduler_calls;
 };

@@ -10,6 +10,7 @@
 #include "tests/sim/cluster/node_runtime.h"
 #include "tests/sim/cluster/programs.h"
 #include "tests/sim/cluster/timeline.h"
+#include "tests/sim/cluster/virtual_address.h"
 
 #define EPOCH_MS 1800000000000
 #define RESTART_US (2 * SECOND)
@@ -150,6 +151,7 @@ void world_power_off(struct host *h)
 
     node_runtime_lose_power(h);
     archiver_lose_power(h);
+    virtual_address_lose_power(h);
 }
 
 void world_power_on(struct host *h)
@@ -167,7 +169,8 @@ static void add_host(const char *name, enum program first, enum program last)
     *h = (struct host){.index = index, .name = name, .ip = TEXT("192.0.2.%zu", index + 1), .power_cuts = 1};
 
     for (enum program i = first; i <= last; i++)
-        add_process(h, i);
+        if (i != PROGRAM_KEEPER || world.shape->has_virtual_address)
+            add_process(h, i);
     world_power_on(h);
 }
 

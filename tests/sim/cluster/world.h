@@ -20,6 +20,7 @@ enum program {
     PROGRAM_CONTROLLERS,
     PROGRAM_SCHEDULER,
     PROGRAM_ARCHIVER,
+    PROGRAM_KEEPER, /* only its task for the virtual address */
     PROGRAM_BALANCER,
     PROGRAM_AGENT,
     PROGRAM_USER,
