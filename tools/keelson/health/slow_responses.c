@@ -34,15 +34,6 @@ static bool next_recent(struct slice *rest, struct slice metric, struct slice *r
     return false;
 }
 
-static int append_metrics(const char *address, struct tls *tls, struct buf *out)
-{
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS});
-    struct err why;
-    const int status = api_text(a, "/metrics", out, &why);
-    api_close(a);
-    return status;
-}
-
 /* Takes ownership of the text. */
 static void add(const struct health_probe *f, char *text, struct json *list)
 {
@@ -108,6 +99,18 @@ static void add_silent_stores(const struct cluster *c, const struct health_probe
             add_silent(f, "store", m, list);
 }
 
+/* Their ports are in the master's network namespace, so its API server relays the request. A process that does not run
+ * refuses the connection. */
+static void add_silent_leaders(struct api *a, const struct health_probe *f, const struct member *master,
+                               struct json *list)
+{
+    struct err why;
+    if (api_text(a, "/metrics?component=controllers", NULL, &why) == ERR_TIMEOUT)
+        add_silent(f, "controllers' process", master, list);
+    if (api_text(a, "/metrics?component=scheduler", NULL, &why) == ERR_TIMEOUT)
+        add_silent(f, "scheduler", master, list);
+}
+
 /* --- API servers and their webhooks --- */
 
 /* master_checks.c judges the API servers of installed hosts. */
@@ -117,10 +120,18 @@ static void ask_api_servers(const struct cluster *c, const struct health_probe *
     struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
     struct api_server servers[STORE_MEMBERS_MAX];
     const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
-    for (size_t i = 0; i < count; i++)
-        if (append_metrics(servers[i].address, tls, metrics) == ERR_TIMEOUT && !c->installed &&
-            process_state(c, &c->members[i], "apiserver", NULL) == PROCESS_RUNNING)
+    for (size_t i = 0; i < count; i++) {
+        struct api *a =
+            api_open(&(struct api_options){.address = servers[i].address, .tls = tls, .timeout_ms = REQUEST_MS});
+        struct err why;
+        const int status = api_text(a, "/metrics", metrics, &why);
+        if (!c->installed && status == 200)
+            add_silent_leaders(a, f, &c->members[i], list);
+        else if (!c->installed && status == ERR_TIMEOUT &&
+                 process_state(c, &c->members[i], "apiserver", NULL) == PROCESS_RUNNING)
             add_silent(f, "API server", &c->members[i], list);
+        api_close(a);
+    }
     tls_unref(tls);
 }
 
