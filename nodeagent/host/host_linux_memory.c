@@ -16,6 +16,7 @@
 
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "nodeagent/host/host_propagation.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
 #define TMPFS_MAGIC 0x01021994
@@ -95,6 +96,9 @@ static int volume_mount(const struct json *volume, struct err *reterr)
     char options[96];
     const char *path = json_string_at(volume, "path").data, *kept = json_string_at(volume, "kept").data;
     int64_t size = json_int_at(volume, "size", -1), gid = json_int_at(volume, "gid", -1);
+    const char *source = json_string_at(volume, "source").data, *shared = json_string_at(volume, "shared").data;
+    if (source != NULL && shared != NULL)
+        return host_propagation_share(source, shared, reterr);
     if (path == NULL)
         return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json has an invalid format");
     if (is_memory(path))

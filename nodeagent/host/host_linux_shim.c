@@ -39,6 +39,7 @@
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_linux_attach.h"
 #include "nodeagent/host/host_linux_console.h"
+#include "nodeagent/host/host_propagation.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/host_linux_parts.h"
@@ -259,27 +260,27 @@ static int overlay_mount(struct shim *s)
     return host_overlay_mount(&(struct host_overlay){s->layers_folder, s->layers, lower, root, upper, work});
 }
 
-/* The folder of a container is POD/containers/NAME/N. The agent's next refresh repeats and reports what fails. */
-static void volumes_expose(const struct shim *s)
+/* The folder of a container is POD/containers/NAME/N. */
+static char *pod_directory_of(const char *folder)
 {
-    struct err err;
-    char *pod SCOPED_TEXT = mem_strdup(s->folder);
+    char *pod = mem_strdup(folder);
     for (int i = 0; i < 3 && strrchr(pod, '/') != NULL; i++)
         *strrchr(pod, '/') = '\0';
-    (void)host_expose(pod, (int)s->sandbox, &err);
+    return pod;
 }
 
 static int namespace_enter(struct shim *s)
 {
     struct err err;
-    if (s->sandbox > 0)
-        volumes_expose(s);
+    char *pod SCOPED_TEXT = s->sandbox > 0 ? pod_directory_of(s->folder) : NULL;
+    if (pod != NULL)
+        (void)host_expose(pod, (int)s->sandbox, &err); /* the agent's next refresh repeats and reports what fails */
     if (s->sandbox > 0 && (host_memory_join((int)s->sandbox, &err) < 0 || host_memory_volumes_mount(s->folder, &err) < 0)) {
         report(s, "%s", err.message);
         return -1;
     }
-    if (unshare(CLONE_NEWNS) != 0 || mount("none", "/", NULL, MS_REC | MS_SLAVE, NULL) != 0) {
-        report(s, "cannot create a mount namespace: %s", strerror(errno));
+    if (host_propagation_unshare(pod, &err) < 0) {
+        report(s, "%s", err.message);
         return -1;
     }
     if (host_cover_hybrid_cgroup(&err) < 0 || (s->users > 0 && layers_map(s, &err) < 0) || (s->memory != NULL && host_memory_open(s->memory, &err) < 0) ||

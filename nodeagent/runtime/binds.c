@@ -4,6 +4,7 @@
 
 #include "common/buf.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_propagation.h"
 #include "nodeagent/runtime/device_binds.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/volume_claim.h"
@@ -50,10 +51,10 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
 
 /* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
  * gets `restrictions`. */
-static int sub_path_list(struct binds *b, const struct pod_mount *m, unsigned restrictions, const char **source,
-                         struct err *reterr)
+static int sub_path_list(struct binds *b, const struct pod_mount *m, bool is_of_host, unsigned restrictions,
+                         const char **source, struct err *reterr)
 {
-    bool is_shared = m->propagation == POD_MOUNTS_SHARED;
+    const bool is_shared = is_of_host && m->propagation == POD_MOUNTS_SHARED;
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
     if (rv < 0 || (*path == '\0' && !is_shared && restrictions == 0))
@@ -69,6 +70,28 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, unsigned re
     *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
     json_append(b->subpaths, part);
     return 0;
+}
+
+static bool is_bidirectional(const struct pod *p, const char *volume)
+{
+    for (size_t i = 0; i < p->container_count; i++) {
+        const struct pod_container *c = &p->containers[i];
+        for (size_t j = 0; j < c->mount_count; j++)
+            if (c->mounts[j].propagation == POD_MOUNTS_SHARED && strcmp(c->mounts[j].volume, volume) == 0)
+                return true;
+    }
+    return false;
+}
+
+/* Lists the volume's shared mount (host_propagation.h), and returns its path. */
+static const char *shared_list(struct binds *b, const char *volume, const char *source)
+{
+    const char *shared = arena_printf(b->arena, "%s/" HOST_PROPAGATION "/%s", b->pod_directory, volume);
+    struct json *entry = json_new_object(b->doc);
+    json_set_str(b->doc, entry, "source", source);
+    json_set_str(b->doc, entry, "shared", shared);
+    json_append(b->memory, entry);
+    return shared;
 }
 
 /* Resolves the volume `name`, which the container uses as a block device or as a filesystem. */
@@ -112,22 +135,25 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     int rv = volume_get(volumes, m->volume, false, &real, reterr);
     if (rv == 0)
         rv = volumes_source(volumes, &real, &source, reterr);
-    const struct json *found = json_get(b->found, m->volume);
-    const char *whole = source;
     if (rv == 0 && m->recursive == POD_RECURSIVE_ALWAYS && !b->can_recurse)
         rv = err_set(
             reterr, ERR_INVALID,
             "volume \"%s\" requested recursive read-only mode, but it is not supported by the container runtime",
             m->volume);
-    if (rv == 0 && m->propagation == POD_MOUNTS_SHARED && real.kind != POD_VOLUME_HOST_PATH &&
-        real.kind != POD_VOLUME_LOCAL)
-        rv = err_set(reterr, ERR_INVALID,
-                     "mountPropagation Bidirectional of volume %s is supported only for hostPath and local volumes",
-                     m->volume);
-    if (rv == 0)
-        rv = sub_path_list(b, m, b->restricts_sources ? option_restrictions(&real) : 0, &source, reterr);
     if (rv < 0)
         return rv;
+
+    /* A local disk is mounted only for the pod. At that path the host has an empty directory. */
+    const bool is_of_host =
+        real.kind == POD_VOLUME_HOST_PATH || (real.kind == POD_VOLUME_LOCAL && !volumes_is_disk(volumes, &real));
+    if (!is_of_host && is_bidirectional(b->pod, m->volume))
+        source = shared_list(b, m->volume, source);
+    const char *whole = source;
+    rv = sub_path_list(b, m, is_of_host, b->restricts_sources ? option_restrictions(&real) : 0, &source, reterr);
+    if (rv < 0)
+        return rv;
+
+    const struct json *found = json_get(b->found, m->volume);
     if ((source == whole || m->sub_path == NULL) && strcmp(m->path, "/etc") == 0)
         b->etc_names = json_get(found, "names");
 

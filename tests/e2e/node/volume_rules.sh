@@ -4,7 +4,7 @@
 # check-all: kubelet
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
-common+=" options host_path_options foreign_mount memory_outlives_sandbox"
+common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
 own="slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
@@ -154,6 +154,40 @@ sub_paths() {
     )
     until_output 30 "the pod writes there" '^value$' cat "$work/tree/real/new/key"
     remove linked
+}
+
+propagation() {
+    local name shared='' followed='' privileged='securityContext: {privileged: true}' image="image: 'keelson/demo:1'"
+    step "Bidirectional works for every kind of volume, and what it mounts ends with the pod"
+    for name in empty memory bare remote; do
+        shared+="{name: $name, mountPath: /$name, mountPropagation: Bidirectional},"
+        followed+="{name: $name, mountPath: /$name, mountPropagation: HostToContainer},"
+    done
+    local script='for v in /empty /memory /bare /remote; do echo $0 >$v/$0.file; mkdir $v/$0;
+      mount -t tmpfs none $v/$0 && echo $0 >$v/$0/file || exit; done; '
+    disk_make "$work/bare"
+    must create -f <(
+        claim bare "local: {path: $work/bare}" && csi_claim remote
+        echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: sharing}, spec: {nodeName: node-1, volumes: [{name: empty, emptyDir: {}},
+    {name: memory, emptyDir: {medium: Memory}}, {name: bare, persistentVolumeClaim: {claimName: bare}},
+    {name: remote, persistentVolumeClaim: {claimName: remote}}],
+  initContainers: [{name: init, $image, $privileged, command: [sh, -c, '$script', early], volumeMounts: [$shared]}],
+  containers: [{name: follower, $image, command: [sh, -c, '$idle'],
+      volumeMounts: [$followed {name: empty, mountPath: /private, readOnly: true}]},
+    {name: mounter, $image, $privileged, command: [sh, -c, '$script $idle', late], volumeMounts: [$shared]}]}}"
+    )
+    runs sharing
+    until_output 20 "the mounts of both containers" '^(early late ?){4}$' kubectl exec sharing -c follower -- \
+        sh -c 'for v in /empty /memory /bare /remote; do cat $v/early/file $v/late/file; done | xargs'
+    expect "a mount without propagation has only the earlier one, which is writable" '^/private/early/file$' \
+        "$(kubectl exec sharing -c follower -- sh -c 'touch /private/early/file && ls /private/*/file')"
+
+    # A kubelet waits until the containers' mounts are gone.
+    ! on_kubelet || must exec sharing -c mounter -- sh -c 'for v in /empty /memory /bare /remote; do umount $v/*/; done'
+    remove sharing
+    until_output 40 "the driver's volume is released" 'Unstage$' story remote
+    until_output 20 "the disk has the file" '^late$' debugfs -R 'cat late.file' "$work/bare.img"
 }
 
 changed_label() {
