@@ -146,6 +146,11 @@ static int check_started(struct api_request *r, const struct json *pod, const st
     }
     if (known)
         return 0;
+
+    if (slice_is(reason, "ErrImagePull"))
+        reason = SLICE("image can't be pulled");
+    else if (slice_is(reason, "ImagePullBackOff"))
+        reason = SLICE("trying and failing to pull image");
     return failure_set(&r->failure, ERR_BAD_REQUEST, "container \"%s\" in pod \"%.*s\" is waiting to start: %.*s",
                        l->container, SLICE_ARGS(r->route.name), reason.size > 0 ? (int)reason.size : 17,
                        reason.size > 0 ? reason.data : "ContainerCreating");

@@ -508,6 +508,14 @@ static void test_log(void **state)
     assert_slice_equal(json_string_at(v, "message"),
                        "container \"c\" in pod \"p\" is waiting to start: ContainerCreating");
     assert_int_equal(ask(f, "PATCH /api/v1/namespaces/default/pods/p/status",
+                         "{\"status\":{\"containerStatuses\":[{\"name\":\"c\",\"state\":{\"waiting\":{\"reason\":"
+                         "\"ImagePullBackOff\"}}}]}}",
+                         NULL, NULL),
+                     200);
+    assert_int_equal(ask(f, "GET /api/v1/namespaces/default/pods/p/log", "", d, &v), 400);
+    assert_slice_equal(json_string_at(v, "message"),
+                       "container \"c\" in pod \"p\" is waiting to start: trying and failing to pull image");
+    assert_int_equal(ask(f, "PATCH /api/v1/namespaces/default/pods/p/status",
                          "{\"status\":{\"containerStatuses\":[{\"name\":\"c\",\"state\":{\"running\":{\"startedAt\":"
                          "\"2026-01-01T00:00:00Z\"}}}]}}",
                          NULL, NULL),
