@@ -214,9 +214,18 @@ static int manifest_convert(struct image_pull *p, struct buf *text, struct err *
     return rv;
 }
 
+/* The size limits a download. containerd refuses a blob without one, too. */
+static int sizes_check(const struct json *manifest, struct err *reterr)
+{
+    bool has_sizes = json_int_at(manifest, "config.size", 0) > 0;
+    for (struct json_iterator at = json_iterate(json_get(manifest, "layers")); json_next(&at);)
+        has_sizes &= json_int_at(at.value, "size", 0) > 0;
+    return has_sizes ? 0 : err_set(reterr, ERR_CORRUPT, "the manifest names a blob without a size");
+}
+
 static int manifest_store(struct image_pull *p, struct buf *text, struct err *reterr)
 {
-    const int rv = has_schema1(p) ? manifest_convert(p, text, reterr) : 0;
+    const int rv = has_schema1(p) ? manifest_convert(p, text, reterr) : sizes_check(p->manifest, reterr);
     if (rv < 0)
         return rv;
     const size_t count = json_size(json_get(p->manifest, "layers"));

@@ -28,6 +28,7 @@ enum { CURL_HTTP_ERROR = 22, CURL_WRITE_ERROR = 23, CURL_NO_RANGES = 33, CURL_NO
 
 static void request_send(struct registry_request *r);
 static void log_in(struct registry_request *r);
+static void step_run(struct registry_request *r, enum registry_step step);
 
 /* --- the client --- */
 
@@ -112,7 +113,8 @@ static void finish(struct registry_request *r, int status)
     if (status < 0)
         (void)err_wrap(&r->err, status, "%s", r->url.data);
 
-    struct buf *all[] = {&r->run.output, &r->run.errors, &r->url, &r->input, &r->challenge, &r->helper};
+    struct buf *all[] = {&r->run.output, &r->run.errors, &r->url,       &r->input,
+                         &r->challenge,  &r->helper,     &r->other_url, &r->other_authorization};
     for (size_t i = 0; i < ARRAY_LEN(all); i++)
         buf_release(all[i]);
     r->done(r, status);
@@ -172,9 +174,21 @@ static int http_error(struct registry_request *r, int code)
 
 static void bearer_send(struct registry_request *r, struct slice token)
 {
-    buf_reset(&r->client->authorization);
-    registry_http_option(&r->client->authorization, "header", "Authorization: Bearer ", token);
+    struct buf *authorization = r->other_url.size > 0 ? &r->other_authorization : &r->client->authorization;
+    buf_reset(authorization);
+    registry_http_option(authorization, "header", "Authorization: Bearer ", token);
     request_send(r);
+}
+
+/* A project's own registry name often only redirects to a public registry. That server gets no login, and curl would
+ * not take its token along a redirect. */
+static void other_token_get(struct registry_request *r, const struct registry_response *response)
+{
+    buf_append_slice(&r->other_url, response->other_url);
+    buf_reset(&r->input);
+    buf_append_str(&r->input, "fail\n");
+    registry_http_token_request(&r->input, response->other_challenge, NULL, NULL, false);
+    step_run(r, REGISTRY_TOKEN);
 }
 
 static void on_token(struct registry_request *r, int code)
@@ -233,6 +247,7 @@ static bool retry(struct registry_request *r, const struct registry_response *re
 
     r->lacks_ranges |= code == CURL_NO_RANGES;
     r->has_logged_in = false; /* the token may expire meanwhile */
+    buf_reset(&r->other_url);
     r->step = REGISTRY_PAUSE;
     loop_timer_start(&r->client->env->loop, &r->pause,
                      MAX(PAUSE_MS << r->failures, 1000 * MIN(response->retry_after_s, RETRY_AFTER_MAX_S)));
@@ -250,7 +265,9 @@ static void on_response(struct registry_request *r, int code)
         if (image_digest_valid(response.digest))
             memcpy(r->digest, response.digest.data, response.digest.size);
         finish(r, 0);
-    } else if (response.code == 401 && response.challenge.size > 0 && !r->has_logged_in) {
+    } else if (response.code == 401 && response.other_url.size > 0 && r->other_url.size == 0) {
+        other_token_get(r, &response);
+    } else if (response.code == 401 && response.challenge.size > 0 && !r->has_logged_in && r->other_url.size == 0) {
         buf_reset(&r->challenge);
         buf_append_slice(&r->challenge, response.challenge);
         log_in(r);
@@ -334,10 +351,11 @@ static void request_send(struct registry_request *r)
     buf_printf(&r->url, "%s://%s/v2/%s/%s/%s", c->is_plain ? "http" : "https", host_of(c), path_of(c),
                r->is_blob ? "blobs" : "manifests", r->name);
 
+    const bool is_elsewhere = r->other_url.size > 0;
     buf_reset(&r->input);
-    buf_append_slice(&r->input, buf_slice(&c->authorization));
+    buf_append_slice(&r->input, buf_slice(is_elsewhere ? &r->other_authorization : &c->authorization));
     buf_append_str(&r->input, REGISTRY_HTTP_ANY_SCHEME);
-    registry_http_option(&r->input, "url", "", buf_slice(&r->url));
+    registry_http_option(&r->input, "url", "", buf_slice(is_elsewhere ? &r->other_url : &r->url));
     registry_http_option(&r->input, "dump-header", "", SLICE("-"));
     registry_http_option(&r->input, "output", "", slice_str(r->output == NULL ? "/dev/null" : r->output));
     if (r->is_blob) /* "fail" keeps the body of an error out of the file */

@@ -1,6 +1,7 @@
 /* Sends requests to one repository of a registry, with curl. image_pull.c and image_fetch.c call this.
  *
  *   SEND ──401──▶ HELPER, if the login is a helper's name ──▶ TOKEN, for a Bearer challenge ──▶ SEND, once
+ *     ├──401 from the target of a redirect──▶ TOKEN, without the login ──▶ SEND to that target, once
  *     ├──no response from an insecure registry──▶ SEND with plain HTTP
  *     └──429, or a blob's download fails──▶ PAUSE ──▶ SEND, for the remaining bytes */
 #ifndef NODEAGENT_IMAGE_REGISTRY_CLIENT_H
@@ -47,6 +48,7 @@ struct registry_request {
     const char *argv[8];
     char limit[24]; /* an argument */
     struct buf url, input, challenge, helper;
+    struct buf other_url, other_authorization; /* the server to which the registry has redirected this request */
     struct timer pause;
     uint64_t received_bytes;
     unsigned failures; /* since `received_bytes` grew */

@@ -78,7 +78,8 @@ void registry_http_token_request(struct buf *out, struct slice challenge, const 
 {
     const struct slice refresh = json_string_at(login, "identity_token");
     struct buf form = {0}, scope = {0};
-    buf_printf(&scope, "repository:%s:pull", path);
+    if (path != NULL)
+        buf_printf(&scope, "repository:%s:pull", path);
     field_add(&form, "service", parameter(challenge, "service"));
     field_add(&form, "scope", buf_slice(&scope));
     for (struct slice rest = parameter(challenge, "scope"); rest.size > 0;) {
@@ -117,26 +118,40 @@ static bool stays_at(struct slice location, const char *host)
 
 static unsigned number_of(struct slice text) { return text.size == 0 ? 0 : (unsigned)strtoul(text.data, NULL, 10); }
 
+static void challenge_note(struct registry_response *r, struct slice challenge, bool is_elsewhere)
+{
+    const bool is_bearer = registry_http_is_bearer(challenge);
+    if (is_elsewhere && is_bearer)
+        r->other_challenge = challenge;
+    else if (!is_elsewhere && !registry_http_is_bearer(r->challenge) && (is_bearer || begins(challenge, "Basic")))
+        r->challenge = challenge;
+}
+
 struct registry_response registry_http_response(struct slice headers, const char *host)
 {
     struct registry_response r = {0};
+    struct slice location = {0};
     bool is_elsewhere = false;
     while (headers.size > 0) {
         struct slice line = slice_cut(&headers, '\n'), value = slice_of(line.data, slice_find(line, '\r'));
         (void)slice_cut(&value, begins(line, "HTTP/") ? ' ' : ':');
         value = slice_trim(value);
 
-        if (begins(line, "HTTP/"))
+        if (begins(line, "HTTP/")) {
             r = (struct registry_response){.code = (int)(number_of(value) % 1000)};
-        else if (begins(line, "location:") && r.code / 100 == 3)
+        } else if (begins(line, "location:") && r.code / 100 == 3) {
             is_elsewhere |= !stays_at(value, host);
-        else if (begins(line, "docker-content-digest:"))
+            location = value;
+        } else if (begins(line, "docker-content-digest:")) {
             r.digest = value;
-        else if (begins(line, "retry-after:"))
+        } else if (begins(line, "retry-after:")) {
             r.retry_after_s = number_of(value);
-        else if (begins(line, "www-authenticate:") && !is_elsewhere && !registry_http_is_bearer(r.challenge) &&
-                 (registry_http_is_bearer(value) || begins(value, "Basic")))
-            r.challenge = value;
+        } else if (begins(line, "www-authenticate:")) {
+            challenge_note(&r, value, is_elsewhere);
+        }
     }
+
+    if (r.other_challenge.size > 0 && (begins(location, "https://") || begins(location, "http://")))
+        r.other_url = location;
     return r;
 }

@@ -12,7 +12,7 @@
 void registry_http_option(struct buf *out, const char *name, const char *prefix, struct slice value);
 void registry_http_basic(struct buf *out, const struct json *login);
 /* The request for a token that may pull from the repository `path`. `login` may be NULL. With `needs_tls`, it
- * uses only HTTPS, even if the challenge names a URL with plain HTTP. */
+ * uses only HTTPS, even if the challenge names a URL with plain HTTP. `path` NULL: only the challenge's scope. */
 void registry_http_token_request(struct buf *out, struct slice challenge, const char *path, const struct json *login,
                                  bool needs_tls);
 
@@ -20,6 +20,7 @@ struct registry_response {
     int code; /* 0: there was none */
     struct slice digest;
     struct slice challenge; /* empty after a redirect to another server, which must not get the login */
+    struct slice other_url, other_challenge; /* where the last redirect led, and that server's Bearer challenge */
     unsigned retry_after_s;
 };
 

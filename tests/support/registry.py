@@ -6,7 +6,8 @@ With LOG it writes each request there and wants a token, which /token gives for 
 Large blobs of the repositories slow/… take four seconds; those of stuck/… stop halfway. For cut/…, each
 connection breaks off after a third. For whole/…, the first does, and Range is ignored. The blobs of moved/… are at
 another host name, which refuses a login. Those of bare/… are missing. For long/…, large blobs have 8 MiB too many
-and no Content-Length, and so has the manifest of the tag "long".
+and no Content-Length, and so has the manifest of the tag "long". All of alias/… is at another host name, which
+wants its own token and refuses a login.
 
 These files in LAYOUT have an effect:
   limited     a manifest's GET returns 429
@@ -42,7 +43,16 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         wants_token = self.path.startswith("/token?")
-        if self.path.startswith("/storage/"):
+        if self.path.startswith("/anonymous?"):
+            is_right = "Authorization" not in self.headers and self.path.endswith("?service=other&scope=real")
+            self.answer(200 if is_right else 400, "application/json", b'{"token": "an0n"}')
+            return
+        if self.path.startswith("/other/"):
+            if self.headers.get("Authorization") != "Bearer an0n":
+                self.answer(400 if "Authorization" in self.headers else 401, "text/plain", b"")
+                return
+            self.path = self.path[len("/other") :].replace("/alias/", "/real/")
+        elif self.path.startswith("/storage/"):
             if "Authorization" in self.headers:
                 self.answer(400, "text/plain", b"")
                 return
@@ -59,6 +69,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.answer(200, "application/json", b"{}")
         elif self.command == "GET" and "/manifests/" in self.path and os.path.exists(f"{layout}/limited"):
             self.answer(429, "application/json", b'{"errors": [{"code": "TOOMANYREQUESTS"}]}')
+        elif self.path.startswith("/v2/alias/"):
+            self.answer(302, "text/plain", b"moved")
         elif self.path.startswith("/v2/moved/") and "/blobs/" in self.path:
             self.answer(307, "text/plain", b"moved")
         elif self.path.startswith("/v2/bare/") and "/blobs/" in self.path:
@@ -100,7 +112,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
             self.send_header("Content-Range", f"bytes {size - len(body)}-{size - 1}/{size}")
         if code == 307:
             self.send_header("Location", f"http://localhost:{server.server_port}/storage/cut{self.path}")
-        if code == 401:
+        if code == 302:
+            self.send_header("Location", f"http://localhost:{server.server_port}/other{self.path}")
+        if code == 401 and self.path.startswith("/other/"):
+            realm = f"http://localhost:{server.server_port}/anonymous"
+            self.send_header("WWW-Authenticate", f'Bearer realm="{realm}",service="other",scope="real"')
+        elif code == 401:
             named = "http" if os.path.exists(f"{layout}/plain") else scheme
             bearer = (
                 f'Bearer realm="{named}://{self.headers["Host"]}/token",service="images",scope="repository:x:pull,push"'

@@ -707,6 +707,18 @@ static void a_download_continues_where_it_broke_off(void **state)
     }
 }
 
+static void the_target_of_a_redirect_gets_its_own_token(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    registry_start(f);
+    store_open(f, false, 0);
+    shell(f, "sed -i 's,[a-z]*/pause:1,real/pause:1,' $1/layout/index.json", NULL);
+
+    assert_ok(get(f, &g, "alias/pause:1", "sesame"));
+    shell(f, "[ $(grep -c 'GET /v2/real/pause/blobs/.* 200' $1/requests) = 2 ]", NULL);
+}
+
 static void a_download_stops_at_its_size(void **state)
 {
     static const char *const names[] = {"long/pause:1", "long/pause:long"};
@@ -722,6 +734,17 @@ static void a_download_stops_at_its_size(void **state)
         assert_int_equal(get(f, &g, names[i], "sesame"), ERR_UNAVAILABLE);
         assert_non_null(strstr(g.err.message, "the response has more than"));
     }
+
+    struct get g;
+    shell(f,
+          "cd $1/layout; jq -c '.layers[].size = 0' blobs/sha256/$(jq -r '.manifests[0].digest[7:]' index.json) >new;"
+          "sum=$(sha256sum <new | cut -c-64); mv new blobs/sha256/$sum;"
+          "jq --arg d sha256:$sum '.manifests[0] |= (.digest = $d | .annotations[] = \"long/pause:2\")' index.json "
+          ">new;"
+          "mv new index.json",
+          NULL);
+    assert_true(get(f, &g, "long/pause:2", "sesame") < 0);
+    assert_non_null(strstr(g.err.message, "a blob without a size"));
 }
 
 static void a_rate_limit_does_not_block_a_present_image(void **state)
@@ -928,6 +951,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_command_cannot_remove_a_preloaded_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_download_continues_where_it_broke_off, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_target_of_a_redirect_gets_its_own_token, setup, teardown),
         cmocka_unit_test_setup_teardown(a_download_stops_at_its_size, setup, teardown),
         cmocka_unit_test_setup_teardown(a_rate_limit_does_not_block_a_present_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_loopback_registry_needs_no_setting, setup, teardown),

@@ -78,6 +78,7 @@ static void only_the_registry_may_ask_for_the_login(void **state)
         const struct registry_response r = registry_http_response(buf_slice(&text), "r.test");
         assert_int_equal(r.code, 401);
         assert_slice_equal(r.challenge, rows[i][1]);
+        assert_slice_equal(r.other_url, *rows[i][1] == '\0' && *rows[i][0] == 'h' ? rows[i][0] : "");
         buf_release(&text);
     }
 }
