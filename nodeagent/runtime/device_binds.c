@@ -3,6 +3,7 @@
 #include "nodeagent/runtime/device_binds.h"
 
 #include "common/kube/fields.h"
+#include "nodeagent/host/mountinfo.h"
 
 #define ITEMS_MAX 1024 /* mounts, and device nodes, of one container */
 #define NESTING_MAX 3  /* depth of directories below one that a plugin gives as a device */
@@ -40,20 +41,35 @@ static void bind_put(struct binds *b, struct oci_bind bind, bool replaces)
     b->count = MAX(b->count, i + 1);
 }
 
-/* As under a kubelet, a volume at the same path wins, and a missing source is created. */
-static int plugin_mount_add(struct binds *b, const struct json *m, struct err *reterr)
+static unsigned restrictions_named(const struct json *options, const char *exec, const char *suid, const char *dev)
 {
-    struct host_stat st;
-    const char *source = text_at(m, "host_path", "");
-    bind_put(b,
-             (struct oci_bind){.source = source,
-                               .target = text_at(m, "container_path", ""),
-                               .read_only = json_bool_at(m, "read_only", false)},
-             false);
-    return host_stat(source, &st) == ERR_NOT_FOUND ? host_mkdirs(source, 0755, reterr) : 0;
+    return (json_has(options, exec) ? HOST_NO_EXEC : 0U) | (json_has(options, suid) ? HOST_NO_SUID : 0U) |
+           (json_has(options, dev) ? HOST_NO_DEVICES : 0U);
 }
 
-static int cdi_mount_add(struct binds *b, const struct json *m, struct err *reterr)
+/* crun would drop the options of the host's mount. `options` may lift its restrictions. */
+static void options_inherit(struct oci_bind *bind, const struct json *options, struct buf *mount_table)
+{
+    const unsigned lifted = restrictions_named(options, "exec", "suid", "dev");
+    bind->restrictions |= host_restrictions(bind->source, mount_table) & ~lifted;
+    bind->read_only |= host_mount_is_read_only(bind->source, mount_table);
+}
+
+/* As under a kubelet, a volume at the same path wins, and a missing source is created. */
+static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *mount_table, struct err *reterr)
+{
+    struct host_stat st;
+    struct oci_bind bind = {.source = text_at(m, "host_path", ""),
+                            .target = text_at(m, "container_path", ""),
+                            .read_only = json_bool_at(m, "read_only", false)};
+    const int rv = host_stat(bind.source, &st) == ERR_NOT_FOUND ? host_mkdirs(bind.source, 0755, reterr) : 0;
+
+    options_inherit(&bind, NULL, mount_table);
+    bind_put(b, bind, false);
+    return rv;
+}
+
+static int cdi_mount_add(struct binds *b, const struct json *m, struct buf *mount_table, struct err *reterr)
 {
     struct host_stat st;
     const struct json *options = json_get(m, "options");
@@ -72,9 +88,9 @@ static int cdi_mount_add(struct binds *b, const struct json *m, struct err *rete
     bind.recursive = json_has(options, "rro") && b->can_recurse;
     if (json_has(options, "slave") || json_has(options, "rslave"))
         bind.propagation = POD_MOUNTS_FROM_NODE;
-    bind.restrictions = (json_has(options, "noexec") ? HOST_NO_EXEC : 0U) |
-                        (json_has(options, "nosuid") ? HOST_NO_SUID : 0U) |
-                        (json_has(options, "nodev") ? HOST_NO_DEVICES : 0U);
+    bind.restrictions = restrictions_named(options, "noexec", "nosuid", "nodev");
+    if (bind.filesystem == NULL)
+        options_inherit(&bind, options, mount_table);
     bind_put(b, bind, true);
     return 0;
 }
@@ -208,9 +224,10 @@ int device_binds_add(struct binds *b, struct err *reterr)
 {
     const struct json *edits = b->facts.edits;
     size_t visited = 0;
+    struct buf mount_table = {0};
     int rv = edits_check(b, edits, reterr);
     for (struct json_iterator at = json_iterate(json_get(edits, "mounts")); rv == 0 && json_next(&at);)
-        rv = plugin_mount_add(b, at.value, reterr);
+        rv = plugin_mount_add(b, at.value, &mount_table, reterr);
     for (struct json_iterator at = json_iterate(json_get(edits, "devices")); rv == 0 && json_next(&at);)
         rv = plugin_device_add((struct walk){.binds = b,
                                              .device = {.path = text_at(at.value, "container_path", ""),
@@ -219,8 +236,9 @@ int device_binds_add(struct binds *b, struct err *reterr)
                                              .visited = &visited,
                                              .reterr = reterr});
     for (struct json_iterator at = json_iterate(json_at(edits, "cdi.mounts")); rv == 0 && json_next(&at);)
-        rv = cdi_mount_add(b, at.value, reterr);
+        rv = cdi_mount_add(b, at.value, &mount_table, reterr);
     for (struct json_iterator at = json_iterate(json_at(edits, "cdi.deviceNodes")); rv == 0 && json_next(&at);)
         rv = cdi_node_add(b, at.value, at.position, reterr);
+    buf_release(&mount_table);
     return rv;
 }

@@ -12,6 +12,7 @@ own_mounts=1
 . tests/e2e/lib/lib.sh
 needs containers loop-devices
 mount -t tmpfs run /run && mkdir /run/cdi || fail "a private /run/cdi"
+mount --mkdir -t tmpfs -o ro,noexec,nosuid inert /run/inert || fail "a mount with options, which the node inherits"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 if on_kubelet; then
     . tests/e2e/lib/containerd.bash

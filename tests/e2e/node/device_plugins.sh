@@ -14,8 +14,10 @@ step "a plugin registers at kubelet.sock"
 health Healthy Healthy
 put plugin/preferred '{"container": {"ids": ["b"]}}'
 put tools/version 7
+inert=' /opt/inert tmpfs ro,nosuid,noexec'
 for name in a b; do
-    put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"}, "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true}],
+    put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"}, "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
+        {"container": "/opt/inert", "host": "/run/inert"}],
         "devices": [{"container": "/dev/disk", "host": "'"${disk[$name]}"'", "permissions": "r"}, {"container": "/dev/control", "host": "/dev/zero", "permissions": "rw"}]}'
 done
 driver plugin plugin example.com/disk
@@ -29,6 +31,7 @@ expect "the init container's device" '^disk b$' "$(kubectl logs one -c init)"
 expect "device, variables and mount" '^disk b b pod 7$' "$(inside one/main 'test -c /dev/control && echo $(head -n 1 /dev/disk) $DISK $OWN $(cat /opt/tools/version)')"
 expect "a write to the device" 'Operation not permitted' "$(inside one/main 'echo >/dev/disk')"
 expect "a write to the mount" 'Read-only file system' "$(inside one/main 'touch /opt/tools/new')"
+expect "a mount keeps the host's options" "$inert" "$(inside one/main 'cat /proc/mounts')"
 expect "the other container" '^nothing$' "$(inside one/other 'test ! -e /dev/disk -a ! -e /opt/tools && echo ${DISK:-nothing}')"
 cannot_open one/other b
 cannot_open one/main a
@@ -116,7 +119,8 @@ cdiVersion: 0.7.0
 kind: example.com/card
 containerEdits:
   env: [VENDOR=example]
-  mounts: [{hostPath: $work/tools, containerPath: /opt/tools, options: [ro, bind]}]
+  mounts: [{hostPath: $work/tools, containerPath: /opt/tools, options: [ro, bind]},
+    {hostPath: /run/inert, containerPath: /opt/inert, options: [bind]}]
 devices:
 - name: c
   containerEdits:
@@ -132,6 +136,7 @@ spec
 pod cdi "$(container main "$(wants 1 card), securityContext: {runAsUser: 1000, runAsGroup: 1000}")"
 runs cdi
 expect "the edits" '^disk c example 7 1000 44$' "$(inside cdi/main 'echo $(head -n 1 /dev/card) $VENDOR $(cat /opt/tools/version) $(id -G)')"
+expect "a mount keeps the host's options" "$inert" "$(inside cdi/main 'cat /proc/mounts')"
 remove cdi
 # As nvidia-cdi-hook does, the hook finds the root through the bundle, and writes to it.
 hook='cd $(jq -r .bundle) && cd $(jq -r .root.path config.json) && ln -s libcuda.so.1 libcuda.so && echo cache >etc/ld.so.cache'
