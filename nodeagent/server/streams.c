@@ -334,8 +334,8 @@ static void session_begin(struct nodeagent *a, struct http_exchange *x, struct p
 }
 
 /* 0, or the HTTP status and why. */
-static int session_check_target(struct nodeagent *a, struct slice rest, const struct wanted *wanted, struct pod_worker **ret_w,
-                                int *ret_index, struct err *reterr)
+static int session_check_target(struct nodeagent *a, struct slice rest, struct pod_worker **ret_w, int *ret_index,
+                                struct err *reterr)
 {
     struct slice namespace = slice_cut(&rest, '/'), pod = slice_cut(&rest, '/'), container = slice_cut(&rest, '/');
     struct pod_worker *w = rest.data != NULL ? NULL : agent_worker_named(a, namespace, pod);
@@ -348,10 +348,6 @@ static int session_check_target(struct nodeagent *a, struct slice rest, const st
     if (index < 0 || !pod_worker_runs(w, pod_worker_pod(w)->containers[index].name)) {
         err_set(reterr, ERR_INTERNAL, "container not found (\"%.*s\")", SLICE_ARGS(container));
         return 500;
-    }
-    if (wanted->attach && wanted->terminal && !pod_worker_pod(w)->containers[index].tty) {
-        err_set(reterr, ERR_BAD_REQUEST, "Unable to use a TTY - container %.*s did not allocate one", SLICE_ARGS(container));
-        return 400;
     }
     if (!fair_allows(&a->session_shares, namespace, FAIR_HALF, 1)) {
         err_set(reterr, ERR_BUSY, "too many exec and attach sessions on this node; try again later");
@@ -371,7 +367,7 @@ void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     struct pod_worker *w;
     int index = 0, status = wanted_parse(x->request.query, &wanted, &why) < 0 ? 400 : 0;
     if (status == 0)
-        status = session_check_target(a, rest, &wanted, &w, &index, &why);
+        status = session_check_target(a, rest, &w, &index, &why);
     if (status == 0 && protocol_check(&x->request, &front, &protocol, &why) < 0)
         status = 400;
     if (status != 0)

@@ -151,6 +151,8 @@ expect "a large message" '^2000000$' \
 expect "a size in lower case" '^33 99' "$(printf '\4{"width":99,"height":33}' |
     websocket v4.channel.k8s.io 'until stty size 2>&1 | grep 33; do sleep 0.1; done' tty)"
 
+expect "a terminal is requested from a container without one" 'tick [0-9]+' \
+    "$(spoken v4.channel.k8s.io 'ticker/attach?stdout=1&tty=1' | grep -m 1 tick)"
 expect "a log" "tick 1$" "$(spoken binary.k8s.io 'ticker/log?stream=Stdout&limitBytes=7')"
 expect "a log in base64" "$(echo tick 1 | base64)" "$(spoken base64.binary.k8s.io 'ticker/log?stream=Stdout&limitBytes=7')"
 
