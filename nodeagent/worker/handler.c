@@ -124,6 +124,26 @@ static void follow(struct handler *h, const char *url)
     request_start(h, url, count);
 }
 
+/* OpenSSL's words for a response that is no TLS record. They differ between its releases. */
+static bool server_lacks_tls(int status, const struct err *why)
+{
+    return status == ERR_TLS && (strstr(why->message, "wrong version number") != NULL ||
+                                 strstr(why->message, "packet length too long") != NULL);
+}
+
+/* Kubelets before 1.26 ignored a hook's scheme, so manifests name HTTPS for servers without it. */
+static void fall_back_to_http(struct handler *h)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < h->header_count; i++)
+        if (http_header_get(&h->headers[i], 1, "Authorization").data == NULL)
+            h->headers[count++] = h->headers[i];
+
+    h->header_count = count;
+    h->fell_back = true;
+    request_start(h, arena_printf(&h->arena, "http%s", h->http.url + strlen("https")), count);
+}
+
 static void on_answer(struct http_call *call, int status, const struct err *why)
 {
     struct handler *h = call->data;
@@ -138,6 +158,10 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
     buf_release(&h->body);
     if (next != NULL && h->requests < REQUESTS_MAX) {
         follow(h, next);
+        return;
+    }
+    if (h->is_hook && h->requests == 1 && !h->canceled && server_lacks_tls(status, why)) {
+        fall_back_to_http(h);
         return;
     }
     if (is_cut && next == NULL && !h->is_hook) { /* a kubelet counts it neither as a success nor as a failure */
@@ -364,7 +388,7 @@ void handler_start(struct handler *h, const struct handler_options *o)
 {
     ASSERT(!h->open);
     h->open = true;
-    h->ok = h->canceled = h->unknown = false;
+    h->ok = h->canceled = h->unknown = h->fell_back = false;
     h->env = o->env;
     h->runtime = o->runtime;
     h->kind = o->what->kind;

@@ -29,6 +29,7 @@ struct handler {
     void (*done)(struct handler *h, bool ok, const char *message);
     void *data; /* of the caller */
     bool unknown; /* in `done`, after a failure that does not count: it could not run, or a body is incomplete */
+    bool fell_back; /* in `done`: a hook's server has no TLS, so the request was repeated over HTTP */
 
     bool open;  /* this and all that follows is of this file */
     bool ok, canceled, is_hook;

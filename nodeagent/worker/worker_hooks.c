@@ -77,6 +77,9 @@ static void on_hook(struct handler *handler, bool ok, const char *message)
 
     if (!ok && !handler->canceled)
         failure_report(h, message);
+    if (ok && handler->fell_back)
+        worker_event(w, w->pod->containers[h->index].name, true, "LifecycleHTTPFallback",
+                     "The hook has the scheme HTTPS, but its server has no TLS. A retry with HTTP succeeded");
     result_observe(h, ok);
     worker_wake(w);
     worker_check_closed(w);

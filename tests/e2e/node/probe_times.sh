@@ -23,6 +23,9 @@ is_well='! rm /tmp/sick 2>/dev/null && test ! -e /tmp/down'
 pod flapping "$(container main "$(probe readiness "$is_well" 'periodSeconds: 1')" 'sleep 600')"
 pod lacking "$(container main 'livenessProbe: {exec: {command: [/missing]}, periodSeconds: 5, timeoutSeconds: 60,
     failureThreshold: 1}' 'sleep 600')"
+hook='lifecycle: {postStart: {httpGet: {scheme: HTTPS, port: 8080}}}'
+serving='lifecycle: {postStart: {exec: {command: [sh, -c, "until curl -s 127.0.0.1:8080; do sleep 0.2; done"]}}}'
+pod plain "$(container server "$serving" 'exec httpd -f -p 8080'), $(container main "$hook" 'sleep 600')"
 passes_once=$(probe startup 'mkdir /tmp/asked' 'failureThreshold: 100')
 pod sidecar "$(container main '' 'sleep 600')" \
     "initContainers: [$(container side "restartPolicy: Always, $passes_once" 'sleep 600')]"
@@ -45,6 +48,10 @@ until_output 60 "dead is restarted" '^[1-9]' attempt_of dead
 step "a probe that cannot run only warns"
 until_output 60 "its Event" '^Unhealthy Liveness probe errored' events lacking
 refuse_output "the Events of lacking" Killing events lacking
+
+step "a hook with the scheme HTTPS reaches a server without TLS"
+runs plain
+until_output 30 "its Event" '^LifecycleHTTPFallback ' events plain
 
 step "an Event that is gone returns when its cause repeats"
 runs flapping

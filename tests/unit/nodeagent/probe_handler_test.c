@@ -92,11 +92,41 @@ static void an_incomplete_body_is_no_success(void **state UNUSED)
     assert_true(h.unknown);
 }
 
+static void only_a_hook_falls_back_to_http_and_without_credentials(void **state UNUSED)
+{
+    const struct err plain = {.code = ERR_TLS, .message = "TLS: error:0A00010B:SSL routines::wrong version number"};
+    const struct err alert = {.code = ERR_TLS, .message = "TLS: error:0A000410:SSL routines::handshake failure"};
+    struct json_doc *d = json_doc_new();
+    struct json *headers;
+    assert_ok(json_parse(d, SLICE("[{\"name\":\"authorization\",\"value\":\"secret\"}]"), &headers, NULL));
+    const struct pod_handler what = {
+        .kind = POD_HANDLER_HTTP, .https = true, .port = 80, .path = "/", .headers = headers};
+    const struct handler_options hook = {.address = "192.0.2.1", .what = &what, .is_hook = true};
+    struct handler h;
+
+    start(&h, &what);
+    h.http.done(&h.http, ERR_TLS, &plain);
+    assert_false(h.open);
+    handler_start(&h, &hook);
+    h.http.done(&h.http, ERR_TLS, &alert);
+    assert_false(h.open);
+
+    handler_start(&h, &hook);
+    h.http.done(&h.http, ERR_TLS, &plain);
+    assert_string_equal(h.http.url, "http://192.0.2.1:80/");
+    assert_null(http_header_get(h.http.headers, h.http.header_count, "Authorization").data);
+    h.http.done(&h.http, ERR_TLS, &plain);
+    assert_false(h.open);
+    json_doc_free(d);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_incomplete_body_is_no_success), cmocka_unit_test(each_address_of_a_name_is_tried),
-        cmocka_unit_test(a_redirect_names_the_previous_url), cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
-        cmocka_unit_test(a_refused_connection_names_its_address)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(an_incomplete_body_is_no_success),
+                                       cmocka_unit_test(each_address_of_a_name_is_tried),
+                                       cmocka_unit_test(a_redirect_names_the_previous_url),
+                                       cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
+                                       cmocka_unit_test(a_refused_connection_names_its_address),
+                                       cmocka_unit_test(only_a_hook_falls_back_to_http_and_without_credentials)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
