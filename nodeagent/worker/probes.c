@@ -37,11 +37,13 @@ bool probe_wanted(const struct pod *p, const struct pod_observed *o, size_t inde
     return c->started; /* readiness counts until the end */
 }
 
-struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms)
+struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms,
+                                          bool ready)
 {
     const uint64_t period_ms = (uint64_t)p->period_s * 1000, earliest_ms = MAX(age_ms, (uint64_t)p->delay_s * 1000);
     const uint64_t tick_ms = (earliest_ms / period_ms + 1) * period_ms;
-    const uint64_t first_ms = kind == POD_PROBE_LIVENESS ? tick_ms : earliest_ms;
+    const bool waits_for_tick = kind == POD_PROBE_LIVENESS || (kind == POD_PROBE_READINESS && ready);
+    const uint64_t first_ms = waits_for_tick ? tick_ms : earliest_ms;
     return (struct probe_schedule){.first_ms = first_ms, .tick_ms = tick_ms, .run_ms = first_ms};
 }
 
@@ -158,7 +160,7 @@ static void turn_on(struct probe *p)
     p->on = true;
     p->attempts = c->attempts;
     p->tally = (struct probe_tally){0};
-    p->schedule = probe_schedule_make(spec_of(p), p->kind, age_ms);
+    p->schedule = probe_schedule_make(spec_of(p), p->kind, age_ms, c->ready);
     loop_timer_start(&p->of->o.env->loop, &p->timer, p->schedule.first_ms - age_ms);
 }
 

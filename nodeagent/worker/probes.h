@@ -26,7 +26,10 @@ struct probe_schedule {
     uint64_t first_ms, tick_ms, run_ms; /* the container's age at the first run, the first tick and the current run */
 };
 
-struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms);
+/* A `ready` container waits for its tick. Otherwise a restarted agent would run all readiness probes at once, and again
+ * in every period. */
+struct probe_schedule probe_schedule_make(const struct pod_probe *p, enum pod_probe_kind kind, uint64_t age_ms,
+                                          bool ready);
 /* False: a failure of the current run is neither counted nor reported. */
 bool probe_failure_counts(const struct probe_schedule *s, enum pod_probe_kind kind, bool ready);
 /* Returns the time from the current run to the next. `is_awaited`: the run failed, and the container is not ready. */

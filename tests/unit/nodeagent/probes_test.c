@@ -97,11 +97,12 @@ static void failures_count_from_the_kubelets_first_tick(void **state)
         {POD_PROBE_STARTUP, 9, 10, 0, false, "(9) 10 20 30 40 "},
         {POD_PROBE_READINESS, 0, 20, 0, false, "(0) 1 2 22 42 "},
         {POD_PROBE_READINESS, 5, 600, 0, false, "(5) 6 7 67 127 "},
-        {POD_PROBE_READINESS, 0, 20, 100, true, "100 120 140 160 180 "},
+        {POD_PROBE_READINESS, 0, 20, 103, true, "120 140 160 180 200 "},
+        {POD_PROBE_READINESS, 0, 20, 103, false, "(103) 104 105 125 145 "},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct pod_probe p = {.delay_s = rows[i].delay_s, .period_s = rows[i].period_s};
-        struct probe_schedule s = probe_schedule_make(&p, rows[i].kind, (uint64_t)rows[i].age_s * 1000);
+        struct probe_schedule s = probe_schedule_make(&p, rows[i].kind, (uint64_t)rows[i].age_s * 1000, rows[i].ready);
         struct buf runs = {0};
         for (uint64_t n = 0, at_ms = s.first_ms; n < 5; n++) {
             buf_printf(&runs, probe_failure_counts(&s, rows[i].kind, rows[i].ready) ? "%g " : "(%g) ", (double)at_ms / 1000);
