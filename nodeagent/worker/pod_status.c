@@ -453,6 +453,10 @@ static void put_addresses(struct builder *b, struct json *status)
     json_set_string(b->d, status, "hostIP", addresses_first(b->o->host_ip));
     json_set(b->d, status, "hostIPs", addresses_list(b->d, b->o->host_ip));
     const char *address = b->observed->address[0] == '\0' && b->pod->host_network ? b->o->host_ip : b->observed->address;
+    if (address[0] == '\0' && !pod_is_stopping(b->pod, b->observed)) { /* the status is merged with the stored one */
+        json_set(b->d, status, "podIP", json_new_null(b->d));
+        json_set(b->d, status, "podIPs", json_new_null(b->d));
+    }
     if (address[0] == '\0')
         return;
     json_set_string(b->d, status, "podIP", addresses_first(address));
@@ -477,6 +481,9 @@ static void put_phase(struct builder *b, struct json *status, const char *phase)
     } else if (b->observed->expired) {
         json_set_str(b->d, status, "reason", "DeadlineExceeded");
         json_set_str(b->d, status, "message", "Pod was active on the node longer than the specified deadline");
+    } else if (b->pod->is_static) { /* it runs again after the shutdown that its mirror shows */
+        json_set(b->d, status, "reason", json_new_null(b->d));
+        json_set(b->d, status, "message", json_new_null(b->d));
     }
 }
 
@@ -532,7 +539,7 @@ void pod_status_to_patch(struct json_doc *d, struct json *status)
             json_set_str(d, add_directive(d, conditions, "delete"), "type", own_types[i]);
 
     add_directive(d, json_get(status, "hostIPs"), "replace");
-    if (json_get(status, "podIPs") != NULL)
+    if (json_type(json_get(status, "podIPs")) == JSON_ARRAY)
         add_directive(d, json_get(status, "podIPs"), "replace");
 }
 

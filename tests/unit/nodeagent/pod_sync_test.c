@@ -305,7 +305,7 @@ static void a_pod_in_the_host_network_has_its_address_before_its_sandbox(void **
     struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
     struct json_doc *d = json_doc_new();
     const struct pod_status_options o = {.pod = f->pod, .observed = &f->observed, .host_ip = "1.2.3.4,fd00::4"};
-    assert_null(json_get(pod_status_build(&o, d), "podIP"));
+    assert_int_equal(json_type(json_get(pod_status_build(&o, d), "podIP")), JSON_NULL);
     f->pod->host_network = true;
     const struct json *status = pod_status_build(&o, d);
     assert_slice_equal(json_string_at(status, "podIP"), "1.2.3.4");

@@ -81,11 +81,42 @@ static void only_own_conditions_are_replaced(void **state)
     json_doc_free(d);
 }
 
+static void a_static_pod_that_starts_again_loses_its_former_reason_and_address(void **state)
+{
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    struct json *body = json_new_object(d), *mirror;
+    struct pod_observed_container container = {0};
+    const struct pod_observed observed = {.containers = &container};
+    struct pod *p;
+    assert_ok(pod_parse(SLICE("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},"
+                              "\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"),
+                        &p, NULL));
+    p->is_static = true;
+    const struct json *before = status_after(f, d, "{'status':{'reason':'Terminated','message':'shutdown'}}");
+    assert_non_null(json_get(before, "reason"));
+
+    const struct pod_status_options o = {.pod = p, .observed = &observed, .host_ip = "10.1.0.2", .now_ms = 1000};
+    json_set(d, body, "status", pod_status_build(&o, d));
+    pod_status_to_patch(d, json_get(body, "status"));
+    send_json(f, "PATCH " PODS "/p/status", "application/strategic-merge-patch+json", body);
+
+    assert_int_equal(ask(f, "GET " PODS "/p", "", d, &mirror), 200);
+    assert_null(json_at(mirror, "status.reason"));
+    assert_null(json_at(mirror, "status.message"));
+    assert_null(json_at(mirror, "status.podIP"));
+    assert_null(json_at(mirror, "status.podIPs"));
+    pod_free(p);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_first_status_keeps_no_directives, setup, teardown),
         cmocka_unit_test_setup_teardown(only_own_conditions_are_replaced, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_static_pod_that_starts_again_loses_its_former_reason_and_address, setup,
+                                        teardown),
     };
     return RUN_TESTS(tests);
 }
