@@ -19,7 +19,6 @@ enum form {
     SCALAR,     /* as it is; 0, "0s" and "" stand for the default, as kubeadm writes them */
     EXACT,      /* as it is, also if it is 0 or "" */
     LIST,       /* [a, b] → a,b */
-    FIRST,      /* [a, b] → a */
     PAIRS,      /* {a: 1} → a=1 */
     THRESHOLDS, /* {a: 1} → a<1 */
     TAINTS,     /* [{key, value, effect}] → key=value:effect */
@@ -38,7 +37,7 @@ static const struct setting {
     {"healthzBindAddress", "listen-http", HOST, "127.0.0.1"},
     {"healthzPort", "listen-http", PORT, "10248"},
     {"allowedUnsafeSysctls", "allowed-unsafe-sysctls", LIST, NULL},
-    {"clusterDNS", "cluster-dns", FIRST, NULL},
+    {"clusterDNS", "cluster-dns", LIST, NULL},
     {"clusterDomain", "cluster-domain", SCALAR, NULL},
     {"containerLogMaxFiles", "container-log-max-files", SCALAR, NULL},
     {"containerLogMaxSize", "container-log-max-size", SCALAR, NULL},
@@ -146,7 +145,7 @@ static bool elements_append(enum form form, const struct json *v, struct buf *ou
     const size_t before = out->size;
     bool is_valid = json_type(v) == (form == PAIRS || form == THRESHOLDS ? JSON_OBJECT : JSON_ARRAY);
     for (struct json_iterator at = json_iterate(v); is_valid && json_next(&at);) {
-        if ((form == THRESHOLDS && is_disabled(at.value)) || (form == FIRST && at.position > 1))
+        if (form == THRESHOLDS && is_disabled(at.value))
             continue;
         buf_append_str(out, out->size > before ? "," : "");
         is_valid = element_append(form, &at, out);
@@ -167,9 +166,9 @@ static bool address_append(const struct json *config, const struct setting *host
     return true;
 }
 
-static void ignore(struct reader *r, const char *path, const char *which)
+static void ignore(struct reader *r, const char *path)
 {
-    buf_printf(&r->ignored, "%s%s%s", r->ignored.size > 0 ? ", " : "", path, which);
+    buf_printf(&r->ignored, "%s%s", r->ignored.size > 0 ? ", " : "", path);
 }
 
 static int setting_take(struct reader *r, const struct setting *s, const struct json *v, struct err *reterr)
@@ -182,8 +181,6 @@ static int setting_take(struct reader *r, const struct setting *s, const struct 
     const bool is_valid = s->form == SCALAR || s->form == EXACT ? scalar_append(v, "", &word)
                           : is_address ? address_append(r->config, s->form == HOST ? s : s - 1, &word)
                                        : elements_append(s->form, v, &word);
-    if (s->form == FIRST && json_size(v) > 1)
-        ignore(r, s->path, " after its first entry");
     r->result.argv[r->result.argc++] = arena_strdup(r->arena, buf_slice(&word));
     buf_release(&word);
     return is_valid ? 0 : err_set(reterr, ERR_BAD_REQUEST, "%s has the wrong type or an invalid character", s->path);
@@ -207,7 +204,7 @@ static int row_check(struct reader *r, const char *path, const struct flag_row *
     if (separated_has(SLICE(ESSENTIAL), ' ', row->field))
         return err_set(reterr, ERR_BAD_REQUEST, "%s: %.*s; remove the setting", path, SLICE_ARGS(row->reason));
 
-    ignore(r, path, "");
+    ignore(r, path);
     return 0;
 }
 
@@ -222,12 +219,12 @@ static int value_take(struct reader *r, const char *path, const struct json *v, 
         (json_type(v) != JSON_OBJECT || row.support == SUPPORT_ABSENT))
         return row_check(r, path, &row, v, reterr);
     if (json_type(v) != JSON_OBJECT && !is_unset(v))
-        ignore(r, path, "");
+        ignore(r, path);
     int rv = 0;
     for (struct json_iterator at = json_iterate(json_type(v) == JSON_OBJECT ? v : NULL); rv == 0 && json_next(&at);) {
         const char *below = arena_printf(r->arena, "%.200s%s%.200s", path, *path == '\0' ? "" : ".", at.key.data);
         if (at.key.size == 0 || strcspn(at.key.data, ".") < at.key.size)
-            ignore(r, below, "");
+            ignore(r, below);
         else
             rv = value_take(r, below, at.value, reterr);
     }
@@ -272,7 +269,7 @@ int kubelet_config_read(struct slice text, struct arena *arena, struct kubelet_c
 
 static struct json *element_of(struct json_doc *d, enum form form, struct slice text)
 {
-    if (form == LIST || form == FIRST)
+    if (form == LIST)
         return json_new_string(d, text);
     struct json *element = json_new_object(d);
     if (form == PERIODS) {

@@ -282,7 +282,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "cni-conf-dir", .type = FLAG_TEXT, .target = &ret->cni_conf_dir, .environment = "KEELSON_CNI_CONF_DIR",
          .help = "directory in which another program configures the pod network; if unset, the built-in network is written to /etc/cni/net.d"},
         {.name = "tunnel-bytes", .type = FLAG_INT, .target = &ret->tunnel_bytes, .help = "bytes to subtract from the node's MTU for pods, to allow for tunnel headers"},
-        {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "IP address of the cluster DNS; if unset, pods use the node's DNS servers"},
+        {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "IP addresses of the cluster DNS, separated by commas; if unset, pods use the node's DNS servers"},
         {.name = "cluster-domain", .type = FLAG_TEXT, .target = &ret->cluster_domain, .help = "DNS domain of the cluster"},
         {.name = "resolv-conf", .type = FLAG_TEXT, .target = &ret->resolv_conf, .environment = "KEELSON_RESOLV_CONF",
          .help = "file that pods inherit DNS settings from; default: /etc/resolv.conf, or the upstream file of systemd-resolved"},

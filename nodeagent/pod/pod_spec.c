@@ -289,9 +289,11 @@ static struct pod_handler handler_of(struct pod *p, const struct json *from, con
     return h;
 }
 
-static unsigned seconds_of(const struct json *probe, const char *key, int64_t fallback, int64_t least)
+static unsigned seconds_of(const struct json *probe, const char *key, int64_t fallback)
 {
-    return (unsigned)MIN(MAX(json_int_at(probe, key, fallback), least), SECONDS_MAX);
+    const int64_t given = json_int_at(probe, key, 0); /* the API reads 0 as unset, but has not seen a static pod */
+    const int64_t least = fallback > 0 ? 1 : 0;
+    return (unsigned)MIN(MAX(given == 0 ? fallback : given, least), SECONDS_MAX);
 }
 
 /* As under a kubelet, a probe knows only the literal values of `env`, and the other names in it as empty. */
@@ -334,11 +336,11 @@ static void parse_probes(struct pod *p, struct pod_container *c, const struct js
         int64_t grace = json_int_at(from, "terminationGracePeriodSeconds", -1);
         c->probes[i] = (struct pod_probe){
             .handler = handler_of(p, from, container),
-            .delay_s = seconds_of(from, "initialDelaySeconds", 0, 0),
-            .period_s = seconds_of(from, "periodSeconds", 10, 1),
-            .timeout_s = seconds_of(from, "timeoutSeconds", 1, 1),
-            .success_threshold = seconds_of(from, "successThreshold", 1, 1),
-            .failure_threshold = seconds_of(from, "failureThreshold", 3, 1),
+            .delay_s = seconds_of(from, "initialDelaySeconds", 0),
+            .period_s = seconds_of(from, "periodSeconds", 10),
+            .timeout_s = seconds_of(from, "timeoutSeconds", 1),
+            .success_threshold = seconds_of(from, "successThreshold", 1),
+            .failure_threshold = seconds_of(from, "failureThreshold", 3),
             .grace_ms = grace < 0 ? -1 : MIN(grace, SECONDS_MAX) * 1000,
         };
         probe_expand(p, c, c->probes[i].handler.command, &grown_bytes);

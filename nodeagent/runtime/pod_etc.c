@@ -91,8 +91,12 @@ static void read_node_file(struct resolver *r, struct slice file, bool searches_
             while ((word = next_word(&line)).size > 0)
                 add_option(r, word);
     }
-    while ((word = next_word(&searches)).size > 0)
-        add(&r->searches, slice_of(word.data, word.size - (slice_has_suffix(word, SLICE(".")) ? 1 : 0)));
+    while ((word = next_word(&searches)).size > 0) {
+        word.size -= slice_has_suffix(word, SLICE(".")) ? 1 : 0;
+        r->searches.cut |= word.size > RESOLVER_DOMAIN_BYTES_MAX;
+        if (word.size <= RESOLVER_DOMAIN_BYTES_MAX)
+            add(&r->searches, word);
+    }
 }
 
 static void read_config(struct resolver *r, const struct json *config)
@@ -113,7 +117,8 @@ static void read_config(struct resolver *r, const struct json *config)
 
 static void use_cluster(struct resolver *r, const struct pod_etc_options *o)
 {
-    add(&r->servers, slice_str(o->cluster_dns));
+    for (struct slice rest = slice_str(o->cluster_dns); rest.size > 0;)
+        add(&r->servers, slice_trim(slice_cut(&rest, ',')));
     add(&r->searches, slice_str(arena_printf(&r->arena, "%s.svc.%s", o->pod->namespace, o->cluster_domain)));
     add(&r->searches, slice_str(arena_printf(&r->arena, "svc.%s", o->cluster_domain)));
     add(&r->searches, slice_str(o->cluster_domain));

@@ -9,12 +9,13 @@
 #define RESOLVER_SERVERS_MAX 3 /* resolv.conf(5) reads no more */
 #define RESOLVER_SEARCHES_MAX 32
 #define RESOLVER_SEARCH_BYTES_MAX 2048
+#define RESOLVER_DOMAIN_BYTES_MAX 253 /* glibc 2.28 aborts on a longer one */
 #define RESOLVER_OPTIONS_MAX 32
 
 struct pod_etc_options {
     const struct pod *pod;
     const char *address;                     /* of the pod */
-    const char *cluster_dns, *cluster_domain; /* cluster_dns NULL or "": the cluster has no DNS */
+    const char *cluster_dns, *cluster_domain; /* cluster_dns: addresses with commas; NULL or "": none */
     struct slice node_file;                  /* the node's own /etc/hosts or /etc/resolv.conf */
 };
 

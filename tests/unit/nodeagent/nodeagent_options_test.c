@@ -158,7 +158,7 @@ static void a_kubelet_configuration_takes_effect(void **state)
         "authentication: {anonymous: {enabled: false}, webhook: {cacheTTL: 0s, enabled: true}, x509: {clientCAFile: "
         "/etc/kubernetes/pki/ca.crt}}\n"
         "authorization: {mode: Webhook, webhook: {cacheAuthorizedTTL: 0s}}\ncgroupDriver: systemd\nclusterDNS: "
-        "[10.96.0.10]\n"
+        "[169.254.20.10, 10.96.0.10]\n"
         "containerRuntimeEndpoint: ''\ncpuManagerReconcilePeriod: 0s\ncrashLoopBackOff: {}\nfileCheckFrequency: 0s\n"
         "healthzBindAddress: 127.0.0.1\nhealthzPort: 10248\nlogging: {flushFrequency: 0, options: {json: "
         "{infoBufferSize: '0'}}}\n"
@@ -183,7 +183,7 @@ static void a_kubelet_configuration_takes_effect(void **state)
     assert_int_equal(a.manifests_every_ms, 20000);
     assert_int_equal(a.reserved.cpu_milli, 1000);
     assert_string_equal(a.manifests, "/etc/kubernetes/manifests");
-    assert_string_equal(a.cluster_dns, "10.96.0.10");
+    assert_string_equal(a.cluster_dns, "169.254.20.10,10.96.0.10");
     assert_string_equal(o.listen, "0.0.0.0:1234");
     assert_string_equal(o.listen_http, "127.0.0.1:10248");
     assert_true(a.policy.limited_swap && a.fails_with_swap);

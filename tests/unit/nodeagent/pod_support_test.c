@@ -276,6 +276,32 @@ static void an_unmasked_proc_and_names_of_the_pod(void **state)
     pod_free(p);
 }
 
+static void a_resolver_has_all_cluster_servers_and_no_overlong_domain(void **state)
+{
+    (void)state;
+    struct buf resolver = {0};
+    struct pod *p = parsed(WITH("\"tty\":false"));
+    char *node_file = mem_printf("search %0254d a.example\n", 0);
+    const struct pod_etc_options o = {
+        .pod = p, .cluster_dns = "169.254.20.10,10.96.0.10", .cluster_domain = "c", .node_file = slice_str(node_file)};
+
+    assert_non_null(pod_resolver_build(&o, &resolver));
+    assert_non_null(strstr(resolver.data, " svc.c c a.example\nnameserver 169.254.20.10\nnameserver 10.96.0.10\n"));
+
+    mem_free(node_file);
+    buf_release(&resolver);
+    pod_free(p);
+}
+
+static void a_zero_in_a_manifests_probe_is_the_default(void **state)
+{
+    (void)state;
+    struct pod *p = parsed(WITH("\"livenessProbe\":{\"tcpSocket\":{\"port\":1},\"periodSeconds\":0,\"failureThreshold\":0}"));
+    assert_int_equal(p->containers[0].probes[POD_PROBE_LIVENESS].period_s, 10);
+    assert_int_equal(p->containers[0].probes[POD_PROBE_LIVENESS].failure_threshold, 3);
+    pod_free(p);
+}
+
 static void files_of_variables_are_parsed_as_by_a_kubelet(void **state)
 {
     (void)state;
@@ -305,6 +331,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(unsafe_sysctls_need_the_allowlist),
         cmocka_unit_test(an_unmasked_proc_and_names_of_the_pod),
+        cmocka_unit_test(a_resolver_has_all_cluster_servers_and_no_overlong_domain),
+        cmocka_unit_test(a_zero_in_a_manifests_probe_is_the_default),
         cmocka_unit_test(files_of_variables_are_parsed_as_by_a_kubelet),
         cmocka_unit_test(selinux_labels),
         cmocka_unit_test(apparmor_profiles),
