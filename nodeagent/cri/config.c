@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "common/kube/amounts.h"
 #include "common/kube/fields.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/cri/messages.h"
@@ -111,6 +112,40 @@ static bool has_privileged(const struct pod *p)
     return false;
 }
 
+static struct json *limits_of(struct json_doc *d, const struct pod_resources *has)
+{
+    struct json *r = json_new_object(d);
+    json_set_int(d, r, "cpu_period", OCI_CPU_PERIOD_US);
+    json_set_int(d, r, "cpu_shares",
+                 oci_cpu_shares(has->cpu_request_milli < 0 ? has->cpu_limit_milli : has->cpu_request_milli));
+    if (has->cpu_limit_milli > 0)
+        json_set_int(d, r, "cpu_quota", oci_cpu_quota_us(has->cpu_limit_milli));
+    if (has->memory_limit_bytes > 0)
+        json_set_int(d, r, "memory_limit_in_bytes", has->memory_limit_bytes);
+    return r;
+}
+
+/* Kata sizes its virtual machine by these. Unlike the pod's cgroup, they count the limits of only some containers. */
+static void put_totals(struct json_doc *d, struct json *platform, const struct pod *p)
+{
+    static const char *const kinds[] = {"requests", "limits"};
+    struct arena arena = {0};
+    struct json *sums = json_new_object(d);
+    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
+        const struct amounts sum = pod_amounts(&arena, json_get(p->tree, "spec"), kinds[i], false);
+        json_set(d, sums, kinds[i], amounts_to_json(&sum, d));
+    }
+
+    const struct pod_resources totals = pod_resources_read(sums);
+    const struct pod_resources overhead = {.cpu_request_milli = p->overhead_cpu_milli,
+                                           .cpu_limit_milli = p->overhead_cpu_milli,
+                                           .memory_limit_bytes = p->overhead_memory_bytes};
+    json_set(d, platform, "resources", limits_of(d, &totals));
+    if (json_at(p->tree, "spec.overhead") != NULL)
+        json_set(d, platform, "overhead", limits_of(d, &overhead));
+    arena_clear(&arena);
+}
+
 struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_options *o)
 {
     const struct pod *p = o->pod;
@@ -129,6 +164,7 @@ struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_opti
         json_set(d, config, "annotations", json_copy(d, annotations));
     struct json *platform = json_ensure_object(d, config, "linux");
     json_set_str(d, platform, "cgroup_parent", o->cgroup);
+    put_totals(d, platform, p);
     for (size_t i = 0; i < p->sysctl_count; i++)
         json_set_str(d, json_ensure_object(d, platform, "sysctls"), p->sysctls[i].name, p->sysctls[i].value);
     struct json *security = json_ensure_object(d, platform, "security_context");
@@ -299,15 +335,8 @@ static int put_security(struct json_doc *d, struct json *security, const struct 
 struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const struct pod_container *c,
                                   const struct host_facts *host)
 {
-    struct json *r = json_new_object(d);
     const struct pod_resources has = pod_container_limits(c);
-    json_set_int(d, r, "cpu_period", OCI_CPU_PERIOD_US);
-    json_set_int(d, r, "cpu_shares",
-                 oci_cpu_shares(has.cpu_request_milli < 0 ? has.cpu_limit_milli : has.cpu_request_milli));
-    if (has.cpu_limit_milli > 0)
-        json_set_int(d, r, "cpu_quota", oci_cpu_quota_us(has.cpu_limit_milli));
-    if (has.memory_limit_bytes > 0)
-        json_set_int(d, r, "memory_limit_in_bytes", has.memory_limit_bytes);
+    struct json *r = limits_of(d, &has);
     if (oci_swap_limit(c, host) > 0)
         json_set_int(d, r, "memory_swap_limit_in_bytes", oci_swap_limit(c, host));
     if (host->cgroup_v2)

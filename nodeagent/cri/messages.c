@@ -118,10 +118,25 @@ static const struct protobuf_field sandbox_security_fields[] = {
     {0},
 };
 static const struct protobuf_message sandbox_security = {"LinuxSandboxSecurityContext", sandbox_security_fields};
+GRPC_MESSAGE(page_limit, "HugepageLimit", GRPC_STRING(1, "page_size"), GRPC_INT(2, "limit"));
+static const struct protobuf_field resources_fields[] = {
+    {.number = 1, .name = "cpu_period", .type = PROTOBUF_INT},
+    {.number = 2, .name = "cpu_quota", .type = PROTOBUF_INT},
+    {.number = 3, .name = "cpu_shares", .type = PROTOBUF_INT},
+    {.number = 4, .name = "memory_limit_in_bytes", .type = PROTOBUF_INT},
+    {.number = 5, .name = "oom_score_adj", .type = PROTOBUF_INT},
+    GRPC_OBJECTS(8, "hugepage_limits", page_limit),
+    {.number = 9, .name = "unified", .type = PROTOBUF_MAP},
+    {.number = 10, .name = "memory_swap_limit_in_bytes", .type = PROTOBUF_INT},
+    {0},
+};
+static const struct protobuf_message resources = {"LinuxContainerResources", resources_fields};
 static const struct protobuf_field linux_sandbox_fields[] = {
     {.number = 1, .name = "cgroup_parent"},
     {.number = 2, .name = "security_context", .type = PROTOBUF_MESSAGE, .message = &sandbox_security},
     {.number = 3, .name = "sysctls", .type = PROTOBUF_MAP},
+    {.number = 4, .name = "overhead", .type = PROTOBUF_MESSAGE, .message = &resources},
+    {.number = 5, .name = "resources", .type = PROTOBUF_MESSAGE, .message = &resources},
     {0},
 };
 static const struct protobuf_message linux_sandbox = {"LinuxPodSandboxConfig", linux_sandbox_fields};
@@ -238,19 +253,6 @@ static const struct protobuf_field device_fields[] = {
 };
 static const struct protobuf_message device = {"Device", device_fields};
 GRPC_MESSAGE(cdi_device, "CDIDevice", GRPC_STRING(1, "name"));
-GRPC_MESSAGE(page_limit, "HugepageLimit", GRPC_STRING(1, "page_size"), GRPC_INT(2, "limit"));
-static const struct protobuf_field resources_fields[] = {
-    {.number = 1, .name = "cpu_period", .type = PROTOBUF_INT},
-    {.number = 2, .name = "cpu_quota", .type = PROTOBUF_INT},
-    {.number = 3, .name = "cpu_shares", .type = PROTOBUF_INT},
-    {.number = 4, .name = "memory_limit_in_bytes", .type = PROTOBUF_INT},
-    {.number = 5, .name = "oom_score_adj", .type = PROTOBUF_INT},
-    GRPC_OBJECTS(8, "hugepage_limits", page_limit),
-    {.number = 9, .name = "unified", .type = PROTOBUF_MAP},
-    {.number = 10, .name = "memory_swap_limit_in_bytes", .type = PROTOBUF_INT},
-    {0},
-};
-static const struct protobuf_message resources = {"LinuxContainerResources", resources_fields};
 static const struct protobuf_field capabilities_fields[] = {
     {.number = 1, .name = "add_capabilities", .repeated = true},
     {.number = 2, .name = "drop_capabilities", .repeated = true},
