@@ -22,9 +22,9 @@
 
 #define CHECK_MS 10000
 #define RECLAIM_WAIT_MS (2 * SHORTAGE_LASTS_MS) /* the longest that evictions wait for deleted volumes to go */
-#define FILES_TIMEOUT_MS 120000
-#define LAYERS_WAIT_MS 1000 /* until the next check, while the runtime reports its writable layers */
-#define LAYERS_LAG_MS 30000 /* the longest wait for sizes that the runtime has measured during the shortage */
+#define FILES_TIMEOUT_MS 1800000 /* millions of files take minutes, and without a result no pod is evicted */
+#define LAYERS_WAIT_MS 1000      /* until the next check, while the runtime reports its writable layers */
+#define LAYERS_LAG_MS 30000      /* the longest wait for sizes that the runtime has measured during the shortage */
 /* How long a pod may take to free its resources before the next one is evicted. The first is a kubelet's. */
 #define MEMORY_FREED_MS 30000
 #define FILES_FREED_MS 600000
