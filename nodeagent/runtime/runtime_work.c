@@ -292,6 +292,26 @@ int runtime_work_etc_write(struct runtime_work *w)
     return rv;
 }
 
+/* A container in the host's network may have crashed because the node's file lacked a name. Running containers keep
+ * the former file. */
+static void hosts_follow_node(struct runtime_work *w)
+{
+    struct buf node = {0}, hosts = {0};
+    struct host_stat of_node, of_pod;
+    const char *path = runtime_work_pod_directory(w, "/etc/hosts");
+    if (host_stat("/etc/hosts", &of_node) < 0 || host_stat(path, &of_pod) < 0 ||
+        of_node.changed_ns <= of_pod.changed_ns)
+        return;
+
+    if (host_read_file("/etc/hosts", 0, RUNTIME_STATE_BYTES_MAX, &node, NULL) == 0) {
+        pod_hosts_build(&(struct pod_etc_options){.pod = w->request->pod, .node_file = buf_slice(&node)}, &hosts);
+        (void)host_write_file(path, buf_slice(&hosts), 0644, NULL); /* the former file still works */
+    }
+
+    buf_release(&node);
+    buf_release(&hosts);
+}
+
 /* --- helpers: removing, and the slow part of volumes --- */
 
 static void on_helped(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -598,6 +618,8 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
     unsigned attempt = w->request->attempt;
     struct host_stat st;
     size_t n = 0;
+    if (p->host_network && attempt > 0)
+        hosts_follow_node(w);
     if (host_stat(directory, &st) == 0) {
         const struct log_link link = log_link_of(w, name, attempt); /* the container gets a new ID */
         log_links_remove(&link);

@@ -64,6 +64,7 @@ struct pod_observed_container {
     enum pod_hook_state pre_stop;
     uint64_t stop_at_ms, term_at_ms;         /* monotonic: when its end began, when TERM was sent */
     uint64_t started_at_ms;                  /* monotonic, 0 when it was found running */
+    uint64_t image_at_ms;            /* monotonic: when `image_ready` was last set */
     struct pod_backoff start_backoff, image_backoff;
     char reason[64], message[ERR_MESSAGE_MAX]; /* why it waits; "" when nothing special */
     char container_id[160], image_id[IMAGE_DIGEST_REF_SIZE];

@@ -80,6 +80,8 @@ void worker_containers_started(struct pod_worker *w, int status, const struct er
     }
     bool config = status == ERR_INVALID;
     c->fetched = false;
+    /* The image may be the cause and get a new version, or it may be removed during a long wait. */
+    c->image_ready &= worker_now_ms(w) - c->image_at_ms < POD_RETRY_MS;
     c->start_backoff.failed_at_ms = worker_now_ms(w);
     c->start_backoff.retry_at_ms = worker_now_ms(w) + (config ? CONFIG_RETRY_MS : POD_RETRY_MS);
     worker_containers_set_reason(c, config ? "CreateContainerConfigError" : "CreateContainerError", why->message);

@@ -49,8 +49,10 @@ void worker_images_got(struct pod_worker *w, int status, const struct err *why)
     struct pod_observed_container *c = &w->observed.containers[w->action.index];
     if (status == 0) {
         c->image_ready = true;
+        c->image_at_ms = worker_now_ms(w);
         c->image_backoff = (struct pod_backoff){0};
-        c->reason[0] = c->message[0] = '\0';
+        if (!slice_has_prefix(slice_str(c->reason), SLICE("CreateContainer"))) /* the next start may fail again */
+            c->reason[0] = c->message[0] = '\0';
         worker_event(w, spec->name, false, "Pulled",
                      w->call.pulled
                          ? "Successfully pulled image \"%s\""
