@@ -42,6 +42,8 @@ struct nodeagent {
     struct runtime_oci *oci; /* its own; NULL: `cri` is there, and `images` NULL */
     struct runtime_cri *cri;
     bool runtime_was_down;
+    struct timer import_check;
+    int64_t imported_ns; /* when the index of imported images last changed */
     struct netns_repair *netns_repair;
     void (*runtime_closed)(void *arg);
     void (*report_closed)(void *arg); /* set while closing waits for the monitor */

@@ -8,10 +8,13 @@
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/container_id.h"
 #include "nodeagent/image/credential_providers.h"
+#include "nodeagent/runtime/image_node.h"
 #include "nodeagent/runtime/netns_repair.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/node/runtime_monitor.h"
+
+#define IMPORT_CHECK_MS 2000
 
 /* --- the built-in runtime --- */
 
@@ -96,6 +99,24 @@ static void on_changed(void *arg)
 }
 
 /* --- both --- */
+
+/* `keelson image import` does not talk to the agent. A pod that waits for the image would sit out its back-off. */
+static void on_import_check(struct timer *t)
+{
+    struct nodeagent *a = container_of(t, struct nodeagent, import_check);
+    char *index = mem_printf("%s/%s/index.json", a->root, a->cri != NULL ? IMAGE_PINNED : IMAGE_IMPORTED);
+    struct host_stat st;
+    const bool has_changed = host_stat(index, &st) == 0 && st.changed_ns != a->imported_ns;
+    mem_free(index);
+    loop_timer_start(&a->env->loop, t, IMPORT_CHECK_MS);
+    if (!has_changed)
+        return;
+
+    struct map_entry *e;
+    a->imported_ns = st.changed_ns;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        pod_worker_retry(e->value);
+}
 
 int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
                        struct err *reterr)
@@ -202,6 +223,8 @@ void agent_runtime_report(struct nodeagent *a)
                                               .has_default_handler = a->default_handler != NULL,
                                               .checked = on_checked,
                                               .arg = a};
+    timer_init(&a->import_check, on_import_check);
+    loop_timer_start(&a->env->loop, &a->import_check, 0);
     if (a->cri == NULL)
         a->monitor = runtime_monitor_new(&o);
     /* else on_changed */
@@ -219,6 +242,7 @@ static void on_monitor_stopped(void *arg)
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg))
 {
     a->report_closed = closed;
+    loop_timer_stop(&a->env->loop, &a->import_check);
     if (a->monitor != NULL)
         runtime_monitor_stop(a->monitor, on_monitor_stopped);
     else

@@ -132,3 +132,9 @@ kubectl run late --image shop:1 --image-pull-policy Never >/dev/null || fail "ru
 is_missing() { kubectl get pod late | grep ErrImageNeverPull; }
 until_true 20 "a pod no longer finds it" is_missing
 runs demo node-1 keelson/demo:1 1
+
+step "an import ends the back-off of a pod that waits for the image"
+until_output 30 "its back-off has grown to 20 s" '^[2-9]$' \
+    kubectl get events --field-selector involvedObject.name=late,reason=ErrImageNeverPull -o 'jsonpath={.items[*].count}'
+imports docker.io/library/shop:1 1.tar --name shop:1
+until_output 12 "it starts" Running kubectl get pod late
