@@ -29,7 +29,7 @@ struct pod_disk {
     char *labels; /* for a PVC's metrics; NULL: not a PVC */
     enum disk_kind kind;
     bool busy;
-    uint64_t seen, due_ms; /* seen: the latest refresh that found its pod running */
+    uint64_t seen, due_ms; /* seen: the latest refresh that found it */
     struct usage_filesystem usage;
     struct grpc_query *query;
     char *source;         /* for a PVC that is not a CSI volume: its path or server */
@@ -149,17 +149,17 @@ static void see_pod(struct disk_stats *s, const struct pod_worker *w)
     const struct pod *p = pod_worker_pod(w);
     const char *root = s->agent->root;
     struct pod_disk *d;
-    bool runs = false;
+    bool has_mounted = false; /* also between restarts: a full volume is often why no container runs */
     for (size_t i = 0; p != NULL && i < p->container_count; i++) {
         const char *name = p->containers[i].name;
+        has_mounted |= pod_worker_has_sandbox(w) && pod_worker_started_ms(w, name) > 0;
         if (!pod_worker_runs(w, name))
             continue;
-        runs = true;
         see_rootfs(s, w, name);
         if ((d = disk_see(s, p, DISK_LOGS, name)) != NULL)
             d->path = runtime_log_directory(root, p->namespace, p->name, p->uid, name);
     }
-    for (size_t i = 0; runs && i < p->volume_count; i++) {
+    for (size_t i = 0; has_mounted && i < p->volume_count; i++) {
         const struct pod_volume *v = &p->volumes[i];
         if (v->kind == POD_VOLUME_CLAIM)
             see_claim(s, w, v);

@@ -130,10 +130,33 @@ static void read_pressure(const char *path, struct usage_entry *e)
     buf_release(&text);
 }
 
+/* A missing file means that the kernel does not account for swap. */
+static struct usage_swap read_swap(const char *path)
+{
+    const int version = host_cgroup_version();
+    struct buf used = {0}, limit = {0};
+    struct usage_swap swap;
+    if (*path == '\0') {
+        (void)host_read_file("/proc/meminfo", 0, PROC_BYTES_MAX, &used, NULL);
+        swap = usage_read_node_swap(buf_slice(&used));
+    } else {
+        (void)host_cgroup_read("memory", path, version == 2 ? "memory.swap.current" : "memory.stat", &used, NULL);
+        (void)host_cgroup_read("memory", path, version == 2 ? "memory.swap.max" : "memory.memsw.limit_in_bytes", &limit,
+                               NULL);
+        swap = usage_read_swap(version, buf_slice(&used), buf_slice(&limit));
+    }
+
+    buf_release(&used);
+    buf_release(&limit);
+    return swap;
+}
+
 /* False: the cgroup cannot be read. */
 static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
 {
     const bool read = read_cgroup(path, &e->reading);
+    if (read && ret != NULL)
+        e->swap = read_swap(path);
     if (read && ret != NULL && ret->wants_pressure)
         read_pressure(path, e);
     if (read)
@@ -180,12 +203,15 @@ void stats_measure_node(struct stats *s, struct usage_report *ret)
 void stats_measure_system(struct stats *s, struct usage_report *ret)
 {
     struct usage_entry agent = {.container = "kubelet", .started_ms = s->started_ms};
-    struct usage_entry runtime = {.container = "runtime"}, pods = {.container = "pods"};
+    struct usage_entry runtime = {.container = "runtime", .started_ms = s->booted_ms};
+    struct usage_entry pods = {.container = "pods", .started_ms = s->booted_ms};
     char *path = cgroup_below(agent_runtime_cgroup_root(s->agent), "kubepods");
     if (process_usage_of_agent(&agent.reading))
         record(s, agent.container, &agent, ret);
     if (process_usage_of_runtime(&s->runtime, s->agent, &runtime.reading))
         record(s, runtime.container, &runtime, ret);
+    if (ret != NULL)
+        pods.swap = read_swap(path);
     if (ret != NULL && ret->wants_pressure)
         read_pressure(path, &pods);
     if (read_cgroup(path, &pods.reading))
@@ -203,6 +229,18 @@ bool stats_read_pod_memory(const struct nodeagent *a, const struct pod *p, struc
     mem_free(path);
     buf_release(&text);
     return read;
+}
+
+bool stats_count_processes(const char *cgroup, struct buf *text, uint64_t *ret)
+{
+    buf_reset(text);
+    if (host_cgroup_read("pids", cgroup, "cgroup.procs", text, NULL) < 0)
+        return false;
+
+    *ret = 0;
+    for (size_t i = 0; i < text->size; i++)
+        *ret += text->data[i] == '\n';
+    return true;
 }
 
 /* --- periodic sampling --- */

@@ -70,6 +70,14 @@ bool usage_read_cgroup_memory(int cgroup_version, struct slice charged, struct s
            usage_read_memory(cgroup_version, charged, stat, &ret->memory_bytes);
 }
 
+struct usage_swap usage_read_swap(int cgroup_version, struct slice used, struct slice limit)
+{
+    struct usage_swap s = {0};
+    s.known = cgroup_version == 2 ? number_of(used, &s.used_bytes) : usage_line(used, "total_swap", &s.used_bytes);
+    s.is_limited = s.known && number_of(limit, &s.limit_bytes) && s.limit_bytes < NO_LIMIT_BYTES;
+    return s;
+}
+
 /* --- files of /proc --- */
 
 static struct slice next_word(struct slice *rest)
@@ -103,6 +111,15 @@ bool usage_read_node_memory(struct slice meminfo, struct slice vmstat, struct us
     (void)usage_line(vmstat, "pgfault", &ret->page_faults);
     (void)usage_line(vmstat, "pgmajfault", &ret->major_page_faults);
     return true;
+}
+
+struct usage_swap usage_read_node_swap(struct slice meminfo)
+{
+    uint64_t total, unused;
+    if (!bytes_line(meminfo, "SwapTotal", &total) || !bytes_line(meminfo, "SwapFree", &unused))
+        return (struct usage_swap){0};
+    return (struct usage_swap){
+        .known = true, .is_limited = true, .used_bytes = total - MIN(total, unused), .limit_bytes = total};
 }
 
 /* The fields have the numbers of proc(5). The second one is the program's name, which may contain any character. */
@@ -298,7 +315,7 @@ void usage_report_release(struct usage_report *r)
 }
 
 enum subject { OF_NODE, OF_SYSTEM, OF_POD, OF_CONTAINER };
-enum value { CPU, MEMORY, STARTED };
+enum value { CPU, MEMORY, STARTED, SWAP, SWAP_LIMIT };
 
 static const struct metric_row {
     const char *name, *type, *help;
@@ -309,10 +326,14 @@ static const struct metric_row {
     {"container_memory_working_set_bytes", "gauge", "Working set of the container", OF_CONTAINER, MEMORY},
     {"container_start_time_seconds", "gauge", "Start time of the container since the Unix epoch", OF_CONTAINER,
      STARTED},
+    {"container_swap_limit_bytes", "gauge", "Swap that the container may use", OF_CONTAINER, SWAP_LIMIT},
+    {"container_swap_usage_bytes", "gauge", "Swap that the container uses", OF_CONTAINER, SWAP},
     {"node_cpu_usage_seconds_total", "counter", "CPU time that the node has used", OF_NODE, CPU},
     {"node_memory_working_set_bytes", "gauge", "Working set of the node", OF_NODE, MEMORY},
+    {"node_swap_usage_bytes", "gauge", "Swap that the node uses", OF_NODE, SWAP},
     {"pod_cpu_usage_seconds_total", "counter", "CPU time that the pod has used", OF_POD, CPU},
     {"pod_memory_working_set_bytes", "gauge", "Working set of the pod", OF_POD, MEMORY},
+    {"pod_swap_usage_bytes", "gauge", "Swap that the pod uses", OF_POD, SWAP},
 };
 
 static enum subject subject_of(const struct usage_entry *e)
@@ -325,6 +346,9 @@ static enum subject subject_of(const struct usage_entry *e)
 /* Kubernetes names need no escaping. */
 static void print_sample(const struct metric_row *row, const struct usage_entry *e, struct buf *out)
 {
+    if ((row->value == SWAP && !e->swap.known) || (row->value == SWAP_LIMIT && !e->swap.is_limited))
+        return;
+
     buf_append_str(out, row->name);
     if (row->of == OF_CONTAINER)
         buf_printf(out, "{container=\"%s\",namespace=\"%s\",pod=\"%s\"}", e->container, e->namespace, e->pod);
@@ -335,6 +359,8 @@ static void print_sample(const struct metric_row *row, const struct usage_entry 
                    e->reading.cpu_ns % 1000000000 / 1000);
     else if (row->value == MEMORY)
         buf_printf(out, " %" PRIu64, e->reading.memory_bytes);
+    else if (row->value == SWAP || row->value == SWAP_LIMIT)
+        buf_printf(out, " %" PRIu64, row->value == SWAP ? e->swap.used_bytes : e->swap.limit_bytes);
     else
         buf_printf(out, " %" PRId64 ".%03" PRId64, e->started_ms / 1000, e->started_ms % 1000);
     buf_printf(out, " %" PRId64 "\n", e->at_ms);
@@ -367,6 +393,17 @@ static void print_pressure(const struct usage_pressure *p, struct buf *out)
     }
 }
 
+static void print_swap(const struct usage_swap *s, const char *time, struct buf *out)
+{
+    if (!s->known)
+        return;
+
+    buf_printf(out, ",\"swap\":{\"time\":\"%s\",", time);
+    if (s->is_limited)
+        buf_printf(out, "\"swapAvailableBytes\":%" PRIu64 ",", s->limit_bytes - MIN(s->limit_bytes, s->used_bytes));
+    buf_printf(out, "\"swapUsageBytes\":%" PRIu64 "}", s->used_bytes);
+}
+
 /* `windowMilliseconds`, the interval of usageNanoCores, is an extension: a kubelet does not report it. */
 static void print_usage(const struct usage_entry *e, struct buf *out)
 {
@@ -395,6 +432,7 @@ static void print_usage(const struct usage_entry *e, struct buf *out)
         buf_printf(out, "},\"io\":{\"time\":\"%s\"", time);
     print_pressure(&e->pressure[USAGE_IO], out);
     buf_append_char(out, '}');
+    print_swap(&e->swap, time, out);
     buf_append_slice(out, slice_str(e->more));
 }
 

@@ -17,6 +17,15 @@ struct usage_reading {
     uint64_t limit_bytes; /* 0: none */
 };
 
+struct usage_swap {
+    bool known, is_limited;
+    uint64_t used_bytes, limit_bytes;
+};
+/* `used` is memory.swap.current, or memory.stat in version 1. `limit` is memory.swap.max or
+ * memory.memsw.limit_in_bytes. */
+struct usage_swap usage_read_swap(int cgroup_version, struct slice used, struct slice limit);
+struct usage_swap usage_read_node_swap(struct slice meminfo);
+
 /* These parse a cgroup's files, and return false if the value is missing. The working set is the charged memory
  * minus the inactive page cache. */
 bool usage_read_cpu(int cgroup_version, struct slice text, uint64_t *ret_ns);
@@ -83,6 +92,7 @@ struct usage_entry {
     int64_t at_ms, started_ms;         /* wall time; started_ms 0: not known */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
+    struct usage_swap swap;
     struct usage_pressure pressure[USAGE_RESOURCES];
     char *more; /* further members of its summary, each after a comma; owned by the report; NULL: none */
 };

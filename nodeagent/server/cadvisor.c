@@ -11,6 +11,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/node/disk_stats.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/node/pod_walk.h"
@@ -49,10 +50,18 @@ enum figure {
     MEMORY_PEAK,
     OOM_KILLS,
     THREADS,
+    THREADS_MAX,
+    PROCESSES,
+    CPU_USER_US,
+    CPU_SYSTEM_US,
+    CPU_SHARES,
+    MEMORY_MAPPED,
+    MEMORY_LIMIT_HITS,
     FIGURES
 };
 
 #define DEVICES_MAX 16   /* devices per container */
+#define TICK_US 10000    /* the unit of cpuacct.stat */
 #define PERIOD_US 100000 /* as in the runtime's configuration (oci_spec.c) */
 
 static const struct {
@@ -92,6 +101,13 @@ static const struct {
     [MEMORY_PEAK] = {"memory_max_usage_bytes", "Highest memory usage so far", 0},
     [OOM_KILLS] = {"oom_events_total", "Processes that were killed for lack of memory", 0},
     [THREADS] = {"threads", "Threads in the container", 0},
+    [THREADS_MAX] = {"threads_max", "Thread limit of the container, 0 where there is none", 0},
+    [PROCESSES] = {"processes", "Processes in the container", 0},
+    [CPU_USER_US] = {"cpu_user_seconds_total", "Cumulative cpu time consumed in user mode", 1000000},
+    [CPU_SYSTEM_US] = {"cpu_system_seconds_total", "Cumulative cpu time consumed in the kernel", 1000000},
+    [CPU_SHARES] = {"spec_cpu_shares", "CPU shares of the container", 0},
+    [MEMORY_MAPPED] = {"memory_mapped_file", "Bytes of mapped files", 0},
+    [MEMORY_LIMIT_HITS] = {"memory_failcnt", "Number of times that the memory usage reached the limit", 0},
 };
 
 struct row {
@@ -132,6 +148,10 @@ static void read_cpu(struct row *r, const char *path, struct buf *text)
     if (read_file("cpuacct", path, version == 2 ? "cpu.stat" : "cpuacct.usage", text) &&
         usage_read_cpu(version, buf_slice(text), &n))
         set(r, CPU_NS, n);
+    if (version == 2 || read_file("cpuacct", path, "cpuacct.stat", text)) {
+        read_line(r, CPU_USER_US, text, version == 2 ? "user_usec" : "user", version == 2 ? 1 : TICK_US);
+        read_line(r, CPU_SYSTEM_US, text, version == 2 ? "system_usec" : "system", version == 2 ? 1 : TICK_US);
+    }
     if (version != 2 && !read_file("cpu", path, "cpu.stat", text))
         return;
     read_line(r, CPU_PERIODS, text, "nr_periods", 1);
@@ -151,6 +171,7 @@ static void read_memory(struct row *r, const char *path, struct buf *text)
             set(r, MEMORY_WORKING_SET, n);
         read_line(r, MEMORY_RSS, text, version == 2 ? "anon" : "total_rss", 1);
         read_line(r, MEMORY_CACHE, text, version == 2 ? "file" : "total_cache", 1);
+        read_line(r, MEMORY_MAPPED, text, version == 2 ? "file_mapped" : "total_mapped_file", 1);
         read_line(r, MEMORY_SWAP, text, "total_swap", 1);
     }
     if (version == 2 && read_file("memory", path, "memory.swap.current", text))
@@ -165,8 +186,21 @@ static void read_peaks(struct row *r, const char *path, struct buf *text)
         set(r, MEMORY_PEAK, strtoull(text->data, NULL, 10));
     if (read_file("memory", path, version == 2 ? "memory.events" : "memory.oom_control", text))
         read_line(r, OOM_KILLS, text, "oom_kill", 1);
+    if (version == 2)
+        read_line(r, MEMORY_LIMIT_HITS, text, "max", 1);
+    else if (read_file("memory", path, "memory.failcnt", text))
+        set(r, MEMORY_LIMIT_HITS, strtoull(text->data, NULL, 10));
+}
+
+static void read_tasks(struct row *r, const char *path, struct buf *text)
+{
+    uint64_t count;
     if (read_file("pids", path, "pids.current", text))
         set(r, THREADS, strtoull(text->data, NULL, 10));
+    if (read_file("pids", path, "pids.max", text))
+        set(r, THREADS_MAX, strtoull(text->data, NULL, 10)); /* "max" gives 0 */
+    if (stats_count_processes(path, text, &count))
+        set(r, PROCESSES, count);
 }
 
 /* Takes `labels`. Earlier rows may move. */
@@ -293,9 +327,12 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
         read_cpu(r, path, text);
         read_memory(r, path, text);
         read_peaks(r, path, text);
+        read_tasks(r, path, text);
         set(r, LAST_SEEN_MS, (uint64_t)clock_wall_ms(&a->env->clock));
         const struct pod_resources limits = pod_container_limits(c);
         set(r, MEMORY_LIMIT, (uint64_t)MAX(limits.memory_limit_bytes, (int64_t)0));
+        const int64_t request_milli = limits.cpu_request_milli < 0 ? limits.cpu_limit_milli : limits.cpu_request_milli;
+        set(r, CPU_SHARES, (uint64_t)oci_cpu_shares(request_milli));
         set(r, CPU_PERIOD, PERIOD_US);
         if (limits.cpu_limit_milli > 0)
             set(r, CPU_QUOTA, (uint64_t)limits.cpu_limit_milli * PERIOD_US / 1000);
@@ -319,7 +356,8 @@ static void measure(struct rows *all, const struct nodeagent *a, const struct po
 static void print_family(const struct rows *all, size_t f, struct buf *out)
 {
     const char *name = families[f].name;
-    const bool is_counter = slice_has_suffix(slice_str(name), SLICE("_total")) && f != FS_INODES;
+    const bool is_counter =
+        f == MEMORY_LIMIT_HITS || (slice_has_suffix(slice_str(name), SLICE("_total")) && f != FS_INODES);
     const char *label = f == CPU_NS ? ",cpu=\"total\"" : "";
     bool begun = false;
     for (size_t i = 0; i < all->count; i++) {

@@ -285,6 +285,21 @@ static void serve_health(const struct nodeagent *a, struct http_exchange *x)
     server_respond(x, ok ? 200 : 503, ok ? "ok" : "the pods of this node have not been listed yet");
 }
 
+/* kube-prometheus scrapes this, and would report the target as down. */
+static void serve_slis(const struct nodeagent *a, struct http_exchange *x)
+{
+    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; version=0.0.4; charset=utf-8")};
+    struct buf out = {0};
+    buf_printf(&out,
+               "# HELP kubernetes_healthcheck 1 if the health check passes, and 0 if it fails.\n"
+               "# TYPE kubernetes_healthcheck gauge\n"
+               "kubernetes_healthcheck{name=\"ping\",type=\"healthz\"} 1\n"
+               "kubernetes_healthcheck{name=\"pods-listed\",type=\"readyz\"} %d\n",
+               nodeagent_ready(a));
+    http_respond(x, 200, &type, 1, buf_slice(&out), NULL);
+    buf_release(&out);
+}
+
 /* `keelson` probes with the node's certificate, also while no API server could review the request. */
 static bool health_needs_review(const struct nodeagent *a, const struct net_peer *peer)
 {
@@ -323,6 +338,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_metrics(a, x);
     else if (slice_is(path, "/metrics/probes"))
         serve_probes(a, x);
+    else if (slice_is(path, "/metrics/slis"))
+        serve_slis(a, x);
     else if (slice_is(path, "/metrics/cadvisor"))
         cadvisor_serve(a, x);
     else if (slice_is(path, "/metrics/resource"))

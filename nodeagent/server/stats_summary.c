@@ -114,18 +114,35 @@ static void print_pod(const struct nodeagent *a, const struct pod *p, int64_t at
     print_filesystem("ephemeral-storage", ephemeral, out);
 }
 
-/* Adds details to the report's entries from `first` on, which belong to `p`, or to the node if `p` is NULL. */
-static void details_add(struct request *r, const struct pod *p, size_t first)
+static void print_processes(const struct nodeagent *a, const struct pod_worker *w, struct buf *text, struct buf *out)
+{
+    const struct pod *p = pod_worker_pod(w);
+    uint64_t sum = 0;
+    for (size_t i = 0; i < p->container_count; i++) {
+        if (!pod_worker_runs(w, p->containers[i].name))
+            continue;
+        char *cgroup = agent_runtime_cgroup(a, w, p->containers[i].name);
+        uint64_t count;
+        if (stats_count_processes(cgroup, text, &count))
+            sum += count;
+        mem_free(cgroup);
+    }
+    buf_printf(out, ",\"process_stats\":{\"process_count\":%" PRIu64 "}", sum);
+}
+
+/* Adds details to the report's entries from `first` on, which belong to `w`, or to the node if `w` is NULL. */
+static void details_add(struct request *r, const struct pod_worker *w, size_t first)
 {
     struct nodeagent *a = r->walk.agent;
     const struct disk_stats *disks = stats_disks(a->stats);
     for (size_t i = first; r->form == STATS_WHOLE_SUMMARY && i < r->report.count; i++) {
         struct usage_entry *e = &r->report.entries[i];
         struct buf more = {0};
-        if (p == NULL) {
+        if (w == NULL) {
             print_node(a, e, &r->text, &more);
         } else if (e->container == NULL) {
-            print_pod(a, p, e->at_ms, &r->text, &more);
+            print_pod(a, pod_worker_pod(w), e->at_ms, &r->text, &more);
+            print_processes(a, w, &r->text, &more);
         } else {
             print_filesystem("rootfs", disk_stats_get(disks, e->uid, DISK_ROOTFS, e->container), &more);
             print_filesystem("logs", disk_stats_get(disks, e->uid, DISK_LOGS, e->container), &more);
@@ -149,7 +166,7 @@ static void visit(struct pod_walk *walk, const struct pod_worker *w)
     struct request *r = container_of(walk, struct request, walk);
     const size_t first = r->report.count;
     stats_measure_pod(walk->agent->stats, w, &r->report);
-    details_add(r, pod_worker_pod(w), first);
+    details_add(r, w, first);
 }
 
 static void respond(struct pod_walk *walk)

@@ -29,6 +29,7 @@ spec:
     command: [sh, -c, "[ -e /scratch/restarted ] || { head -c 2097152 /dev/urandom >/layer; head -c 1048576 /layer >/scratch/file; sync /layer; };
       echo written; touch /ready; until [ -e /exit ]; do sleep 0.2; done"]
     volumeMounts: [{name: data, mountPath: /data}, {name: scratch, mountPath: /scratch}]
+    resources: {requests: {cpu: 250m}}
     readinessProbe: {exec: {command: [test, -e, /ready]}, periodSeconds: 1}
 YAML
 until_true 30 "a pod" running app=web 1
@@ -110,6 +111,13 @@ for query in 'container_memory_working_set_bytes{id="/"}' 'container_last_seen{i
     'sum(container_network_receive_bytes_total{image!="",interface="eth0"})' 'count(container_oom_events_total)'; do
     until_true 20 "$query" has_value "$query"
 done
+for query in 'container_processes{pod="writer"} < 5' 'container_spec_cpu_shares{pod="writer"} == 256' \
+    'count(container_threads_max)' 'count(container_memory_failcnt)' 'count(container_memory_mapped_file)' \
+    'sum(container_cpu_user_seconds_total{container="main"}) + sum(container_cpu_system_seconds_total{container="main"})
+      > 0.5 * sum(container_cpu_usage_seconds_total{container="main",job="kubelet-cadvisor"})
+      < 2 * sum(container_cpu_usage_seconds_total{container="main",job="kubelet-cadvisor"})' 'count(node_swap_usage_bytes)'; do
+    until_true 20 "${query%%[\{ ]*}" has_value "$query"
+done
 until_true 20 "by container" has_value 'sum(container_cpu_usage_seconds_total{container!=""}) / sum(machine_cpu_cores)'
 
 step "what kube-prometheus' alerts select"
@@ -126,15 +134,19 @@ for query in "kubelet_volume_stats_capacity_bytes{namespace=\"default\",persiste
 done
 until_true 20 "probes" served /api/v1/nodes/node-1/proxy/metrics/probes \
     '^prober_probe_total\{container="main",namespace="default",pod="writer",pod_uid="[^"]+",probe_type="Readiness",result="successful"\} [1-9]'
+until_true 20 "health" served /api/v1/nodes/node-1/proxy/metrics/slis '^kubernetes_healthcheck.*"readyz"\} 1$'
 summary_has() { # condition for jq; $writer is that pod's entry
     kubectl get --raw /api/v1/nodes/node-1/proxy/stats/summary >"$work/summary" || return
     jq -e --argjson capacity "$capacity" '(.pods[] | select(.podRef.name == "writer")) as $writer | '"$1" "$work/summary" >/dev/null || { cat "$work/summary" && return 1; }
 }
 started=$(kubectl get pod writer -o 'jsonpath={.status.startTime}')
-until_true 20 "start times" summary_has "\$writer.startTime == \"$started\" and (.node.startTime | fromdate < now)"
+until_true 20 "start times" summary_has "\$writer.startTime == \"$started\" and
+    all(.node, .node.systemContainers[]; .startTime | fromdate < now)"
 until_true 20 "the summary" summary_has '.node.fs.capacityBytes == $capacity and (.node.network.interfaces | length > 0) and ($writer |
     .network.name == "eth0" and .volume[0].pvcRef.name == "data" and .volume[1].usedBytes >= 1048576 and .volume[1].usedBytes < 2097152 and
     .containers[0].rootfs.usedBytes >= 2097152 and .containers[0].logs.usedBytes > 0 and ."ephemeral-storage".usedBytes >= 3145728)'
+until_true 20 "processes and swap" summary_has \
+    '($writer.process_stats.process_count | . > 0 and . < 5) and .node.swap.swapUsageBytes >= 0'
 
 step "the writable layer of a restarted container is a new one"
 kubectl exec writer -- touch /scratch/restarted || fail "exec"
@@ -150,3 +162,16 @@ while IFS=$'\t' read -r title query; do
 done < <(jq -r '.panels[] | .title as $t | .targets[] | [$t, .expr] | join("\t")' examples/monitoring/dashboard.json)
 [ "$count" -ge 20 ] || fail "only $count panels were asked for"
 until_true 20 "two pods run" has_value 'sum(kubelet_running_pods) == 2'
+
+step "a claim has statistics while its pod's container is down"
+kubectl apply -f - >/dev/null <<'YAML' || fail "a pod that crashes"
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: full},
+  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: crashing}, spec: {
+  volumes: [{name: v, persistentVolumeClaim: {claimName: full}}],
+  containers: [{name: c, image: 'keelson/demo:1', command: ['false'], volumeMounts: [{name: v, mountPath: /v}]}]}}
+YAML
+until_output 30 "it has crashed" 'Error|CrashLoopBackOff' kubectl get pod crashing
+until_true 20 "its series" served /api/v1/nodes/node-1/proxy/metrics '^kubelet_volume_stats_used_bytes.*"full"'

@@ -76,6 +76,21 @@ static void reads_memory_figures(void **state)
     assert_false(usage_read_process(SLICE("7 (a) Z 1"), SLICE("State:\tZ\n"), &r));
 }
 
+static void reads_swap(void **state)
+{
+    (void)state;
+    struct usage_swap s = usage_read_swap(2, SLICE("4096\n"), SLICE("8192\n"));
+    assert_true(s.known && s.is_limited && s.used_bytes == 4096 && s.limit_bytes == 8192);
+    s = usage_read_swap(2, SLICE("0\n"), SLICE("max\n"));
+    assert_true(s.known && !s.is_limited);
+    s = usage_read_swap(1, SLICE("swap 1\ntotal_swap 7\n"), SLICE("9223372036854771712\n"));
+    assert_true(s.known && !s.is_limited && s.used_bytes == 7);
+    assert_false(usage_read_swap(1, SLICE("total_rss 5\n"), SLICE("")).known);
+
+    s = usage_read_node_swap(SLICE("SwapCached: 1 kB\nSwapTotal:  10 kB\nSwapFree:   6 kB\n"));
+    assert_true(s.known && s.used_bytes == 4096 && s.limit_bytes == 10240);
+}
+
 static struct usage_report report(void)
 {
     struct usage_report r = {.node = "n1"};
@@ -87,6 +102,7 @@ static struct usage_report report(void)
     c.reading = (struct usage_reading){.cpu_ns = 1250000000, .memory_bytes = 1024};
     c.nanocores = 250000000;
     c.window_ms = 15000;
+    c.swap = (struct usage_swap){.known = true, .is_limited = true, .used_bytes = 3, .limit_bytes = 10};
     usage_report_add(&r, &node);
     usage_report_add(&r, &pod);
     usage_report_add(&r, &c);
@@ -104,6 +120,9 @@ static void prints_prometheus_text(void **state)
         "\ncontainer_cpu_usage_seconds_total{container=\"c\",namespace=\"ns\",pod=\"web\"} 1.250000 1700000000123\n",
         "\ncontainer_memory_working_set_bytes{container=\"d\",namespace=\"ns\",pod=\"web\"} 1024 1700000000123\n",
         "\ncontainer_start_time_seconds{container=\"c\",namespace=\"ns\",pod=\"web\"} 1699999999.000 1700000000123\n",
+        "\ncontainer_swap_usage_bytes{container=\"c\",namespace=\"ns\",pod=\"web\"} 3 1700000000123\n",
+        "\ncontainer_swap_limit_bytes{container=\"c\",namespace=\"ns\",pod=\"web\"} 10 1700000000123\n",
+        "# TYPE pod_swap_usage_bytes gauge\n# HELP",
         "\nnode_cpu_usage_seconds_total 7.000000 1700000000123\n",
         "\nnode_memory_working_set_bytes 4096 1700000000123\n",
         "\npod_cpu_usage_seconds_total{namespace=\"ns\",pod=\"db\"} 0.000000 1700000000123\n",
@@ -168,6 +187,8 @@ static void prints_a_summary(void **state)
     assert_slice_equal(json_string_at(c, "name"), "d");
     assert_int_equal(json_int_at(c, "cpu.usageNanoCores", 0), 250000000);
     assert_int_equal(json_int_at(c, "memory.workingSetBytes", 0), 1024);
+    assert_int_equal(json_int_at(c, "swap.swapAvailableBytes", 0), 7);
+    assert_null(json_get(web, "swap"));
     buf_reset(&out);
     usage_print_summary(&none, &out);
     assert_ok(json_parse(d, buf_slice(&out), &v, NULL));
@@ -202,6 +223,7 @@ int main(void)
         cmocka_unit_test(rates_are_over_one_to_two_windows),
         cmocka_unit_test(prints_prometheus_text),
         cmocka_unit_test(reads_memory_figures),
+        cmocka_unit_test(reads_swap),
         cmocka_unit_test(prints_a_summary),
         cmocka_unit_test(reads_block_devices),
         cmocka_unit_test(prints_a_network),
