@@ -130,6 +130,7 @@ struct host_facts {
     bool apparmor;         /* is on */
     bool apparmor_default; /* containers without a profile get ours: the agent sets this from --apparmor-default */
     bool cgroup_v2;
+    bool cgroup_nested;    /* cgroup v1 shows only a part of its hierarchies, as in a container */
     bool swap_accounting;  /* cgroups can limit swap */
     bool limited_swap;     /* pods may use swap: the agent sets this from --swap-behavior */
     bool thermal_throttle; /* the CPUs have such a directory in /sys */

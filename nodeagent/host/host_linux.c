@@ -741,6 +741,8 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     facts.apparmor = access("/sys/kernel/security/apparmor/profiles", F_OK) == 0;
     facts.selinux = access("/sys/fs/selinux/enforce", F_OK) == 0;
     facts.cgroup_v2 = host_cgroup_version() == 2;
+    facts.cgroup_nested = !facts.cgroup_v2 && access(CGROUP_ROOT "/memory/tasks", F_OK) == 0 &&
+                          access(CGROUP_ROOT "/memory/release_agent", F_OK) != 0; /* only the root has it */
     facts.swap_accounting = has_swap_accounting();
     facts.hugetlb = has_hugetlb();
     (void)host_list(HUGE_PAGES, pool_read, &facts, NULL); /* missing in a kernel without huge pages */

@@ -439,7 +439,8 @@ static void put_namespaces(struct json_doc *d, struct json *platform, const stru
         put_namespace(d, namespaces, "uts", shared, "uts");
         put_namespace(d, namespaces, "network", shared, "net");
     }
-    if (o->host->cgroup_v2 && o->container != NULL && !o->container->privileged) /* /sys/fs/cgroup is then its own cgroup */
+    /* /sys/fs/cgroup is then its own cgroup. With cgroup v1, crun mounts that by its path, which a nested node lacks. */
+    if ((o->host->cgroup_v2 || o->host->cgroup_nested) && o->container != NULL && !o->container->privileged)
         put_namespace(d, namespaces, "cgroup", 0, "cgroup");
     if (o->users > 0)
         put_users(d, platform, namespaces, o->users, shared);

@@ -160,6 +160,7 @@ static void cgroups_by_version(void **state)
                            parsed(d, "{\"memory.oom.group\":\"1\",\"memory.swap.max\":\"0\"}")));
     assert_true(has_namespace(config, "cgroup"));
     assert_false(has_namespace(config_of(d, "", "\"securityContext\":{\"privileged\":true},", v2), "cgroup"));
+    assert_true(has_namespace(config_of(d, "", "", (struct host_facts){.cgroup_nested = true}), "cgroup"));
     json_doc_free(d);
 }
 
