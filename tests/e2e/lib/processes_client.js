@@ -4,6 +4,7 @@
 // The administrator's certificate is in PKI. Other users have the token of their name.
 const assert = require('node:assert');
 const { execFileSync } = require('node:child_process');
+const { once } = require('node:events');
 const fs = require('node:fs');
 const http = require('node:http');
 const http2 = require('node:http2');
@@ -92,7 +93,7 @@ async function metrics() {
   for (const [i, session] of all.entries()) {
     assert.equal((await ask(session, MAPS, { body: { metadata: { name: `m${i}` } } })).status, 201);
     assert.match((await ask(all[(i + 1) % all.length], MAPS)).text, new RegExp(`"m${i}"`), 'a list in another process');
-    session.request({ ':path': `${MAPS}?watch=1` }).resume();
+    await once(session.request({ ':path': `${MAPS}?watch=1` }).resume(), 'response');
   }
   const objects = JSON.parse((await ask(all[0], '/api/v1/configmaps')).text).items.length;
   for (const session of all) {

@@ -16,7 +16,8 @@ put plugin/preferred '{"container": {"ids": ["b"]}}'
 put tools/version 7
 inert=' /opt/inert tmpfs ro,nosuid,noexec'
 for name in a b; do
-    put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"}, "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
+    put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"},
+        "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
         {"container": "/opt/inert", "host": "/run/inert"}],
         "devices": [{"container": "/dev/disk", "host": "'"${disk[$name]}"'", "permissions": "r"}, {"container": "/dev/control", "host": "/dev/zero", "permissions": "rw"}]}'
 done

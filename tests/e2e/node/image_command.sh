@@ -135,6 +135,7 @@ runs demo node-1 keelson/demo:1 1
 
 step "an import ends the back-off of a pod that waits for the image"
 until_output 30 "its back-off has grown to 20 s" '^[2-9]$' \
-    kubectl get events --field-selector involvedObject.name=late,reason=ErrImageNeverPull -o 'jsonpath={.items[*].count}'
+    kubectl get events --field-selector involvedObject.name=late,reason=ErrImageNeverPull \
+    -o 'jsonpath={.items[*].count}'
 imports docker.io/library/shop:1 1.tar --name shop:1
 until_output 12 "it starts" Running kubectl get pod late

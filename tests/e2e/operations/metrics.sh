@@ -115,7 +115,8 @@ for query in 'container_processes{pod="writer"} < 5' 'container_spec_cpu_shares{
     'count(container_threads_max)' 'count(container_memory_failcnt)' 'count(container_memory_mapped_file)' \
     'sum(container_cpu_user_seconds_total{container="main"}) + sum(container_cpu_system_seconds_total{container="main"})
       > 0.5 * sum(container_cpu_usage_seconds_total{container="main",job="kubelet-cadvisor"})
-      < 2 * sum(container_cpu_usage_seconds_total{container="main",job="kubelet-cadvisor"})' 'count(node_swap_usage_bytes)'; do
+      < 2 * sum(container_cpu_usage_seconds_total{container="main",job="kubelet-cadvisor"})' \
+    'count(node_swap_usage_bytes)'; do
     until_true 20 "${query%%[\{ ]*}" has_value "$query"
 done
 until_true 20 "by container" has_value 'sum(container_cpu_usage_seconds_total{container!=""}) / sum(machine_cpu_cores)'
