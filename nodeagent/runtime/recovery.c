@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/runtime/recovery.h"
 
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -15,6 +16,8 @@
 #include "nodeagent/host/trial.h"
 
 #define UID_DIGITS 32
+#define STARTS_WAIT_MS 5000 /* for all containers together */
+#define STARTS_POLL_MS 20
 #define MESSAGE_LOG_LINES 80
 #define MESSAGE_LOG_BYTES 2048
 #define MESSAGE_LOG_READ (64 * 1024)
@@ -159,6 +162,7 @@ struct search {
     const char *containers_directory;
     unsigned attempts[64];
     size_t attempt_count;
+    unsigned waited_ms;
 };
 
 /* The name counts, because a power cut can leave the file empty. */
@@ -178,6 +182,17 @@ static void find_one(struct search *s, struct runtime_found *f, const char *dire
         f->exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&s->o->env->clock)};
     if (f->running || was_started || f->started_ms > 0 || f->container == NULL)
         s->o->found(s->o->found_arg, f);
+}
+
+/* A shim goes on starting its container without an agent. If the search missed that container, only another attempt to
+ * start it would find it, and a deleted pod or one with a missing image makes none. This sleeps, because the event
+ * loop does not run yet. */
+static void await_start(struct search *s, const char *directory)
+{
+    while (s->waited_ms < STARTS_WAIT_MS && !has_started(s, directory) && recovery_shim(directory) > 0) {
+        (void)poll(NULL, 0, STARTS_POLL_MS);
+        s->waited_ms += STARTS_POLL_MS;
+    }
 }
 
 static void on_attempt(void *arg, const char *name)
@@ -247,6 +262,7 @@ static void on_container(void *arg, const char *name)
     qsort(s->attempts, s->attempt_count, sizeof s->attempts[0], order_attempts);
     for (size_t i = 0; i < s->attempt_count; i++) {
         char *at = mem_printf("%s/%u", directory, s->attempts[i]);
+        await_start(s, at);
         find_attempt(s, name, s->attempts[i], at);
         mem_free(at);
     }
