@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/nodeagent.h"
 
+#include <malloc.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -27,14 +28,25 @@
 #include "nodeagent/server/server_auth.h"
 #include "nodeagent/server/streams.h"
 
+#define TRIM_MS 10000
+
 struct process {
     struct uv_env *uv;
     struct nodeagent *agent;
     struct http_server *server;
     struct health *health; /* may be NULL */
     struct tls_watch credentials;
+    struct timer trim;
     bool closing;
 };
+
+/* libc keeps freed memory below the top of its heap. The deletion of 900 finished pods would leave 35 MiB there. */
+static void on_trim(struct timer *timer)
+{
+    const struct process *p = container_of(timer, struct process, trim);
+    (void)malloc_trim(0);
+    loop_timer_start(&uv_env_env(p->uv)->loop, timer, TRIM_MS);
+}
 
 static void on_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
 static void on_health_closed(void *arg) { nodeagent_close(((struct process *)arg)->agent, on_closed, arg); }
@@ -49,6 +61,7 @@ static void on_signal(void *arg)
     }
     p->closing = true;
     tls_watch_stop(&p->credentials);
+    loop_timer_stop(&uv_env_env(p->uv)->loop, &p->trim);
 }
 
 static void on_power(void *arg)
@@ -164,6 +177,8 @@ int main(int argc, char **argv)
     }
     uv_notify_start(p.uv, is_ready, &p);
     uv_power_watch(p.uv, on_power, &p);
+    timer_init(&p.trim, on_trim);
+    loop_timer_start(&uv_env_env(p.uv)->loop, &p.trim, TRIM_MS);
     uv_env_run(p.uv, on_signal, &p);
     uv_env_free(p.uv);
     agent_options_release(&o);
