@@ -67,11 +67,19 @@ const canonical = [
 const comparable = (key, value) =>
   canonical.reduce((text, [pattern, form]) => (text !== undefined && pattern.test(key) ? form(text) : text), value) ?? 'nothing';
 
-// After a restart, grace periods, back-offs and hooks begin again, and queued Events are lost.
-function agree(side, key, real, ours) {
-  if (side === 'restarted' && /^(ms|Event) /.test(key)) return true;
-  if (side === 'restarted' && key === 'marks of hook') return ours.startsWith(real);
-  if (key.startsWith('ms ')) return Math.abs(real - ours) <= key.split('±')[1] * (process.env.E2E_PATIENCE ?? 1);
+const toleranceMs = key => key.split('±')[1] * (process.env.E2E_PATIENCE ?? 1);
+const isAmong = (ours, real) => ours.split(' | ').every(text => real.split(' | ').includes(text));
+
+// After a restart, grace periods and hooks begin again, back-offs are forgotten, and queued Events are lost.
+// So only a back-off may be shorter, and no warning may be new.
+function agreeAfterRestart(row, key, real, ours) {
+  if (key.startsWith('ms ')) return row.name === 'time-back-off' || real - ours <= toleranceMs(key);
+  if (key.startsWith('Event ')) return key.startsWith('Event Normal ') || ours === 'nothing' || isAmong(ours, real);
+  return key === 'marks of hook' ? ours.startsWith(real) : agree(key, real, ours);
+}
+
+function agree(key, real, ours) {
+  if (key.startsWith('ms ')) return Math.abs(real - ours) <= toleranceMs(key);
   return real === ours && !key.startsWith('timeout ');
 }
 
@@ -83,7 +91,7 @@ function differences(side, row) {
   return [...new Set([...Object.keys(real), ...Object.keys(ours)])]
     .filter(matters)
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
-    .filter(([key, a, b]) => !agree(side, key, a, b))
+    .filter(([key, a, b]) => !(side === 'restarted' ? agreeAfterRestart(row, key, a, b) : agree(key, a, b)))
     .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));
 }
 
