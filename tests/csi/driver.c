@@ -2,6 +2,7 @@
  * stands in DATA/calls, a line each ("NodeStageVolume a {…}"). A volume whose attribute `fail` names a method is
  * refused there. So is every call of a method while the file DATA/METHOD exists, with the status code in that file.
  * DATA/METHOD.HANDLE does that for one volume. With "+" before the code, the call has its effect first.
+ * DATA/refused lists the calls that such a file has failed, also those without a volume.
  * NodeStageVolume waits while DATA/hold exists.
  * A volume that is a link to a block device is staged as ext4. Unstaging it fails if the file system stays alive.
  *
@@ -241,14 +242,14 @@ static const struct {
 
 /* --- a request --- */
 
-static void note(const char *method, const struct json *request)
+static void note(const char *list, const char *method, const struct json *request)
 {
-    char *file = mem_printf("%s/calls", data);
+    char *file = mem_printf("%s/%s", data, list);
     FILE *calls = fopen(file, "a");
     struct buf text = {0};
     json_print(request, &text);
     if (calls != NULL) {
-        (void)fprintf(calls, "%s %s %s\n", method, json_string_at(request, "volume_id").data, text.data);
+        (void)fprintf(calls, "%s %.*s %s\n", method, SLICE_ARGS(json_string_at(request, "volume_id")), text.data);
         (void)fclose(calls);
     }
     buf_release(&text);
@@ -287,7 +288,9 @@ static void method_run(size_t index, struct slice message, struct grpc_answer *r
     /* This comes before the note, after which a test may remove the file. */
     const char *fault = fault_of(method, json_string_at(request, "volume_id"));
     if (rv == 0 && json_get(request, "volume_id") != NULL)
-        note(method, request);
+        note("calls", method, request);
+    if (rv == 0 && fault != NULL)
+        note("refused", method, request);
     if (methods[index].run == do_stage)
         hold();
     if (rv == 0 && fault != NULL && *fault == '+') {

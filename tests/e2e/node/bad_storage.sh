@@ -2,8 +2,9 @@
 # Seeded sequences of pods, drains, restarts and shutdowns on one node, while a file server hangs or dies and CSI calls
 # fail. No ReadWriteOncePod volume may have two writers, no acknowledged write may be lost, and no other pod may wait.
 #
-#   SEEDS=3 sequences of EVENTS=30 events; SEED=n repeats one, without its timing.
+#   SEEDS=3 sequences of EVENTS=30 events; SEED='n m' repeats those, without their timing.
 #
+# The pods have every type of volume. Before the sequences, each call of a driver fails once, unless SEED is set.
 # Even seeds use --shutdown-grace-period. A shutdown is SIGPWR and a new agent, without a boot. The drivers are
 # tests/csi/driver.c, the server is tests/support/file_server.py, and a stand-in for mount.nfs binds it. Needs root.
 # check-all: node
@@ -42,6 +43,7 @@ volumes_create() {
     local access=ReadWriteOncePod name
     for name in {csi,local}-{disk,block}; do disk_make "${place[$name]}"; done
     must create configmap scripts --from-file=writer=tests/e2e/lib/storage_writer.bash
+    must create secret generic word --from-literal=word=given
     must create -f <(
         csi_claim csi && csi_claim csi-disk && mode=Block csi_claim csi-block && csi_claim nas-csi nas.example
         for name in local local-disk nas-local; do claim $name "local: {path: ${place[$name]}}"; done
@@ -68,14 +70,32 @@ drivers_replace() {
                 .volumeMounts[1].mountPropagation = "HostToContainer"))' "$work/driver.json")
 }
 
+add_volume() { # mount path, source, further members of the mount
+    volumes+="{name: ${1##*/}, $2}," mounts+="{name: ${1##*/}, mountPath: $1, ${3:-}},"
+}
+add_other_volumes() { # the pod's claim
+    add_volume /signs "hostPath: {path: $signs}"
+    add_volume /scripts 'configMap: {name: scripts}'
+    add_volume /given/secret 'secret: {secretName: word}'
+    add_volume /given/downward 'downwardAPI: {items: [{path: name, fieldRef: {fieldPath: metadata.name}}]}'
+    add_volume /given/projected 'projected: {sources: [{secret: {name: word}}, {serviceAccountToken: {path: token}}]}'
+    add_volume /given/image "image: {reference: 'keelson/demo:1'}"
+    add_volume /own/scratch 'emptyDir: {}' 'subPath: below'
+    add_volume /own/memory 'emptyDir: {medium: Memory}'
+    case $1 in
+    csi) add_volume /own/inline "csi: {driver: $driver}" ;;
+    local) add_volume /own/ephemeral 'ephemeral: {volumeClaimTemplate:
+        {metadata: {annotations: {volume.kubernetes.io/selected-node: node-1}},
+          spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}}' ;;
+    esac
+}
+
 writers_create() { # claims…
     local name spec='terminationGracePeriodSeconds: 5, hostNetwork: true, securityContext: {fsGroup: 44},'
-    local volumes="{name: signs, hostPath: {path: $signs}}, {name: scripts, configMap: {name: scripts}},
-      {name: scratch, emptyDir: {}}, {name: memory, emptyDir: {medium: Memory}},"
-    local mounts="{name: signs, mountPath: /signs}, {name: scripts, mountPath: /scripts},
-      {name: scratch, mountPath: /scratch}, {name: memory, mountPath: /memory},"
+    local volumes mounts
     for name in "$@"; do
-        pods=$((pods + 1))
+        pods=$((pods + 1)) volumes='' mounts=''
+        add_other_volumes "$name"
         user "$name-$pods" "exec sh /scripts/writer $name $pods" "$name"
     done >"$work/pods.yaml"
     must create -f "$work/pods.yaml"
@@ -116,9 +136,9 @@ check_bystander() {
 }
 
 is_released() { ! find "$CLUSTER_DIR" -name globalmount -o -name vol_data.json | grep .; }
-all_write() { # the number of the last pod before them
+all_write() { # the number of the last pod before them, claims…
     local name number=$1
-    for name in "${claims[@]}"; do
+    for name in "${@:2}"; do
         grep -q "^w-$((number += 1))-" "$signs/$name.written" || { echo "$name has no writer" && return 1; }
     done
 }
@@ -126,7 +146,7 @@ all_write() { # the number of the last pod before them
 check_recovery() {
     local before=$pods
     writers_create "${claims[@]}"
-    until_true 90 "every volume has a new writer" all_write "$before"
+    until_true 90 "every volume has a new writer" all_write "$before" "${claims[@]}"
 }
 
 # --- events ---
@@ -150,16 +170,19 @@ event_drain() { # it does not wait for the pods, which their volumes may hold up
 event_restart() { kill_agent; }
 event_drivers() { event_heal && drivers_replace; }
 event_hang() { touch "$nas.hang"; }
-event_heal() { rm -f "$nas.hang" "$work"/data/Node*Volume.*; }
+event_heal() { rm -f "$nas.hang" "$work"/data/Node*; }
+grow() { must patch pv "$1" -p "{\"spec\": {\"capacity\": {\"storage\": \"${pods}Gi\"}}}"; } # as a resizer does
 
 # A transient error may follow the call's effect. Code 0 without the effect is a driver that lies.
 event_fail() {
     local fault
-    pick Node{Stage,Publish,Unpublish,Unstage}Volume={3,14,+4} Node{Unpublish,Unstage}Volume=0
+    pick Node{Stage,Publish,Unpublish,Unstage}Volume={3,14,+4} Node{Unpublish,Unstage}Volume=0 \
+        NodeExpandVolume={13,+4} NodeGetVolumeStats=13
     fault=$picked
     pick "${claims[@]:0:3}"
     echo "  $picked $fault"
     echo "${fault#*=}" >"$work/data/${fault%=*}.$picked"
+    [[ $fault != NodeExpand* ]] || grow "$picked"
     must delete pod -l "uses=$picked" --wait=false
     writers_create "$picked"
 }
@@ -181,9 +204,54 @@ event_shutdown() {
     event_heal
     agent_await_exit
     check_data "${claims[@]}"
+    rm -f "$signs"/*.memory.marked # a boot would clear the memory
 
     keelson start node-1 >/dev/null || fail "start node-1"
     [ -z "$driver_class" ] || { drivers_replace && writers_create "${claims[@]}"; } # all pods have failed
+}
+
+# --- each call of a driver ---
+
+# A new pod replaces the writer of a claim, and gets the volume once the call works again.
+fail_call() { # method, claim, the driver's directory, its file for that fault
+    local method=$1 claim=$2 directory=$3 before
+    step "$method fails"
+    echo 13 >"$directory/$4"
+    case $method in
+    NodeExpandVolume) grow "$claim" ;;
+    *Info | *Capabilities | Notify*) kill_agent ;; # the next agent registers the driver
+    esac
+    must delete pod -l "uses=$claim" --wait=false
+    until_true 60 "the last writer has left, or a call is refused" has_left "$claim" "$method" "$directory"
+
+    before=$pods
+    writers_create "$claim"
+    until_true 150 "the driver has refused it" grep -q "^$method " "$directory/refused"
+    check_bystander
+
+    rm "$directory/$4"
+    until_true 150 "the new pod writes" all_write "$before" "$claim"
+    check_single_writers
+}
+has_left() { grep -qs "^$2 " "$3/refused" || is_gone pod -l "uses=$1"; } # claim, method, the driver's directory
+
+fail_each_call() {
+    local method
+    driver_class=''
+    drivers_replace
+    writers_create csi-disk nas-csi
+    until_true 90 "both volumes have a writer" all_write 0 csi-disk nas-csi
+
+    for method in Node{Stage,Publish,Expand,Unpublish,Unstage}Volume NodeGetVolumeStats; do
+        fail_call "$method" csi-disk "$work/data" "$method.csi-disk"
+    done
+    for method in GetInfo NodeGetInfo NodeGetCapabilities NotifyRegistrationStatus; do
+        fail_call "$method" nas-csi "$share" "$method"
+    done
+
+    remove -l uses
+    until_true 150 "all volumes are released" is_released
+    check_data csi-disk nas-csi
 }
 
 sequence() { # seed
@@ -228,5 +296,6 @@ kubectl get pod driver -o json >"$work/driver.json" || fail "the driver's pod"
 volumes_create
 
 pods=0
+[ -n "${SEED:-}" ] || fail_each_call
 for seed in ${SEED:-$(seq "${SEEDS:-3}")}; do sequence "$seed"; done
 echo "bad_storage: $pods pods, $(cat "$signs"/*.written | wc -l) writes checked"
