@@ -1,8 +1,11 @@
 #!/usr/bin/env bash
 # A node on a small disk grows old with PODS (default 5000) short pods. KEPT (default 530) of them stay: they hold no
 # descriptor, keep their logs, and cost a restarted agent no call of the runtime. The others come in five rounds, each
-# with a new image, crash loops and failed pulls. Nothing may grow after the second round. Needs root.
+# with a new image, crash loops and failed pulls. Nothing may grow after the second round. Then the node must start
+# pods seven times as fast as a new one with a kubelet, which needs an idle machine. Needs root.
 # check-all: soak
+# release build: it measures the start of pods
+export KEELSON_CACHE=${KEELSON_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/keelson} # lib.sh changes the home
 own_mounts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/registry.bash
@@ -82,7 +85,7 @@ cgroup_root=$(tr '\0' '\n' <"/proc/$agent/cmdline" | grep -A 1 -x -- --cgroup-ro
 measures() {
     echo "disk-KiB $(du -sxk --exclude "$node/image*" --exclude "$node/layers" "$node" | cut -f 1) 256"
     echo "inodes $(du -sx --inodes --exclude "$node/image*" --exclude "$node/layers" "$node" | cut -f 1) 10"
-    echo "mounts $(grep -cE "$node|/run/netns|/var/lib/kubelet" "/proc/$agent/mountinfo") 0"
+    echo "mounts $(grep -cE "$node|/run/netns/cni-|/var/lib/kubelet" "/proc/$agent/mountinfo") 0"
     echo "cgroups $(find /sys/fs/cgroup/{,*/}"$cgroup_root/kubepods" -type d 2>/dev/null | wc -l) 0"
     echo "addresses $(find "$node" -xdev -name '10.*.*.*' | wc -l) 0"
     echo "links $(grep -c : "/proc/$agent/net/dev") 0"
@@ -99,6 +102,13 @@ for round in $(seq "$rounds"); do
     echo "  $(measures | cut -d ' ' -f 1,2 | xargs)"
 done
 expect "the evictions" '^0$' "$(evictions)"
+
+step "the start of pods, in turns with a kubelet"
+out=$(BESIDE=kubelet CLUSTER=$CLUSTER_DIR KEELSON_BIN=$bin KEELSON_KUBELET_CONFIG='' tests/bench/pods 30 2>&1) ||
+    fail "tests/bench/pods: $out"
+echo "$out"
+awk '/^ratio/ {ratio = $NF} END {exit ratio < 7}' <<<"$out" || fail "pods start less than seven times as fast"
+kubectl delete pod -l bench >/dev/null || fail "delete"
 
 step "a restart of the agent"
 kill_agent
