@@ -160,6 +160,7 @@ part_node() {
 part_kubelet() {
     local test
     tested waits 60 "the same pods as under a kubelet" tests/differential/node
+    tested waits 30 "the same scenarios with a restart of the agent" SIDES=restarted tests/differential/node '^time-'
     for test in runtime_classes pod_features device_plugins dra_drivers huge_pages new_image; do e2e 15 "$test" E2E_RUNTIME=containerd; done
     for test in device_plugins dra_drivers huge_pages new_image probe_times simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
     e2e 15 volume_rules E2E_AGENT=kubelet
@@ -303,4 +304,6 @@ part_hosts() { step alone 180 "three machines follow the manual" tests/machines/
 part_cgroup2() {
     local shard
     for shard in 1 2 3 4; do step alone 60 "pods as under a kubelet, $shard of 4" env "SHARD=$shard/4" tests/machines/node.sh pods; done
+    step alone 45 "evictions" tests/machines/node.sh pressure
+    step alone 45 "the same evictions by a kubelet" env E2E_AGENT=kubelet tests/machines/node.sh pressure
 }

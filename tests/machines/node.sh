@@ -2,6 +2,7 @@
 # Runs containers in a virtual machine (kernel.sh) with systemd, cgroup v2, swap and AppArmor.
 #   tests/machines/node.sh                   the cases of tests/unit/nodeagent/runtime_oci_test.c that depend on these
 #   tests/machines/node.sh pods [PATTERN]    tests/differential/node, with its variables RESULTS, SIDES and SHARD
+#   tests/machines/node.sh pressure          tests/e2e/node/eviction_order.sh, with its variable E2E_AGENT
 # Without SHARD, `pods` runs all pods that can depend on the host, which takes about 50 minutes.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
@@ -13,11 +14,14 @@ if [ -n "${IN_MACHINE:-}" ]; then
     echo "profile crun $(command -v crun) flags=(unconfined) {}" | apparmor_parser --replace --skip-cache || exit 1
     echo "first process: $(cat /proc/1/comm), cgroups: $(stat -f -c %T /sys/fs/cgroup), $(grep SwapTotal /proc/meminfo | xargs)"
     [ "$(cat /proc/1/comm) $(stat -f -c %T /sys/fs/cgroup)" = "systemd cgroup2fs" ] || exit 1
-    if [ "${1:-}" = pods ]; then
+    if [ $# != 0 ]; then
         dmesg --console-off
         # Context switches and garbage collection are expensive in the emulator.
         echo 2000000 >/proc/$$/timerslack_ns
-        E2E_PATIENCE=6 GOGC=400 exec chrt --batch 0 tests/differential/node "${@:2}"
+        export E2E_PATIENCE=6 GOGC=400
+        [ "$1" != pods ] || exec chrt --batch 0 tests/differential/node "${@:2}"
+        modprobe loop && exec chrt --batch 0 bash tests/e2e/node/eviction_order.sh
+        exit 1
     fi
     # Containers also run on a host that lacks the parser.
     parser=$(command -v apparmor_parser) && mount --bind /dev/null "$parser" || exit 1
@@ -38,21 +42,29 @@ work=$(mktemp -d /var/tmp/keelson-node-XXXXXX) || exit 1
 trap 'rm -rf "$work"' EXIT
 trap 'exit 130' INT TERM
 variables=(IN_MACHINE=1)
-mkdir "$work/files"
-if [ "${1:-}" = pods ]; then
+mkdir -p "$work/files/kube"
+case ${1:-} in
+pods | pressure)
     # The machine has its own /root, where the kubelet usually is.
-    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kubelet" || {
+    cp "${KUBELET:-$(tools/deps_kube.sh folder)/kubelet-1.34.3}" "$work/files/kube/kubelet-1.34.3" || {
         echo "the kubelet is missing: tools/deps.sh long installs it"
         exit 1
     }
     mkdir -p "${RESULTS:=$work/results}" && SHARE=$(realpath "$RESULTS") || exit 1
     export SHARE MEMORY=4G VIRTUAL_TIME=1 AT_MOST=${AT_MOST:-10000}
     tests/differential/node --prepare || exit
-    variables+=("PATH=$PATH" KUBELET=/tmp/kubelet "RESULTS=$SHARE" "SIDES=${SIDES:-}" "SHARD=${SHARD:-1/1}")
-else
+    variables+=("PATH=$PATH" KEELSON_CACHE=/tmp "RESULTS=$SHARE" "SIDES=${SIDES:-}" "SHARD=${SHARD:-1/1}")
+    variables+=("E2E_AGENT=${E2E_AGENT:-}")
+    ;;
+"")
     make -j2 --no-print-directory "$unit" && tools/images.sh build/test-images >/dev/null || exit 1
     export MEMORY=2G
-fi
+    ;;
+*)
+    echo "$1: the argument must be pods or pressure" >&2
+    exit 2
+    ;;
+esac
 truncate -s 1G "$work/swap" && truncate -s 8G "$work/disk" && mkfs.ext4 -q -O ^has_journal -d "$work/files" "$work/disk" || exit 1
 SYSTEMD=1 TMP_DISK=/dev/vdb QEMU_ARGUMENTS="-drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
     tests/machines/kernel.sh env "${variables[@]}" tests/machines/node.sh "$@"

@@ -1,14 +1,18 @@
 #!/usr/bin/env bash
 # For each scarce resource, the node evicts the pod that uses the most beyond its request, and no other. The resource
 # returns, and the condition clears. E2E_AGENT=kubelet confirms the first victims. Needs root.
+# `tests/machines/node.sh pressure` runs it on cgroup v2, where the kernel's own limit of process IDs is lowered.
 # check-all: node
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/small_disk.bash
 
-# The kernel counts tasks only for the whole machine. This node sees a limit of 300, and the count of its pods' cgroup.
-echo 300 >"$work/threads-max" && echo "0 0 0 1/0000 1" >"$work/loadavg" &&
-    mount --bind "$work/threads-max" /proc/sys/kernel/threads-max && mount --bind "$work/loadavg" /proc/loadavg ||
-    fail "the task counts"
+# The kernel counts tasks only for the whole machine. On a shared one, this node sees a limit of 300, and the count of
+# its pods' cgroup.
+if [ -z "${IN_MACHINE:-}" ]; then
+    echo 300 >"$work/threads-max" && echo "0 0 0 1/0000 1" >"$work/loadavg" &&
+        mount --bind "$work/threads-max" /proc/sys/kernel/threads-max && mount --bind "$work/loadavg" /proc/loadavg ||
+        fail "the task counts"
+fi
 count_tasks() { # the file pids.current
     local count
     while read -r count <"$1"; do
@@ -17,12 +21,32 @@ count_tasks() { # the file pids.current
     done
 }
 
+limit_tasks() { # so that about 100 more cross the threshold
+    local uid counter
+    if [ -n "${IN_MACHINE:-}" ]; then
+        awk -F '[ /]' '{print 2 * ($5 + 100)}' /proc/loadavg >/proc/sys/kernel/threads-max || fail "the limit of tasks"
+        return
+    fi
+
+    uid=$(kubectl get pod hog -o 'jsonpath={.metadata.uid}')
+    counter=$(find /sys/fs/cgroup -path "*/pod$uid/pids.current" -print -quit 2>/dev/null)
+    count_tasks "${counter%/besteffort/*}/pids.current" &
+    helpers+=("$!")
+}
+
+# A watch costs an emulator far less than polling.
+await() { kubectl wait "$1" --for="$2" --timeout="$((120 * patience))s" >/dev/null; } # object, condition
+await_eviction() {                                                                    # pod, resource
+    await "pod/$1" 'jsonpath={.status.phase}=Failed'
+    expect "the eviction of $1" "^Failed Evicted: The node was low on resource: $2" "$(outcome "$1")"
+}
+
 victims=0
 is_evicted_alone() { # pod, resource, condition, the Event of that condition
-    until_output 120 "the eviction" "^Failed Evicted: The node was low on resource: $2" outcome "$1"
+    await_eviction "$1" "$2"
     until_output 60 "the Event" "EvictionThresholdMet +node/node-1 +Attempting to reclaim $2" kubectl get events
     until_output 60 "the pressure" "Normal +$4 +node/node-1" kubectl get events
-    until_output 120 "its end" '^False$' node_condition "$3"
+    await node/node-1 "condition=$3=False" || fail "the condition $3 stays"
     expect "the first victim" "pod/$1 " "$(kubectl get events --sort-by firstTimestamp | grep -m 1 "resource: $2")"
     # A kubelet often measures again before its victim's files are gone, and evicts the next pod too.
     on_kubelet || [ "$(kubectl get pods --field-selector status.phase=Failed -o name | wc -l)" = $((victims += 1)) ] ||
@@ -64,15 +88,12 @@ expect "allocatable memory, and the margin of the disk" '^400 30$' "$(kubectl ge
     waiting_pod hog "$head_start; dd if=/dev/zero bs=410M count=1 | sleep 10000"
     waiting_pod deleted 'dd if=/dev/zero bs=410M count=1 | sleep 10000'
 } | kubectl create -f - >/dev/null || fail "create"
-kubectl wait pod --all --for=condition=Ready --timeout=120s >/dev/null || fail "the pods do not run"
+kubectl wait pod --all --for=condition=Ready --timeout="$((120 * patience))s" >/dev/null || fail "the pods do not run"
 for name in modest processes memory; do
     trigger "$name"
     until_true 60 "$name is prepared" test -e "$work/signals/$name.done"
 done
-uid=$(kubectl get pod hog -o 'jsonpath={.metadata.uid}')
-counter=$(find /sys/fs/cgroup -path "*/pod$uid/pids.current" -print -quit 2>/dev/null)
-count_tasks "${counter%/besteffort/*}/pids.current" &
-helpers+=("$!")
+limit_tasks
 before=$(free_mib)
 
 step "process IDs"
@@ -98,7 +119,7 @@ if on_kubelet; then exit 0; fi
 step "a deleted pod takes the memory during its grace period"
 kubectl delete pod deleted --grace-period 3600 --wait=false >/dev/null || fail "delete"
 trigger deleted
-until_true 90 "its end" is_gone pod deleted
+await pod/deleted delete || fail "the pod stays"
 
 step "a log fills the disk"
 fallocate -l $(($(free_mib) - 45))M "$node/ballast" || fail "ballast"
@@ -109,7 +130,7 @@ trigger talker
 until_true 60 "the log is written" test -e "$work/signals/talker.done"
 has_free_mib 20 && fail "the log has not filled the disk: $(free_mib) MiB are free"
 kill -CONT "$pid"
-until_output 90 "the eviction" '^Failed Evicted: .*ephemeral-storage' outcome talker
+await_eviction talker ephemeral-storage
 until_true 60 "its space is back" has_free_mib 43
 expect "the end of its log" "^last line$" "$(kubectl logs talker --tail 1)"
 expect "the evictions" "^6$" "$(evictions)"
@@ -123,5 +144,5 @@ if on_containerd; then enter=(nsenter -t "$(cat "$node/containerd/mounts.pid")" 
 "${enter[@]}" "${command[@]}" --eviction-hard 'nodefs.available<100%,memory.available<0%,pid.available<1G' \
     2>"$work/agent.log" &
 helpers+=("$!")
-until_output 90 "the eviction" '^Failed Evicted: .*pids' outcome processes
+await_eviction processes pids
 expect "the first victim, with its sandbox" "The pod was using 22," "$(grep -m 1 "evicting a pod" "$work/agent.log")"
