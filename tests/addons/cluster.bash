@@ -1,15 +1,21 @@
 # The hosts of tests/addons, and what the scripts in checks share. Sourced after lib.sh, with the user's directory in $addons.
 # Host 1 is a master without pods. Hosts 2 and 3 are the nodes node-2 and node-3, each with its own root. Host 4 is outside the cluster.
-hosts=4
+# Hosts 5 and 6 are the further masters of a cluster with three.
+hosts=6
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/registry.bash
 . tests/conformance/nodes.bash
 
-install_cluster() { # pod network
+install_cluster() { # pod network, number of masters
     local i out
     serve_images "$addons/images" 2 3
     out=$(host 1 init --host master-1 --pod-network "$1" 2>&1) || fail "init: $out"
     take_lines "$out"
+    masters=(1 5 6)
+    masters=("${masters[@]:0:$2}")
+    for i in "${masters[@]:1}"; do
+        out=$(host "$i" "${master[@]}" --host "master-$i" 2>&1) || fail "join: $out"
+    done
     for i in 2 3; do
         boot_node "$i" "node-$i"
         # No DNS server of the cluster may forward to the machine's.
@@ -20,6 +26,8 @@ install_cluster() { # pod network
     done
     KUBECONFIG=$work/admin.kubeconfig
     sed "s|//127.0.0.1:|//$network.1:|" "$work/1/admin.kubeconfig" >"$KUBECONFIG"
+    # Clients must outlast any master, so they use the API load balancer of a node.
+    [ "$2" = 1 ] || { at=2 && cp "$work/1/admin.kubeconfig" "$KUBECONFIG"; }
 }
 
 check() { # add-on: runs its script, with a namespace of its own as kubectl's default
@@ -49,6 +57,47 @@ configure() { # the cluster's settings, as YAML
     local out
     echo "$1" >"$work/settings.yaml"
     out=$(host 1 config apply "$work/settings.yaml" 2>&1) || fail "keelson config apply: $out"
+}
+
+# A lost master is silent, so its clients see no reset. One of the three has the add-on's connection, and one leads.
+without_each_master() { # command, which gets the lost master's host as its last argument
+    local lost
+    for lost in "${masters[@]}"; do
+        ip link set "$name.$lost" down || fail "the link of host $lost"
+        until_true 20 "master $lost is off" has_no_process "$lost"
+        until_true 60 "the other masters accept a write" kubectl annotate --request-timeout 3s --overwrite \
+            namespace "$ns" "lost=$lost"
+        "$@" "$lost"
+        ip link set "$name.$lost" up && host "$lost" start master >/dev/null && host "$lost" start balance >/dev/null ||
+            fail "master $lost does not start"
+        until_true 60 "master $lost is back" stores
+    done
+}
+has_no_process() { # host; kills those in its network namespace
+    local pids
+    mapfile -t pids < <(ip netns pids "$name-$1")
+    [ "${#pids[@]}" = 0 ] || { kill -9 "${pids[@]}" && false; }
+}
+
+# Counts requests instead of revisions, because a loop may repeat a write that is refused or changes nothing.
+write_counts() {
+    local i
+    for i in "${masters[@]}"; do
+        kubectl --server "https://$network.$i:6443" get --raw /metrics >"$work/metrics" || return
+        grep -E '^apiserver_request_total\{.*verb="(POST|PUT|PATCH|DELETE)' "$work/metrics" |
+            grep -vE 'resource="(leases|nodes|[a-z]*reviews)"' | sed "s/^/master $i: /"
+    done
+}
+stops_writing() {
+    local before after tries=$((3 * patience))
+    after=$(write_counts) && [ -n "$after" ] || fail "the masters report no writes at all"
+    until [ "${before:-}" = "$after" ]; do
+        [ $((tries -= 1)) -ge 0 ] || fail "the writes go on: $(grep -vxFf <(echo "$before") <<<"$after")"
+        before=$after
+        sleep 30 # the period that must be without writes
+        after=$(write_counts) || fail "the masters' metrics"
+    done
+    echo "  no write in 30 s"
 }
 
 # Starts the pods web-2 and web-3 on the nodes of those numbers, behind the Service `web`.
