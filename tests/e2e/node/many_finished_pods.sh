@@ -107,7 +107,7 @@ step "the start of pods, in turns with a kubelet"
 out=$(BESIDE=kubelet CLUSTER=$CLUSTER_DIR KEELSON_BIN=$bin KEELSON_KUBELET_CONFIG='' tests/bench/pods 30 2>&1) ||
     fail "tests/bench/pods: $out"
 echo "$out"
-awk '/^ratio/ {ratio = $NF} END {exit ratio < 7}' <<<"$out" || fail "pods start less than seven times as fast"
+ratio=$(awk '/^ratio/ {print $NF}' <<<"$out")
 kubectl delete pod -l bench >/dev/null || fail "delete"
 
 step "a restart of the agent"
@@ -128,3 +128,6 @@ expect "the bystander" " 1/1 +Running +0 " "$(kubectl get pod bystander)"
 step "unused images go"
 lacks_first_image() { [ -z "$(find "$node" -xdev -name round-1)" ]; }
 until_true 900 "the first image is removed" lacks_first_image
+
+# This verdict comes last, because a busy machine can fail it.
+[ "${ratio%.*}" -ge 7 ] || fail "pods start only $ratio times as fast as under a kubelet"
