@@ -224,6 +224,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true,
                             .log_size = "10Mi", .log_files = LOGS_FILES_DEFAULT,
                             .swap_behavior = "NoSwap", .reverse_tunnel = REVERSE_TUNNEL_FALLBACK, .image_verification = VERIFICATION_DEFAULT};
+    const char *const default_thresholds = ret->eviction_hard;
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
         {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "IP address of the node; for dual-stack, two comma-separated addresses"},
@@ -309,6 +310,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "manifest-url", .type = FLAG_TEXT, .target = &ret->manifest_url, .help = "URL of a static pod manifest, or of a list of pods"},
         {.name = "http-check-frequency", .type = FLAG_MS, .target = &ret->manifest_url_every_ms, .help = "interval between requests to --manifest-url"},
         {.name = "eviction-hard", .type = FLAG_TEXT, .target = &ret->eviction_hard, .help = "thresholds below which pods are evicted immediately, one at a time"},
+        {.name = "shared-disk", .type = FLAG_BOOL, .target = &ret->shares_disk, .environment = "KEELSON_SHARED_DISK",
+         .help = "the disk is a workstation's: the default of --eviction-hard has nodefs.available<3%"},
         {.name = "eviction-soft", .type = FLAG_TEXT, .target = &ret->eviction_soft, .help = "thresholds below which pods are evicted after a grace period, such as memory.available<500Mi"},
         {.name = "eviction-soft-grace-period", .type = FLAG_TEXT, .target = &ret->eviction_soft_grace, .help = "how long each soft threshold must be exceeded before an eviction, such as memory.available=1m30s"},
         {.name = "eviction-max-pod-grace-period", .type = FLAG_INT, .target = &ret->eviction_grace_s, .help = "maximum termination grace period of a pod that a soft threshold evicts, in seconds"},
@@ -344,6 +347,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
     if (rv != 0)
         return rv;
     rv = config_apply(ret, flags, argc, argv, lookup, reterr);
+    if (ret->shares_disk && ret->eviction_hard == default_thresholds)
+        ret->eviction_hard = EVICTION_HARD_SHARED_DISK;
     if (rv == 0)
         rv = check(ret, reterr);
     if (rv == 0)

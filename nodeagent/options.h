@@ -22,7 +22,7 @@ struct options {
     const char *resolv_conf, *runtime_handlers, *default_handler;
     bool serves_system_logs, guards_health;
     const char *provider_config, *provider_directory;
-    bool requests_pod_cidr;
+    bool requests_pod_cidr, shares_disk;
     int64_t pod_pids_max;
     int64_t eviction_grace_s, tunnel_bytes, pods_max;
     unsigned eviction_transition_ms;

@@ -10,6 +10,8 @@
 #define EVICTION_THRESHOLDS_MAX 16
 /* With a threshold for imagefs, an upgrade would evict the pods of a node whose image disk is nearly full. */
 #define EVICTION_HARD_DEFAULT "memory.available<100Mi,nodefs.available<10%,nodefs.inodesFree<5%"
+/* A workstation's disk is often fuller than a server's. The store refuses writes below 1 %, so this stays above that. */
+#define EVICTION_HARD_SHARED_DISK "memory.available<100Mi,nodefs.available<3%,nodefs.inodesFree<5%"
 
 enum eviction_resource {
     EVICTION_MEMORY,

@@ -18,6 +18,7 @@ small_disk_up() { # with `second_disk` set, that directory gets another disk
     local out
     tools/images.sh build/images >/dev/null || fail "tools/images.sh"
     mkdir -p "$work/signals"
+    [ -n "${KEELSON_KUBELET_CONFIG:-}" ] || configure_agent ''
     trap 'release_disk; cleanup' EXIT
     new_disk "$node"
     [ -z "${second_disk:-}" ] || new_disk "$second_disk"
@@ -26,9 +27,11 @@ small_disk_up() { # with `second_disk` set, that directory gets another disk
     fi
     out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 }
+# The thresholds are those of an installed node, unless the settings replace them.
 configure_agent() { # settings of a KubeletConfiguration, in jq's syntax
     export KEELSON_KUBELET_CONFIG=$work/kubelet.json
-    jq -n "{apiVersion: \"kubelet.config.k8s.io/v1beta1\", kind: \"KubeletConfiguration\", $1}" \
+    jq -n '{apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration",
+        evictionHard: {"memory.available": "100Mi", "nodefs.available": "10%", "nodefs.inodesFree": "5%"}}'" + {$1}" \
         >"$KEELSON_KUBELET_CONFIG" || fail "the configuration"
 }
 free_mib() { df --output=avail -m "$node" | tail -n 1 | tr -d ' '; }

@@ -149,6 +149,25 @@ static int parse_config(const char *settings, const char *flag, struct options *
     return rv;
 }
 
+static void a_shared_disk_changes_only_the_default_threshold(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *settings, *flag;
+        uint64_t percent;
+    } rows[] = {
+        {"", NULL, 10},
+        {"", "--shared-disk", 3},
+        {"evictionHard: {nodefs.available: 10%}\n", "--shared-disk", 10},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct options o;
+        assert_ok(parse_config(rows[i].settings, rows[i].flag, &o, NULL));
+        assert_int_equal(node_margin_of(o.reserved.disk_margin, 100), rows[i].percent);
+        agent_options_release(&o);
+    }
+}
+
 /* The first part is what kubeadm writes. */
 static void a_kubelet_configuration_takes_effect(void **state)
 {
@@ -220,6 +239,7 @@ static void a_kubelet_configuration_takes_effect(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_shared_disk_changes_only_the_default_threshold),
         cmocka_unit_test(a_kubelet_configuration_takes_effect),
         cmocka_unit_test(a_chosen_network_finds_its_own_plugins_first),
         cmocka_unit_test(a_kubelets_flag_changes_its_part_of_an_address),

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
@@ -28,6 +29,7 @@
 #include "common/plural.h"
 
 #define NOT_GIVEN FLAG_INT_NONE
+#define EVICTION_PERCENT 3 /* of the node agent's --shared-disk */
 #define BRIDGE_FILTERING "/proc/sys/net/bridge/bridge-nf-call-iptables"
 #define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
 
@@ -159,6 +161,23 @@ static void bridge_filtering_check(const struct cluster *c)
                               "effect: run modprobe br_netfilter on the host\n");
 }
 
+static void free_space_check(const struct cluster *c)
+{
+    struct statvfs fs;
+    if (c->networked && c->nodes > 0 && statvfs(c->directory, &fs) == 0 &&
+        fs.f_bavail * 100 < fs.f_blocks * EVICTION_PERCENT)
+        (void)fprintf(stderr, "keelson: warning: the disk of %s has less than %d %% free, so the nodes start no pods\n",
+                      c->directory, EVICTION_PERCENT);
+}
+
+static void mention_simulated_nodes(const struct cluster *c)
+{
+    if (plan_simulates_nodes(c))
+        (void)printf(
+            "the nodes are simulated and no container runs; for real nodes, create a new cluster " PRIVILEGES_REMEDY
+            "\n");
+}
+
 static int start_all(const struct cluster *c, struct err *reterr)
 {
     (void)printf("starting %u master%s and %u node%s\n", c->masters, plural_s(c->masters), c->nodes,
@@ -168,8 +187,10 @@ static int start_all(const struct cluster *c, struct err *reterr)
         rv = member_start(c, &c->members[i], reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
-    if (rv == 0)
+    if (rv == 0) {
         bridge_filtering_check(c);
+        free_space_check(c);
+    }
     if (rv == 0 && (c->ingress_nginx || c->gateway_api))
         rv = add_ingress_objects(c, reterr);
     return rv == 0 && c->static_masters ? static_label(c, reterr) : rv;
@@ -206,10 +227,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
             return rv;
     } else {
         (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
-        if (plan_simulates_nodes(c))
-            (void)printf(
-                "the nodes are simulated and no container runs; for real nodes, create a new cluster " PRIVILEGES_REMEDY
-                "\n");
+        mention_simulated_nodes(c);
         take_down(c); /* clean up after a reboot or a crash */
         rv = loopback_ports_check(c, reterr);
         if (rv < 0)
@@ -390,6 +408,7 @@ int keelson_up(struct keelson_args a)
         (void)printf(
             "the cluster in %s is running: nothing changed (keelson status shows it, keelson down deletes it)\n",
             c.directory);
+        mention_simulated_nodes(&old);
         return 0;
     }
     if (rv < 0 && rv != ERR_NOT_FOUND)

@@ -611,6 +611,8 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
             mem_printf("KEELSON_DEFAULT_RUNTIME_HANDLER=%s", c->default_runtime_handler);
     if (c->default_apparmor)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_APPARMOR_DEFAULT=true");
+    if (!c->installed)
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_SHARED_DISK=true");
     char netproxy[80];
     host_port(m->address, 10256, netproxy, sizeof netproxy);
     p->variables[p->variable_count++] = mem_printf("KEELSON_NETPROXY_ADDRESS=%s", netproxy);
