@@ -157,7 +157,7 @@ build/envtest/%: tools/envtest/%
 build/envtest/kube-apiserver: tools/envtest/etcd
 	@install -D $< $@
 
-images: demo-images ## make the demo images, and PostgreSQL's from Debian's package
+images: busybox-images ## make the demo images, and PostgreSQL's from Debian's package
 	@tools/images_postgres.sh build/images
 
 bench: all ## pods, Services and restarts on real nodes

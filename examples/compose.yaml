@@ -8,6 +8,8 @@ name: keelson
 x-keelson: &keelson
   image: ${IMAGE:-keelson}
   pull_policy: never
+  # The image has this check too, unless Podman has built it.
+  healthcheck: {test: [CMD, test, -e, /dev/shm/keelson-ready], interval: 3s, start_period: 3m}
 
 services:
   master-1:
@@ -45,6 +47,8 @@ services:
     depends_on: {master-1: {condition: service_healthy}}
     healthcheck:
       test: curl -fsS --noproxy '*' --cacert /shared/ca.crt https://127.0.0.1:7443/readyz
+      interval: 3s
+      start_period: 3m
 
 networks:
   default:

@@ -96,7 +96,8 @@ sudo=""
 if [ ! -w /var/lib/dpkg ]; then
     # With a terminal, sudo may ask for a password.
     sudo -n true 2>/dev/null || sudo -v 2>/dev/null ||
-        die "root or sudo is needed to install packages; ask an administrator to run: $here/deps_apt.sh$missing"
+        die "root or sudo is needed to install packages; ask an administrator to run: $here/deps_apt.sh$missing
+With Docker or Podman, $here/container/make.sh up starts a cluster without them."
     sudo=sudo
 fi
 # shellcheck disable=SC2086

@@ -265,6 +265,10 @@ stage_rootless() {
     step "make up with rootless Podman"
     printf '[engine]\nruntime = "runc"\n' >/run/containers.conf # crun does not support hybrid cgroups
     docker save keelson:latest | user podman load -q >/dev/null || fail "podman load"
+    # A whole build would take minutes. Podman's differs in the files that it takes from the checkout.
+    printf 'FROM keelson\nCOPY . /copy\n' >/run/Containerfile
+    must user podman build -t copy -f /run/Containerfile .
+    must user podman run --rm --network none --entrypoint ls -w /copy copy tests/{*,sim/*}/README.md
     if user test -w /dev/net/tun; then
         must user make up ENGINE=podman IMAGE=keelson
         expect "the published ports" '^127.0.0.1:6443$' "$(published)"

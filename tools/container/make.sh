@@ -115,6 +115,7 @@ make_down() {
 make_images() {
     find_cluster
     is_running || die "make images imports PostgreSQL into a running cluster: run make up first"
+    ! is_rootless || { echo "the nodes are simulated, so they need no image" && return; }
     build --target postgres -t localhost/keelson-postgres
     "$engine" run --rm --log-driver none localhost/keelson-postgres | "$engine" exec -i "$name" keelson image import -
 }
