@@ -20,6 +20,7 @@
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
+#include "nodeagent/host/host_propagation.h"
 #include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/backing_disk.h"
 #include "nodeagent/host/mountinfo.h"
@@ -150,12 +151,14 @@ void host_mounts_above(const char *path, struct buf *out)
 }
 
 /* The staged copy of a volume is a peer of the original. Unmounting what is below it would unmount that on the host,
- * too: for a CSI driver's pod, the volumes of all other pods. */
+ * too: for a CSI driver's pod, the volumes of all other pods. The same holds for a host's directory that a CRI runtime
+ * has mounted inside a shared volume. */
 static void staged_copies_detach(struct slice table, const char *path)
 {
     while (table.size > 0) {
         char *target = target_below(slice_cut(&table, '\n'), path);
-        if (target != NULL && strstr(target + strlen(path), "/" HOST_SUBPATHS "/") != NULL)
+        if (target != NULL && (strstr(target + strlen(path), "/" HOST_SUBPATHS "/") != NULL ||
+                               strstr(target, "/" HOST_PROPAGATION "/") != NULL))
             (void)mount("none", target, NULL, MS_REC | MS_SLAVE, NULL); /* fails if it is gone */
         mem_free(target);
     }

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
-own="slow_repair slow_staging false_unpublish in_use shutdown"
+own="nested_host_path slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -188,6 +188,22 @@ propagation() {
     remove sharing
     until_output 40 "the driver's volume is released" 'Unstage$' story remote
     until_output 20 "the disk has the file" '^late$' debugfs -R 'cat late.file' "$work/bare.img"
+}
+
+nested_host_path() {
+    step "a pod's end leaves the host's mounts that it had inside a Bidirectional volume"
+    local agent in_node
+    read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+    in_node=(nsenter -t "$agent" -m)
+    mkdir -p "$work/outer/disk" && "${in_node[@]}" mount -t tmpfs disk "$work/outer/disk" || fail "the host's mount"
+    must create -f - <<<"---
+{apiVersion: v1, kind: Pod, metadata: {name: nesting}, spec: {nodeName: node-1,
+  volumes: [{name: e, emptyDir: {}}, {name: h, hostPath: {path: $work/outer}}],
+  containers: [{name: main, image: 'keelson/demo:1', command: [sh, -c, '$idle'], securityContext: {privileged: true},
+    volumeMounts: [{name: e, mountPath: /data, mountPropagation: Bidirectional}, {name: h, mountPath: /data/host}]}]}}"
+    runs nesting
+    remove nesting
+    "${in_node[@]}" umount "$work/outer/disk" || fail "the host's mount is gone"
 }
 
 changed_label() {
