@@ -281,6 +281,7 @@ void worker_step(struct pod_worker *w)
         return;
     case POD_START_CONTAINER:
         worker_move(w, WORKER_ACTING);
+        worker_hooks_mark_pending(w, w->action.index);
         if (w->observed.devices_held)
             worker_devices_call(w, devices_edit);
         else

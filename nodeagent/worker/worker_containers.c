@@ -57,7 +57,6 @@ void worker_containers_started(struct pod_worker *w, int status, const struct er
     if (status == 0) {
         pod_observe_last(c, c);
         pod_observe_start(spec, c, &w->call, worker_now_ms(w));
-        c->post_starting = spec->post_start.kind != POD_HANDLER_NONE;
         start_observe(w);
         worker_event(w, spec->name, false, "Created", "Container created");
         worker_event(w, spec->name, false, "Started", "Container started");
@@ -68,8 +67,7 @@ void worker_containers_started(struct pod_worker *w, int status, const struct er
                 w, spec->name, true, "InvalidEnvironmentVariableNames",
                 "%zu keys from envFrom were skipped since they are considered invalid environment variable names",
                 w->call.skipped_variables);
-        if (c->post_starting)
-            worker_hooks_begin(w, w->action.index, false);
+        worker_hooks_post_start(w, w->action.index);
         return;
     }
     if (c->attempts == 0 && status != ERR_CANCELED)

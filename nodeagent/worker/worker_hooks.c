@@ -3,6 +3,7 @@
 #include "nodeagent/worker/worker_hooks.h"
 
 #include "common/mem.h"
+#include "nodeagent/host/host.h"
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/worker.h"
 
@@ -85,7 +86,7 @@ static void on_hook(struct handler *handler, bool ok, const char *message)
     worker_check_closed(w);
 }
 
-void worker_hooks_begin(struct pod_worker *w, size_t index, bool stopping)
+static void hook_begin(struct pod_worker *w, size_t index, bool stopping)
 {
     if (w->hooks.list == NULL)
         w->hooks.list = mem_zalloc(w->pod->own_count * sizeof *w->hooks.list);
@@ -102,13 +103,54 @@ void worker_hooks_begin(struct pod_worker *w, size_t index, bool stopping)
         hook_run(h);
 }
 
+static char *mark_path(const struct pod_worker *w, size_t index)
+{
+    return mem_printf("%s/run/%s/post-start.%s", w->o->root, w->uid, w->pod->containers[index].name);
+}
+
+void worker_hooks_mark_pending(const struct pod_worker *w, size_t index)
+{
+    if (w->pod->containers[index].post_start.kind == POD_HANDLER_NONE)
+        return;
+
+    char *path = mark_path(w, index);
+    (void)host_write_file(path, SLICE(""), 0640, NULL); /* only the next agent would miss it */
+    mem_free(path);
+}
+
+void worker_hooks_post_start(struct pod_worker *w, size_t index)
+{
+    if (w->pod->containers[index].post_start.kind == POD_HANDLER_NONE)
+        return;
+
+    w->observed.containers[index].post_starting = true;
+    if (w->closing)
+        return;
+
+    hook_begin(w, index, false);
+    char *path = mark_path(w, index);
+    (void)host_remove_empty(path, NULL); /* at worst, the hook runs again */
+    mem_free(path);
+}
+
+void worker_hooks_adopt(struct pod_worker *w)
+{
+    struct host_stat st;
+    for (size_t i = 0; i < w->pod->own_count && !w->pod->deleting; i++) {
+        char *path = mark_path(w, i);
+        if (w->observed.containers[i].state == POD_CONTAINER_RUNNING && host_stat(path, &st) == 0)
+            worker_hooks_post_start(w, i);
+        mem_free(path);
+    }
+}
+
 void worker_hooks_pre_stop(struct pod_worker *w, size_t index)
 {
     struct pod_observed_container *c = &w->observed.containers[index];
     worker_events_killing(w, index);
     c->pre_stop = POD_HOOK_RUNNING;
     c->stop_at_ms = worker_now_ms(w);
-    worker_hooks_begin(w, index, true);
+    hook_begin(w, index, true);
     worker_wake(w);
 }
 
@@ -123,6 +165,8 @@ bool worker_hooks_idle(const struct pod_worker *w)
 void worker_hooks_cancel(struct pod_worker *w)
 {
     for (size_t i = 0; w->hooks.list != NULL && i < w->pod->own_count; i++) {
+        if (w->closing && w->hooks.list[i].handler.open && !w->hooks.list[i].stopping)
+            worker_hooks_mark_pending(w, i);
         w->hooks.list[i].pending = false;
         handler_cancel(&w->hooks.list[i].handler);
     }
