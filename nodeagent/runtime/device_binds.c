@@ -47,11 +47,13 @@ static unsigned restrictions_named(const struct json *options, const char *exec,
            (json_has(options, dev) ? HOST_NO_DEVICES : 0U);
 }
 
-/* crun would drop the options of the host's mount. `options` may lift its restrictions. */
+/* crun would drop the options of the host's mount. `options` may lift its restrictions. A request for a read-only
+ * mount lifts them all, as with runc, and drivers rely on that for programs below /run. */
 static void options_inherit(struct oci_bind *bind, const struct json *options, struct buf *mount_table)
 {
     const unsigned lifted = restrictions_named(options, "exec", "suid", "dev");
-    bind->restrictions |= host_restrictions(bind->source, mount_table) & ~lifted;
+    if (!bind->read_only)
+        bind->restrictions |= host_restrictions(bind->source, mount_table) & ~lifted;
     bind->read_only |= host_mount_is_read_only(bind->source, mount_table);
 }
 

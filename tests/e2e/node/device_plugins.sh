@@ -18,7 +18,8 @@ inert=' /opt/inert tmpfs ro,nosuid,noexec'
 for name in a b; do
     put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"},
         "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
-        {"container": "/opt/inert", "host": "/run/inert"}],
+        {"container": "/opt/inert", "host": "/run/inert"},
+        {"container": "/opt/programs", "host": "/run/inert", "read_only": true}],
         "devices": [{"container": "/dev/disk", "host": "'"${disk[$name]}"'", "permissions": "r"}, {"container": "/dev/control", "host": "/dev/zero", "permissions": "rw"}]}'
 done
 driver plugin plugin example.com/disk
@@ -33,6 +34,7 @@ expect "device, variables and mount" '^disk b b pod 7$' "$(inside one/main 'test
 expect "a write to the device" 'Operation not permitted' "$(inside one/main 'echo >/dev/disk')"
 expect "a write to the mount" 'Read-only file system' "$(inside one/main 'touch /opt/tools/new')"
 expect "a mount keeps the host's options" "$inert" "$(inside one/main 'cat /proc/mounts')"
+expect "but not one that asks to be read-only" ' /opt/programs tmpfs ro,relatime' "$(inside one/main 'cat /proc/mounts')"
 expect "the other container" '^nothing$' "$(inside one/other 'test ! -e /dev/disk -a ! -e /opt/tools && echo ${DISK:-nothing}')"
 cannot_open one/other b
 cannot_open one/main a
