@@ -409,7 +409,7 @@ static const char *helper_failure(const struct proc_run *run, int status, const 
         return run->err.message;
     if (exit->code == 0 && exit->signal == 0)
         return NULL;
-    return run->errors.size > 0 ? run->errors.data : "timed out";
+    return run->errors.size > 0 ? run->errors.data : "stopped by a timeout or a shortage";
 }
 
 static void apply_measurement(struct evictor *e, struct slice lines)
@@ -507,6 +507,8 @@ static bool awaits_layers(const struct evictor *e)
 static void free_files(struct evictor *e, const struct eviction_threshold *due)
 {
     const char *argv[] = {e->self, "trim-logs", e->a->root, NULL};
+    if (e->state == EVICTOR_MEASURING && e->due == NULL) /* the ranking needs a measurement of its own */
+        proc_run_kill(&e->a->env->proc, &e->run);
     if (e->state != EVICTOR_IDLE)
         return;
 
