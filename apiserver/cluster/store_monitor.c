@@ -3,8 +3,9 @@
  *
  *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
  *
- * A store that responds slowly to every probe gets more time. The client's `on_leader` would be too late, because
- * it waits for the timeouts of all silent endpoints. */
+ * A store that responds slowly to every probe gets twice the time. It gets no more, because it alone may be slow, and
+ * load balancers keep their clients here meanwhile. The client's `on_leader` would be too late, because it waits for
+ * the timeouts of all silent endpoints. */
 #include "common/base.h"
 
 #include "apiserver/cluster/store_monitor.h"
@@ -90,7 +91,7 @@ void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *
     struct store_monitor *m = a->store_monitor = NEW(struct store_monitor);
     m->api = a;
     m->on_lost = on_lost;
-    m->silence.base_ms = LOST_MS;
+    m->silence = (struct patience){.base_ms = LOST_MS, .factor_max = 2};
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     deferred_init(&m->notify, notify);
     timer_init(&m->tick, on_tick);
