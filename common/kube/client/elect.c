@@ -17,6 +17,8 @@
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
 #define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
 #define ROLL_CALL_PAUSE_WRITES 12 /* the time of so many writes passes between two roll calls of the standby */
+#define LENIENT_ROLL_CALL_MS 6000 /* replaces ROLL_CALL_MS after one slow holder has followed another */
+#define LENIENT_MS 30000          /* until the Lease has had its usual duration for so long */
 #define NEXT_SERVER_MS 100
 #define WRITE_ATTEMPTS 4
 /* Reads rather get lost than take long, and a long timeout delays the return from a partition. */
@@ -35,7 +37,8 @@
  *
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
  * other candidates. The holder alone may be slow, as behind a lossy link. So the standby then starts roll calls, which
- * compare the holder's speed with that of its own writes. */
+ * compare the holder's speed with that of its own writes. If the successor is slow too, a holder's work is the cause,
+ * and another change would only add to it. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -46,6 +49,9 @@ struct elector {
     bool is_named;        /* the record names us as the standby */
     uint64_t roll_call_ms, roll_call_end_ms; /* the holder must renew between them; an end of 0: no roll call is open */
     uint64_t next_roll_call_ms; /* the standby starts none before */
+    uint64_t lenient_until_ms;
+    int64_t transitions; /* of the last Lease that we saw or renewed, and whether that was lengthened */
+    bool is_lengthened;
     uint64_t claim_ms;    /* from then on we may take the standby's vacant place; 0: it is not vacant */
     uint64_t term_version;
     struct informer *watch; /* NULL unless it leads or stands by */
@@ -297,9 +303,23 @@ static void annotate(const struct elector *e, struct json_doc *d, struct json *l
         (void)json_remove(annotations, STANDBY_ANNOTATION); /* it may be absent */
 }
 
+static void note_duration(struct elector *e, const struct json *lease)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    const int64_t transitions = json_int_at(lease, "spec.leaseTransitions", 0);
+    const bool follows_slow_holder = e->is_lengthened && transitions != e->transitions;
+
+    e->transitions = transitions;
+    e->is_lengthened = has_fenced_holder(lease) && json_int_at(lease, "spec.leaseDurationSeconds", 0) > duration_s(e, 1);
+    if (follows_slow_holder || (e->is_lengthened && now < e->lenient_until_ms))
+        e->lenient_until_ms = now + LENIENT_MS;
+}
+
 static void send(struct elector *e, const struct json *lease, bool create)
 {
     struct buf text = {0};
+    if (e->leads)
+        note_duration(e, lease);
     json_print(lease, &text);
     e->sent_ms = clock_monotonic_ms(&e->env->clock);
     e->sent_factor = patience_factor(&e->writes);
@@ -366,16 +386,17 @@ static void observe(struct elector *e, const struct json *lease)
         e->seen_lease_ms = (uint64_t)MAX(json_int_at(lease, "spec.leaseDurationSeconds", 1), (int64_t)1) * 1000;
         e->roll_call_end_ms = 0;
     }
+    note_duration(e, lease);
     const struct slice standby = standby_of(lease);
     if (!renewed && e->is_named && standby.size == 0 && e->roll_call_end_ms == 0) {
         e->roll_call_ms = now;
-        e->roll_call_end_ms = now + ROLL_CALL_MS;
+        e->roll_call_end_ms = now + (e->is_lengthened && now < e->lenient_until_ms ? LENIENT_ROLL_CALL_MS : ROLL_CALL_MS);
     }
     e->is_named = slice_is(standby, e->identity);
     if (standby.size > 0 || e->leads)
         e->claim_ms = 0;
-    else if (e->claim_ms == 0)
-        e->claim_ms = now + HEAD_START_MS;
+    else if (e->claim_ms == 0) /* slow writes also delay the standby's return to its place */
+        e->claim_ms = now + (e->is_lengthened ? e->seen_lease_ms / 2 : HEAD_START_MS);
 }
 
 /* The time until we may take the Lease from another holder, or from none. A fenced holder can do no harm, so the standby
@@ -477,11 +498,9 @@ static bool may_become_standby(const struct elector *e)
     return e->claim_ms != 0 && now >= e->claim_ms && now - e->observed_ms < e->options.retry_ms / 2;
 }
 
-static bool is_roll_call_due(const struct elector *e, const struct json *lease)
+static bool is_roll_call_due(const struct elector *e)
 {
-    const bool is_lengthened = json_int_at(lease, "spec.leaseDurationSeconds", 0) > duration_s(e, 1);
-    return e->is_named && is_lengthened && has_fenced_holder(lease) && e->roll_call_end_ms == 0 &&
-           clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
+    return e->is_named && e->is_lengthened && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
 static void release(struct elector *e);
@@ -507,7 +526,7 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         write_standby(e, lease, true);
         return;
     }
-    if (left > 0 && is_candidate && is_roll_call_due(e, lease)) {
+    if (left > 0 && is_candidate && is_roll_call_due(e)) {
         write_standby(e, lease, false);
         return;
     }

@@ -330,6 +330,26 @@ static void a_quick_standby_replaces_a_leader_that_alone_is_slow(void **state)
     assert_int_equal(w.leaders, 1);
 }
 
+/* As under overload, where only the leader has work. */
+static void slowness_that_follows_the_leader_moves_the_lease_once(void **state)
+{
+    (void)state;
+    start_electors();
+    w.may_overlap = true;
+    w.http.delayed_ms = 2000;
+    for (int i = 0; i < 1800; i++) {
+        w.http.delayed = elector_leads(w.electors[1]) ? B : A;
+        run(100);
+    }
+    assert_int_equal(w.terms, 2);
+
+    w.http.delayed = NULL;
+    run(60000);
+    w.http.delayed = B;
+    run(9000);
+    assert_true(elector_leads(w.electors[0]));
+}
+
 static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(void **state)
 {
     (void)state;
@@ -850,6 +870,7 @@ int main(void)
         CASE(distant_masters_get_a_longer_lease),
         CASE(a_slow_leader_stops_before_its_successor_starts),
         CASE(a_quick_standby_replaces_a_leader_that_alone_is_slow),
+        CASE(slowness_that_follows_the_leader_moves_the_lease_once),
         CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
         CASE(a_leader_survives_stalls_of_the_store),
         CASE(roll_calls_pause_while_all_writes_are_slow),
