@@ -50,10 +50,12 @@ pass_packets() { # host
     for ((i = 1; i <= hosts; i++)); do on "$i" nft delete table ip "sick$1" || return; done
 }
 
-run_in_bursts() { # host, process IDs
+run_in_bursts() { # host, process IDs; after `rounds` bursts they stay frozen
     (
+        left=${rounds:--1}
         while [ -d "$work" ]; do
             kill -STOP "${@:2}"
+            [ $((left--)) != 0 ] || read -r <> <(:)
             read -rt 2.9 <> <(:)
             kill -CONT "${@:2}"
             read -rt 0.1 <> <(:)
@@ -78,6 +80,7 @@ begin_fault() { # fault, host
     read-only-disk) mount -o remount,abort "$work/$2" && ! touch "$work/$2/filler" 2>/dev/null ;;
     frozen-*) kill -STOP $(pids_of "$2" "${1#frozen-}") ;;
     store-bursts) run_in_bursts "$2" $(pids_of "$2" raftstore) ;;
+    dying-bursts) rounds=7 run_in_bursts "$2" $(pids_of "$2" raftstore) ;;
     host-bursts) run_in_bursts "$2" $(host_pids "$2") ;;
     loss) drop_packets "$2" 'numgen random mod 100 < 30' ;;
     large-loss) drop_packets "$2" 'meta length > 1400' ;;

@@ -2,7 +2,8 @@
 # check-all: availability
 # release build: it measures times
 # One sick master harms no other. Installed masters with a virtual address get one fault after another, while clients on
-# a node measure the outages. The first sick master always holds the address, and leads the controllers and schedulers.
+# a node measure the outages. The first sick master holds the address, and leads the controllers and schedulers.
+# Only in 3-follower a healthy one does, whose clients then reach the sick one through its load balancer.
 #   LAYOUT   3-leader (default), 3-follower, 5-leader or 5-follower: the number of masters, and the sick one's role in
 #            the store. 5-two: the leader and a follower are sick
 #   FAULTS   some of those below; `none` shows what the machine's load alone causes
@@ -17,9 +18,10 @@ hosts=$((${layout%-*} + 1))
 . tests/e2e/lib/sick_hosts.bash
 take_layout "$layout"
 faults=({hung,full,read-only}-disk frozen-{raftstore,apiserver,controllers,scheduler,balance,keeper}
-    {store,host}-bursts loss large-loss partition clock-{ahead,behind})
+    {store,dying,host}-bursts loss large-loss partition clock-{ahead,behind})
 [ -z "${FAULTS:-}" ] || read -ra faults <<<"$FAULTS"
-address=$network.100 at=$masters
+address=$network.100 at=$masters holder=1
+[ "$layout" != 3-follower ] || holder=2
 shared=("${all_masters[@]/#m/address}") # the balancer spreads them, so that one should use the sick master
 clients=("${all_masters[@]}" "${shared[@]}" balancer controllers scheduler)
 export KUBECONFIG=$work/$at/admin.kubeconfig
@@ -33,8 +35,8 @@ store_leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; }
 lead_store() {
     store_leads "$1" || { store "$1" move-leader "$(store "$1" endpoint status | awk -F', ' '{ print $2 }')" && false; }
 }
-has_address() { on 1 ip -o addr show dev eth0 | grep -F " $address/"; }
-leads_at() { on 1 curl -sm 5 "http://127.0.0.1:$1/metrics" | grep '^leader_election_master_status.* 1$'; }
+has_address() { on "$holder" ip -o addr show dev eth0 | grep -F " $address/"; }
+leads_at() { on "$holder" curl -sm 5 "http://127.0.0.1:$1/metrics" | grep '^leader_election_master_status.* 1$'; }
 has_roles() { has_address && leads_at 10257 && leads_at 10259; }
 take_roles() {
     local lease
@@ -42,7 +44,7 @@ take_roles() {
     for lease in keelson-virtual-address kube-controller-manager kube-scheduler; do
         request "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/$lease" -X PATCH \
             -H 'Content-Type: application/merge-patch+json' \
-            -d '{"metadata":{"annotations":null},"spec":{"holderIdentity":"m1"}}'
+            -d '{"metadata":{"annotations":null},"spec":{"holderIdentity":"m'"$holder"'"}}'
     done
     false
 }
@@ -69,7 +71,7 @@ print_row() { printf '%-10s %-18s %8s %8s %8s %11s %9s %8s %6s %7s\n' "$@"; }
 
 run_cell() { # fault
     local i began ended recovered before asking client back=90 hold=${HOLD:-55} row=("$layout" "$1")
-    until_true 90 "m1 has its roles" is_prepared
+    until_true 90 "m$holder has its roles" is_prepared
     before=$(pods) || fail "the pod"
 
     began=$(now_ms)
@@ -93,7 +95,7 @@ run_cell() { # fault
     timed_column "$back" "$ended" "$recovered" "${all_masters[@]}"
     column kept test "$(pods)" = "$before"
     [ "$1" = none ] || column named names_sick "$work/logs/status.$1"
-    print_row "${row[@]}" | tee -a "$work/table"
+    print_row "${row[@]}" | tee -a "$work/logs/table"
 }
 
 step "$masters masters and a node"
@@ -115,10 +117,10 @@ for i in controllers scheduler; do probes+=("$i,$i,https://$network.$at:6443"); 
 for ((i = 1; i <= masters; i++)); do probes+=("api,m$i,https://$network.$i:6443"); done
 start_probes "$hosts" "${probes[@]}"
 
-print_row layout fault masters address balancer controllers scheduler recovery pod status >"$work/table"
+print_row layout fault masters address balancer controllers scheduler recovery pod status >"$work/logs/table"
 for fault in "${faults[@]}"; do
     step "$fault"
     run_cell "$fault"
 done
-cat "$work/table"
-! grep -q '!' "$work/table" || fail "an aim was missed"
+cat "$work/logs/table"
+! grep -q '!' "$work/logs/table" || fail "an aim was missed"
