@@ -33,7 +33,6 @@ static const char common_differences[] =
     "  cut responses: over HTTP/2, HAProxy 2.6 may end a chunked response that breaks off as if it were complete\n"
     "  cut uploads: to a backend with HTTP/2, HAProxy 2.6 ends an upload without Content-Length that breaks off as if "
     "it were complete\n"
-    "complete\n"
     "  uploads: one with Content-Length reaches the pod as it arrives, and may break off; an empty one may stay "
     "chunked\n"
     "  X-Accel-Redirect: it reaches the client, and is not followed\n"
