@@ -94,7 +94,7 @@ bool may_hold_or_guard_data(const struct json *entry)
     if (slice_find(group, '.') < group.size && !slice_has_suffix(group, SLICE(".k8s.io")))
         return true;
     return list_has("Namespace CustomResourceDefinition PersistentVolumeClaim PersistentVolume StatefulSet Secret "
-                    "Ingress NetworkPolicy "
+                    "Ingress NetworkPolicy AdminNetworkPolicy BaselineAdminNetworkPolicy Bucket BucketClaim "
                     "VolumeSnapshot VolumeSnapshotContent VolumeGroupSnapshot VolumeGroupSnapshotContent",
                     json_string_at(entry, "kind"));
 }
