@@ -1,4 +1,4 @@
-"""What docs/ingress.md promises for a request, from the declared objects alone. It shares nothing with the router."""
+"""What the manual promises for a request, from the declared objects alone. It shares nothing with the router."""
 
 import collections
 import dataclasses
