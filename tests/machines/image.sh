@@ -288,12 +288,6 @@ stage_tests() {
     step "make test"
     must make test T="within two deviations"
     expect "the count" '^1 passed, 0 failed' "$out"
-
-    step "make test in a privileged container that has neither the host's /dev nor a volume at /tmp"
-    must docker run --rm --privileged --init -v "$PWD:/keelson" -v keelson-test-cache:/root/.cache -e http_proxy="$MIRROR_RELAY" \
-        -v "$(docker volume ls -q | grep -e '-test$'):/keelson/build" -e PYTHONDONTWRITEBYTECODE=1 -e T=e2e/in_container \
-        localhost/keelson-test
-    expect "the count" '^1 passed, 0 failed$' "$out"
     refuse_output "files of root in the checkout" . find . ! -user user
 }
 

@@ -50,3 +50,21 @@ step "the key of a linted file covers what it includes"
 echo '#include "first.h"' >linted.c && echo '#include "second.h"' >first.h && touch second.h
 before=$(tests/checks/passed.py lint gcc <<<linted.c) && echo 'int more;' >second.h || fail "passed.py"
 refuse_output "the key" "$before" tests/checks/passed.py lint gcc <<<linted.c
+
+step "tests can mount an overlay in a privileged container, whose /dev has no loop device"
+can_check "a privileged container" loop-devices && has_full_privileges || exit 0
+cat >tests/unit/overlay_test.c <<'C'
+#include <stdlib.h>
+int main(void)
+{
+    return system("cd $TMPDIR && mkdir l u w && unshare -m mount -t overlay -o lowerdir=l,upperdir=u,workdir=w o l && "
+                  "echo ok 1") != 0;
+}
+C
+mkdir "$work/container"
+out=$(unshare -m bash -ec 'mount -t tmpfs container "$0" && mkdir "$0"/{lower,upper,work,tmp,dev}
+    mount -t overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" overlay "$0/tmp"
+    cp -a /dev/{null,urandom,loop-control,fd,stdin} "$0/dev" && mount --bind "$0/dev" /dev
+    TMPDIR=$0/tmp tests/run overlay_test
+    echo "left: $(find "$0/tmp" /dev -path "$0/tmp/*" -o -type b)."' "$work/container" 2>&1 | paste -sd' ')
+expect "the run" ' 1 passed, 0 failed left: \.$' "$out"
