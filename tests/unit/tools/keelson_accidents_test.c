@@ -62,7 +62,8 @@ static bool waits(struct slice passes)
         map_release(&declared);
     }
 
-    const bool result = reading_may_lose_data(&r, json_get(applied, "S"));
+    const bool result =
+        may_hold_or_guard_data(json_get(applied, "S")) && reading_may_have_cut_off(&r, json_get(applied, "S"));
     json_doc_free(d);
     return result;
 }
