@@ -1,7 +1,8 @@
 // Long-lived clients that measure outages. Each prints its name and the time in milliseconds after every success.
 //   node outage_probe.js KIND,NAME,URL...     with KUBECONFIG for https
 // If a response takes a second, a client also sends the next request. Like client-go, a client of the API has one
-// HTTP/2 connection, and keeps it until it breaks. A client of the store opens another connection for that request.
+// HTTP/2 connection, and keeps it until it breaks or SIGHUP arrives. A client of the store opens another connection
+// for that request.
 'use strict';
 const fs = require('fs');
 const http = require('http');
@@ -24,6 +25,7 @@ function credentials() {
 // Both return a function that resolves to the response's JSON, or to null after any failure.
 function connectApi(url) {
   let session;
+  process.on('SIGHUP', () => session?.close());
   const open = () => {
     const opened = http2.connect(url, credentials());
     const timer = setTimeout(() => opened.destroy(), CONNECT_TIMEOUT_MS);
@@ -124,4 +126,5 @@ async function probe(kind, name, url) {
   }
 }
 
+process.setMaxListeners(0);
 for (const argument of process.argv.slice(2)) probe(...argument.split(','));

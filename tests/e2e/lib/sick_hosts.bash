@@ -93,8 +93,8 @@ begin_fault() { # fault, host
 end_fault() { # fault, host
     case $1 in
     hung-disk) fsfreeze -u "$work/$2" ;;
-    full-disk) rm "$work/$2/filler" ;;
-    read-only-disk) # only a reboot repairs this
+    full-disk) rm "$work/$2/filler" && sync -f "$work/$2" ;; # or the next fault could bring it back
+    read-only-disk)                                          # only a reboot repairs this
         until_true 20 "host $2 is off" power_off "$2" >&2
         until_true 20 "its disk is free" umount "$work/$2" >&2
         # A node's mount namespace may keep the failed file system alive.
@@ -115,7 +115,7 @@ end_fault() { # fault, host
 now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 start_probes() { # host, the arguments of outage_probe.js
     nsenter --net="/run/netns/$name-$1" node tests/e2e/lib/outage_probe.js "${@:2}" >"$work/successes" &
-    helpers+=("$!")
+    helpers+=("$!") probes_pid=$!
 }
 # Prints the longest time in seconds for which one of the clients had no success.
 outage() { # from, until, clients
@@ -124,6 +124,10 @@ outage() { # from, until, clients
         BEGIN { for (i = split(clients, list); i > 0; i--) last[list[i]] = from }
         $1 in last && $2 > from && $2 < to { note($1, $2) }
         END { for (client in last) note(client, to); printf "%.1f\n", most / 1000 }' "$work/successes"
+}
+has_served_since() { # time, clients
+    local client
+    for client in "${@:2}"; do [ "$(tac "$work/successes" | grep -m 1 "^$client " | cut -d' ' -f2)" -gt "$1" ] || return; done
 }
 is_within() { [ "${2/./}" -le $(($1 * 10)) ]; } # seconds, the result of `outage`
 are_steady() {                                  # clients
