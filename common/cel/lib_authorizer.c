@@ -3,6 +3,7 @@
 
 #include "common/cel/authorizer.h"
 #include "common/cel/functions.h"
+#include "common/kube/names.h"
 
 #define TYPE(name) "kubernetes.authorization." name
 #define AUTHORIZER TYPE("Authorizer")
@@ -47,8 +48,10 @@ static struct question get(const struct cel_value *v) { return *(const struct qu
 static struct cel_value service_account(struct cel_run *r, const struct cel_value *a)
 {
     struct question q = get(&a[0]);
-    if (a[1].text.size == 0 || a[2].text.size == 0)
-        return cel_error("a service account has a namespace and a name");
+    if (name_check_subdomain(a[2].text, NULL) != 0)
+        return cel_error("Invalid service account name");
+    if (name_check_label(a[1].text, NULL) != 0)
+        return cel_error("Invalid service account namespace");
     q.access.account_namespace = a[1].text;
     q.access.account_name = a[2].text;
     return made(r, &authorizer_class, &q);
@@ -57,7 +60,7 @@ static struct cel_value service_account(struct cel_run *r, const struct cel_valu
 static struct cel_value path(struct cel_run *r, const struct cel_value *a)
 {
     struct question q = get(&a[0]);
-    if (a[1].text.size == 0)
+    if (slice_trim(a[1].text).size == 0)
         return cel_error("path must not be empty");
     q.access.path = a[1].text;
     return made(r, &path_class, &q);
@@ -66,7 +69,7 @@ static struct cel_value path(struct cel_run *r, const struct cel_value *a)
 static struct cel_value resource(struct cel_run *r, const struct cel_value *a)
 {
     struct question q = get(&a[0]);
-    if (a[1].text.size == 0)
+    if (slice_trim(a[1].text).size == 0)
         return cel_error("resource must not be empty");
     q.access.resource = a[1].text;
     return made(r, &resource_class, &q);

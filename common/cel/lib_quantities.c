@@ -95,6 +95,7 @@ static struct cel_value less(struct cel_run *r, const struct cel_value *a)
 const struct cel_function cel_quantities[] = {
     {"quantity", "(string) " Q, quantity, COST_TEXT},
     {"isQuantity", "(string) bool", is_quantity, COST_TEXT},
+    {"sign", "(" Q ") int", sign, COST_ONE}, /* Kubernetes declares this form, and documents the next */
     {"sign", ".(" Q ") int", sign, COST_ONE},
     {"isInteger", ".(" Q ") bool", is_integer, COST_ONE},
     {"asInteger", ".(" Q ") int", as_integer, COST_ONE},

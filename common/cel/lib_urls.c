@@ -6,6 +6,7 @@
 #include "common/hex.h"
 
 #include <stdio.h>
+#include <strings.h>
 
 static bool is_alnum(char c) { return (c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z'); }
 
@@ -48,6 +49,15 @@ static size_t port_at(struct slice host)
     return at == 0 || host.data[at - 1] == ']' ? host.size : at - 1;
 }
 
+/* A host name may escape only the percent sign and bytes outside ASCII. Its escapes must be well formed. */
+static bool escapes_ascii(struct slice s)
+{
+    for (size_t i = 0; i < s.size; i++)
+        if (s.data[i] == '%' && hex_digit(s.data[i + 1]) < 8 && !slice_has_prefix(slice_from(s, i), SLICE("%25")))
+            return true;
+    return false;
+}
+
 static const char *host_check(struct slice host)
 {
     bool bracket = host.size > 0 && host.data[0] == '[';
@@ -57,9 +67,32 @@ static const char *host_check(struct slice host)
     if (!port_good(slice_from(host, end + bracket)))
         return "invalid port after host";
     for (size_t i = 0; i < host.size; i++)
-        if ((unsigned char)host.data[i] <= ' ' || strchr("<>\"\\^`{|}", host.data[i]) != NULL)
+        if ((unsigned char)host.data[i] <= ' ' || strchr("<>\"\\^`{|}#", host.data[i]) != NULL)
             return "invalid character in host name";
-    return escapes_good(host) ? NULL : "invalid URL escape";
+    return escapes_good(host) && (bracket || !escapes_ascii(host)) ? NULL : "invalid URL escape";
+}
+
+/* In "https://a#@b" a client would connect to a, while a rule would see the host b. */
+static const char *user_check(struct slice user)
+{
+    for (size_t i = 0; i < user.size; i++)
+        if (!is_alnum(user.data[i]) && strchr("-._~!$&'()*+,;=:%@", user.data[i]) == NULL)
+            return "net/url: invalid userinfo";
+    return escapes_good(user) ? NULL : "invalid URL escape";
+}
+
+/* Moves the host from the front of the path, which begins with two slashes. */
+static const char *authority_take(struct url *u)
+{
+    const struct slice rest = slice_from(u->path, 2);
+    const size_t end = slice_find(rest, '/');
+    u->path = slice_from(rest, end);
+    u->host = slice_of(rest.data, end);
+    for (size_t at; (at = slice_find(u->host, '@')) != u->host.size;)
+        u->host = slice_from(u->host, at + 1);
+
+    const char *wrong = host_check(u->host);
+    return wrong != NULL ? wrong : user_check(slice_of(rest.data, end - u->host.size));
 }
 
 const char *url_parse(struct slice text, struct url *ret)
@@ -83,17 +116,27 @@ const char *url_parse(struct slice text, struct url *ret)
         return NULL;
     }
     if (ret->scheme.size > 0 && slice_has_prefix(ret->path, SLICE("//"))) {
-        struct slice authority = slice_from(ret->path, 2);
-        size_t end = slice_find(authority, '/');
-        ret->path = slice_from(authority, end);
-        ret->host = (struct slice){authority.data, end};
-        for (size_t at; (at = slice_find(ret->host, '@')) != ret->host.size;)
-            ret->host = slice_from(ret->host, at + 1);
-        const char *wrong = host_check(ret->host);
+        const char *wrong = authority_take(ret);
         if (wrong != NULL)
             return wrong;
     }
     return escapes_good(ret->path) ? NULL : "invalid URL escape";
+}
+
+/* A value must be valid as a request's target, but is read as a reference: it has a fragment, and "//a" has a host. */
+static const char *reference_parse(struct slice text, struct url *ret)
+{
+    struct slice fragment = text;
+    const char *wrong = url_parse(text, ret);
+    if (wrong == NULL)
+        wrong = url_parse(slice_cut(&fragment, '#'), ret);
+    if (wrong != NULL)
+        return wrong;
+
+    ret->whole = text;
+    if (ret->scheme.size == 0 && slice_has_prefix(text, SLICE("//")) && !slice_has_prefix(text, SLICE("///")))
+        wrong = authority_take(ret);
+    return wrong != NULL || escapes_good(fragment) ? wrong : "invalid URL escape";
 }
 
 static struct slice decoded(struct cel_run *r, struct slice s, bool plus)
@@ -115,8 +158,8 @@ static struct slice decoded(struct cel_run *r, struct slice s, bool plus)
 static bool equal(const void *a, const void *b)
 {
     const struct url *x = a, *y = b;
-    return slice_equal(x->scheme, y->scheme) && slice_equal(x->host, y->host) && slice_equal(x->path, y->path) &&
-           slice_equal(x->query, y->query);
+    return x->scheme.size == y->scheme.size && strncasecmp(x->whole.data, y->whole.data, x->scheme.size) == 0 &&
+           slice_equal(slice_from(x->whole, x->scheme.size), slice_from(y->whole, y->scheme.size));
 }
 
 static const struct cel_opaque class = {.type = {.kind = CEL_OPAQUE, .name = "kubernetes.URL"}, .equal = equal};
@@ -126,7 +169,7 @@ static const struct url *get(const struct cel_value *v) { return v->opaque.data;
 static struct cel_value url(struct cel_run *r, const struct cel_value *a)
 {
     struct url v;
-    const char *wrong = url_parse(a[0].text, &v);
+    const char *wrong = reference_parse(a[0].text, &v);
     if (wrong != NULL)
         return cel_error_of(r, "URL parse error during conversion from string: parse \"%.*s\": %s",
                             SLICE_ARGS(a[0].text), wrong);

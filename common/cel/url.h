@@ -9,6 +9,7 @@ struct url {
     struct slice host;   /* with its port; an IPv6 address in brackets */
     struct slice path;   /* as written */
     struct slice query;
+    struct slice whole; /* only in a value of url() */
 };
 
 /* Returns NULL, or the reason why the URL is invalid. The parts point into `text`. */

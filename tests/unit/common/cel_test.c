@@ -180,6 +180,13 @@ static void libraries(void **state)
         "url('https://a/p q').getEscapedPath() == '/p%20q' && url('HTTPS://a').getScheme() == 'https'",
         "url('/p?x=1&x=2&y&z=%zz').getQuery() == {'x': ['1', '2'], 'y': ['']}",
         "isURL('/only/path') && !isURL('no slash') && !isURL('http://a b/') && !isURL('https://a:port/')",
+        "url('https://a/p?x=1#part').getQuery() == {'x': ['1']} && url('/p#part?x').getEscapedPath() == '/p'",
+        "!isURL('https://other#@a/') && !isURL(r'https://other\\@a/') && url('https://u:p@ss@a/').getHost() == 'a'",
+        "!isURL('https://a#part') && !isURL('https://a%2eb/') && isURL('https://%c3%a4/')",
+        "url('//a:1/p').getHost() == 'a:1' && url('///p').getEscapedPath() == '///p' && isURL('//a b/')",
+        "url('mailto:a') != url('mailto:b') && url('http://u@a') != url('http://a') && url('/#a') != url('/#b')",
+        "url('HTTP://a/') == url('http://a/')",
+        "sign(quantity('-1')) == -1",
         "quantity('1Gi').isGreaterThan(quantity('1G')) && quantity('1500m').add(quantity('500m')).asInteger() == 2",
         "quantity('50k').sub(1).compareTo(quantity('49999')) == 0 && !quantity('1500m').isInteger()",
         "isQuantity('200M') && !isQuantity('200 M') && quantity('-1').sign() == -1",
@@ -479,6 +486,10 @@ static void authorizer(void **state)
          "tell'",
          "/ fail //  /x"},
         {"authorizer.path('/x').check('get').reason() == 'by its verb'", "/ get //  /x"},
+        {"authorizer.serviceAccount('n:a', 'b').path('/x').check('get').allowed()", NULL}, /* NULL: an error */
+        {"authorizer.serviceAccount('n', 'a:b').path('/x').check('get').allowed()", NULL},
+        {"authorizer.path(' ').check('get').allowed()", NULL},
+        {"authorizer.group('').resource(' ').check('get').allowed()", NULL},
     };
     char asked[200];
     struct cel_authorizer host = {decide, asked};
@@ -493,8 +504,12 @@ static void authorizer(void **state)
                         &b.program, &errors) != 0)
             fail_msg("%s", errors.data);
         v = cel_eval(&b.run, b.program, &v);
-        assert_true(v.kind == CEL_BOOL && v.boolean);
-        assert_string_equal(asked, cases[i].asked);
+        if (cases[i].asked == NULL) {
+            assert_int_equal(v.kind, CEL_ERROR);
+        } else {
+            assert_true(v.kind == CEL_BOOL && v.boolean);
+            assert_string_equal(asked, cases[i].asked);
+        }
         bench_close(&b);
     }
 }
