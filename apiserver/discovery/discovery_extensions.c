@@ -2,7 +2,10 @@
 #include "common/base.h"
 
 #include "apiserver/discovery/discovery_extensions.h"
+#include "apiserver/kinds/kinds.h"
 #include "apiserver/proxy/extension_openapi.h"
+
+#define CRD_RANK 1000 /* the groupPriorityMinimum of a CRD's group in Kubernetes */
 
 /* The first element of a list that has this string at this path. */
 static struct json *find(const struct json *list, const char *path, struct slice text, size_t *ret_index)
@@ -12,6 +15,51 @@ static struct json *find(const struct json *list, const char *path, struct slice
         if (slice_equal(json_string_at(i.value, path), text))
             return i.value;
     return NULL;
+}
+
+/* Clients resolve an ambiguous name to the first group that has it. The built-in groups come first, and those of CRDs
+ * follow by name. */
+struct groups {
+    struct json *list;
+    const char *name_path;
+    size_t leading; /* the count of groups that rank above those of CRDs */
+};
+
+static bool is_built_in(struct slice group)
+{
+    const struct kind *const *k = kinds_all();
+    while (*k != NULL && !slice_is(group, (*k)->group))
+        k++;
+    return *k != NULL;
+}
+
+static struct groups groups_of(struct json *list, const char *name_path)
+{
+    struct groups g = {list, name_path, 0};
+    for (struct json_iterator i = json_iterate(list); json_next(&i) && is_built_in(json_string_at(i.value, name_path));)
+        g.leading++;
+    return g;
+}
+
+static size_t place_by_name(const struct groups *g, struct slice name)
+{
+    for (struct json_iterator i = json_iterate(g->list); json_next(&i);)
+        if (i.position > g->leading && slice_compare(json_string_at(i.value, g->name_path), name) > 0)
+            return i.position - 1;
+    return json_size(g->list);
+}
+
+/* `at` is the group's index, or the size of the list for a new one. Servers must come in descending rank. */
+static void groups_place(struct groups *g, struct json *group, size_t at, const struct extension *e)
+{
+    const bool is_new = at == json_size(g->list);
+    if (e->group_rank > CRD_RANK && at >= g->leading) {
+        if (!is_new)
+            json_remove_element(g->list, at);
+        json_insert(g->list, g->leading++, group);
+    } else if (is_new) {
+        json_insert(g->list, e->group_rank == CRD_RANK ? place_by_name(g, e->group) : at, group);
+    }
 }
 
 static struct json *group_version(struct json_doc *d, const struct extension *e)
@@ -27,18 +75,18 @@ static struct json *group_version(struct json_doc *d, const struct extension *e)
 
 void extensions_into_groups(struct json_doc *d, struct json *document, const struct extension *const *list, size_t n)
 {
-    struct json *groups = json_get(document, "groups");
+    struct groups groups = groups_of(json_get(document, "groups"), "name");
     size_t at;
     for (size_t i = 0; i < n; i++) {
-        struct json *group = find(groups, "name", list[i]->group, &at);
+        struct json *group = find(groups.list, groups.name_path, list[i]->group, &at);
         if (group == NULL) {
             group = json_new_object(d);
             json_set_string(d, group, "name", list[i]->group);
             json_set(d, group, "versions", json_new_array(d));
             json_set(d, group, "preferredVersion", group_version(d, list[i]));
-            json_append(groups, group);
-            group = json_element(groups, json_size(groups) - 1);
         }
+        groups_place(&groups, group, at, list[i]);
+
         if (find(json_get(group, "versions"), "version", list[i]->version, &at) == NULL)
             json_append(json_get(group, "versions"), group_version(d, list[i]));
     }
@@ -58,17 +106,17 @@ static struct json *aggregated_version(struct json_doc *d, const struct extensio
 void extensions_into_aggregated(struct json_doc *d, struct json *document, const struct extension *const *list,
                                 size_t n)
 {
-    struct json *items = json_get(document, "items");
+    struct groups groups = groups_of(json_get(document, "items"), "metadata.name");
     size_t at;
     for (size_t i = 0; i < n; i++) {
-        struct json *group = find(items, "metadata.name", list[i]->group, &at);
+        struct json *group = find(groups.list, groups.name_path, list[i]->group, &at);
         if (group == NULL) {
             group = json_new_object(d);
             json_set_string(d, json_ensure_object(d, group, "metadata"), "name", list[i]->group);
             json_set(d, group, "versions", json_new_array(d));
-            json_append(items, group);
-            group = json_element(items, json_size(items) - 1);
         }
+        groups_place(&groups, group, at, list[i]);
+
         struct json *versions = json_get(group, "versions");
         if (find(versions, "version", list[i]->version, &at) != NULL)
             json_replace_element(versions, at, aggregated_version(d, list[i]));

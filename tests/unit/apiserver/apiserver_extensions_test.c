@@ -296,6 +296,31 @@ static void the_order_of_versions_and_the_way_back(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
+/* kubectl takes an ambiguous name from the first group that has it. CRDs have the priority 1000. */
+static void groups_are_ordered_by_priority(void **state UNUSED)
+{
+    static const struct extension servers[] = {
+        {.group = {"z.high", 6}, .version = {"v1", 2}, .group_rank = 1500},
+        {.group = {"b.equal", 7}, .version = {"v1", 2}, .group_rank = 1000},
+        {.group = {"a.low", 5}, .version = {"v1", 2}, .group_rank = 100},
+        {.group = {"c.crd", 5}, .version = {"v2", 2}, .group_rank = 10},
+    };
+    static const char *const wanted[] = {"apps", "z.high", "a.crd", "b.equal", "c.crd", "a.low"};
+    const struct extension *const list[] = {&servers[0], &servers[1], &servers[2], &servers[3]};
+    struct json_doc *d = json_doc_new();
+    struct json *both = parse(d, "{'groups':[{'name':'apps'},{'name':'a.crd'},{'name':'c.crd','versions':[]}],"
+                                 "'items':[{'metadata':{'name':'apps'}},{'metadata':{'name':'a.crd'}},"
+                                 "{'metadata':{'name':'c.crd'},'versions':[]}]}");
+    extensions_into_groups(d, both, list, ARRAY_LEN(list));
+    extensions_into_aggregated(d, both, list, ARRAY_LEN(list));
+
+    for (size_t i = 0; i < ARRAY_LEN(wanted); i++) {
+        assert_string_equal(json_string_at(json_element(json_get(both, "groups"), i), "name").data, wanted[i]);
+        assert_string_equal(json_string_at(json_element(json_get(both, "items"), i), "metadata.name").data, wanted[i]);
+    }
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +330,7 @@ int main(void)
         cmocka_unit_test(what_its_server_tells),
         cmocka_unit_test(its_openapi_2),
         cmocka_unit_test(who_asks),
+        cmocka_unit_test(groups_are_ordered_by_priority),
         cmocka_unit_test_setup_teardown(away, setup, teardown),
         cmocka_unit_test_setup_teardown(the_order_of_versions_and_the_way_back, setup, teardown),
     };
