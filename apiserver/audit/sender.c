@@ -2,7 +2,7 @@
  *
  *   collecting ──batch is full, or has waited──▶ sending ──2xx, or failed for good──▶ collecting
  *                                                 │   ▲
- *                        no connection, 429, 5xx  ▼   │
+ *                         a failure that may pass ▼   │
  *                                                pausing */
 #include "common/base.h"
 
@@ -141,10 +141,13 @@ static void schedule(struct audit_sender *s)
     loop_timer_start(&s->env->loop, &s->next, due_ms > now ? due_ms - now : 0);
 }
 
+/* Such a batch would fail again, and hold up the later ones. Other errors can pass, as while a proxy reloads. */
+static bool refuses_content(int http_status) { return http_status == 400 || http_status == 413 || http_status == 422; }
+
 static void responded(struct http_call *c, int status, const struct err *why)
 {
     struct audit_sender *s = container_of(c, struct audit_sender, http);
-    const bool may_pass = status != 0 || c->http_status == 429 || c->http_status >= 500;
+    const bool may_pass = status != 0 || (c->http_status > 299 && !refuses_content(c->http_status));
     struct err reason = status != 0 ? *why : (struct err){.code = 0};
     if (status == 0 && (c->http_status < 200 || c->http_status > 299))
         status = err_set(&reason, ERR_UNAVAILABLE, "%s responded with status %d", c->url, c->http_status);

@@ -8,6 +8,7 @@
 #include "common/text_file.h"
 #include "tests/support/memory_disk.h"
 #include "tests/support/api/api_fixture.h"
+#include "tests/support/api/fake_http.h"
 
 #include <stdio.h>
 
@@ -498,14 +499,53 @@ static void test_forms_of_requests(void **state UNUSED)
     direct_release(&f.d);
 }
 
+static int respond_with(void *status, const struct http_call *c UNUSED, struct buf *out UNUSED)
+{
+    return *(const int *)status;
+}
+
+static void test_webhook_retries(void **state UNUSED)
+{
+    static const char config[] = "apiVersion: v1\nkind: Config\ncurrent-context: c\n"
+                                 "contexts: [{name: c, context: {cluster: c}}]\n"
+                                 "clusters: [{name: c, cluster: {server: 'http://127.0.0.1:1/'}}]\n";
+    static const struct {
+        int status;
+        size_t calls;
+    } cases[] = {{200, 1}, {503, 5}, {401, 5}, {404, 5}, {400, 1}, {413, 1}, {422, 1}};
+    char path[TEXT_FILE_PATH_MAX];
+    struct audit_sender_flags flags;
+    audit_sender_flags_default(&flags);
+    flags.config_file = path;
+    flags.wait_ms = flags.backoff_ms = 10;
+    assert_ok(text_file_of(SLICE(config), path, NULL));
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct fixture f = {.api = NULL};
+        struct audit_sender *sender = NULL;
+        int status = cases[i].status;
+        direct_init(&f.d);
+        struct fake_http http = {.loop = &f.d.env.loop, .answer = respond_with, .arg = &status};
+        f.d.env.http = (struct http_client){&fake_http_ops, &http};
+        assert_ok(audit_sender_new(&f.d.env, &flags, &sender, NULL));
+
+        audit_sender_add(sender, NULL, SLICE("{}"));
+        direct_run_ms(&f.d, 500);
+        assert_int_equal(http.calls, cases[i].calls);
+
+        audit_sender_close(sender, on_closed, &f.closed);
+        direct_run_ms(&f.d, 10);
+        assert_true(f.closed);
+        direct_release(&f.d);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels),
-                                       cmocka_unit_test(test_bad_policies),
-                                       cmocka_unit_test(test_files),
-                                       cmocka_unit_test(test_clock_jump_removes_no_file),
-                                       cmocka_unit_test(test_bound),
-                                       cmocka_unit_test(test_events),
-                                       cmocka_unit_test(test_forms_of_requests)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_levels),          cmocka_unit_test(test_bad_policies),
+        cmocka_unit_test(test_files),           cmocka_unit_test(test_clock_jump_removes_no_file),
+        cmocka_unit_test(test_bound),           cmocka_unit_test(test_events),
+        cmocka_unit_test(test_webhook_retries), cmocka_unit_test(test_forms_of_requests)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
