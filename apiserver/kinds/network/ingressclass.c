@@ -122,7 +122,10 @@ static void row(const struct json *o, const struct column_now *now, struct cells
 {
     const struct json *p = json_at(o, "spec.parameters");
     struct slice group = json_string_at(p, "apiGroup");
-    cells_add(out, json_string_at(o, "metadata.name"));
+    const struct json *is_default =
+        json_get(json_at(o, "metadata.annotations"), "ingressclass.kubernetes.io/is-default-class");
+    cells_printf(out, "%.*s%s", SLICE_ARGS(json_string_at(o, "metadata.name")),
+                 slice_is(json_string(is_default), "true") ? " (default)" : "");
     cells_add(out, json_string_at(o, "spec.controller"));
     if (p == NULL)
         cells_str(out, "<none>");

@@ -22,13 +22,25 @@ static void note_at(struct place at, char *rest, struct strict *notes)
     mem_free(rest);
 }
 
+/* NULL: the node label is not deprecated. The caller frees the text. */
+static char *label_advice(struct slice label)
+{
+    if (slice_is(label, "node-role.kubernetes.io/master"))
+        return mem_strdup("use \"node-role.kubernetes.io/control-plane\" instead");
+    if (node_label_successor(label) == NULL)
+        return NULL;
+    return mem_printf("deprecated since %s; use \"%s\" instead", node_label_deprecated_since(label),
+                      node_label_successor(label));
+}
+
 static void note_labels(const struct json *selector, const char *path, struct strict *notes)
 {
-    for (struct json_iterator i = json_iterate(selector); json_next(&i);)
-        if (node_label_successor(i.key) != NULL)
-            strict_note(notes,
-                        mem_printf("%s.nodeSelector[%.*s]: deprecated since %s; use \"%s\" instead", path,
-                                   SLICE_ARGS(i.key), node_label_deprecated_since(i.key), node_label_successor(i.key)));
+    for (struct json_iterator i = json_iterate(selector); json_next(&i);) {
+        char *advice = label_advice(i.key);
+        if (advice != NULL)
+            strict_note(notes, mem_printf("%s.nodeSelector[%.*s]: %s", path, SLICE_ARGS(i.key), advice));
+        mem_free(advice);
+    }
 }
 
 /* Warns of each element that repeats an earlier one's value of a member. */
@@ -112,9 +124,10 @@ static void note_container(const struct json *container, struct place at, struct
 static void note_key(const struct json *key, const char *path, struct strict *notes)
 {
     const struct slice label = json_string(key);
-    if (node_label_successor(label) != NULL)
-        strict_note(notes, mem_printf("%s: %.*s is deprecated since %s; use \"%s\" instead", path, SLICE_ARGS(label),
-                                      node_label_deprecated_since(label), node_label_successor(label)));
+    char *advice = label_advice(label);
+    if (advice != NULL)
+        strict_note(notes, mem_printf("%s: %.*s is %s", path, SLICE_ARGS(label), advice));
+    mem_free(advice);
 }
 
 /* Takes `at`. Invalid values are an error in a required term, so only a preferred one gets this far with them. */

@@ -980,6 +980,10 @@ static const struct {
     {&kind_ingressclass,
      "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'},'spec':{'controller':'c'}}",
      "['x','c','<none>','5s']"},
+    {&kind_ingressclass,
+     "{'metadata':{'name':'x','annotations':{'ingressclass.kubernetes.io/is-default-class':'true'}},"
+     "'spec':{'controller':'c'}}",
+     "['x (default)','c','<none>','<unknown>']"},
     {&kind_networkpolicy,
      "{'metadata':{'name':'x','creationTimestamp':'2026-01-02T03:04:00Z'},'spec':{'podSelector':{'matc"
      "hLabels':{'a':'b'}}}}",

@@ -64,6 +64,8 @@ static const struct {
      "spec.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1"},
     {"POST " NS "/pods", POD_WITH("'nodeSelector':{'beta.kubernetes.io/os':'linux'}"), 201, NULL,
      "spec.nodeSelector[beta.kubernetes.io/os]: deprecated since v1.14; use \\\"kubernetes.io/os\\\" instead"},
+    {"POST " NS "/pods", POD_WITH("'nodeSelector':{'node-role.kubernetes.io/master':''}"), 201, NULL,
+     "spec.nodeSelector[node-role.kubernetes.io/master]: use \\\"node-role.kubernetes.io/control-plane\\\" instead"},
     {"POST " NS "/pods",
      "{'metadata':{'name':'p','annotations':{'scheduler.alpha.kubernetes.io/critical-pod':''}},'spec':{'containers':[{"
      "'name':'c','image':'i:1'}]}}",
