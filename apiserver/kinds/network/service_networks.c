@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#define INSIDE_BITS_MAX 20 /* as in Kubernetes: a million addresses */
+#define INSIDE_BITS_MAX 20 /* a million addresses; a ServiceCIDR may have more */
 #define ADDRESSES_MIN 8
 #define CHOSEN_MAX (1u << 24)
 
