@@ -37,6 +37,8 @@ char *host_kubelet_file(const char *root, const char *name);
 
 /* Takes away what is mounted at the `given` path and below it, among this process's mounts. */
 int host_unmount_below(const char *given, struct err *reterr);
+/* Removes an empty mount point with all mounts on and below it, without an effect on their peers. Only for helpers. */
+int host_detach(const char *mount_point, struct err *reterr);
 
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with parents; existing is fine */
 /* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */

@@ -9,6 +9,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <limits.h>
 #include <sched.h>
 #include <signal.h>
@@ -150,18 +151,33 @@ void host_mounts_above(const char *path, struct buf *out)
     buf_release(&text);
 }
 
-/* The staged copy of a volume is a peer of the original. Unmounting what is below it would unmount that on the host,
- * too: for a CSI driver's pod, the volumes of all other pods. The same holds for a host's directory that a CRI runtime
- * has mounted inside a shared volume. */
-static void staged_copies_detach(struct slice table, const char *path)
+/* `path` is a pod's directory, or up to three levels below it. */
+static bool is_staged_copy(const char *target, const char *path)
 {
-    while (table.size > 0) {
-        char *target = target_below(slice_cut(&table, '\n'), path);
-        if (target != NULL && (strstr(target + strlen(path), "/" HOST_SUBPATHS "/") != NULL ||
-                               strstr(target, "/" HOST_PROPAGATION "/") != NULL))
-            (void)mount("none", target, NULL, MS_REC | MS_SLAVE, NULL); /* fails if it is gone */
+    for (size_t at = strlen(path), up = 0; at > 0 && up <= 3; up++) {
+        if (fnmatch("/containers/*/*/" HOST_SUBPATHS "/*", target + at, FNM_PATHNAME) == 0 ||
+            fnmatch("/" HOST_PROPAGATION "/*", target + at, FNM_PATHNAME) == 0)
+            return true;
+        while (--at > 0 && path[at] != '/')
+            continue;
+    }
+    return false;
+}
+
+/* The copy of a volume that is staged for a CRI runtime is a peer of the original, or has such mounts below it. For a
+ * CSI driver's pod, these are the volumes of all other pods. */
+static int staged_copies_detach(const char *path, struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
+    for (struct slice rest = buf_slice(&text); rv == 0 && rest.size > 0;) {
+        char *target = target_below(slice_cut(&rest, '\n'), path);
+        if (target != NULL && is_staged_copy(target, path))
+            rv = host_detach(target, reterr);
         mem_free(target);
     }
+    buf_release(&text);
+    return rv;
 }
 
 /* mountinfo has no symbolic links, but the node's directory may be behind one. The caller frees the result. */
@@ -181,8 +197,9 @@ int host_unmount_below(const char *given, struct err *reterr)
 {
     struct buf text = {0};
     char *path = with_real_parent(given);
-    int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
-    staged_copies_detach(buf_slice(&text), path);
+    int rv = staged_copies_detach(path, reterr);
+    if (rv == 0)
+        rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
     while (rv == 0 && text.size > 0) {
         const char *newline = memrchr(text.data, '\n', text.size - 1);
         const size_t begin = newline == NULL ? 0 : (size_t)(newline - text.data) + 1;

@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
-own="nested_host_path slow_repair slow_staging false_unpublish in_use shutdown"
+own="host_mounts_stay slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -190,20 +190,49 @@ propagation() {
     until_output 20 "the disk has the file" '^late$' debugfs -R 'cat late.file' "$work/bare.img"
 }
 
-nested_host_path() {
-    step "a pod's end leaves the host's mounts that it had inside a Bidirectional volume"
-    local agent in_node
+host_mounts_stay() {
+    step "a pod's end leaves the mounts of the host and of other pods"
+    local agent in_node=(env) host=$work/host both='mountPropagation: Bidirectional' name
     read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
-    in_node=(nsenter -t "$agent" -m)
-    mkdir -p "$work/outer/disk" && "${in_node[@]}" mount -t tmpfs disk "$work/outer/disk" || fail "the host's mount"
-    must create -f - <<<"---
-{apiVersion: v1, kind: Pod, metadata: {name: nesting}, spec: {nodeName: node-1,
-  volumes: [{name: e, emptyDir: {}}, {name: h, hostPath: {path: $work/outer}}],
-  containers: [{name: main, image: 'keelson/demo:1', command: [sh, -c, '$idle'], securityContext: {privileged: true},
-    volumeMounts: [{name: e, mountPath: /data, mountPropagation: Bidirectional}, {name: h, mountPath: /data/host}]}]}}"
-    runs nesting
-    remove nesting
-    "${in_node[@]}" umount "$work/outer/disk" || fail "the host's mount is gone"
+    ! on_containerd || in_node=(nsenter -t "$agent" -m)
+    on_host() { "${in_node[@]}" sh -ec "$1" || fail "on the host: $1"; }
+    disk() { on_host "mkdir -p $host/$1; mount -t tmpfs disk $host/$1; echo data >$host/$1/file"; }
+    path() { echo "{name: $1, hostPath: {path: $2}}"; }
+    privileged() { # name, volumes, mounts, a first command
+        echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: $1, labels: {test: peers}}, spec: {nodeName: node-1, volumes: [$2],
+  containers: [{name: main, image: 'keelson/demo:1', command: [sh, -c, '${4:-true} && echo ready && $idle'],
+    securityContext: {privileged: true}, volumeMounts: [$3]}]}}"
+    }
+    on_host "mkdir $host; mount -t tmpfs host $host; mount --make-private $host; mount --make-shared $host
+        mkdir -p $host/own $host/late/x; touch $host/late/file"
+    for name in inside/disk covered/disk nested/sub/disk; do disk "$name"; done
+
+    local inside="{name: e, mountPath: /a, $both}, {name: h, mountPath: /a/host}"
+    must create -f <(
+        privileged inside "{name: e, emptyDir: {}}, $(path h "$host/inside")" "$inside"
+        privileged covered "{name: e, emptyDir: {}}, $(path h "$host/covered")" "$inside" 'mount -t tmpfs t /a'
+        privileged nested "$(path a "$host/nested"), $(path b "$host/nested/sub")" \
+            "{name: a, mountPath: /a, $both}, {name: b, mountPath: /a/sub, $both}"
+        privileged own "$(path a "$host/own")" "{name: a, mountPath: /a, $both}" 'mount -t tmpfs t /a && echo data >/a/file'
+        privileged late "$(path a "$host/late")" '{name: a, mountPath: /a, subPath: x}, {name: a, mountPath: /f, subPath: file}'
+        privileged kubelet "$(path a /var/lib/kubelet), $(path b /var/lib/kubelet/pods), $(path c "$CLUSTER_DIR")" \
+            "{name: a, mountPath: /k, $both}, {name: b, mountPath: /k/pods, $both}, {name: c, mountPath: /c, subPath: data}"
+        privileged other '{name: m, emptyDir: {medium: Memory}}' '{name: m, mountPath: /m}' 'echo data >/m/file'
+    )
+    for name in inside covered nested own late kubelet other; do until_output 60 "$name" '^ready$' kubectl logs "$name"; done
+    disk late/x
+
+    remove inside covered nested own late
+    remove kubelet
+    for name in inside/disk covered/disk nested/sub/disk own late/x; do
+        expect "$name" '^data$' "$("${in_node[@]}" cat "$host/$name/file" 2>&1)"
+    done
+    expect "another pod's volume" '^data$' \
+        "$(nsenter -t "$agent" -m cat "/var/lib/kubelet/pods/$(get pod/other .metadata.uid)/volumes/kubernetes.io~empty-dir/m/file" 2>&1)"
+    remove other
+    refuse_output "the pods' mounts" '/main/0/subpaths/|/memory/shared/' cat "/proc/$agent/mountinfo"
+    on_host "umount -l $host"
 }
 
 changed_label() {
