@@ -91,6 +91,7 @@ struct pod_observed {
     uint64_t release_retry_at_ms; /* after they did not take them back */
     uint64_t volumes_retry_at_ms; /* after a failure */
     bool devices_ready;           /* they are allocated and prepared */
+    bool devices_assumed;         /* they count as ready only because an earlier agent's sandbox seemed to run */
     bool devices_held;            /* some of them are, and must be released */
     uint64_t devices_retry_at_ms; /* after a failure */
     enum pod_limits_state limits;

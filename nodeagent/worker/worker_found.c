@@ -123,6 +123,7 @@ void worker_found_adopt(struct pod_worker *w, struct pod *p)
     worker_volumes_adopt(w);
     w->observed.devices_held = devices_holds(w->o->devices, w->uid);
     w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
+    w->observed.devices_assumed = w->observed.devices_ready;
     worker_hooks_adopt(w);
 }
 

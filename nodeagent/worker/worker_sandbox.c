@@ -41,6 +41,8 @@ void worker_sandbox_stopped(struct pod_worker *w, int status, const struct err *
     w->observed.sandbox = POD_SANDBOX_NONE;
     w->observed.memory_kept = w->action.keeps_memory;
     w->observed.volumes_written = false;
+    w->observed.devices_ready &= !w->observed.devices_assumed; /* a CRI runtime can report a reboot late */
+    w->observed.devices_assumed = false;
     if (!pod_is_stopping(w->pod, &w->observed)) /* another pod may get it before the next sandbox starts */
         w->observed.address[0] = '\0';
 }

@@ -93,6 +93,19 @@ expect "restarts" '^0$' "$(get pod/two '.status.containerStatuses[0].restartCoun
 remove two
 expect "afterwards" '^1$' "$(count NodeUnprepareResources pair)"
 
+if ! on_kubelet; then
+    step "a new agent prepares the claim again for a new sandbox"
+    pod again "$(container main 'resources: {claims: [{name: c, request: first}]}')" "$uses"
+    runs again
+    before=$(count NodePrepareResources pair)
+    kill_agent
+    until_output 30 "the agent has the pod" '^disk a$' inside again/main 'head -n 1 /dev/disk-a'
+    kill -9 "$(<"$CLUSTER_DIR/data/node-1/run/$(get pod/again .metadata.uid)/sandbox/pid")" || fail "end the sandbox"
+    until_output 60 "the container restarts" '^1 true$' get pod/again '..restartCount} {..containerStatuses[0].ready'
+    expect "the calls" "^$((before + 1))\$" "$(count NodePrepareResources pair)"
+    remove again
+fi
+
 step "a claim from a template"
 object ResourceClaimTemplate own "spec: {devices: {requests: [$(request r a)]}}"
 pod three "$(container main 'resources: {claims: [{name: c}]}')" "resourceClaims: [{name: c, resourceClaimTemplateName: own}]"
@@ -107,11 +120,11 @@ until_true 20 "the claim is deleted" is_gone resourceclaim "$claim"
 
 step "a pod is deleted while its driver hangs"
 put dra/hang-NodePrepareResources ''
-before=$(count NodePrepareResources pair)
+before=$(count NodePrepareResources pair) unprepared=$(count NodeUnprepareResources pair)
 pod stuck "$(container main)" "$uses"
 until_output 20 "the call" "^$((before + 1))\$" count NodePrepareResources pair
 remove stuck
-until_output 60 "what it may have prepared is unprepared" '^2$' count NodeUnprepareResources pair
+until_output 60 "what it may have prepared is unprepared" "^$((unprepared + 1))\$" count NodeUnprepareResources pair
 
 step "the slices of the driver that has left are removed"
 until_output 60 "the slices" '^resourceslice.resource.k8s.io/disks$' slices
