@@ -323,6 +323,7 @@ bool host_blob_matches(const char *path, const char *hex); /* the file is readab
 int host_program_run(const char *const *argv, struct buf *out, struct err *reterr); /* ERR_IO with its last line; `out` may be NULL */
 
 #define HOST_APPARMOR_DEFAULT "keelson-default"
+int host_apparmor_find(const char *name); /* 0: it is loaded; ERR_NOT_FOUND: it is not; else that is unknown */
 int host_apparmor_load(struct err *reterr); /* that profile, unless the kernel has it; waits, and is for shims */
 
 /* Shared by host_linux.c and host_linux_shim.c. */

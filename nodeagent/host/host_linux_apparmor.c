@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/mem.h"
+
 #define LOADED "/sys/kernel/security/apparmor/profiles"
 #define LOADED_TEXT                                                                                                    \
     "/run/keelson-default.apparmor" /* the text loaded last; like the profile, it is gone after a boot */
@@ -32,14 +34,17 @@ static const char profile[] =
     "  deny /sys/kernel/{debug,tracing}/** rwklx,\n"
     "}\n";
 
-static bool is_loaded(void)
+int host_apparmor_find(const char *name)
 {
     struct buf text = {0};
-    const bool is =
-        host_read_file(LOADED, 0, LOADED_BYTES_MAX, &text, NULL) == 0 && text.size > 0 &&
-        memmem(text.data, text.size, HOST_APPARMOR_DEFAULT " (", strlen(HOST_APPARMOR_DEFAULT " (")) != NULL;
+    char *start = mem_printf("%s (", name);
+    int rv = host_read_file(LOADED, 0, LOADED_BYTES_MAX, &text, NULL) == 0 ? ERR_NOT_FOUND : ERR_UNAVAILABLE;
+    for (struct slice rest = buf_slice(&text); rest.size > 0 && rv == ERR_NOT_FOUND;)
+        rv = slice_has_prefix(slice_cut(&rest, '\n'), slice_str(start)) ? 0 : rv;
+
+    mem_free(start);
     buf_release(&text);
-    return is;
+    return rv;
 }
 
 static bool is_current(void)
@@ -68,7 +73,7 @@ static void parser_become(int input)
 int host_apparmor_load(struct err *reterr)
 {
     int ends[2], status = 0;
-    if (is_loaded() && is_current())
+    if (host_apparmor_find(HOST_APPARMOR_DEFAULT) == 0 && is_current())
         return 0;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return err_set_errno(reterr, errno, "create a pipe");

@@ -193,6 +193,15 @@ static int seccomp_read(const char *root, const struct pod_container *container,
     return rv;
 }
 
+/* The runtime's refusal would count as an attempt. The container waits instead, for a program that loads the profile. */
+static int apparmor_check(const struct oci_spec_options *o, struct err *reterr)
+{
+    const char *name = o->container == NULL ? NULL : o->container->apparmor;
+    if (slice_str(name).size == 0 || oci_apparmor_is_default(o->container, o->host) || host_apparmor_find(name) != ERR_NOT_FOUND)
+        return 0;
+    return err_set(reterr, ERR_UNAVAILABLE, "the AppArmor profile %.200s is not loaded", name);
+}
+
 static int spec_write(struct call *c, struct oci_spec_options *o, struct err *reterr)
 {
     struct buf text = {0}, seccomp = {0};
@@ -208,6 +217,8 @@ static int spec_write(struct call *c, struct oci_spec_options *o, struct err *re
     if (o->container != NULL && o->container->seccomp_file != NULL)
         rv = seccomp_read(c->rt->place.root, o->container, &seccomp, reterr);
     o->seccomp = buf_slice(&seccomp);
+    if (rv == 0)
+        rv = apparmor_check(o, reterr);
     if (rv == 0)
         rv = oci_spec_build(o, &text, reterr);
     if (rv == 0)
