@@ -397,6 +397,8 @@ static void observe(struct elector *e, const struct json *lease)
         e->claim_ms = 0;
     else if (e->claim_ms == 0) /* slow writes also delay the standby's return to its place */
         e->claim_ms = now + (e->is_lengthened ? e->seen_lease_ms / 2 : HEAD_START_MS);
+    else if (!e->is_lengthened)
+        e->claim_ms = MIN(e->claim_ms, now + HEAD_START_MS);
 }
 
 /* The time until we may take the Lease from another holder, or from none. A fenced holder can do no harm, so the standby
