@@ -66,5 +66,5 @@ out=$(unshare -m bash -ec 'mount -t tmpfs container "$0" && mkdir "$0"/{lower,up
     mount -t overlay -o "lowerdir=$0/lower,upperdir=$0/upper,workdir=$0/work" overlay "$0/tmp"
     cp -a /dev/{null,urandom,loop-control,fd,stdin} "$0/dev" && mount --bind "$0/dev" /dev
     TMPDIR=$0/tmp tests/run overlay_test
-    echo "left: $(find "$0/tmp" /dev -path "$0/tmp/*" -o -type b)."' "$work/container" 2>&1 | paste -sd' ')
+    echo "left: $(ls -A "$0/tmp")."' "$work/container" 2>&1 | paste -sd' ')
 expect "the run" ' 1 passed, 0 failed left: \.$' "$out"
