@@ -151,14 +151,18 @@ void host_mounts_above(const char *path, struct buf *out)
     buf_release(&text);
 }
 
-/* `path` is a pod's directory, or up to three levels below it. */
+/* `path` is the directory of all pods, that of one pod, or up to three levels below that. */
 static bool is_staged_copy(const char *target, const char *path)
 {
-    for (size_t at = strlen(path), up = 0; at > 0 && up <= 3; up++) {
+    size_t at = strlen(path);
+    if (target[at] != '\0')
+        at += 1 + strcspn(target + at + 1, "/");
+
+    for (unsigned up = 0; at > 0 && up <= 4; up++) {
         if (fnmatch("/containers/*/*/" HOST_SUBPATHS "/*", target + at, FNM_PATHNAME) == 0 ||
             fnmatch("/" HOST_PROPAGATION "/*", target + at, FNM_PATHNAME) == 0)
             return true;
-        while (--at > 0 && path[at] != '/')
+        while (--at > 0 && target[at] != '/')
             continue;
     }
     return false;
@@ -170,6 +174,8 @@ static int staged_copies_detach(const char *path, struct err *reterr)
 {
     struct buf text = {0};
     int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
+    if (rv == 0 && text.size >= MOUNTS_BYTES_MAX)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "the node has too many mounts to find those of %s", path);
     for (struct slice rest = buf_slice(&text); rv == 0 && rest.size > 0;) {
         char *target = target_below(slice_cut(&rest, '\n'), path);
         if (target != NULL && is_staged_copy(target, path))

@@ -231,6 +231,14 @@ host_mounts_stay() {
     expect "another pod's volume" '^data$' \
         "$(nsenter -t "$agent" -m cat "/var/lib/kubelet/pods/$(get pod/other .metadata.uid)/volumes/kubernetes.io~empty-dir/m/file" 2>&1)"
     remove other
+
+    if ! on_containerd; then
+        must create -f <(privileged users "$(path a "$host/inside")" "{name: a, mountPath: /a, $both}" |
+            sed 's/nodeName:/hostUsers: false, &/')
+        until_output 60 "a pod with a user namespace" '^ready$' kubectl logs users
+        remove users
+        expect "its disk" '^data$' "$(cat "$host/inside/disk/file" 2>&1)"
+    fi
     refuse_output "the pods' mounts" '/main/0/subpaths/|/memory/shared/' cat "/proc/$agent/mountinfo"
     on_host "umount -l $host"
 }
