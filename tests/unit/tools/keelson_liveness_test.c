@@ -32,6 +32,21 @@ static void a_quick_server_outdoes_a_silent_one_in_two_seconds(void **state UNUS
     assert_false(liveness_is_outdone(&dead, &earlier));
 }
 
+static void a_server_that_runs_in_bursts_stays_on_probation(void **state UNUSED)
+{
+    struct liveness l = liveness_new(), other = liveness_new();
+    uint64_t now_ms = probe(&l, probe(&l, 1, NEVER), NEVER);
+    liveness_limit(&l, &other);
+    for (int i = 0; i < 10; i++) {
+        now_ms = probe(&l, now_ms, i % 3 == 0 ? 50 : 2800);
+        assert_true(l.probation > 0);
+    }
+
+    now_ms = probe(&l, probe(&l, now_ms, 2800), 5);
+    probe(&l, now_ms, 5);
+    assert_int_equal(l.probation, 0);
+}
+
 static void a_slow_link_ends_no_server(void **state UNUSED)
 {
     for (unsigned needs_ms = 900; needs_ms < LIVENESS_TIMEOUT_MAX_MS; needs_ms += 100) {
@@ -96,9 +111,11 @@ static void only_silence_ends_the_last_server(void **state UNUSED)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
-        cmocka_unit_test(a_slow_link_ends_no_server), cmocka_unit_test(an_open_connection_outdoes_no_new_one),
-        cmocka_unit_test(the_end_of_a_delay_ends_no_server), cmocka_unit_test(only_silence_ends_the_last_server)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_quick_server_outdoes_a_silent_one_in_two_seconds),
+                                       cmocka_unit_test(a_server_that_runs_in_bursts_stays_on_probation),
+                                       cmocka_unit_test(a_slow_link_ends_no_server),
+                                       cmocka_unit_test(an_open_connection_outdoes_no_new_one),
+                                       cmocka_unit_test(the_end_of_a_delay_ends_no_server),
+                                       cmocka_unit_test(only_silence_ends_the_last_server)};
     return RUN_TESTS(tests);
 }

@@ -577,9 +577,10 @@ static void leave_if_outdone(struct target *t)
     }
 }
 
-/* The file also wakes the supervisor, which then publishes the host's report. */
-static void note_slowness(struct balance *b)
+/* The file names the server. It also wakes the supervisor, which then publishes the host's report. */
+static void note_slowness(const struct target *t)
 {
+    struct balance *b = t->balance;
     const int64_t now_s = (int64_t)clock_wall_ms(&b->env->clock) / 1000;
     const bool is_noted = now_s / SLOW_AGAIN_S == b->slow_s / SLOW_AGAIN_S;
     b->slow_s = now_s;
@@ -588,9 +589,17 @@ static void note_slowness(struct balance *b)
 
     struct err err;
     char *path = mem_printf("%s" SLOW_LINK_SUFFIX, b->learned);
-    if (file_write(path, SLICE(""), 0644, &err) != 0)
+    if (file_write(path, slice_str(t->address), 0644, &err) != 0)
         log_warn(b->env->log, "cannot record the slow link", "why=\"%s\"", err.message);
     mem_free(path);
+}
+
+static size_t count_ready(const struct balance *b)
+{
+    size_t ready = 0;
+    for (size_t i = 0; i < b->target_count; i++)
+        ready += b->targets[i].state == TARGET_READY;
+    return ready;
 }
 
 static void note_response(struct target *t, uint64_t epoch, bool is_ready)
@@ -599,11 +608,11 @@ static void note_response(struct target *t, uint64_t epoch, bool is_ready)
     const bool was_slow = t->liveness.took_ms >= SLOW_RESPONSE_MS; /* one such probe may have met a restart */
     liveness_respond(&t->liveness, now_ms_of(t));
     if (was_slow && t->liveness.took_ms >= SLOW_RESPONSE_MS && !is_spare(t))
-        note_slowness(b);
+        note_slowness(t);
 
     if (epoch < b->epoch)
         state_set(t, TARGET_OBSOLETE);
-    else
+    else if (t->state != TARGET_DEAD || t->liveness.probation == 0 || count_ready(b) == 0)
         state_set(t, is_ready ? TARGET_READY : TARGET_UNREADY);
 
     for (size_t i = 0; i < b->target_count; i++)
@@ -728,14 +737,6 @@ static void learn(struct balance *b, struct slice response)
     buf_release(&all);
     buf_release(&before);
     json_doc_free(d);
-}
-
-static size_t count_ready(const struct balance *b)
-{
-    size_t ready = 0;
-    for (size_t i = 0; i < b->target_count; i++)
-        ready += b->targets[i].state == TARGET_READY;
-    return ready;
 }
 
 /* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */

@@ -5,6 +5,7 @@
 #define FAILURES_MIN 2
 #define MARGIN 4 /* a probe takes three round trips on a new connection, and one on an open connection */
 #define LIMIT_DOUBLINGS 2
+#define PROBATION_RESPONSES 2 /* the first probe may have begun just before a burst */
 
 struct liveness liveness_new(void)
 {
@@ -23,6 +24,9 @@ void liveness_respond(struct liveness *l, uint64_t now_ms)
     if (l->failures > 0 || was_slower)
         l->recovered_ms = l->asked_ms;
 
+    if (l->probation > 0)
+        l->probation = took_ms < FAILURES_MIN * LIVENESS_TIMEOUT_MIN_MS ? l->probation - 1 : PROBATION_RESPONSES;
+
     l->failures = 0;
     l->responded_ms = now_ms;
     l->took_ms = took_ms;
@@ -33,6 +37,8 @@ void liveness_fail(struct liveness *l, uint64_t now_ms)
 {
     ASSERT(now_ms >= l->asked_ms);
 
+    if (l->probation > 0)
+        l->probation = PROBATION_RESPONSES;
     if (l->failures++ == 0) {
         l->failed_ms = now_ms;
         l->waited_ms = l->longest_ms = 0;
@@ -62,6 +68,7 @@ void liveness_time_out(struct liveness *l, uint64_t now_ms)
 void liveness_limit(struct liveness *l, const struct liveness *better)
 {
     l->timeout.doublings = MIN(l->timeout.doublings, better->timeout.doublings + LIMIT_DOUBLINGS);
+    l->probation = PROBATION_RESPONSES;
 }
 
 bool liveness_is_failing(const struct liveness *l) { return l->failures >= FAILURES_MIN; }

@@ -21,6 +21,7 @@ struct liveness {
     uint64_t recovered_ms;          /* the start of the last probe that ended a time of failures or slow responses */
     uint64_t asked_ms;              /* when the last probe began */
     uint64_t responded_ms, took_ms; /* the end and the duration of the last probe that got a response */
+    unsigned probation;             /* timely responses in a row that it needs after another server has outdone it */
     uint64_t received_ms;           /* when a client last got data from the server */
 };
 
@@ -32,7 +33,8 @@ void liveness_respond(struct liveness *l, uint64_t now_ms);
 void liveness_time_out(struct liveness *l, uint64_t now_ms);
 void liveness_fail(struct liveness *l, uint64_t now_ms); /* with another error */
 
-/* For a server that `better` has outdone. A long probe would notice its return late. */
+/* For a server that `better` has outdone. A long probe would notice its return late. It is then on probation, because
+ * a host that runs only in bursts responds too. */
 void liveness_limit(struct liveness *l, const struct liveness *better);
 
 bool liveness_is_failing(const struct liveness *l);

@@ -52,12 +52,30 @@ bool slow_responses_here(const struct cluster *c)
     return is_slow;
 }
 
-static void add_link(const struct health_probe *f, struct slice host, struct json *list)
+/* `master` is NULL if it is not known. */
+static void add_link(const struct health_probe *f, struct slice host, const char *master, struct json *list)
 {
     add(f,
-        mem_printf("the link of %.*s is slow, or its master is overloaded: responses took a second or more " RECENTLY,
-                   SLICE_ARGS(host)),
+        mem_printf(
+            "the link of %.*s is slow, or its master%s%s is overloaded: responses took a second or more " RECENTLY,
+            SLICE_ARGS(host), master == NULL ? "" : " ", master == NULL ? "" : master),
         list);
+}
+
+/* The load balancer has recorded its address. */
+static const char *slow_master(const struct cluster *c, const struct health_probe *f)
+{
+    struct api_server servers[STORE_MEMBERS_MAX];
+    struct buf address = {0};
+    const char *name = NULL;
+    char *path = mem_printf("%s/apiservers" SLOW_LINK_SUFFIX, c->directory);
+    const size_t count = text_file_read(path, &address, NULL) == 0 ? health_probe_api_servers(c, f, servers) : 0;
+    for (size_t i = 0; i < count; i++)
+        name = slice_is(buf_slice(&address), servers[i].address) ? servers[i].master : name;
+
+    buf_release(&address);
+    mem_free(path);
+    return name;
 }
 
 static void add_nodes(const struct health_probe *f, struct json *list)
@@ -67,7 +85,7 @@ static void add_nodes(const struct health_probe *f, struct json *list)
         const struct slice name = json_string_at(i.value, "metadata.name");
         const bool is_slow = json_bool_at(health_probe_node_report(f, i.value), "slowLink", false);
         if (is_slow && node_is_ready(i.value) && !slice_is(name, f->host) && ++count <= NODES_NAMED_MAX)
-            add_link(f, name, list);
+            add_link(f, name, NULL, list);
     }
 
     if (count > NODES_NAMED_MAX)
@@ -171,7 +189,7 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
     if (!c->installed)
         add_silent_stores(c, f, list);
     if (f->link_is_slow)
-        add_link(f, slice_str(f->host), list);
+        add_link(f, slice_str(f->host), slow_master(c, f), list);
     add_nodes(f, list);
     if (f->pods.code != 0)
         add(f, mem_printf("not all pending pods were checked: %s", f->pods.message), list);
