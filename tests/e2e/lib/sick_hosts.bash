@@ -127,7 +127,9 @@ outage() { # from, until, clients
 }
 has_served_since() { # time, clients
     local client
-    for client in "${@:2}"; do [ "$(tac "$work/successes" | grep -m 1 "^$client " | cut -d' ' -f2)" -gt "$1" ] || return; done
+    for client in "${@:2}"; do
+        [ "$(tac "$work/successes" | grep -m 1 "^$client " | cut -d' ' -f2)" -gt "$1" ] || return
+    done
 }
 is_within() { [ "${2/./}" -le $(($1 * 10)) ]; } # seconds, the result of `outage`
 are_steady() {                                  # clients

@@ -15,7 +15,8 @@ mkdir -m 777 "$work/marks"
 
 hooked() { # pod, container. The hook ends once the file POD.go exists
     local hook="echo begun >>/m/$1; until [ -e /m/$1.go ]; do sleep 0.1; done; echo ended >>/m/$1"
-    local fields="volumeMounts: [{name: m, mountPath: /m}], lifecycle: {postStart: {exec: {command: [sh, -c, '$hook']}}}"
+    local fields="volumeMounts: [{name: m, mountPath: /m}],
+        lifecycle: {postStart: {exec: {command: [sh, -c, '$hook']}}}"
     pod "$1" "$(container "$2" "$fields" 'sleep 1000')" "volumes: [{name: m, hostPath: {path: $work/marks}}]"
 }
 marks() { xargs <"$work/marks/$1"; }

@@ -214,13 +214,18 @@ host_mounts_stay() {
         privileged covered "{name: e, emptyDir: {}}, $(path h "$host/covered")" "$inside" 'mount -t tmpfs t /a'
         privileged nested "$(path a "$host/nested"), $(path b "$host/nested/sub")" \
             "{name: a, mountPath: /a, $both}, {name: b, mountPath: /a/sub, $both}"
-        privileged own "$(path a "$host/own")" "{name: a, mountPath: /a, $both}" 'mount -t tmpfs t /a && echo data >/a/file'
-        privileged late "$(path a "$host/late")" '{name: a, mountPath: /a, subPath: x}, {name: a, mountPath: /f, subPath: file}'
+        privileged own "$(path a "$host/own")" "{name: a, mountPath: /a, $both}" \
+            'mount -t tmpfs t /a && echo data >/a/file'
+        privileged late "$(path a "$host/late")" \
+            '{name: a, mountPath: /a, subPath: x}, {name: a, mountPath: /f, subPath: file}'
         privileged kubelet "$(path a /var/lib/kubelet), $(path b /var/lib/kubelet/pods), $(path c "$CLUSTER_DIR")" \
-            "{name: a, mountPath: /k, $both}, {name: b, mountPath: /k/pods, $both}, {name: c, mountPath: /c, subPath: data}"
+            "{name: a, mountPath: /k, $both}, {name: b, mountPath: /k/pods, $both},
+            {name: c, mountPath: /c, subPath: data}"
         privileged other '{name: m, emptyDir: {medium: Memory}}' '{name: m, mountPath: /m}' 'echo data >/m/file'
     )
-    for name in inside covered nested own late kubelet other; do until_output 60 "$name" '^ready$' kubectl logs "$name"; done
+    for name in inside covered nested own late kubelet other; do
+        until_output 60 "$name" '^ready$' kubectl logs "$name"
+    done
     disk late/x
 
     remove inside covered nested own late
@@ -228,8 +233,8 @@ host_mounts_stay() {
     for name in inside/disk covered/disk nested/sub/disk own late/x; do
         expect "$name" '^data$' "$("${in_node[@]}" cat "$host/$name/file" 2>&1)"
     done
-    expect "another pod's volume" '^data$' \
-        "$(nsenter -t "$agent" -m cat "/var/lib/kubelet/pods/$(get pod/other .metadata.uid)/volumes/kubernetes.io~empty-dir/m/file" 2>&1)"
+    name=/var/lib/kubelet/pods/$(get pod/other .metadata.uid)/volumes/kubernetes.io~empty-dir/m/file
+    expect "another pod's volume" '^data$' "$(nsenter -t "$agent" -m cat "$name" 2>&1)"
     remove other
 
     if ! on_containerd; then

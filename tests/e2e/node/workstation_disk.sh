@@ -33,7 +33,9 @@ expect "DiskPressure" '^False$' "$(pressure)"
 
 step "2 % are free"
 fill_up_to 2
-for member in node-1 master-1 balance; do "$bin/keelson" kill "$member" --dir "$directory" >/dev/null || fail "kill"; done
+for member in node-1 master-1 balance; do
+    "$bin/keelson" kill "$member" --dir "$directory" >/dev/null || fail "kill $member"
+done
 up
 expect "keelson up" "warning: .* less than 3 % free, so the nodes start no pods" "$out"
 until_output 60 "DiskPressure" '^True$' pressure

@@ -3,7 +3,7 @@
 # release build: it measures times
 # One sick master harms no other. Installed masters with a virtual address get one fault after another, while clients on
 # a node measure the outages. The first sick master holds the address, and leads the controllers and schedulers.
-# Only in 3-follower a healthy one does. Before each fault, the clients of both load balancers return to the sick master.
+# Only in 3-follower a healthy one does. Before each fault, clients of both load balancers return to the sick master.
 #   LAYOUT   3-leader (default), 3-follower, 5-leader or 5-follower: the number of masters, and the sick one's role in
 #            the store. 5-two: the leader and a follower are sick
 #   FAULTS   some of those below; `none` shows what the machine's load alone causes
@@ -48,7 +48,9 @@ take_roles() {
     done
     false
 }
-chose_sick() { grep 'chose the API server' "$work/$hosts/logs/balance.balance.log" | tail -n 1 | grep -F "=$network.1:"; }
+chose_sick() {
+    grep 'chose the API server' "$work/$hosts/logs/balance.balance.log" | tail -n 1 | grep -F "=$network.1:"
+}
 node_uses_sick() { chose_sick || { host "$hosts" stop balance && host "$hosts" start balance && false; }; }
 is_prepared() { lead_store "$leader" && take_roles && are_steady "${clients[@]}"; }
 pods() { # the node's condition shows a timeout even if no eviction followed

@@ -31,7 +31,7 @@ struct holder_ops {
     /* As duplicate_ask and duplicate_found. One `found` follows each `ask`, and returns its error too. */
     void (*ask)(void *arg);
     int (*found)(void *arg, char ret_mac[DUPLICATE_MAC_TEXT], struct err *reterr);
-    void (*report)(void *arg, const char *mac); /* of another machine that has the address; NULL: there is none */
+    void (*report)(void *arg, const char *mac); /* another machine has the address; NULL: none has */
     bool (*gives_way)(void *arg);               /* to such a machine */
 
     bool (*is_changed)(void *arg); /* the setting; the holder then leaves the election, and calls `ended` */

@@ -29,7 +29,7 @@
 #include "common/plural.h"
 
 #define NOT_GIVEN FLAG_INT_NONE
-#define EVICTION_PERCENT 3 /* of the node agent's --shared-disk */
+#define EVICTION_PERCENT 3 /* the threshold of the node agent's --shared-disk */
 #define BRIDGE_FILTERING "/proc/sys/net/bridge/bridge-nf-call-iptables"
 #define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
 
