@@ -397,7 +397,7 @@ static void roll_calls_pause_while_all_writes_are_slow(void **state)
     w.http.write_ms = 2000;
     w.http.counted = "PATCH " B LEASE;
     run(240000);
-    assert_in_range(w.http.count, 2, 30);
+    assert_in_range(w.http.count, 2, 5);
     assert_int_equal(w.terms, 1);
 }
 
