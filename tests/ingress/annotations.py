@@ -421,9 +421,8 @@ process.stdin.pipe(stream);
 
 
 def unsized_bodies():
-    for host, method, size in itertools.product(
-        ["paths.test", "streamed.test"], ["POST", "GET"], [2**20, 2**20 + 1]
-    ):
+    sizes = [2**20, 2**20 + 1]
+    for host, method, size in itertools.product(["paths.test", "streamed.test"], ["POST", "GET"], sizes):
         curl = f"curl -s -X {method} -T - -H Host:{host} -H Expect: -o /dev/null -w %{{http_code}} 127.0.0.1/"
         for command in curl.split(), ["node", "-e", HTTP2_UPLOAD, method, host]:
             before = len(received)
