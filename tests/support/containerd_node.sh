@@ -2,7 +2,7 @@
 # Stands in place of the node agent's program in stories on containerd (tests/e2e/lib/containerd.bash): starts the node's containerd
 # where none runs, among mounts that only this node has, and becomes the agent, which is told of it.
 set -euo pipefail
-real=@REAL@ images=@IMAGES@
+real=@REAL@ images=${CONTAINERD_IMAGES:-@IMAGES@}
 alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a process that was killed has none
 # containerd outlives `keelson down`, and its mounts stand for those of the host.
 if [ "$1" = leave ] && alive "$2/containerd/mounts.pid"; then

@@ -24,6 +24,9 @@ small_disk_up() { # with `second_disk` set, that directory gets another disk
     [ -z "${second_disk:-}" ] || new_disk "$second_disk"
     if on_containerd || [ "${E2E_AGENT:-}" = kubelet ]; then # on a host, its state is in /run
         mkdir -p "$node/containerd/state" && mount -t tmpfs state "$node/containerd/state" || fail "the state"
+        # containerd imports a whole layout, and PostgreSQL in build/images would fill the disk.
+        export CONTAINERD_IMAGES=$PWD/build/test-images
+        tools/images.sh "$CONTAINERD_IMAGES" >/dev/null || fail "tools/images.sh"
     fi
     out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 }
