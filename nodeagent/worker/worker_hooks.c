@@ -137,8 +137,12 @@ void worker_hooks_adopt(struct pod_worker *w)
 {
     struct host_stat st;
     for (size_t i = 0; i < w->pod->own_count && !w->pod->deleting; i++) {
+        if (w->pod->containers[i].post_start.kind == POD_HANDLER_NONE ||
+            w->observed.containers[i].state != POD_CONTAINER_RUNNING)
+            continue;
+
         char *path = mark_path(w, i);
-        if (w->observed.containers[i].state == POD_CONTAINER_RUNNING && host_stat(path, &st) == 0)
+        if (host_stat(path, &st) == 0)
             worker_hooks_post_start(w, i);
         mem_free(path);
     }

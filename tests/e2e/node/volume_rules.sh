@@ -200,7 +200,7 @@ host_mounts_stay() {
     path() { echo "{name: $1, hostPath: {path: $2}}"; }
     privileged() { # name, volumes, mounts, a first command
         echo "---
-{apiVersion: v1, kind: Pod, metadata: {name: $1, labels: {test: peers}}, spec: {nodeName: node-1, volumes: [$2],
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: node-1, volumes: [$2],
   containers: [{name: main, image: 'keelson/demo:1', command: [sh, -c, '${4:-true} && echo ready && $idle'],
     securityContext: {privileged: true}, volumeMounts: [$3]}]}}"
     }
