@@ -43,10 +43,15 @@ static void add(const struct health_probe *f, char *text, struct json *list)
 
 /* --- links --- */
 
+static char *slow_link_path(const struct cluster *c)
+{
+    return mem_printf("%s/apiservers" SLOW_LINK_SUFFIX, c->directory);
+}
+
 bool slow_responses_here(const struct cluster *c)
 {
     struct stat file;
-    char *path = mem_printf("%s/apiservers" SLOW_LINK_SUFFIX, c->directory);
+    char *path = slow_link_path(c);
     const bool is_slow = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), RECENT_S);
     mem_free(path);
     return is_slow;
@@ -68,7 +73,7 @@ static const char *slow_master(const struct cluster *c, const struct health_prob
     struct api_server servers[STORE_MEMBERS_MAX];
     struct buf address = {0};
     const char *name = NULL;
-    char *path = mem_printf("%s/apiservers" SLOW_LINK_SUFFIX, c->directory);
+    char *path = slow_link_path(c);
     const size_t count = text_file_read(path, &address, NULL) == 0 ? health_probe_api_servers(c, f, servers) : 0;
     for (size_t i = 0; i < count; i++)
         name = slice_is(buf_slice(&address), servers[i].address) ? servers[i].master : name;
