@@ -60,6 +60,7 @@ pods() { # the node's condition shows a timeout even if no eviction followed
 names_sick() { # the output of keelson status
     local i
     for i in "${sick[@]}"; do grep -qE "^(PROBLEM|warning): .*\bm$i\b" "$1" || return; done
+    ! grep -E '^PROBLEM: .*\bm[1-5]\b' "$1" | grep -vE "\bm[${sick[*]}]\b" # none blames only a healthy master
 }
 column() { # text, command that succeeds if the aim is met
     local mark=
