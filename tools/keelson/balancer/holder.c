@@ -6,6 +6,7 @@
 
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
+#include "tools/keelson/balancer/liveness.h"
 
 #define LEASE "keelson-virtual-address"
 #define ASK_AGAIN_MS 5000 /* while this master holds the address */
@@ -159,9 +160,11 @@ static void left(void *arg)
         h->o.ops->ended(h->o.arg);
 }
 
+static bool is_candidate(const struct holder *h) { return h->leader != NULL && !h->leaving; }
+
 static void leave(struct holder *h)
 {
-    if (h->leader != NULL && !h->leaving) {
+    if (is_candidate(h)) {
         h->leaving = true;
         leader_close(h->leader, left, h);
     }
@@ -179,7 +182,7 @@ static void resigned(struct kube_call *call, int status, struct slice body UNUSE
  * meanwhile, so this master does not stand again. */
 static void resign(struct holder *h)
 {
-    ASSERT(h->leader == NULL && !h->has);
+    ASSERT(!is_candidate(h) && !h->has);
     struct buf patch = {0};
     buf_append_str(&patch, "[{\"op\":\"test\",\"path\":\"/spec/holderIdentity\",\"value\":");
     json_print_string(slice_str(h->o.identity), &patch);
@@ -199,15 +202,15 @@ static void conclude(struct holder *h, bool ready)
     h->failures = ready ? 0 : h->failures + 1;
     if (h->ends)
         return;
-    if (!ready && h->leader == NULL && h->resignations_left > 0) {
-        resign(h);
-        return;
-    }
     if (ready && h->leader == NULL)
         stand(h);
     else if (h->failures >= FAILURES_MAX)
         leave(h);
-    loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
+
+    if (!ready && !is_candidate(h) && h->resignations_left > 0)
+        resign(h);
+    else
+        loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
 }
 
 static void probe(struct holder *h, const char *url, struct tls *tls,
@@ -239,10 +242,15 @@ static void balancer_probed(struct http_call *call, int status, const struct err
 static void api_probed(struct http_call *call, int status, const struct err *why UNUSED)
 {
     struct holder *h = call->data;
-    if (status == 0 && call->http_status == 200)
+    if (status == 0 && call->http_status == 200) {
         probe(h, h->health_url, NULL, balancer_probed);
-    else
-        conclude(h, false);
+        return;
+    }
+
+    /* The API server has already waited for its store for several seconds, so a second probe would only add to that. */
+    if (status == 0 && liveness_shows_lost_store(&call->response))
+        h->failures = FAILURES_MAX;
+    conclude(h, false);
 }
 
 static void look(struct timer *t)
