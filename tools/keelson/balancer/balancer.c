@@ -556,7 +556,7 @@ static void on_checks(struct http_call *call, int status, const struct err *why)
 {
     (void)why; /* the next probe counts a failure */
     struct target *t = call->data;
-    const bool lost = status == 0 && liveness_shows_lost_store(&call->response);
+    const bool lost = status == 0 && call->response.size > 0 && strstr(call->response.data, "[-]etcd ") != NULL;
     if (!target_end_call(t))
         return;
     if (lost && has_alternative(t))

@@ -6,7 +6,6 @@
 
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
-#include "tools/keelson/balancer/liveness.h"
 
 #define LEASE "keelson-virtual-address"
 #define ASK_AGAIN_MS 5000 /* while this master holds the address */
@@ -242,15 +241,10 @@ static void balancer_probed(struct http_call *call, int status, const struct err
 static void api_probed(struct http_call *call, int status, const struct err *why UNUSED)
 {
     struct holder *h = call->data;
-    if (status == 0 && call->http_status == 200) {
+    if (status == 0 && call->http_status == 200)
         probe(h, h->health_url, NULL, balancer_probed);
-        return;
-    }
-
-    /* The API server has already waited for its store for several seconds, so a second probe would only add to that. */
-    if (status == 0 && liveness_shows_lost_store(&call->response))
-        h->failures = FAILURES_MAX;
-    conclude(h, false);
+    else
+        conclude(h, false);
 }
 
 static void look(struct timer *t)

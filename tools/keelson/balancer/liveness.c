@@ -87,8 +87,3 @@ bool liveness_is_outdone(const struct liveness *l, const struct liveness *other)
     return liveness_is_failing(l) && other->failures == 0 && other->responded_ms - other->took_ms >= l->failed_ms &&
            MARGIN * other->took_ms <= l->longest_ms;
 }
-
-bool liveness_shows_lost_store(const struct buf *checks)
-{
-    return checks->size > 0 && strstr(checks->data, "[-]etcd ") != NULL;
-}

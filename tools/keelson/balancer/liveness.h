@@ -6,7 +6,6 @@
 #define TOOLS_KEELSON_BALANCER_LIVENESS_H
 
 #include "common/base.h"
-#include "common/buf.h"
 #include "common/kube/client/patience.h"
 
 #define LIVENESS_TIMEOUT_MIN_MS 1000U
@@ -41,7 +40,5 @@ void liveness_limit(struct liveness *l, const struct liveness *better);
 bool liveness_is_failing(const struct liveness *l);
 bool liveness_is_silent(const struct liveness *l);
 bool liveness_is_outdone(const struct liveness *l, const struct liveness *other);
-
-bool liveness_shows_lost_store(const struct buf *checks); /* the body of a failed /readyz */
 
 #endif
