@@ -12,5 +12,7 @@
 /* The acquireTime of a holder that fences its writes and responds to roll calls. Only such a holder is replaced before
  * its Lease expires. */
 #define FENCED_TERM_ANNOTATION "keelson.io/fenced-term"
+/* A standby whose writes were slow sets this now and then, to learn whether they still are. */
+#define TIMED_WRITE_ANNOTATION "keelson.io/timed-write"
 
 #endif

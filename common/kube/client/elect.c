@@ -17,7 +17,6 @@
 #define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
 #define ROLL_CALL_REQUESTS 8 /* or in the time of so many of the standby's own requests, if that is longer */
 #define ROLL_CALL_PAUSE_WRITES 12 /* the time of so many writes passes between two roll calls of the standby */
-#define SLOW_WRITES_MAX 4 /* in a row: the standby is no quicker than the holder, and starts no more roll calls */
 #define LENIENT_ROLL_CALL_MS 6000 /* replaces ROLL_CALL_MS after one slow holder has followed another */
 #define LENIENT_MS 30000          /* until the Lease has had its usual duration for so long */
 #define NEXT_SERVER_MS 100
@@ -37,9 +36,9 @@
  * an API server notices when their process exits.
  *
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
- * other candidates. The holder alone may be slow, as behind a lossy link. So the standby then starts roll calls, which
- * compare the holder's speed with that of its own writes. If the successor is slow too, a holder's work is the cause,
- * and another change would only add to it. */
+ * other candidates. The holder alone may be slow, as behind a lossy link. So a standby whose own writes are quick then starts
+ * roll calls, which compare their speeds. If the successor is slow too, a holder's work is the cause, and another change
+ * would only add to it. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -50,7 +49,6 @@ struct elector {
     bool is_named;        /* the record names us as the standby */
     uint64_t roll_call_ms, roll_call_end_ms; /* the holder must renew between them; an end of 0: no roll call is open */
     uint64_t next_roll_call_ms; /* the standby starts none before */
-    unsigned slow_writes;       /* in a row, since the Lease was lengthened */
     uint64_t lenient_until_ms;
     int64_t transitions; /* of the last Lease that we saw or renewed, and whether that was lengthened */
     bool is_lengthened;
@@ -180,7 +178,6 @@ static void note_write(struct elector *e, uint64_t took_ms)
 {
     const uint64_t lasting_ms = patience_lasting_ms(&e->writes, took_ms);
     patience_responded(&e->writes, MAX(took_ms, MIN(WRITE_ATTEMPTS * lasting_ms, (uint64_t)e->writes.base_ms)));
-    e->slow_writes = took_ms < ROLL_CALL_MS ? 0 : MIN(e->slow_writes + 1, (unsigned)SLOW_WRITES_MAX);
     e->next_roll_call_ms = e->called_ms + MAX(ROLL_CALL_PAUSE_WRITES * lasting_ms, (uint64_t)e->options.retry_ms);
 }
 
@@ -316,8 +313,6 @@ static void note_duration(struct elector *e, const struct json *lease)
     e->is_lengthened = has_fenced_holder(lease) && json_int_at(lease, "spec.leaseDurationSeconds", 0) > duration_s(e, 1);
     if (follows_slow_holder || (e->is_lengthened && now < e->lenient_until_ms))
         e->lenient_until_ms = now + LENIENT_MS;
-    if (!e->is_lengthened)
-        e->slow_writes = 0;
 }
 
 static void send(struct elector *e, const struct json *lease, bool create)
@@ -498,6 +493,17 @@ static void write_standby(struct elector *e, const struct json *lease, bool clai
     buf_release(&patch);
 }
 
+/* The value must change, or the write would not reach the store. */
+static void time_a_write(struct elector *e)
+{
+    char now[TIME_TEXT_MAX];
+    time_format(clock_wall_ms(&e->env->clock) * 1000, 6, now);
+    char *patch = mem_printf("{\"metadata\":{\"annotations\":{\"" TIMED_WRITE_ANNOTATION "\":\"%s\"}}}", now);
+    e->call = new_call(e, &e->writes, patched);
+    kube_patch(e->client, &e->call, e->path, KUBE_PATCH_MERGE, slice_str(patch));
+    mem_free(patch);
+}
+
 /* A claim would conflict with an overdue renewal, which has no time for a second write. */
 static bool may_become_standby(const struct elector *e)
 {
@@ -507,8 +513,7 @@ static bool may_become_standby(const struct elector *e)
 
 static bool is_roll_call_due(const struct elector *e)
 {
-    return e->is_named && e->is_lengthened && e->roll_call_end_ms == 0 && e->slow_writes < SLOW_WRITES_MAX &&
-           clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
+    return e->is_named && e->is_lengthened && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
 static void release(struct elector *e);
@@ -535,7 +540,10 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         return;
     }
     if (left > 0 && is_candidate && is_roll_call_due(e)) {
-        write_standby(e, lease, false);
+        if (patience_factor(&e->writes) == 1)
+            write_standby(e, lease, false);
+        else /* it would lengthen the Lease too, and could lose its place in a roll call */
+            time_a_write(e);
         return;
     }
     if (left > 0) {

@@ -397,8 +397,24 @@ static void roll_calls_pause_while_all_writes_are_slow(void **state)
     w.http.write_ms = 2000;
     w.http.counted = "PATCH " B LEASE;
     run(240000);
-    assert_in_range(w.http.count, 2, 5);
+    assert_in_range(w.http.count, 2, 2 + 240 / 24); /* one roll call, and then a write in the time of twelve */
     assert_int_equal(w.terms, 1);
+}
+
+static void roll_calls_resume_when_only_the_leader_stays_slow(void **state)
+{
+    (void)state;
+    start_electors();
+    w.may_overlap = true;
+    w.http.write_ms = 450;
+    run(40000);
+    assert_true(elector_leads(w.electors[0]) && elector_stands_by(w.electors[1]));
+
+    w.http.write_ms = 0;
+    w.http.delayed = A;
+    w.http.delayed_ms = 700;
+    run(15000);
+    assert_true(elector_leads(w.electors[1]));
 }
 
 static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
@@ -874,6 +890,7 @@ int main(void)
         CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
         CASE(a_leader_survives_stalls_of_the_store),
         CASE(roll_calls_pause_while_all_writes_are_slow),
+        CASE(roll_calls_resume_when_only_the_leader_stays_slow),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
         CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
