@@ -59,12 +59,14 @@ static void result_observe(const struct worker_hook *h, bool ok)
     if (c->state != POD_CONTAINER_RUNNING || c->attempts != h->attempts || h->handler.canceled)
         return;
 
-    if (h->stopping)
+    if (h->stopping) {
         c->pre_stop = POD_HOOK_OVER;
-    else if (ok)
+    } else if (ok) {
         c->post_starting = false;
-    else
+    } else {
+        worker_hooks_mark_pending(h->worker, h->index); /* or the next agent would let the container become ready */
         worker_containers_must_stop(h->worker, h->index, "PostStartHook", -1);
+    }
 }
 
 static void on_hook(struct handler *handler, bool ok, const char *message)

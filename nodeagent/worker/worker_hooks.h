@@ -12,7 +12,7 @@ struct worker_hooks {
 };
 
 /* A file marks a postStart hook from before its container's start until it begins. So the next agent runs a hook that
- * this one has not begun, or has canceled at its exit. */
+ * this one has not begun, has seen fail, or has canceled at its exit. */
 void worker_hooks_mark_pending(const struct pod_worker *w, size_t index);
 void worker_hooks_post_start(struct pod_worker *w, size_t index); /* after that start */
 void worker_hooks_adopt(struct pod_worker *w);

@@ -48,4 +48,16 @@ for signal in TERM KILL; do
     next_agent
     finish "${signal,,}" begun
 done
+
+step "SIGTERM after a failed hook"
+hook='lifecycle: {postStart: {exec: {command: [sh, -c, "echo failed >>/m/failed; false"]}}}'
+apply "{apiVersion: v1, kind: Pod, metadata: {name: failed}, spec: {terminationGracePeriodSeconds: 600,
+  volumes: [{name: m, hostPath: {path: $work/marks}}],
+  containers: [$(container main "volumeMounts: [{name: m, mountPath: /m}], $hook" 'sleep 1000')]}}"
+until_output 60 "its failure" FailedPostStartHook events failed
+agent_signal TERM
+next_agent
+until_output 60 "the next agent sees it too" '^failed failed$' marks failed
+expect "its readiness" '^false$' "$(get pod/failed '.status.containerStatuses[0].ready')"
+
 expect "a finished hook does not run again" '^begun begun ended$' "$(marks during)"
