@@ -484,7 +484,7 @@ static void sandbox_start(struct call *c)
 
 static void sandbox_next(struct call *c);
 
-/* The anchors of host_expose.h are left to its withdrawal, because unmounting one unmounts the volume that stays. */
+/* The anchors of host_expose.h are left to its withdrawal, because a volume that stays keeps its anchor. */
 static size_t put_unmounts(struct call *c, size_t n)
 {
     static const char *const all[] = {"", NULL}, *const parts[] = {"/containers", "/volumes", "/" HOST_MEMORY, NULL};

@@ -35,10 +35,15 @@ bool host_mount_is_shared(const char *path); /* the mount that it is on has peer
 /* The path of an administrator's file, such as "config.json": in `root`/kubelet, else in the machine's HOST_KUBELET. The caller's. */
 char *host_kubelet_file(const char *root, const char *name);
 
-/* Takes away what is mounted at the `given` path and below it, among this process's mounts. */
+/* Calls host_detach for what this process sees mounted at the `given` path and below it; only below it if that ends
+ * with a slash. */
 int host_unmount_below(const char *given, struct err *reterr);
-/* Removes an empty mount point with all mounts on and below it, without an effect on their peers. Only for helpers. */
+/* Removes a mount point with all mounts on and below it, without an effect on their peers. A directory that has files
+ * of its own stays. */
 int host_detach(const char *mount_point, struct err *reterr);
+/* Unmounts only the topmost mount at `path`, without an effect on the peers of those below it. It is not safe if a
+ * covered mount is a peer of the host's. */
+bool host_unmount_top(const char *path);
 
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr); /* with parents; existing is fine */
 /* A file that is in memory only and goes with its descriptor; programs that this one starts find it at the path. */

@@ -256,8 +256,10 @@ char *host_mount_root_of(const char *path)
 static int remove_one(const char *path)
 {
     int rv = remove(path);
-    if (rv != 0 && errno == EBUSY && umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0)
+    if (rv != 0 && errno == EBUSY) {
+        (void)host_detach(path, NULL); /* the second removal reports a failure */
         rv = remove(path);
+    }
     return rv == 0 || errno == ENOENT ? 0 : errno;
 }
 

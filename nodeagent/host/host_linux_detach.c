@@ -1,8 +1,8 @@
-/* Removes a mount that is a peer of one of the host's; see host_detach in host.h.
+/* Removes mounts that may be peers of the host's, or have such mounts on or below them; see host.h.
  *
- * Unmounting it, or anything on or below it, would unmount the same on the host. Making it a slave first does not
- * suffice, because no path reaches a mount that another one covers. But when a mount point is removed, the kernel
- * detaches its mounts in all other namespaces, and that never propagates. */
+ * Any mount that a privileged container can reach is of that kind, and a plain unmount would unmount the same on the
+ * host. But when a mount point is removed, the kernel detaches its mounts in all other namespaces, and that never
+ * propagates. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -17,6 +17,13 @@
 #include "common/mem.h"
 #include "nodeagent/host/host_linux_parts.h"
 
+#define STACKED_MOUNTS_MAX 16
+
+bool host_unmount_top(const char *path)
+{
+    return mount("none", path, NULL, MS_REC | MS_SLAVE, NULL) == 0 && umount2(path, MNT_DETACH) == 0;
+}
+
 /* A mount point cannot be removed while any mount of the caller's namespace is on it, also through another path. */
 static bool enter_empty_namespace(void)
 {
@@ -25,28 +32,43 @@ static bool enter_empty_namespace(void)
            syscall(SYS_pivot_root, ".", ".") == 0 && umount2(".", MNT_DETACH) == 0;
 }
 
-static bool remove_at(int directory, const char *name)
+/* This and the next function return 0 or an errno value. */
+static int remove_at(int directory, const char *name)
 {
-    return unlinkat(directory, name, AT_REMOVEDIR) == 0 || (errno == ENOTDIR && unlinkat(directory, name, 0) == 0) ||
-           errno == ENOENT;
+    if (unlinkat(directory, name, AT_REMOVEDIR) == 0 || (errno == ENOTDIR && unlinkat(directory, name, 0) == 0))
+        return 0;
+    return errno == ENOENT ? 0 : errno;
+}
+
+static int remove_from_outside(int directory, const char *name)
+{
+    int status = 0;
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(enter_empty_namespace() ? remove_at(directory, name) : errno);
+    if (child < 0 || waitpid(child, &status, 0) != child)
+        return errno;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : EINTR;
 }
 
 int host_detach(const char *mount_point, struct err *reterr)
 {
-    const char *name = strrchr(mount_point, '/');
-    ASSERT(name != NULL);
-    char *parent SCOPED_TEXT = mem_slice_dup(slice_of(mount_point, (size_t)(name - mount_point)));
+    const char *slash = strrchr(mount_point, '/'), *name = slash == NULL ? mount_point : slash + 1;
+    char *parent SCOPED_TEXT = mem_printf("%.*s.", (int)(name - mount_point), mount_point);
     const int directory SCOPED_FD = open(parent, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (directory < 0)
         return errno == ENOENT ? 0 : err_set_errno(reterr, errno, "open %s", parent);
 
-    int status = 0;
-    const pid_t child = fork();
-    if (child == 0)
-        _exit(enter_empty_namespace() && remove_at(directory, name + 1) ? 0 : errno);
-    if (child < 0 || waitpid(child, &status, 0) != child)
-        return err_set_errno(reterr, errno, "detach %s", mount_point);
-    if (!WIFEXITED(status) || WEXITSTATUS(status) != 0)
-        return err_set_errno(reterr, WIFEXITED(status) ? WEXITSTATUS(status) : EINTR, "detach %s", mount_point);
-    return 0;
+    int failure = remove_at(directory, name);
+    const bool is_mounted = failure == EBUSY;
+    if (is_mounted)
+        failure = remove_from_outside(directory, name);
+
+    /* The mount covers files, or the root is an initramfs, which pivot_root refuses. */
+    if (is_mounted && (failure == ENOTEMPTY || failure == EINVAL)) {
+        for (int i = 0; i < STACKED_MOUNTS_MAX && host_unmount_top(mount_point); i++)
+            continue;
+        failure = remove_at(directory, name);
+    }
+    return failure == 0 || failure == ENOTEMPTY ? 0 : err_set_errno(reterr, failure, "detach %s", mount_point);
 }

@@ -160,12 +160,25 @@ char *host_kubelet_file(const char *root, const char *name)
 
 /* --- `nodeagent leave ROOT` --- */
 
-/* Returns whether one was mounted. */
+/* The bind mount may cover an administrator's disk, which stays. Returns whether it was mounted. */
+static bool unbind(const char *root, const struct directory *d)
+{
+    char *inside = mem_printf("%s/", d->there);
+    const bool was_bound = is_bound(root, d);
+    if (was_bound)
+        (void)host_unmount_below(inside, NULL); /* this also reaches the copies in other namespaces */
+    mem_free(inside);
+
+    while (is_bound(root, d) && host_unmount_top(d->there))
+        continue;
+    return was_bound;
+}
+
 static bool unbind_each(const char *root, const struct directory *parts, size_t count)
 {
     bool any = false;
     for (size_t i = 0; i < count; i++)
-        if (is_bound(root, &parts[i]) && host_unmount_below(parts[i].there, NULL) == 0) {
+        if (unbind(root, &parts[i])) {
             (void)rmdir(parts[i].there); /* it stays if it holds other files */
             any = true;
         }
@@ -188,14 +201,12 @@ int host_leave_main(int argc, char **argv)
     host_netns_sweep(root, (struct slice){0});
     (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
     (void)host_unmount_below(kept, NULL); /* usually gone with the node's mount namespace */
-    if (is_bound(root, &whole_kubelet)) {
-        (void)host_unmount_below(HOST_KUBELET, NULL); /* removing the node's directory reports what is left */
-    } else if (unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {
+    if (!unbind(root, &whole_kubelet) && unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {
         socket_directory_remove(HOST_DEVICE_PLUGINS);
         socket_directory_remove(HOST_POD_RESOURCES);
         if (unlink(marker) == 0)
-            (void)umount2(HOST_KUBELET, MNT_DETACH); /* the same */
-        (void)rmdir(HOST_KUBELET);                   /* it stays if it has the administrator's files */
+            (void)host_unmount_top(HOST_KUBELET); /* a mount of the directory on itself does no harm */
+        (void)rmdir(HOST_KUBELET);                /* it stays if it has the administrator's files */
     }
     mem_free(marker);
     mem_free(kept);

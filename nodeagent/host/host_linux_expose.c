@@ -7,7 +7,7 @@
  * ROOT/run/UID when they delete a pod, and that propagates. Otherwise a deleted pod's Secrets would stay in memory, and
  * its disks mounted.
  *
- * Invariant: a mount point is removed only with rmdir(2), so no failure can delete the files of a volume. */
+ * Invariant: a mount point is removed only with host_detach, so no failure can delete the files of a volume. */
 #include "common/base.h"
 #include "nodeagent/host/host_expose.h"
 
@@ -26,7 +26,6 @@
 #include "nodeagent/host/host_linux_parts.h"
 
 #define LIST_BYTES_MAX ((size_t)4 * 1024 * 1024)
-#define STACKED_MOUNTS_MAX 16
 #define MISSING "volume %s is missing in " HOST_KUBELET "/pods"
 #define CSI_PLUGIN "kubernetes.io~csi" /* the drivers mount and unmount these */
 #define EMPTY_DIR_PLUGIN "kubernetes.io~empty-dir"
@@ -59,13 +58,6 @@ int host_hard_link(const char *file, const char *path, struct err *reterr)
 
 /* --- withdrawing --- */
 
-static int mount_point_remove(const char *path, struct err *reterr)
-{
-    for (int i = 0; i < STACKED_MOUNTS_MAX && umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0; i++)
-        ;
-    return rmdir(path) == 0 || errno == ENOENT ? 0 : err_set_errno(reterr, errno, "remove the mount point %s", path);
-}
-
 struct walk {
     const char *directory;
     const char *kept; /* a directory with the names of the volumes that stay; NULL: none does */
@@ -85,7 +77,7 @@ static void on_mount_point(void *arg, const char *name)
 {
     struct walk *w = arg;
     char *path SCOPED_TEXT = mem_printf("%s/%s", w->directory, name);
-    const int rv = mount_point_remove(path, w->reterr);
+    const int rv = host_detach(path, w->reterr);
     w->status = rv < 0 ? rv : w->status;
 }
 
@@ -182,7 +174,7 @@ static bool is_canonical(const char *path)
 }
 
 /* Returns a detached copy of the mount at `source` among the pod's mounts, or an error. The copy is private, so that
- * unmounting it never reaches a mount below the source. */
+ * no mount below it reaches the source. */
 static int source_get(const struct exposing *e, const char *source, bool read_only, struct err *reterr)
 {
     struct mount_attr attributes = {.attr_set = read_only ? MOUNT_ATTR_RDONLY : 0, .propagation = MS_PRIVATE};
@@ -231,14 +223,14 @@ static int volume_expose(const struct exposing *e, const struct json *volume, st
         return err_wrap(reterr, tree, MISSING, name);
     }
 
-    (void)mount_point_remove(anchor, NULL); /* an earlier sandbox may have left it; the new mount covers it */
-    (void)mount_point_remove(target, NULL);
+    (void)host_detach(anchor, NULL); /* an earlier sandbox may have left it; the new mount covers it */
+    (void)host_detach(target, NULL);
     int rv = host_mkdirs(plugin, (unsigned)json_int_at(volume, "mode", 0750), reterr);
     if (rv == 0)
         rv = target_mount(tree, target, e->has_anchors ? anchor : NULL, reterr);
     if (rv < 0) {
-        (void)mount_point_remove(anchor, NULL);
-        (void)mount_point_remove(target, NULL);
+        (void)host_detach(anchor, NULL);
+        (void)host_detach(target, NULL);
     }
     return rv < 0 ? err_wrap(reterr, rv, MISSING, name) : 0;
 }

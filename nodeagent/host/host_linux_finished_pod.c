@@ -8,6 +8,7 @@
 #include <stdio.h>
 
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_linux_parts.h"
 
 #define LOG_KEPT_BYTES (64 * 1024)
@@ -177,6 +178,7 @@ int host_clean_main(int argc, char **argv)
     if (file_sync(outcome, NULL) == 0)
         (void)file_sync(pod, NULL);
 
+    check(&c, host_expose_withdraw(c.root, argv[2], false, &c.err));
     check(&c, host_unmount_below(pod, &c.err));
     visit_all(&c, pod, clean_pod_entry);
     visit_all(&c, message_links, remove_entry);

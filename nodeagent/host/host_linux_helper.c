@@ -84,8 +84,7 @@ static int remove_main(int argc, char **argv)
         } else if (strcmp(argv[i], "--log") == 0 && i + 1 < argc) {
             rv = log_remove(argv[++i], &err);
         } else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc) {
-            if (host_unmount_below(argv[++i], &err) < 0)
-                return complain(&err); /* a removal would unmount what is left, and that can reach the host */
+            rv = host_unmount_below(argv[++i], &err);
         } else if ((strcmp(argv[i], "--withdraw") == 0 || strcmp(argv[i], "--kubelet-pod") == 0) && i + 2 < argc) {
             exposed_remove(argv + i, keeps_empty_dirs);
             i += 2;

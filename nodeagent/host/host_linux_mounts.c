@@ -9,7 +9,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <limits.h>
 #include <sched.h>
 #include <signal.h>
@@ -21,7 +20,6 @@
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
-#include "nodeagent/host/host_propagation.h"
 #include "nodeagent/host/host_volumes.h"
 #include "nodeagent/host/backing_disk.h"
 #include "nodeagent/host/mountinfo.h"
@@ -127,16 +125,6 @@ static bool is_within(const char *inner, const char *outer)
     return strncmp(inner, outer, size) == 0 && (inner[size] == '/' || inner[size] == '\0');
 }
 
-/* The same if the mount point is at or below `path`, else NULL. */
-static char *target_below(struct slice line, const char *path)
-{
-    char *target = target_of(line);
-    if (is_within(target, path))
-        return target;
-    mem_free(target);
-    return NULL;
-}
-
 void host_mounts_above(const char *path, struct buf *out)
 {
     struct buf text = {0};
@@ -151,41 +139,6 @@ void host_mounts_above(const char *path, struct buf *out)
     buf_release(&text);
 }
 
-/* `path` is the directory of all pods, that of one pod, or up to three levels below that. */
-static bool is_staged_copy(const char *target, const char *path)
-{
-    size_t at = strlen(path);
-    if (target[at] != '\0')
-        at += 1 + strcspn(target + at + 1, "/");
-
-    for (unsigned up = 0; at > 0 && up <= 4; up++) {
-        if (fnmatch("/containers/*/*/" HOST_SUBPATHS "/*", target + at, FNM_PATHNAME) == 0 ||
-            fnmatch("/" HOST_PROPAGATION "/*", target + at, FNM_PATHNAME) == 0)
-            return true;
-        while (--at > 0 && target[at] != '/')
-            continue;
-    }
-    return false;
-}
-
-/* The copy of a volume that is staged for a CRI runtime is a peer of the original, or has such mounts below it. For a
- * CSI driver's pod, these are the volumes of all other pods. */
-static int staged_copies_detach(const char *path, struct err *reterr)
-{
-    struct buf text = {0};
-    int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
-    if (rv == 0 && text.size >= MOUNTS_BYTES_MAX)
-        rv = err_set(reterr, ERR_UNAVAILABLE, "the node has too many mounts to find those of %s", path);
-    for (struct slice rest = buf_slice(&text); rv == 0 && rest.size > 0;) {
-        char *target = target_below(slice_cut(&rest, '\n'), path);
-        if (target != NULL && is_staged_copy(target, path))
-            rv = host_detach(target, reterr);
-        mem_free(target);
-    }
-    buf_release(&text);
-    return rv;
-}
-
 /* mountinfo has no symbolic links, but the node's directory may be behind one. The caller frees the result. */
 static char *with_real_parent(const char *path)
 {
@@ -198,25 +151,38 @@ static char *with_real_parent(const char *path)
     return result;
 }
 
-/* Unmounts in reverse order. */
+/* Whether no other of the `targets`, each of which ends with a NUL, is above it. */
+static bool is_outermost(const char *target, struct slice targets)
+{
+    for (const char *other = targets.data; other < targets.data + targets.size; other += strlen(other) + 1)
+        if (is_within(target, other) && strcmp(target, other) != 0)
+            return false;
+    return true;
+}
+
+/* An inner mount point may be a directory of the host, so only the outermost ones are removed. */
 int host_unmount_below(const char *given, struct err *reterr)
 {
-    struct buf text = {0};
+    struct buf text = {0}, targets = {0};
     char *path = with_real_parent(given);
-    int rv = staged_copies_detach(path, reterr);
-    if (rv == 0)
-        rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
-    while (rv == 0 && text.size > 0) {
-        const char *newline = memrchr(text.data, '\n', text.size - 1);
-        const size_t begin = newline == NULL ? 0 : (size_t)(newline - text.data) + 1;
-        char *target = target_below(slice_from(buf_slice(&text), begin), path);
-        if (target != NULL && umount2(target, MNT_DETACH) != 0 && errno != EINVAL &&
-            errno != ENOENT) /* it was unmounted with its parent */
-            rv = err_set_errno(reterr, errno, "unmount %s", target);
+    const bool only_below = slice_has_suffix(slice_str(path), SLICE("/"));
+    int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
+    if (rv == 0 && text.size >= MOUNTS_BYTES_MAX)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "the node has too many mounts to find those of %s", path);
+
+    for (struct slice rest = buf_slice(&text); rv == 0 && rest.size > 0;) {
+        char *target = target_of(slice_cut(&rest, '\n'));
+        if (only_below ? slice_has_prefix(slice_str(target), slice_str(path)) : is_within(target, path))
+            buf_append_slice(&targets, slice_of(target, strlen(target) + 1));
         mem_free(target);
-        text.size = begin;
     }
+
+    for (size_t at = 0; rv == 0 && at < targets.size; at += strlen(targets.data + at) + 1)
+        if (is_outermost(targets.data + at, buf_slice(&targets)))
+            rv = host_detach(targets.data + at, reterr);
+
     mem_free(path);
+    buf_release(&targets);
     buf_release(&text);
     return rv;
 }

@@ -156,8 +156,4 @@ int host_users_stage(const char *directory, int users, struct err *reterr)
 }
 
 /* The copy of a Bidirectional volume is a peer of the host's mount, whose children would be unmounted too. */
-void host_users_unstage(void)
-{
-    if (mount("none", HOST_STAGE, NULL, MS_REC | MS_SLAVE, NULL) == 0)
-        (void)umount2(HOST_STAGE, MNT_DETACH); /* otherwise it goes with the shim */
-}
+void host_users_unstage(void) { (void)host_unmount_top(HOST_STAGE); /* otherwise it goes with the shim */ }

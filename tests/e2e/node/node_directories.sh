@@ -92,8 +92,11 @@ expect "a local volume outlives the cluster" "^local$" "$(cat "$work/volumes/sur
 for propagation in private shared; do # the latter is what systemd sets
     step "an installed host whose mounts are $propagation"
     mount "--make-r$propagation" / || fail "mount"
-    untouched=$(machine)
     rm -rf "$CLUSTER_DIR"
+    disks=(/var/lib/mine/disk)
+    [ "$propagation" = private ] || disks+=(/var/log/pods /var/lib/kubelet/pods)
+    for disk in "${disks[@]}"; do mount --mkdir -t tmpfs disk "$disk" || fail "a disk"; done
+    untouched=$(machine)
     ip link add lan type bridge && ip addr add 172.29.0.1/24 dev lan && ip link set lan up && ip route add default via 172.29.0.254 || fail "an address"
     out=$(keelson init --host solo --pods 2>&1) || fail "init: $out"
     until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
@@ -113,8 +116,10 @@ for propagation in private shared; do # the latter is what systemd sets
     mkdir "$volume-2" && mount -t tmpfs none "$volume-2" && echo more >"$volume-2/file" || fail "mount"
     pod user "nodeName: solo, volumes: [{name: v, hostPath: {path: $volume-2}}]" "volumeMounts: [{name: v, mountPath: /v}]" true
     expect "a pod sees what is mounted on the machine" "^more$" "$(kubectl exec user -- cat /v/file)"
+    mount --mkdir --rbind /var/lib/mine /var/lib/kubelet/plugins/driver/peer || fail "a peer, as a driver leaves it"
     keelson down >/dev/null || fail "down"
     expect "a local volume outlives the cluster" "^local$" "$(cat "$work/volumes/survivor/file")"
     [ "$(machine)" = "$untouched" ] || fail "left on the machine: $(machine)"
+    for disk in "${disks[@]}"; do umount "$disk" || fail "the administrator's disk at $disk is gone"; done
     ip link del lan
 done

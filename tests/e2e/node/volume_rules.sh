@@ -235,7 +235,13 @@ host_mounts_stay() {
     done
     name=/var/lib/kubelet/pods/$(get pod/other .metadata.uid)/volumes/kubernetes.io~empty-dir/m/file
     expect "another pod's volume" '^data$' "$(nsenter -t "$agent" -m cat "$name" 2>&1)"
-    remove other
+
+    must create -f <(privileged daemon "$(path a /var/lib/kubelet/pods), $(path b "$host/inside")" \
+        "{name: a, mountPath: /var/lib/kubelet/pods, $both}, {name: b, mountPath: /b, $both}" \
+        "mkdir ${name%file}d && mount --rbind /b ${name%file}d")
+    until_output 60 "a daemon mounts into that volume" '^ready$' kubectl logs daemon
+    remove daemon other
+    expect "the daemon's disk" '^data$' "$("${in_node[@]}" cat "$host/inside/disk/file" 2>&1)"
 
     if ! on_containerd; then
         must create -f <(privileged users "$(path a "$host/inside")" "{name: a, mountPath: /a, $both}" |

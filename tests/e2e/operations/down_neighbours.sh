@@ -66,6 +66,11 @@ mounted_master() {
     umount -l "$data/master"
     [ "$(ls -A "$disk")" = photos ] || fail "left on the disk: $(ls -A "$disk")"
 }
+mounted_run() {
+    mount --mkdir --bind "$disk" "$data/node/run" || fail "mount"
+    init && succeeds 1 down
+    umount -l "$data/node/run" || fail "down has unmounted the disk"
+}
 bound_volume() {
     local left=$data/node/cni/left
     init && mount --mkdir --bind "$disk" "$left" && touch "$disk/precious" || fail "mount"
@@ -76,7 +81,7 @@ bound_volume() {
 }
 
 all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
-all+=" other_depths similar_names other_roles mounted_master bound_volume"
+all+=" other_depths similar_names other_roles mounted_master mounted_run bound_volume"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"

@@ -176,6 +176,72 @@ static void a_volume_that_is_bound_into_a_tree_keeps_its_files(void **state)
     assert_ok(host_remove_tree("pod", NULL));
 }
 
+static void mount_tmpfs(const char *path)
+{
+    assert_ok(host_mkdirs(path, 0700, NULL));
+    assert_ok(mount("test", path, "tmpfs", 0, NULL));
+}
+
+static void mount_peer(const char *path)
+{
+    assert_ok(host_mkdirs(path, 0700, NULL));
+    assert_ok(mount("all/host", path, NULL, MS_BIND | MS_REC, NULL));
+}
+
+static void peer_alone(void) { mount_peer("all/pod/v"); }
+
+static void peer_in_a_mount(void)
+{
+    mount_tmpfs("all/pod/v");
+    mount_peer("all/pod/v/a/b");
+}
+
+static void covered_peer(void)
+{
+    peer_in_a_mount();
+    mount_tmpfs("all/pod/v");
+}
+
+static void peer_that_the_host_covers(void)
+{
+    peer_alone();
+    mount_tmpfs("all/host");
+    mount_tmpfs("all/host/disk");
+}
+
+static void peer_over_files(void)
+{
+    assert_ok(host_mkdirs("all/pod/v", 0700, NULL));
+    put("all/pod/v/covered");
+    peer_in_a_mount();
+}
+
+static void removing_a_peer_leaves_the_mounts_of_the_host(void **state)
+{
+    static void (*const layouts[])(void) = {peer_alone, peer_in_a_mount, covered_peer, peer_that_the_host_covers,
+                                            peer_over_files};
+    char *pod = mem_printf("%s/all/pod", (char *)*state);
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
+
+    for (size_t i = 0; i < 2 * ARRAY_LEN(layouts); i++) {
+        mount_tmpfs("all");
+        assert_ok(mount(NULL, "all", NULL, MS_SHARED, NULL));
+        mount_tmpfs("all/host/disk");
+        layouts[i / 2]();
+        put("all/host/disk/f");
+
+        if (i % 2 == 1)
+            assert_ok(host_unmount_below(pod, NULL));
+        else
+            (void)host_remove_tree(pod, NULL); /* it reports the files that a mount has covered */
+        assert_ok(host_remove_tree(pod, NULL));
+        assert_int_equal(access(pod, F_OK), -1);
+        assert_ok(access("all/host/disk/f", F_OK));
+        assert_true(host_unmount_top("all"));
+    }
+    mem_free(pod);
+}
+
 /* Most kernels have an automount point at `tracing` in debugfs, so this needs no daemon. */
 static void a_sub_path_triggers_automounts(void **state)
 {
@@ -201,6 +267,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_volume_that_is_bound_into_a_tree_keeps_its_files, setup, teardown),
+        cmocka_unit_test_setup_teardown(removing_a_peer_leaves_the_mounts_of_the_host, setup, teardown),
         cmocka_unit_test_setup_teardown(a_sub_path_triggers_automounts, setup, teardown),
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),

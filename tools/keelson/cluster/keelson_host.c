@@ -245,7 +245,7 @@ static void host_mounts_leave(const struct cluster *c)
 {
     char *agent = mem_printf("%s/nodeagent", c->programs);
     for (size_t i = 0; i < c->member_count; i++) {
-        char *node = mem_printf("%s/data/%s", c->directory, c->members[i].name), *run = mem_printf("%s/run", node);
+        char *node = mem_printf("%s/data/%s", c->directory, c->members[i].name), *run = mem_printf("%s/run/", node);
         (void)host_run(NULL, agent, "remove", "--unmount", run, NULL); /* none are as good */
         (void)host_run(NULL, agent, "leave", node, NULL);
         mem_free(node);
