@@ -511,9 +511,11 @@ static bool may_become_standby(const struct elector *e)
     return e->claim_ms != 0 && now >= e->claim_ms && now - e->observed_ms < e->options.retry_ms / 2;
 }
 
+/* A standby that was slow must learn of its recovery before the next holder becomes slow. */
 static bool is_roll_call_due(const struct elector *e)
 {
-    return e->is_named && e->is_lengthened && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
+    const bool is_slow = e->is_lengthened || patience_factor(&e->writes) > 1;
+    return e->is_named && is_slow && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
 static void release(struct elector *e);

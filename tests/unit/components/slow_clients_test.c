@@ -417,6 +417,22 @@ static void roll_calls_resume_when_only_the_leader_stays_slow(void **state)
     assert_true(elector_leads(w.electors[1]));
 }
 
+static void an_earlier_slow_period_does_not_delay_roll_calls(void **state)
+{
+    (void)state;
+    start_electors();
+    w.may_overlap = true;
+    w.http.write_ms = 450;
+    run(60000);
+    w.http.write_ms = 0;
+    run(120000);
+
+    w.http.delayed = A;
+    w.http.delayed_ms = 700;
+    run(6000);
+    assert_true(elector_leads(w.electors[1]));
+}
+
 static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
 {
     (void)state;
@@ -890,6 +906,7 @@ int main(void)
         CASE(a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader),
         CASE(a_leader_survives_stalls_of_the_store),
         CASE(roll_calls_pause_while_all_writes_are_slow),
+        CASE(an_earlier_slow_period_does_not_delay_roll_calls),
         CASE(roll_calls_resume_when_only_the_leader_stays_slow),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
