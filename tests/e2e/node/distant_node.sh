@@ -33,7 +33,7 @@ done
 
 step "doctor and status name the link"
 out=$(host 2 doctor)
-expect "doctor" "^warning: the link of far is slow, or its master alpha is overloaded" "$out"
+expect "doctor" "^warning: the link of far is slow, or its master $network.1:6443 is overloaded" "$out"
 refuse "doctor" "does not respond|timed out" "$out"
 until_output 90 "status names the node" "^warning: the link of far is slow" host 1 status
 kill "${helpers[-1]}" && tc qdisc del dev "$name.2" root || fail "a fast link"

@@ -67,14 +67,14 @@ static void add_link(const struct health_probe *f, struct slice host, const char
         list);
 }
 
-/* The load balancer has recorded its address. */
+/* The load balancer has recorded its address. Only a master knows its name. */
 static const char *slow_master(const struct cluster *c, const struct health_probe *f)
 {
     struct api_server servers[STORE_MEMBERS_MAX];
     struct buf address = {0};
-    const char *name = NULL;
     char *path = slow_link_path(c);
     const size_t count = text_file_read(path, &address, NULL) == 0 ? health_probe_api_servers(c, f, servers) : 0;
+    const char *name = address.size == 0 ? NULL : json_string(json_new_string(f->d, buf_slice(&address))).data;
     for (size_t i = 0; i < count; i++)
         name = slice_is(buf_slice(&address), servers[i].address) ? servers[i].master : name;
 
