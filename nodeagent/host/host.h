@@ -38,8 +38,8 @@ char *host_kubelet_file(const char *root, const char *name);
 /* Calls host_detach for what this process sees mounted at the `given` path and below it; only below it if that ends
  * with a slash. */
 int host_unmount_below(const char *given, struct err *reterr);
-/* Removes a mount point with all mounts on and below it, without an effect on their peers. A directory that has files
- * of its own stays. */
+/* Removes a mount point with all mounts on and below it, without an effect on their peers. A covered file goes too, but
+ * a covered directory stays if it has files or cannot be removed. */
 int host_detach(const char *mount_point, struct err *reterr);
 /* Unmounts only the topmost mount at `path`, without an effect on the peers of those below it. It is not safe if a
  * covered mount is a peer of the host's. */

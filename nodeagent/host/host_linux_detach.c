@@ -60,15 +60,16 @@ int host_detach(const char *mount_point, struct err *reterr)
         return errno == ENOENT ? 0 : err_set_errno(reterr, errno, "open %s", parent);
 
     int failure = remove_at(directory, name);
-    const bool is_mounted = failure == EBUSY;
-    if (is_mounted)
+    if (failure == EBUSY)
         failure = remove_from_outside(directory, name);
+    if (failure != ENOTEMPTY && failure != EROFS && failure != EINVAL)
+        return failure == 0 ? 0 : err_set_errno(reterr, failure, "detach %s", mount_point);
 
-    /* The mount covers files, or the root is an initramfs, which pivot_root refuses. */
-    if (is_mounted && (failure == ENOTEMPTY || failure == EINVAL)) {
-        for (int i = 0; i < STACKED_MOUNTS_MAX && host_unmount_top(mount_point); i++)
-            continue;
-        failure = remove_at(directory, name);
-    }
-    return failure == 0 || failure == ENOTEMPTY ? 0 : err_set_errno(reterr, failure, "detach %s", mount_point);
+    /* The mount point has files, its disk is read-only, or the root is an initramfs, which pivot_root refuses. */
+    for (int i = 0; i < STACKED_MOUNTS_MAX && host_unmount_top(mount_point); i++)
+        continue;
+    if (host_is_mount_root(mount_point))
+        return err_set_errno(reterr, EBUSY, "unmount %s", mount_point);
+    (void)remove_at(directory, name); /* it may stay */
+    return 0;
 }

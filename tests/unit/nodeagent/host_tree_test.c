@@ -242,6 +242,18 @@ static void removing_a_peer_leaves_the_mounts_of_the_host(void **state)
     mem_free(pod);
 }
 
+static void a_mount_on_a_read_only_disk_is_unmounted(void **state)
+{
+    (void)state;
+    skip_unless_permitted(unshare(CLONE_NEWNS) == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0, "mounts");
+    mount_tmpfs("disk");
+    mount_tmpfs("disk/memory");
+    assert_ok(mount(NULL, "disk", NULL, MS_REMOUNT | MS_RDONLY, NULL));
+
+    assert_ok(host_detach("disk/memory", NULL));
+    assert_false(host_is_mount_root("disk/memory"));
+}
+
 /* Most kernels have an automount point at `tracing` in debugfs, so this needs no daemon. */
 static void a_sub_path_triggers_automounts(void **state)
 {
@@ -268,6 +280,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_volume_that_is_bound_into_a_tree_keeps_its_files, setup, teardown),
         cmocka_unit_test_setup_teardown(removing_a_peer_leaves_the_mounts_of_the_host, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_mount_on_a_read_only_disk_is_unmounted, setup, teardown),
         cmocka_unit_test_setup_teardown(a_sub_path_triggers_automounts, setup, teardown),
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),
