@@ -23,6 +23,7 @@
 #define LIFE_S 3
 #define RESIGN_MS 3000
 #define RESIGN_ATTEMPTS 8
+#define HEAD_START_MS (2 * RETRY_MS) /* of the other masters after a resignation */
 _Static_assert(RENEW_MS + OVERTIME_MS < LEASE_MS, "two masters could hold the address at the same time");
 
 struct holder {
@@ -30,9 +31,9 @@ struct holder {
     struct env *env;
     struct kube_client *client, *balanced; /* to this master's API server; to any ready one */
     struct kube_call resignation;
-    unsigned resignations_left;
-    struct leader *leader; /* NULL: this master cannot serve the address */
-    bool leaving;          /* leaving the election, temporarily or permanently */
+    unsigned resignations_left; /* not 0: the Lease may name this master */
+    struct leader *leader;      /* NULL: this master cannot serve the address */
+    bool leaving;               /* leaving the election, temporarily or permanently */
     struct http_call probe;
     char api_url[128], health_url[64], listener_url[128];
     struct timer look;
@@ -174,7 +175,7 @@ static void resigned(struct kube_call *call, int status, struct slice body UNUSE
     struct holder *h = call->data;
     if (status == 0 || status == ERR_INVALID) /* or the Lease has another holder */
         h->resignations_left = 0;
-    loop_timer_start(&h->env->loop, &h->look, HOLDER_RESPONSE_MS);
+    loop_timer_start(&h->env->loop, &h->look, status == 0 ? HEAD_START_MS : HOLDER_RESPONSE_MS);
 }
 
 /* Slow writes of a sick master have lengthened its Lease, and its own API server cannot release that. No look runs
@@ -201,15 +202,18 @@ static void conclude(struct holder *h, bool ready)
     h->failures = ready ? 0 : h->failures + 1;
     if (h->ends)
         return;
+    /* A master that was too slow to keep the Lease would win it back with a longer duration. */
+    const bool has_lost = is_candidate(h) && h->resignations_left > 0 && !leader_leads(h->leader);
+    if (has_lost || h->failures >= FAILURES_MAX)
+        leave(h);
+    if (!is_candidate(h) && h->resignations_left > 0) {
+        resign(h);
+        return;
+    }
+
     if (ready && h->leader == NULL)
         stand(h);
-    else if (h->failures >= FAILURES_MAX)
-        leave(h);
-
-    if (!ready && !is_candidate(h) && h->resignations_left > 0)
-        resign(h);
-    else
-        loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
+    loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
 }
 
 static void probe(struct holder *h, const char *url, struct tls *tls,
