@@ -66,7 +66,8 @@ static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *m
                             .read_only = json_bool_at(m, "read_only", false)};
     const int rv = host_stat(bind.source, &st) == ERR_NOT_FOUND ? host_mkdirs(bind.source, 0755, reterr) : 0;
 
-    options_inherit(&bind, NULL, mount_table);
+    if (!is_for_cri(b)) /* runc keeps the options itself, but drops them from a read-only mount */
+        options_inherit(&bind, NULL, mount_table);
     bind_put(b, bind, false);
     return rv;
 }
@@ -91,7 +92,7 @@ static int cdi_mount_add(struct binds *b, const struct json *m, struct buf *moun
     if (json_has(options, "slave") || json_has(options, "rslave"))
         bind.propagation = POD_MOUNTS_FROM_NODE;
     bind.restrictions = restrictions_named(options, "noexec", "nosuid", "nodev");
-    if (bind.filesystem == NULL)
+    if (bind.filesystem == NULL && !is_for_cri(b))
         options_inherit(&bind, options, mount_table);
     bind_put(b, bind, true);
     return 0;
