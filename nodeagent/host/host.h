@@ -39,7 +39,7 @@ char *host_kubelet_file(const char *root, const char *name);
  * with a slash. */
 int host_unmount_below(const char *given, struct err *reterr);
 /* Removes a mount point with all mounts on and below it, without an effect on their peers. A covered file goes too, but
- * a covered directory stays if it has files or cannot be removed. */
+ * a covered directory stays if it has files or cannot be removed. The mounts on that go by host_unmount_top. */
 int host_detach(const char *mount_point, struct err *reterr);
 /* Unmounts only the topmost mount at `path`, without an effect on the peers of those below it. It is not safe if a
  * covered mount is a peer of the host's. */

@@ -66,7 +66,7 @@ int host_detach(const char *mount_point, struct err *reterr)
         return failure == 0 ? 0 : err_set_errno(reterr, failure, "detach %s", mount_point);
 
     /* The mount point has files, its disk is read-only, or the root is an initramfs, which pivot_root refuses. */
-    for (int i = 0; i < STACKED_MOUNTS_MAX && host_unmount_top(mount_point); i++)
+    for (int i = 0; i < STACKED_MOUNTS_MAX && host_is_mount_root(mount_point) && host_unmount_top(mount_point); i++)
         continue;
     if (host_is_mount_root(mount_point))
         return err_set_errno(reterr, EBUSY, "unmount %s", mount_point);

@@ -66,7 +66,7 @@ static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *m
                             .read_only = json_bool_at(m, "read_only", false)};
     const int rv = host_stat(bind.source, &st) == ERR_NOT_FOUND ? host_mkdirs(bind.source, 0755, reterr) : 0;
 
-    if (!is_for_cri(b)) /* runc keeps the options itself, but drops them from a read-only mount */
+    if (!is_for_cri(b)) /* as under a kubelet; runc would drop the other options of a read-only mount */
         options_inherit(&bind, NULL, mount_table);
     bind_put(b, bind, false);
     return rv;
