@@ -34,6 +34,7 @@ struct holder {
     unsigned resignations_left; /* not 0: the Lease may name this master */
     struct leader *leader;      /* NULL: this master cannot serve the address */
     bool leaving;               /* leaving the election, temporarily or permanently */
+    bool has_lost; /* a term has ended, so this master leaves the election before it takes the address again */
     struct http_call probe;
     char api_url[128], health_url[64], listener_url[128];
     struct timer look;
@@ -116,11 +117,13 @@ static void ask(struct timer *t)
 
 /* --- the Lease --- */
 
+/* A master that was too slow to keep the Lease can win it back with a longer duration. */
 static void *take(void *arg)
 {
     struct holder *h = arg;
     h->resignations_left = RESIGN_ATTEMPTS;
-    ask(&h->ask);
+    if (!h->has_lost)
+        ask(&h->ask);
     return h;
 }
 
@@ -134,6 +137,7 @@ static void give_up(void *session, void (*closed)(void *arg), void *arg)
     if (h->asks)
         (void)h->o.ops->found(h->o.arg, unused, NULL);
     h->asks = false;
+    h->has_lost = true;
     loop_timer_stop(&h->env->loop, &h->ask);
     set_contested(h, NULL);
     closed(arg);
@@ -141,6 +145,7 @@ static void give_up(void *session, void (*closed)(void *arg), void *arg)
 
 static void stand(struct holder *h)
 {
+    h->has_lost = false;
     h->leader = leader_new(h->client, &(struct leader_options){.lease = LEASE,
                                                                .identity = h->o.identity,
                                                                .lease_ms = LEASE_MS,
@@ -202,9 +207,7 @@ static void conclude(struct holder *h, bool ready)
     h->failures = ready ? 0 : h->failures + 1;
     if (h->ends)
         return;
-    /* A master that was too slow to keep the Lease would win it back with a longer duration. */
-    const bool has_lost = is_candidate(h) && h->resignations_left > 0 && !leader_leads(h->leader);
-    if (has_lost || h->failures >= FAILURES_MAX)
+    if (h->has_lost || h->failures >= FAILURES_MAX)
         leave(h);
     if (!is_candidate(h) && h->resignations_left > 0) {
         resign(h);
