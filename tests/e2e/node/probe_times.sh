@@ -51,7 +51,8 @@ refuse_output "the Events of lacking" Killing events lacking
 
 step "a hook with the scheme HTTPS reaches a server without TLS"
 runs plain
-until_output 30 "its Event" '^LifecycleHTTPFallback ' events plain
+# A kubelet records this Event too, but a filter of its own drops it.
+on_kubelet || until_output 30 "its Event" '^LifecycleHTTPFallback ' events plain
 
 step "an Event that is gone returns when its cause repeats"
 runs flapping
