@@ -47,6 +47,18 @@ diagnose() { # add-on
 
 apply() { kubectl apply -f - >/dev/null || fail "kubectl apply"; }
 install_manifest() { kubectl --namespace= apply -f "$addons/$1" >/dev/null || fail "kubectl apply -f $1"; }
+uninstall() { # manifest, a word in the names of the add-on's objects, flags of kubectl
+    local out
+    out=$(kubectl --namespace= delete -f "$addons/$1" --timeout "$((120 * patience))s" "${@:3}" 2>&1) ||
+        fail "kubectl delete -f $1: $(grep -v ' deleted' <<<"$out")"
+    until_true 60 "nothing of $2 is left" has_nothing_named "$2"
+}
+has_nothing_named() { # word
+    local names kinds=crds,apiservices,clusterroles,clusterrolebindings
+    kinds+=,mutatingwebhookconfigurations,validatingwebhookconfigurations
+    kinds+=,validatingadmissionpolicies,validatingadmissionpolicybindings
+    names=$(kubectl get "$kinds" -o name) && ! grep -F "$1" <<<"$names"
+}
 rolled_out() { # namespace, workloads
     local workload
     for workload in "${@:2}"; do

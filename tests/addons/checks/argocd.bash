@@ -164,10 +164,12 @@ refuse_output "restarts of its containers" '[1-9]' \
 kubectl -n argocd delete applications --all --timeout "$((120 * patience))s" >/dev/null || fail "the Applications stay"
 for application in "${applications[@]}"; do
     until_true 60 "the objects of $application are deleted" is_gone -n "$application" deployments,pods,services,pvc
-    is_gone "crd/shelves.$application.example.com" || fail "the CRD of $application stays"
+    # Argo CD never deletes a CRD with its Application.
+    is_gone -n "$application" "shelves.$application.example.com" || fail "the custom resource of $application stays"
+    kubectl delete "crd/shelves.$application.example.com" --timeout "$((60 * patience))s" >/dev/null ||
+        fail "the CRD of $application stays"
 done
-kubectl -n argocd delete -f "$addons/argocd-install.yaml" --timeout "$((120 * patience))s" >/dev/null 2>&1 &&
-    kubectl delete namespace argocd "${applications[@]}" --timeout "$((120 * patience))s" >/dev/null ||
-    fail "the uninstallation"
-refuse_output "what is left" 'argo' kubectl get crds,clusterroles,clusterrolebindings -o name
+uninstall argocd-install.yaml argo -n argocd
+kubectl delete namespace argocd "${applications[@]}" --timeout "$((120 * patience))s" >/dev/null ||
+    fail "the namespaces stay"
 until_true 60 "the volumes are deleted" is_gone pv
