@@ -187,11 +187,17 @@ static bool is_callers_own(const struct blockers *b, const struct finalizer_sett
     return same;
 }
 
+/* A finalizer that kubectl wrote, as Argo CD's users do, is a request to some controller. */
+static bool setter_removes_it(const struct finalizer_setter *s)
+{
+    return s->manager.size > 0 && !slice_is(s->manager, "kubectl") && !slice_has_prefix(s->manager, SLICE("kubectl-"));
+}
+
 static void print_setter(struct slice verb, const struct finalizer_setter *s, struct buf *out)
 {
     if (s->manager.size > 0)
-        buf_printf(out, "%.*s by %.*s at %.*s, which must remove it", SLICE_ARGS(verb), SLICE_ARGS(s->manager),
-                   SLICE_ARGS(s->time));
+        buf_printf(out, "%.*s by %.*s at %.*s%s must remove it", SLICE_ARGS(verb), SLICE_ARGS(s->manager),
+                   SLICE_ARGS(s->time), setter_removes_it(s) ? ", which" : "; the controller that handles it");
     else
         buf_append_str(out, "managedFields do not show which client set it; that client must remove it");
 }
@@ -275,7 +281,7 @@ static void report_foreign(struct blockers *b, struct slice name)
     print_setter(SLICE("set"), &s, &text);
     struct json *one = item(b, !is_callers_own(b, &s), &text);
     json_set_string(b->request->doc, one, "finalizer", name);
-    if (s.manager.size > 0)
+    if (setter_removes_it(&s))
         json_set_string(b->request->doc, one, "removedBy", s.manager);
 }
 

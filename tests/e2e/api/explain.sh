@@ -20,6 +20,17 @@ expect "since when" '"deletionTimestamp": "20' "$out"
 kubectl patch configmap kept -p '{"metadata":{"finalizers":null}}' >/dev/null
 until_true 5 "it goes" gone configmap kept
 
+step "a finalizer that a user has set is not kubectl's to remove"
+for side in false true; do
+    kubectl apply --server-side="$side" -f - >/dev/null <<<'{"apiVersion": "v1", "kind": "ConfigMap",
+        "metadata": {"name": "asked", "finalizers": ["example.com/prune"]}}' || fail "apply"
+    expect "the warning" 'set by kubectl[a-z-]* at 20.*Z; the controller that handles it must remove it' \
+        "$(deletion configmap asked)"
+    refuse_output "the report" removedBy kubectl get --raw "$blockers/api/v1/namespaces/$ns/configmaps/asked"
+    kubectl patch configmap asked -p '{"metadata":{"finalizers":null}}' >/dev/null
+    until_true 5 "it goes" gone configmap asked
+done
+
 step "what goes by itself is not told"
 kubectl create deployment web --image=x:1 --replicas=2 >/dev/null && kubectl create job once --image=x:1 >/dev/null || fail "workloads"
 two() { [ "$(kubectl get pods -l app=web -o name | grep -c .)" = 2 ]; }
