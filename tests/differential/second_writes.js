@@ -119,12 +119,15 @@ async function replace(subject) {
   await subject.write(' applied again', 'APPLY', () => manifest, '?fieldManager=applier');
 }
 
-/** As `kubectl get -o yaml` and `kubectl create` make it. @type {(subject: Subject) => Promise<void>} */
+/** As `kubectl get -o yaml` and `kubectl create` make it. @type {(live: any, name: string, more?: any) => any} */
+const copyOf = (live, name, more) => ({
+  ...live,
+  metadata: { ...live.metadata, name, resourceVersion: undefined, ...more },
+});
+
+/** @type {(subject: Subject) => Promise<void>} */
 async function copy(subject) {
-  const bodyOf = live => ({
-    ...live,
-    metadata: { ...live.metadata, name: 'copy', resourceVersion: undefined, ...(subject.isSelfWritten && { finalizers: undefined }) },
-  });
+  const bodyOf = live => copyOf(live, 'copy', subject.isSelfWritten && { finalizers: undefined });
   subject.compare(' copied', await subject.send('POST', subject.collection, bodyOf));
   await subject.remove(`${subject.collection}/copy`);
 }
@@ -170,16 +173,30 @@ async function removeAndCompareEvents(name, subject) {
   subject.expectSame(name, 'events', ...summaries);
 }
 
+/**
+ * A merge patch for each field, and one that takes it back.
+ * @type {(collection: string, original: any) => Promise<{at: string, name: string, change: any, back: any}[]>}
+ */
+async function fieldChanges(collection, original) {
+  return [...(await variants(collection, original, plausible))]
+    .filter(([, at]) => !identity.test(at))
+    .map(([changed, at, what]) => ({
+      at,
+      name: `${at} = ${what}`,
+      change: mergePatch(original, changed),
+      back: mergePatch(changed, original),
+    }));
+}
+
 /** Each change gets a new object, so that one difference causes no others. @type {(subject: Subject, only?: RegExp) => Promise<void>} */
 async function changeEachField(subject, only) {
   await subject.create();
   const [original] = subject.live;
-  for (const [changed, at, what] of await variants(subject.collection, original, plausible)) {
-    const name = `${at} = ${what}`;
-    if (identity.test(at) || uncompared.test(subject.manifest.kind + at) || (only && !only.test(`SECOND ${subject.manifest.kind}${name}`))) continue;
-    if (!(await subject.write(name, 'MERGE', () => mergePatch(original, changed)))) continue;
+  for (const { at, name, change, back } of await fieldChanges(subject.collection, original)) {
+    if (uncompared.test(subject.manifest.kind + at) || (only && !only.test(`SECOND ${subject.manifest.kind}${name}`))) continue;
+    if (!(await subject.write(name, 'MERGE', () => change))) continue;
 
-    await subject.write(`${name} and back`, 'MERGE', () => mergePatch(changed, original));
+    await subject.write(`${name} and back`, 'MERGE', () => back);
     await removeAndCompareEvents(name, subject);
     await subject.create();
   }
@@ -207,4 +224,4 @@ async function secondWrites({ path, body }, only, found) {
   return subject.sent;
 }
 
-module.exports = { secondWrites };
+module.exports = { secondWrites, fieldChanges, copyOf };
