@@ -279,6 +279,7 @@ static void a_crd_with_the_path_of_a_built_in_kind(void **state)
         {"POST /apis/node.k8s.io/v1/runtimeclasses", "{'metadata':{'name':'a'},'handler':'a'}", 201, ""},
         {"POST " CRDS, NAMED("node.k8s.io", "runtimeclasses", "Twin"), 201, ""},
         {"GET " TWIN, "", 200, "'type':'KubernetesAPIApprovalPolicyConformant','status':'False'"},
+        {"GET /openapi/v2", "", 200, "io.k8s.api.node.v1.RuntimeClass"},
         {"DELETE " TWIN, "", 200, ""},
         {"GET " TWIN, "", 404, ""},
         {"GET /apis/node.k8s.io/v1/runtimeclasses/a", "", 200, ""},
@@ -299,6 +300,22 @@ static void a_status_is_written_although_the_root_is_invalid(void **state)
     define(*state, 201, REQUIRING(""), WITH_STATUS);
     expect(*state, "POST " TABS, TAB("a", ""), 201, "");
     define(*state, 200, REQUIRING("'spec'"), WITH_STATUS);
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
+/* As in Kubernetes 1.36, whose status strategy resets the metadata and the spec. In 1.34 it owns the metadata. */
+static void a_status_write_owns_only_the_status(void **state)
+{
+    static const struct expectation rows[] = {
+        {"PATCH " TABS "/a/status?fieldManager=p", "{'metadata':{'labels':{'a':'b'}},'spec':1,'status':1}", 200,
+         "'fieldsV1':{'f:status':{}},'subresource':'status'"},
+        {"APPLY " TABS "/b/status?fieldManager=a",
+         "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'name':'b','labels':{'a':'b'}},'spec':1,'status':1}",
+         200, "'fieldsV1':{'f:status':{}},'subresource':'status'"},
+    };
+    define(*state, 201, REQUIRING(""), WITH_STATUS);
+    expect(*state, "POST " TABS, TAB("a", ",'spec':2"), 201, "");
+    expect(*state, "POST " TABS, TAB("b", ",'spec':2"), 201, "");
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
@@ -336,6 +353,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_name_is_served_once_it_is_free, setup, teardown),
         cmocka_unit_test_setup_teardown(a_crd_with_the_path_of_a_built_in_kind, setup, teardown),
         cmocka_unit_test_setup_teardown(a_status_is_written_although_the_root_is_invalid, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_status_write_owns_only_the_status, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_utf8_is_replaced, setup, teardown),
     };
     return RUN_TESTS(tests);
