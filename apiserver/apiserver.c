@@ -252,7 +252,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
                                                  .reads_max = o->reads_max == 0 ? READS_MAX : o->reads_max,
                                                  .mutations_max = o->mutations_max == 0 ? MUTATIONS_MAX : o->mutations_max});
     auth_make(a, o->auth);
-    a->openapi = openapi_cache_new(env);
+    a->openapi = openapi_cache_new();
     store_monitor_start(a, watches_end_lost);
     definitions_start(a);
     extensions_start(a);

@@ -108,7 +108,8 @@ static void take(struct probed *t, struct extension *now)
     t->e.openapi = old.openapi;
     t->e.openapi_v2 = old.openapi_v2;
     t->e.openapi_v2_hash = old.openapi_v2_hash;
-    old.resources = old.openapi = old.openapi_v2 = (struct buf){0};
+    old.resources = old.openapi = (struct buf){0};
+    old.openapi_v2 = NULL;
     extension_release(&old);
     make_tls(t);
 }
@@ -227,11 +228,12 @@ static void take_openapi_v2(struct probed *t, struct slice document)
     else if (extension_take_openapi_v2(&t->e, document) != 0)
         why = "it is not a valid OpenAPI document";
     for (size_t i = 0; i < t->all->count; i++)
-        all += t->all->list[i]->e.openapi_v2.size;
+        all += t->all->list[i]->e.openapi_v2 == NULL ? 0 : t->all->list[i]->e.openapi_v2->size;
     if (why == NULL && all > EXTENSIONS_OPENAPI_BYTES_MAX)
         why = "the documents of all aggregated servers together are too large";
     if (why != NULL) {
-        buf_release(&t->e.openapi_v2);
+        bytes_unref(t->e.openapi_v2);
+        t->e.openapi_v2 = NULL;
         log_warn(t->all->api->env->log, "omitting the OpenAPI 2 document of an aggregated server", "name=%s why=\"%s\"",
                  t->e.name, why);
     }

@@ -5,13 +5,11 @@
 #include "common/base.h"
 
 struct api_request;
-struct env;
 struct openapi_cache;
 
 bool discovery_answer(struct api_request *r); /* false: an unknown path */
 
-/* OpenAPI documents are built once: shortly after the start, or at the first request for them. */
-struct openapi_cache *openapi_cache_new(struct env *env);
+struct openapi_cache *openapi_cache_new(void);
 void openapi_cache_free(struct openapi_cache *c);
 bool openapi_answer(struct api_request *r, struct slice path); /* false: no such document */
 

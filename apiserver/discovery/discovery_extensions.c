@@ -151,7 +151,7 @@ void extensions_into_openapi_v2(struct json_doc *d, struct json *document, const
         while (json_next(&path)) /* the extension's paths replace ours for the same version */
             if (extension_has(list[i], path.key))
                 json_iterator_remove(&path);
-        if (list[i]->openapi_v2.size > 0 && json_parse(d, buf_slice(&list[i]->openapi_v2), &more, NULL) == 0)
+        if (list[i]->openapi_v2 != NULL && json_parse(d, bytes_slice(list[i]->openapi_v2), &more, NULL) == 0)
             openapi_v2_add(d, document, more);
     }
 }

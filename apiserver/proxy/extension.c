@@ -53,7 +53,7 @@ void extension_release(struct extension *e)
     buf_release(&e->ca_bundle);
     buf_release(&e->resources);
     buf_release(&e->openapi);
-    buf_release(&e->openapi_v2);
+    bytes_unref(e->openapi_v2);
     tls_unref(e->tls);
     *e = (struct extension){.name = NULL};
 }

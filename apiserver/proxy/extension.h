@@ -18,12 +18,12 @@ struct extension {
     struct buf ca_bundle; /* CAs in PEM; empty: the system's */
     bool insecure;        /* the certificate is not verified */
     int64_t group_rank, version_rank;
-    bool available;        /* the Available condition, which any replica may have written */
-    char *server_name;     /* the name that its certificate must have */
-    struct tls *tls;       /* NULL: its TLS settings are invalid */
-    struct buf resources;  /* its resources in the form of aggregated discovery; empty: not known yet */
-    struct buf openapi;    /* the URL of its document: "/openapi/v3/apis/example.com/v1?hash=1"; empty: none */
-    struct buf openapi_v2; /* its OpenAPI 2 paths, definitions and parameters; empty: none */
+    bool available;           /* the Available condition, which any replica may have written */
+    char *server_name;        /* the name that its certificate must have */
+    struct tls *tls;          /* NULL: its TLS settings are invalid */
+    struct buf resources;     /* its resources in the form of aggregated discovery; empty: not known yet */
+    struct buf openapi;       /* the URL of its document: "/openapi/v3/apis/example.com/v1?hash=1"; empty: none */
+    struct bytes *openapi_v2; /* its OpenAPI 2 paths, definitions and parameters; NULL: none */
     uint64_t openapi_v2_hash;
 };
 

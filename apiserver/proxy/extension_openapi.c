@@ -89,7 +89,8 @@ int extension_take_openapi_v2(struct extension *e, struct slice response)
     struct pruning p = {.d = d};
     int code =
         json_parse(d, response, &tree, NULL) == 0 && slice_is(json_string_at(tree, "swagger"), "2.0") ? 0 : ERR_FORMAT;
-    buf_reset(&e->openapi_v2);
+    bytes_unref(e->openapi_v2);
+    e->openapi_v2 = NULL;
     for (size_t s = 0; code == 0 && s < SECTIONS; s++) {
         index_members(json_get(tree, sections[s].name), &p.all[s]);
         p.kept[s] = json_new_object(d);
@@ -102,7 +103,10 @@ int extension_take_openapi_v2(struct extension *e, struct slice response)
         json_set(d, out, "paths", paths);
         for (size_t s = 0; s < SECTIONS; s++)
             json_set(d, out, sections[s].name, p.kept[s]);
-        json_print(out, &e->openapi_v2);
+        struct buf text = {0};
+        json_print(out, &text);
+        e->openapi_v2 = bytes_new(buf_slice(&text));
+        buf_release(&text);
     }
     for (size_t s = 0; s < SECTIONS; s++)
         map_release(&p.all[s]);

@@ -68,7 +68,8 @@ struct api_request {
     struct pending_webhooks asked;             /* what others were asked about it */
     struct browser_token browser_token;
     struct slice token_rejection;   /* why its bearer token is invalid; only for the log */
-    struct answer_wait answer_wait; /* for the one that a decision lacked */
+    struct answer_wait answer_wait; /* for the one that a decision lacked, or for an OpenAPI document */
+    uint64_t openapi_build_min;     /* discovery/openapi_cache.c: the first build that began after it; 0: not known yet */
     struct audit_event *audit;      /* what is logged of it; NULL: nothing */
     struct flow_ticket *flow;   /* its place among the others; NULL: it has not come to that, or has none */
     struct fair_claim share;    /* of the open requests */

@@ -182,6 +182,8 @@ static struct slice encode(struct encoding *e, struct slice body, struct buf *ou
     return buf_slice(out);
 }
 
+static bool changes_body(const struct encoding *e) { return e->protobuf || e->pretty || e->gzip; }
+
 static size_t weight_of(const struct encoding *e, size_t bytes)
 {
     return (e->protobuf ? bytes / PROTOBUF_BYTES_A_WEIGHT : 0) + (e->pretty ? bytes / 4 : 0) +
@@ -199,7 +201,7 @@ static void send_whole(struct api_request *r, int status, const char *content_ty
     }
     struct http_exchange *x = r->x;
     r->x = NULL;
-    http_respond(x, status, h.list, h.count, body, e->protobuf || e->pretty || e->gzip ? NULL : shared);
+    http_respond(x, status, h.list, h.count, body, shared);
     headers_release(&h);
     request_settle(r);
 }
@@ -210,21 +212,25 @@ struct reply {
     char *content_type;
     struct encoding encoding;
     struct bytes *body;
-    struct buf out;
-    struct slice encoded;
+    struct bytes *encoded; /* shared with the connection, so that the loop copies nothing; NULL: `body` is sent */
 };
 
 static void reply_encode(struct api_request *r, void *data)
 {
     struct reply *p = data;
+    struct buf out = {0};
     (void)r;
-    p->encoded = encode(&p->encoding, bytes_slice(p->body), &p->out);
+    const struct slice encoded = encode(&p->encoding, bytes_slice(p->body), &out);
+    if (changes_body(&p->encoding))
+        p->encoded = bytes_new(encoded);
+    buf_release(&out);
 }
 
 static void reply_send(struct api_request *r, void *data)
 {
     const struct reply *p = data;
-    send_whole(r, p->status, p->content_type, &p->encoding, p->encoded, p->body);
+    struct bytes *sent = p->encoded != NULL ? p->encoded : p->body;
+    send_whole(r, p->status, p->content_type, &p->encoding, bytes_slice(sent), sent);
 }
 
 static void reply_free(void *data)
@@ -232,7 +238,7 @@ static void reply_free(void *data)
     struct reply *p = data;
     mem_free(p->content_type);
     bytes_unref(p->body);
-    buf_release(&p->out);
+    bytes_unref(p->encoded);
     mem_free(p);
 }
 
@@ -263,7 +269,7 @@ static void respond_now(struct api_request *r, int status, const char *content_t
     }
     struct buf out = {0};
     body = encode(&e, body, &out);
-    send_whole(r, status, content_type, &e, body, shared);
+    send_whole(r, status, content_type, &e, body, changes_body(&e) ? NULL : shared);
     buf_release(&out);
 }
 
@@ -322,14 +328,41 @@ static bool has_etag(const struct api_request *r)
     return false;
 }
 
-void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash)
+static void set_etag(struct api_request *r, const char *content_type, uint64_t hash)
 {
     hash += wants_pretty(r, content_type) ? 1 : 0; /* a different body needs a different tag */
     (void)snprintf(r->cache.etag, sizeof r->cache.etag, "\"%016" PRIX64 "\"", hash); /* fits */
+}
+
+bool request_answer_if_unchanged(struct api_request *r, const char *content_type, uint64_t hash)
+{
+    set_etag(r, content_type, hash);
+    if (!has_etag(r)) {
+        r->cache.etag[0] = '\0';
+        return false;
+    }
+    request_answer(r, 304, content_type, SLICE(""));
+    return true;
+}
+
+static void answer_tagged(struct api_request *r, const char *content_type, struct slice body, struct bytes *shared,
+                          uint64_t hash)
+{
+    set_etag(r, content_type, hash);
     if (has_etag(r))
         request_answer(r, 304, content_type, SLICE(""));
     else
-        request_answer(r, 200, content_type, body);
+        response(r, 200, content_type, body, shared);
+}
+
+void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash)
+{
+    answer_tagged(r, content_type, body, NULL, hash);
+}
+
+void request_answer_tagged_bytes(struct api_request *r, const char *content_type, struct bytes *body, uint64_t hash)
+{
+    answer_tagged(r, content_type, bytes_slice(body), body, hash);
 }
 
 void request_answer_bytes(struct api_request *r, int status, struct bytes *json)

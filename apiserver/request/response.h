@@ -15,6 +15,9 @@ void request_answer(struct api_request *r, int status, const char *content_type,
 void request_answer_bytes(struct api_request *r, int status, struct bytes *json);
 /* 200 with an entity tag made of `hash`, or 304 if the client has that tag. */
 void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash);
+void request_answer_tagged_bytes(struct api_request *r, const char *content_type, struct bytes *body, uint64_t hash);
+/* Only the 304. False: the client lacks the tag, and the request has no response yet. */
+bool request_answer_if_unchanged(struct api_request *r, const char *content_type, uint64_t hash);
 /* respond_object.c. `stored` has no resourceVersion. It is sent in the version of `k` and in the requested format. */
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                            int64_t revision);

@@ -187,7 +187,7 @@ static void its_openapi_2(void **state)
     assert_true(extension_read(parse(d, NOTES), &e));
     assert_int_equal(extension_take_openapi_v2(&e, SLICE("{}")), ERR_FORMAT);
     assert_ok(extension_take_openapi_v2(&e, slice_str(answer)));
-    assert_ok(json_parse(d, buf_slice(&e.openapi_v2), &more, NULL));
+    assert_ok(json_parse(d, bytes_slice(e.openapi_v2), &more, NULL));
     assert_int_equal(json_size(json_get(more, "paths")), 1);
     assert_int_equal(json_size(json_get(more, "definitions")), 3);
     assert_int_equal(json_size(json_get(more, "parameters")), 1);
@@ -205,7 +205,7 @@ static void its_openapi_2(void **state)
     same(json_get(document, "parameters"), "{'p':{'in':'query'}}");
     assert_int_equal(json_size(json_get(document, "paths")), 2);
     /* Again the same: what was renamed is known under its new name. */
-    assert_ok(json_parse(d, buf_slice(&e.openapi_v2), &more, NULL));
+    assert_ok(json_parse(d, bytes_slice(e.openapi_v2), &more, NULL));
     openapi_v2_add(d, document, more);
     assert_null(json_get(definitions, "Meta_v4"));
     extension_release(&e);

@@ -210,6 +210,120 @@ static void the_crd_changes_or_goes(void **state)
     expect(f, "GET " THINGS, "", 200, "'items':[]");
 }
 
+#define THINGS_V3 "/openapi/v3/apis/example.com/v1"
+
+static void one_worker_builds_an_openapi_document(void **state)
+{
+    static const char *const lines[] = {"GET /openapi/v2", "GET " THINGS_V3, "GET /openapi/v3/apis/apps/v1"};
+    define_things(*state);
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++) {
+        struct client *first = NEW(struct client), *leaving = NEW(struct client), waiting = {.status = 0};
+        pool.submitted = 0;
+        begin(first, lines[i], "", 0);
+        begin(leaving, lines[i], "", 0);
+        begin(&waiting, lines[i], "", 0);
+        assert_false(first->answered || waiting.answered);
+        expect(*state, "GET " THINGS, "", 200, "'items':[]");
+
+        leave(first);
+        leave(leaving);
+        release_all();
+        assert_answer(&waiting, 200, "\"paths\":{\"/api");
+        expect(*state, lines[i], "", 200, "'paths':{'/api");
+        assert_int_equal(pool.submitted, 1);
+    }
+}
+
+static void crds_change_while_openapi_is_built(void **state)
+{
+    struct fixture *f = *state;
+    struct client early = {.peer.common_name = "jane"}, v3 = early, late = {.status = 0};
+    define_things(f);
+    begin(&early, "GET /openapi/v2", "", 0);
+    begin(&v3, "GET " THINGS_V3, "", 0);
+    assert_int_equal(pool.count, 1); /* the second waits for its user's share */
+    expect(f, "DELETE " CRDS "/things.example.com", "", 200, "");
+    direct_run_ms(&f->d, 3000);
+    expect(f, "GET " CRDS "/things.example.com", "", 404, "");
+    begin(&late, "GET /openapi/v2", "", 0);
+    release_all();
+
+    assert_answer(&early, 200, "com.example.v1.Thing");
+    assert_answer(&v3, 404, "");
+    assert_true(late.answered);
+    assert_null(strstr(late.answer.data, "com.example.v1.Thing"));
+    assert_answer(&late, 200, "io.k8s.api.core.v1.Pod");
+}
+
+static void only_a_200_needs_a_crds_openapi_document(void **state)
+{
+    struct client index = {.status = 0}, c = {.header_count = 1};
+    define_things(*state);
+    client_send(*state, &index, "GET /openapi/v3", NULL, NULL, SLICE(""));
+    char *tag = mem_printf("\"%.16s\"", strstr(index.answer.data, THINGS_V3 "?hash=") + strlen(THINGS_V3 "?hash="));
+    client_release(&index);
+
+    pool.submitted = 0;
+    c.headers[0] = (struct http_header){SLICE("If-None-Match"), slice_str(tag)};
+    client_send(*state, &c, "GET " THINGS_V3, NULL, NULL, SLICE(""));
+    assert_answer(&c, 304, "");
+    expect(*state, "GET " THINGS_V3 "?hash=0", "", 301, "");
+    assert_int_equal(pool.submitted, 0);
+    expect(*state, "GET " THINGS_V3, "", 200, "com.example.v1.Thing");
+    assert_int_equal(pool.submitted, 1);
+    mem_free(tag);
+}
+
+static size_t builds_for_group(struct fixture *f, int group)
+{
+    char *line = mem_printf("GET /openapi/v3/apis/g%d.example.com/v1", group);
+    pool.submitted = 0;
+    expect(f, line, "", 200, "'paths'");
+    mem_free(line);
+    return pool.submitted;
+}
+
+static void the_least_recent_openapi_documents_are_dropped(void **state)
+{
+    enum { GROUPS = 17, DESCRIPTION_BYTES = 1000000 }; /* one more than fits */
+    for (int i = 0; i < GROUPS; i++) {
+        struct client c = {.status = 0};
+        char *crd = mem_printf("{'metadata':{'name':'things.g%d.example.com'},'spec':{'group':'g%d.example.com',"
+                               "'scope':'Cluster','names':{'plural':'things','kind':'Thing'},'versions':[{'name':'v1',"
+                               "'served':true,'storage':true,'schema':{'openAPIV3Schema':{'type':'object',"
+                               "'description':'@'}}}]}}",
+                               i, i);
+        begin(&c, "POST " CRDS, crd, DESCRIPTION_BYTES);
+        release_all();
+        assert_answer(&c, 201, "");
+        mem_free(crd);
+
+        direct_run_ms(&pool.f->d, 1000);
+        assert_int_equal(builds_for_group(*state, i), 1);
+        assert_int_equal(builds_for_group(*state, 0), 0);
+    }
+    assert_int_equal(builds_for_group(*state, GROUPS - 1), 0);
+    assert_int_equal(builds_for_group(*state, 1), 1);
+}
+
+static void the_server_closes_while_openapi_is_built(void **state)
+{
+    struct fixture *f = *state;
+    struct client running = {.status = 0}, waiting = {.status = 0};
+    define_things(f);
+    begin(&running, "GET /openapi/v2", "", 0);
+    begin(&waiting, "GET /openapi/v2", "", 0);
+    apiserver_close(f->api, on_closed, &f->closed);
+    direct_run_ms(&f->d, 100);
+    release_all();
+
+    assert_true(f->closed);
+    assert_answer(&running, 503, "shutting down");
+    assert_answer(&waiting, 503, "shutting down");
+    direct_release(&f->d);
+    mem_free(f);
+}
+
 #define POLICY(more, expression)                                                                                       \
     "{'metadata':{'name':'p'},'spec':{" more "'matchConstraints':{'resourceRules':[{'apiGroups':[''],'apiVersions':"   \
     "['v1'],'operations':['CREATE'],'resources':['configmaps']}]},'validations':[{'expression':'" expression "'}]}}"
@@ -380,6 +494,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(clients_leave, setup_one, teardown),
         cmocka_unit_test_setup(the_server_closes, setup_one),
         cmocka_unit_test_setup_teardown(the_crd_changes_or_goes, setup_all, teardown),
+        cmocka_unit_test_setup_teardown(one_worker_builds_an_openapi_document, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(crds_change_while_openapi_is_built, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(only_a_200_needs_a_crds_openapi_document, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(the_least_recent_openapi_documents_are_dropped, setup_two, teardown),
+        cmocka_unit_test_setup(the_server_closes_while_openapi_is_built, setup_two),
         cmocka_unit_test_setup_teardown(policies_change, setup_one, teardown),
         cmocka_unit_test_setup_teardown(only_rare_lookups_wait_for_the_loop, setup_all, teardown),
         cmocka_unit_test_setup_teardown(a_flood_does_not_keep_the_worker, setup_one, teardown),
