@@ -27,13 +27,13 @@
 
 /* --- pods --- */
 
-static const struct pod *claim_user(void *arg, const struct pod *p, const struct pod_volume *volume)
+static const struct pod_worker *claim_user(void *arg, const struct pod *p, const struct pod_volume *volume)
 {
     struct nodeagent *a = arg;
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         if (strcmp(pod_worker_uid(e->value), p->uid) != 0 && pod_worker_uses(e->value, p, volume))
-            return pod_worker_pod(e->value);
+            return e->value;
     return NULL;
 }
 

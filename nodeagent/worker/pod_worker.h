@@ -36,7 +36,7 @@ struct pod_worker_options {
     /* Its pod keeps only logs, and the API has its final status. True: this call has freed the worker. */
     bool (*retire)(void *arg, struct pod_worker *w);
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
-    const struct pod *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* another pod here, or NULL */
+    const struct pod_worker *(*claim_user)(void *arg, const struct pod *p, const struct pod_volume *volume); /* of another pod here, or NULL */
     enum pod_resize (*resize_judge)(void *arg, const struct pod_resize_rival *own, char *why); /* as pod_resize_decide */
     void (*sandbox_tried)(void *arg, const struct pod *p, const struct err *why); /* why it did not start; NULL: it did */
     const char *(*network_problem)(void *arg); /* why no pod may join the pod network now, or NULL; may be NULL */

@@ -166,6 +166,7 @@ struct pod *worker_found_stub(struct pod_worker *w)
         log_error(w->o->env->log, "cannot remove an orphaned pod", "uid=%s why=%s", w->uid, err.message);
     else
         p->qos = w->found.qos;
+    w->found.is_stub = p != NULL;
     buf_release(&text);
     return p;
 }

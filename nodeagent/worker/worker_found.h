@@ -12,6 +12,7 @@ struct worker_found {
     struct worker_attempt *attempts; /* they are kept until the pod arrives */
     size_t count;
     bool has_sandbox, is_ready;
+    bool is_stub; /* the worker's pod is that of worker_found_stub */
     enum pod_qos qos;
     char *namespace, *name;
 };

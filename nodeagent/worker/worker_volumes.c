@@ -3,6 +3,7 @@
 #include "nodeagent/worker/worker_volumes.h"
 
 #include "common/mem.h"
+#include "nodeagent/host/host.h"
 #include "nodeagent/volume/local_resize.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
@@ -20,9 +21,47 @@ bool worker_volumes_warn(void *data, const char *reason, const struct err *why)
     return !w->closing && !w->gone && !newest->deleting && !worker_is_stopped_by_node(w);
 }
 
+static char *claim_mark_path(const struct pod_worker *w, const char *claim)
+{
+    return mem_printf("%s/run/%s/exclusive-claims/%s", w->o->root, w->uid, claim);
+}
+
+/* The next agent gets no spec of a pod that was deleted by force, although its containers may still write. */
+static int claims_mark(const struct pod_worker *w, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < w->pod->volume_count; i++) {
+        const struct pod_volume *v = &w->pod->volumes[i];
+        if (v->kind != POD_VOLUME_CLAIM || !volumes_is_used(v) || !volume_claim_is_exclusive(w->data.fetched, v->claim))
+            continue;
+
+        char *path = claim_mark_path(w, v->claim);
+        rv = host_mkdirs(path, 0750, reterr);
+        mem_free(path);
+    }
+    return rv;
+}
+
+static bool claim_is_marked(const struct pod_worker *w, const char *namespace, const char *claim)
+{
+    if (!w->found.has_sandbox || strcmp(w->found.namespace, namespace) != 0)
+        return false;
+
+    struct host_stat st;
+    char *path = claim_mark_path(w, claim);
+    const bool is_marked = host_stat(path, &st) != ERR_NOT_FOUND;
+    mem_free(path);
+    return is_marked;
+}
+
 /* A new pod waits for its volumes. A running pod keeps its outdated files until a retry succeeds. */
 void worker_volumes_written(struct pod_worker *w, int status, const struct err *why)
 {
+    struct err err;
+    if (status == 0 && claims_mark(w, &err) < 0) {
+        status = err.code;
+        why = &err;
+    }
     if (status == 0 && w->volumes.lacks_new_volume)
         status = ERR_CANCELED; /* the failure has its Event already */
     w->observed.refresh_due = false;
@@ -67,9 +106,9 @@ void worker_volumes_mark_shared(struct pod_worker *w)
             continue;
 
         const bool has_group = real.kind == POD_VOLUME_LOCAL && !real.is_block;
-        const struct pod *user = has_group ? w->o->claim_user(w->o->arg, w->pod, &real) : NULL;
+        const struct pod_worker *user = has_group ? w->o->claim_user(w->o->arg, w->pod, &real) : NULL;
         volume->is_shared = user != NULL;
-        volume->shared_group = user == NULL ? 0 : MAX(user->fs_group, 0);
+        volume->shared_group = user == NULL || user->pod == NULL ? 0 : MAX(user->pod->fs_group, 0);
     }
     arena_clear(&arena);
 }
@@ -291,8 +330,10 @@ void worker_volumes_adopt(struct pod_worker *w)
 
 bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const struct pod_volume *volume)
 {
-    if (w->pod == NULL || pod_is_finished(w->pod, &w->observed))
+    if (w->pod != NULL && pod_is_finished(w->pod, &w->observed))
         return false;
+    if (w->pod == NULL || w->found.is_stub)
+        return claim_is_marked(w, other->namespace, volume->claim);
 
     /* If two pods start together, the first decides the group. If they agree, each applies it before it starts. */
     const bool is_preparing = w->action.kind == POD_WRITE_VOLUMES && w->call.impl != NULL;

@@ -74,3 +74,21 @@ expect "the outcomes, and no restart of a sidecar" "^Failed Succeeded DeadlineEx
         -o "jsonpath={.items[*].status.phase} {.items[0].status.reason} {..initContainerStatuses[*].restartCount}"
 )"
 expect "still one writer each" "^2 2 2$" "$(all_turns)"
+
+step "a pod that was deleted by force while the agent was down keeps its claim until it has exited"
+rm "$work/signals/release"
+forced() { # name, further members of the spec
+    echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {$(volumes forced), containers: [{$(writer forced)}], ${2:-}}}"
+}
+kubectl create -f <(claim forced && forced orphan) >/dev/null || fail "create"
+until_output 60 "its writer" "^1$" turns forced
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent" && kill -STOP "$agent" || fail "no agent"
+kubectl delete pod orphan --force &>/dev/null || fail "delete"
+forced heir 'nodeName: node-1' | kubectl create -f - >/dev/null || fail "create"
+kill_agent
+until_output 60 "the node's decision" "(FailedMount|Started) +pod/heir" kubectl get events
+touch "$work/signals/release"
+kubectl wait pod/heir --for=condition=Ready --timeout=60s >/dev/null || fail "the successor does not run"
+until_output 60 "one change of the writer" "^2$" turns forced
+expect "the reason" "ReadWriteOncePod" "$(kubectl get events --field-selector involvedObject.name=heir)"
