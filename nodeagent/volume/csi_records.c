@@ -79,6 +79,7 @@ static void keep(struct csi_records *r, const struct csi_record *texts)
     record->ephemeral = texts->ephemeral;
     record->staged = texts->staged;
     record->publication = texts->publication;
+    record->notes_refusal = texts->notes_refusal;
     list_push_back(&r->all, &record->link);
 }
 
@@ -105,33 +106,53 @@ size_t csi_records_users(const struct csi_records *r, const char *driver, const 
 
 /* --- on disk --- */
 
-int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr)
+static int record_write(const struct csi_records *r, const struct csi_record *texts, bool refused, struct err *reterr)
 {
     struct arena arena = {0};
     struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
-    struct csi_record *known = csi_records_find(r, texts->uid, texts->volume);
-    if (known != NULL) {
-        known->staged = texts->staged;
-        known->released = false;
-        json_doc_free(d);
-        return 0;
-    }
-    const char *directory = directory_of(&arena, r->directory, texts->uid, texts->volume);
     json_set_str(d, o, "specVolID", texts->volume);
     json_set_str(d, o, "volumeHandle", texts->handle);
     json_set_str(d, o, "driverName", texts->driver);
     json_set_str(d, o, "attachmentID", texts->attachment);
     json_set_str(d, o, "volumeLifecycleMode", texts->ephemeral ? "Ephemeral" : "Persistent");
+    if (refused)
+        json_set_str(d, o, "publication", "Refused"); /* a kubelet reads only strings here */
+
+    const char *directory = directory_of(&arena, r->directory, texts->uid, texts->volume);
+    const int rv =
+        host_json_replace(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, FILE_WRITE_SOON, reterr);
+    json_doc_free(d);
+    arena_clear(&arena);
+    return rv;
+}
+
+int csi_records_note_refusal(const struct csi_records *r, struct csi_record *record, bool refused, struct err *reterr)
+{
+    const int rv = record->notes_refusal == refused ? 0 : record_write(r, record, refused, reterr);
+    if (rv == 0)
+        record->notes_refusal = refused;
+    return rv;
+}
+
+int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr)
+{
+    struct arena arena = {0};
+    struct csi_record *known = csi_records_find(r, texts->uid, texts->volume);
+    if (known != NULL) {
+        known->staged = texts->staged;
+        known->released = false;
+        return 0;
+    }
+    const char *directory = directory_of(&arena, r->directory, texts->uid, texts->volume);
     int rv = host_mkdirs(arena_printf(&arena, "%s/pods/%s/volumes/kubernetes.io~csi", r->directory, texts->uid), 0750,
                          reterr);
     if (rv == 0)
         rv = host_mkdirs(directory, 0750, reterr);
     if (rv == 0)
-        rv = host_json_replace(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, FILE_WRITE_SOON, reterr);
+        rv = record_write(r, texts, false, reterr);
     if (rv == 0)
         keep(r, texts);
-    json_doc_free(d);
     arena_clear(&arena);
     return rv;
 }
@@ -222,12 +243,14 @@ static bool record_read(struct reading *r, struct json_doc *d, const char *path,
     bool read = host_json_read(path, RECORD_BYTES_MAX, d, &o, NULL) == 0;
     const char *driver = json_string_at(o, "driverName").data, *handle = json_string_at(o, "volumeHandle").data;
     const char *attachment = json_string_at(o, "attachmentID").data;
+    const bool refused = slice_is(json_string_at(o, "publication"), "Refused");
     struct csi_record record = {.uid = (char *)r->uid,
                                 .volume = (char *)volume,
                                 .driver = (char *)driver,
                                 .handle = (char *)handle,
                                 .attachment = (char *)(attachment == NULL ? "" : attachment),
-                                .publication = CSI_PUBLISHED,
+                                .publication = refused ? CSI_UNPUBLISHED : CSI_PUBLISHED,
+                                .notes_refusal = refused,
                                 .ephemeral = slice_is(json_string_at(o, "volumeLifecycleMode"), "Ephemeral")};
     if (!read || driver == NULL || handle == NULL || strchr(driver, '/') != NULL)
         return false;

@@ -27,10 +27,11 @@ struct csi_record {
     enum {
         CSI_UNPUBLISHED, /* NodePublishVolume was not called, or had a final error and never a success */
         CSI_UNCERTAIN,   /* it has had no final result */
-        CSI_PUBLISHED,   /* also assumed for the records of an earlier agent */
+        CSI_PUBLISHED,   /* also assumed for the records of an earlier agent, unless they note a refusal */
         CSI_READY,       /* fsGroup and expansion have followed */
     } publication;
     int64_t size_bytes;   /* that this node has last seen or made it; 0: unknown */
+    bool notes_refusal;   /* its file says that the driver has refused to publish it */
     bool expands_offline; /* the driver has refused to expand it while it is in use */
     uint64_t visited_by;  /* the last task that tried to unpublish it */
 };
@@ -47,6 +48,8 @@ void csi_records_release(struct csi_records *r);
 
 /* Copies the strings. If a record of that pod and volume exists, only `staged` and `released` are updated. */
 int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr);
+/* Notes in the record's file whether the driver has refused to publish the volume, so that nothing needs undoing. */
+int csi_records_note_refusal(const struct csi_records *r, struct csi_record *record, bool refused, struct err *reterr);
 /* Creates the links of a block volume, unless something is at their place. */
 int csi_records_link_device(const struct csi_records *r, const struct csi_record *record, bool stages,
                             struct err *reterr);

@@ -359,14 +359,18 @@ static void on_published(struct grpc_query *a, int status, const struct err *why
 
     if (r->publication == CSI_UNPUBLISHED && t->v.staging == NULL)
         csi_volume_forget(t);
+    else if (r->publication == CSI_UNPUBLISHED)
+        (void)csi_records_note_refusal(&t->csi->records, r, true, NULL); /* otherwise the next agent unpublishes */
     on_requested(a, status, why);
 }
 
 static void publish(struct csi_task *t)
 {
+    struct err err;
     t->v.secrets = secrets_of(t, CSI_OBJECT_PUBLISH_SECRET);
     t->volume.staged = t->v.staging != NULL;
-    if (!is_noted(t))
+    if (!is_noted(t) ||
+        !step_succeeds(t, csi_records_note_refusal(&t->csi->records, csi_volume_record(t), false, &err), &err))
         return;
 
     driver_call(t, &csi_publish, csi_publish_request(t->doc, &t->v), on_published);

@@ -52,6 +52,22 @@ for name in refused inline; do
 done
 until_true 20 "nothing is left" is_forgotten
 expect "the calls" "^Stage Publish Unstage$" "$(story refused)"
+
+step "nor by the next agent"
+volume inherited
+user inherited inherited
+until_true 20 "the Event" told "FailedMount +pod/inherited .*the shelf is empty"
+stopped_at_refusal() { # during a retry, the result is uncertain
+    kill -STOP "$agent" && grep -rqs --include vol_data.json Refused "$CLUSTER_DIR/data/node-1/kubelet/pods" && return
+    kill -CONT "$agent" && false
+}
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+until_true 20 "the agent is between two attempts" stopped_at_refusal
+kubectl delete pod inherited --wait=false >/dev/null || fail "delete"
+kill_agent
+until_true 30 "the pod is gone" is_gone pod inherited
+until_true 20 "nothing is left" is_forgotten
+expect "the calls" "^Stage Publish Unstage$" "$(story inherited)"
 works NodeUnpublishVolume
 
 step "after a transient error it is"
