@@ -160,6 +160,8 @@ step "images go when the disk is full"
 skopeo copy --quiet oci:build/images:keelson/demo:2 "oci:$work/kept:1" && umoci config --image "$work/kept:1" --config.env KEPT=1 &&
     keelson image import "$work/kept" --name kept --node node-1 >/dev/null || fail "import"
 kubectl run user --image=keelson/demo:1 >/dev/null && until_true 20 "one is in use" phase_is user Running
+kubectl run finished --image=keelson/demo:2 --restart=Never --command -- true >/dev/null || fail "run"
+until_true 20 "a finished pod has the other one" phase_is finished Succeeded
 read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 mapfile -d '' -t command <"/proc/$agent/cmdline"
 kill "$agent"
