@@ -9,13 +9,12 @@
 #include "apiserver/write/snapshot.h"
 #include "common/encoding/json_budget.h"
 
-/* Policies and their bindings are exempt, so that a broken one can be repaired. Reviews are exempt as in Kubernetes. */
+/* Reviews are exempt, as in Kubernetes. */
 bool mutations_possible(const struct api_request *r)
 {
     const struct kind *k = r->route.kind;
     return r->write->result.draft != NULL && view_has(r, &kind_mutatingadmissionpolicybinding) &&
-           r->write->unstored != k && k != &kind_mutatingadmissionpolicy && k != &kind_mutatingadmissionpolicybinding &&
-           k != &kind_validatingadmissionpolicy && k != &kind_validatingadmissionpolicybinding &&
+           r->write->unstored != k && !review_is_exempt(k) &&
            admission_plugin_runs(r->api->plugins, "MutatingAdmissionPolicy");
 }
 

@@ -208,6 +208,14 @@ bool policies_possible(const struct api_request *r)
            admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy");
 }
 
+/* Earlier releases exempted the configurations of webhooks. */
+static bool is_excused(const struct api_request *r)
+{
+    const struct kind *k = r->route.kind;
+    return r->api->release.lenient &&
+           (k == &kind_validatingwebhookconfiguration || k == &kind_mutatingwebhookconfiguration);
+}
+
 int policies_check(struct api_request *r)
 {
     struct review q;
@@ -217,6 +225,12 @@ int policies_check(struct api_request *r)
     const struct remarks remarks = audit_remarks(r);
     struct strict notes = {.count = 0}; /* kept apart, because the stage may be repeated */
     int code = admission_policies(&q, &notes, &remarks, &r->failure);
+    if (code != 0 && is_excused(r)) {
+        strict_note(&notes, mem_printf("%s " RELEASE_LENIENT_NOTE, r->failure.message.data));
+        failure_release(&r->failure);
+        code = 0;
+    }
+
     const bool waits = versions_wait(&r->write->versions) || r->write->lacks != NULL || r->write->left.exceeded;
     for (size_t i = 0; !waits && i < notes.count; i++)
         strict_note(&r->notes, mem_strdup(notes.texts[i]));

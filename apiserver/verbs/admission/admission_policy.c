@@ -235,7 +235,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
 {
     const struct json *const *bindings;
     struct map published = {0};
-    if (review_is_exempt(q))
+    if (review_is_exempt(q->kind))
         return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
     size_t n = q->view->list(q->view, &kind_validatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);

@@ -7,9 +7,11 @@
 #include "apiserver/verbs/admission/review.h"
 #include "common/kube/selector.h"
 
-#define GROUP "admissionregistration.k8s.io"
-
-bool review_is_exempt(const struct review *q) { return strcmp(q->kind->group, GROUP) == 0; }
+bool review_is_exempt(const struct kind *k)
+{
+    return k == &kind_validatingadmissionpolicy || k == &kind_validatingadmissionpolicybinding ||
+           k == &kind_mutatingadmissionpolicy || k == &kind_mutatingadmissionpolicybinding;
+}
 
 /* --- rules --- */
 

@@ -25,8 +25,8 @@ struct review {
     struct json_doc *d;
 };
 
-/* Webhook configurations and policies are exempt from all of them, so that a broken one can be repaired. */
-bool review_is_exempt(const struct review *q);
+/* Policies and their bindings are exempt from policies, so that a broken one can be repaired. */
+bool review_is_exempt(const struct kind *k);
 /* Matches the rules (in the member that `rules` names), selectors and exclusions of a MatchResources or a webhook.
  * *ret_as is the version that matched. */
 bool review_matches(const struct review *q, const struct json *criteria, const char *rules, const struct kind **ret_as);

@@ -738,6 +738,20 @@ static void pod_security_versions(void **state)
         {DRY_POD, TUNED, 403, "forbidden sysctls"});
 }
 
+static void policies_guard_webhook_configurations(void **state)
+{
+    struct fixture *f = *state;
+    RUN(f, {"POST " REG "/validatingwebhookconfigurations", "{'metadata':{'name':'w'}}", 201, ""},
+        MAKE("'matchConstraints':{'resourceRules':[{'apiGroups':['*'],'apiVersions':['*'],'operations':['*'],"
+             "'resources':['*']}]},'validations':[{'expression':'false'}]"),
+        BIND(""), {"DELETE " REG "/validatingwebhookconfigurations/w", "", 422, "denied request"},
+        {"POST " REG "/mutatingwebhookconfigurations", "{'metadata':{'name':'w'}}", 422, "denied request"});
+
+    f->api->release.lenient = true;
+    RUN(f, {"DELETE " REG "/validatingwebhookconfigurations/w", "", 200, "Warning: false (accepted only because"},
+        {DRY, MAP("m", ""), 422, "denied request"}, DROP);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -753,6 +767,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(policies_and_webhooks_take_turns, setup, teardown),
         cmocka_unit_test_setup_teardown(newer_functions_wait_for_all_masters, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_security_versions, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_guard_webhook_configurations, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
