@@ -2,10 +2,24 @@
  * operation CONNECT, whose object is the connection's options. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/release.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
+#include "common/mem.h"
+
+#include <stdlib.h>
+
+/* `list` is "80,443". The node refuses anything but numbers. */
+static void add_ports(struct json_doc *d, struct json *o, struct slice list)
+{
+    while (list.size > 0) {
+        char *port = mem_slice_dup(slice_cut(&list, ','));
+        member_append(d, o, "ports", json_new_int(d, strtol(port, NULL, 10)));
+        mem_free(port);
+    }
+}
 
 /* Converts the query to Kubernetes' options object. */
 static struct json *options_of(struct api_request *r, const char *kind)
@@ -29,6 +43,8 @@ static struct json *options_of(struct api_request *r, const char *kind)
         buf_reset(&one);
         if (slice_is(key, "command") && http_percent_decode(value, true, &one) == 0)
             json_append(command, json_new_string(r->doc, buf_slice(&one)));
+        if (slice_is(key, "ports") && http_percent_decode(value, true, &one) == 0)
+            add_ports(r->doc, o, buf_slice(&one));
     }
     if (json_size(command) > 0)
         json_set(r->doc, o, "command", command);

@@ -96,8 +96,11 @@ static void add_delete_options(struct api_request *r, struct json_doc *d, struct
     static const char *const policies[] = {
         [PROPAGATE_BACKGROUND] = "Background", [PROPAGATE_FOREGROUND] = "Foreground", [PROPAGATE_ORPHAN] = "Orphan"};
     const struct delete_options *options = &r->write->options;
-    if (options->grace_seconds >= 0)
-        json_set_int(d, o, "gracePeriodSeconds", options->grace_seconds);
+    const struct kind *k = r->route.kind;
+    const int64_t grace =
+        k->grace_seconds == NULL ? options->grace_seconds : k->grace_seconds(r->write->tree, options->grace_seconds);
+    if (grace >= 0)
+        json_set_int(d, o, "gracePeriodSeconds", grace);
     if (options->uid.size > 0)
         json_set_string(d, json_ensure_object(d, o, "preconditions"), "uid", options->uid);
     if (options->resource_version.size > 0)
@@ -143,6 +146,18 @@ static const struct json *scale_shown(struct api_request *r, struct json_doc *d,
     return o != NULL && scale_of(o, r->route.kind, r->write->revision, d, &scale) == 0 ? scale : NULL;
 }
 
+/* A Binding or an Eviction, with what the URL implies. */
+static const struct json *body_shown(const struct api_request *r, struct json_doc *d)
+{
+    const struct write *w = r->write;
+    struct json *shown = json_share(d, w->binding != NULL ? w->binding : w->body);
+    json_set_str(d, shown, "kind", w->evicting ? "Eviction" : "Binding");
+    if (json_string_at(shown, "apiVersion").size == 0)
+        json_set_str(d, shown, "apiVersion", w->evicting ? "policy/v1" : "v1");
+    json_set_string(d, json_ensure_object(d, shown, "metadata"), "namespace", r->route.namespace);
+    return shown;
+}
+
 /* A subresource with its own body shows that body. */
 static void show_objects(struct api_request *r, struct review *q)
 {
@@ -160,7 +175,7 @@ static void show_objects(struct api_request *r, struct review *q)
         q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_BIND || w->evicting) {
         q->operation = "CREATE";
-        q->object = w->binding != NULL ? w->binding : w->body;
+        q->object = body_shown(r, d);
         q->body = w->evicting ? "policy/v1 Eviction" : "v1 Binding";
         q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_DELETE) {

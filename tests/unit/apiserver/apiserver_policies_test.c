@@ -752,6 +752,28 @@ static void policies_guard_webhook_configurations(void **state)
         {DRY, MAP("m", ""), 422, "denied request"}, DROP);
 }
 
+#define ON_PODS(operation, resource, rule)                                                                             \
+    MAKE("'matchConstraints':{" RULE("'" operation "'", resource) "},'validations':[{'expression':'" rule "'}]"),      \
+        BIND("")
+
+static void policies_see_what_the_client_has_omitted(void **state)
+{
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        {"POST " NS "/pods", PLAIN_POD, 201, ""},
+        ON_PODS("CREATE", "pods/*",
+                "object.metadata.namespace == ~default~ && object.kind == request.kind.kind && "
+                "object.apiVersion.endsWith(~v1~)"),
+        {"POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'n'}}", 201, ""},
+        {"POST " NS "/pods/p/eviction?dryRun=All", "{'metadata':{'name':'p'}}", 201, ""}, DROP,
+
+        ON_PODS("CONNECT", "pods/portforward", "object.ports != [80, 81, 82]"),
+        {"POST " NS "/pods/p/portforward?ports=80%2C81&ports=82", "", 422, "failed expression"}, DROP,
+
+        ON_PODS("DELETE", "pods", "request.options.gracePeriodSeconds == 30"),
+        {"DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 422, "failed expression"},
+        {"DELETE " NS "/pods/p", "", 200, ""});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -768,6 +790,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(newer_functions_wait_for_all_masters, setup, teardown),
         cmocka_unit_test_setup_teardown(pod_security_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_guard_webhook_configurations, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_see_what_the_client_has_omitted, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
