@@ -193,7 +193,7 @@ bool custom_pattern_matches(struct custom_compiled *compiled, struct slice patte
     char why[256];
     struct regex *regex = shared_map_get(&compiled->patterns, pattern);
     if (regex == NULL) {
-        regex = regex_new(pattern.data, pattern.size, why, sizeof why);
+        regex = regex_new(pattern.data, pattern.size, REGEX_LARGE, why, sizeof why);
         if (regex == NULL) /* from an older release, or beyond the request's budget, which voids the validation */
             return true;
         regex = shared_map_add(&compiled->patterns, pattern, regex, custom_pattern_free);

@@ -311,7 +311,7 @@ static bool is_text(const struct node *n) { return n->kind == NODE_VALUE && n->v
 static bool pattern_keep(struct checker *c, struct node *n, struct slice pattern)
 {
     char why[200];
-    n->regex = regex_new(pattern.data, pattern.size, why, sizeof why);
+    n->regex = regex_new(pattern.data, pattern.size, REGEX_ORDINARY, why, sizeof why);
     if (n->regex == NULL) {
         c->patterns_size += PATTERNS_SIZE_MAX / 8; /* it may have taken as long as the largest one */
         return false;

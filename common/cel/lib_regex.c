@@ -25,7 +25,7 @@ static struct regex *compile(struct cel_run *r, struct slice text, char *why, si
 {
     const size_t allowed = MIN(r->work_max - r->work, r->budget == NULL ? SIZE_MAX : r->budget->work);
     struct work_budget part = {.work = allowed, .bytes = SIZE_MAX}, *whole = work_budget_use(&part);
-    struct regex *made = regex_new(text.data, text.size, why, why_size);
+    struct regex *made = regex_new(text.data, text.size, REGEX_ORDINARY, why, why_size);
     work_budget_use(whole);
     (void)cel_work(r, allowed - part.work); /* later code notices an ended run */
     (void)cel_work(r, part.exceeded);

@@ -14,9 +14,8 @@ struct regex {
     RE2 compiled;
 };
 
-/* For one pattern's program and match cache. No hand-written pattern needs more. With too little memory, matching is
- * slower but stays linear. */
-static const size_t memory_max = size_t{4} << 20;
+/* For one pattern's program and match cache. With too little memory, matching is slower but stays linear. */
+static const size_t memory_max = size_t{4} << 20, large_memory_max = size_t{32} << 20;
 
 /* What RE2 takes, in the units of a budget. */
 static const size_t pattern_work = 4096, pattern_bytes = 2048;
@@ -55,25 +54,42 @@ static regex *refuse(regex *made, const char *reason, char *why, size_t why_size
     return nullptr;
 }
 
-regex *regex_new(const char *pattern, size_t size, char *why, size_t why_size)
+static regex *compile(re2::StringPiece pattern, size_t memory, work_budget *budget)
 {
-    static const char too_costly[] = "the budget for compiling patterns is exceeded";
-    work_budget *budget = work_budget_current();
-    if (!may_parse(budget, pattern, size))
-        return refuse(nullptr, too_costly, why, why_size);
-    size_t instructions = memory_max / instruction_bytes;
+    size_t instructions = memory / instruction_bytes;
     if (budget != nullptr) /* RE2 then gives up when the budget is spent */
         instructions = std::min(instructions, budget->work / instruction_work + 1000);
     RE2::Options options;
     options.set_log_errors(false);
     options.set_max_mem(static_cast<int64_t>(instructions * instruction_bytes));
-    auto *made = new regex(re2::StringPiece(pattern, size), options);
+    auto *made = new regex(pattern, options);
+
     const bool ok = made->compiled.ok();
     if (made->compiled.error_code() != RE2::ErrorPatternTooLarge)
         instructions = ok ? regex_size(made) : 0;
-    if (!work_budget_spend(budget, instructions * instruction_work, ok ? instructions * instruction_bytes : 0))
+    (void)work_budget_spend(budget, instructions * instruction_work,
+                            ok ? instructions * instruction_bytes : 0); /* the caller asks */
+    return made;
+}
+
+regex *regex_new(const char *pattern, size_t size, regex_room room, char *why, size_t why_size)
+{
+    static const char too_costly[] = "the budget for compiling patterns is exceeded";
+    work_budget *budget = work_budget_current();
+    if (!may_parse(budget, pattern, size))
+        return refuse(nullptr, too_costly, why, why_size);
+
+    /* The smaller limit comes first, because a match cache may fill whatever the program leaves. */
+    regex *made = compile({pattern, size}, memory_max, budget);
+    if (room == REGEX_LARGE && made->compiled.error_code() == RE2::ErrorPatternTooLarge &&
+        !work_budget_exceeded(budget)) {
+        delete made;
+        made = compile({pattern, size}, large_memory_max, budget);
+    }
+
+    if (work_budget_exceeded(budget))
         return refuse(made, too_costly, why, why_size);
-    return ok ? made : refuse(made, made->compiled.error().c_str(), why, why_size);
+    return made->compiled.ok() ? made : refuse(made, made->compiled.error().c_str(), why, why_size);
 }
 
 void regex_free(regex *regex) { delete regex; }

@@ -12,9 +12,13 @@ extern "C" {
 
 struct regex;
 
+/* A repeated Unicode class, as in \pL{256}, takes over a thousand instructions for each character. Only schemas, which
+ * administrators write, may have patterns that large. */
+enum regex_room { REGEX_ORDINARY, REGEX_LARGE };
+
 /* NULL if the pattern is invalid, too large when compiled, or beyond the current budget (work_budget.h). `why` then
  * has the reason, terminated and truncated to its size. */
-struct regex *regex_new(const char *pattern, size_t size, char *why, size_t why_size);
+struct regex *regex_new(const char *pattern, size_t size, enum regex_room room, char *why, size_t why_size);
 void regex_free(struct regex *regex); /* NULL is fine */
 
 size_t regex_size(const struct regex *regex); /* in instructions: the most steps that one byte of text can take */

@@ -13,9 +13,9 @@ __typeof__(regex_new) __real_regex_new, __wrap_regex_new;
 __typeof__(regex_find) __real_regex_find, __wrap_regex_find;
 __typeof__(regex_matches) __real_regex_matches, __wrap_regex_matches;
 
-struct regex *__wrap_regex_new(const char *pattern, size_t size, char *why, size_t why_size)
+struct regex *__wrap_regex_new(const char *pattern, size_t size, enum regex_room room, char *why, size_t why_size)
 {
-    struct regex *made = __real_regex_new(pattern, size, why, why_size);
+    struct regex *made = __real_regex_new(pattern, size, room, why, why_size);
     const size_t instructions = made != NULL                       ? regex_size(made)
                                 : strstr(why, "too large") != NULL ? INSTRUCTIONS_MAX
                                                                    : 1;

@@ -275,8 +275,9 @@ static void check_rule(struct check *c, const struct json *v)
 static void check_pattern(struct check *c, const struct json *v)
 {
     char why[256];
-    struct regex *regex = json_string(v).size == 0 ? NULL : regex_new(json_string(v).data, json_string(v).size, why, sizeof why);
-    if (json_string(v).size > 0 && regex == NULL)
+    const struct slice pattern = json_string(v);
+    struct regex *regex = pattern.size == 0 ? NULL : regex_new(pattern.data, pattern.size, REGEX_LARGE, why, sizeof why);
+    if (pattern.size > 0 && regex == NULL)
         check_fail(c, CHECK_INVALID, v, "must be a valid regular expression, but isn't: %s", why);
     regex_free(regex);
 }

@@ -112,6 +112,8 @@ static const struct sample {
      "spec.a: Invalid value: 'ABC': spec.a in body should match '^[a-z]+$'\n"},
     {SPEC("'a':{'type':'string','format':'date-time'}"), "{'a':'2026-01-02T03:04:05Z'}",
      "{'a':'2026-01-02T03:04:05Z'}"},
+    {SPEC("'a':{'type':'string','pattern':'^\\\\pL{1,512}$'}"), "{'a':'a1'}",
+     "spec.a: Invalid value: 'a1': spec.a in body should match '^\\pL{1,512}$'\n"},
     {SPEC("'a':{'type':'string','format':'date-time'}"), "{'a':'today'}",
      "spec.a: Invalid value: 'today': spec.a in body must be of type date-time: 'today'\n"},
     {SPEC("'a':{'type':'integer','minimum':1,'maximum':5}"), "{'a':0}",
