@@ -151,14 +151,25 @@ void check_finalizers(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "finalizer orphan and foregroundDeletion cannot be both set");
 }
 
+/* A volume keeps its own entries under names that begin with two dots. */
+void check_config_key_text(struct check *c, struct slice key)
+{
+    struct err why;
+    const size_t first = c->count;
+    if (name_check_config_key(key, &why) != 0) {
+        check_fail_text(c, CHECK_INVALID, key, "%s", why.message);
+    } else if (slice_has_prefix(key, SLICE(".."))) {
+        check_fail_text(c, CHECK_INVALID, key, "must not start with '..'");
+        check_mark_strict(c, first);
+    }
+}
+
 void check_config_keys(struct check *c, const struct json *v)
 {
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
-        struct err why;
         size_t mark = check_enter_key(c, i.key);
-        if (name_check_config_key(i.key, &why) != 0)
-            check_fail_text(c, CHECK_INVALID, i.key, "%s", why.message);
+        check_config_key_text(c, i.key);
         check_leave(c, mark);
     }
 }

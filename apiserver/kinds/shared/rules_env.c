@@ -10,9 +10,8 @@
 
 void check_config_key(struct check *c, const struct json *v)
 {
-    struct err why;
-    if (json_string(v).size > 0 && name_check_config_key(json_string(v), &why) != 0)
-        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+    if (json_string(v).size > 0)
+        check_config_key_text(c, json_string(v));
 }
 
 void check_reference_name(struct check *c, const struct json *v)

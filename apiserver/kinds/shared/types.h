@@ -42,6 +42,7 @@ void fill_pod_spec(struct json_doc *d, struct json *v);
 
 /* Checks of one value: hooks_values.c. */
 void check_annotations(struct check *c, const struct json *v);
+void check_config_key_text(struct check *c, struct slice key);
 void check_config_keys(struct check *c, const struct json *v);
 void check_dns_label(struct check *c, const struct json *v);
 void check_dns_subdomain(struct check *c, const struct json *v);
