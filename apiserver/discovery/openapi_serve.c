@@ -140,6 +140,7 @@ static void respond_v3(struct api_request *r, struct slice path, const struct ki
         (redirects(r, path, hash) || request_answer_if_unchanged(r, v3_type(protobuf), v3_tag(hash, protobuf))))
         return;
 
+    r->cache.control = NULL; /* the request may fail while it waits, which no client must cache */
     const struct openapi_key key = {slice_str((*first)->group), slice_str((*first)->version), protobuf};
     const struct openapi_text *t = openapi_cache_get(r, &key);
     if (t != NULL && !redirects(r, path, t->hash))

@@ -23,6 +23,7 @@ struct client {
     size_t warning_count;
     struct buf all_warnings; /* one a line */
     bool answered, ended, clean;
+    bool is_immutable; /* by its Cache-Control */
     bool without_certificate;
 };
 
@@ -38,6 +39,7 @@ static void note_headers(struct client *c, const struct http_header *h, size_t n
     buf_append_slice(&c->content_type, http_header_get(h, n, "Content-Type"));
     buf_append_slice(&c->encoding, http_header_get(h, n, "Content-Encoding"));
     buf_append_slice(&c->etag, http_header_get(h, n, "ETag"));
+    c->is_immutable = slice_has_suffix(http_header_get(h, n, "Cache-Control"), SLICE("immutable"));
     for (size_t i = 0; i < n; i++) {
         if (!http_header_is(&h[i], "Warning"))
             continue;

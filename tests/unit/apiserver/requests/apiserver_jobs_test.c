@@ -309,15 +309,21 @@ static void the_least_recent_openapi_documents_are_dropped(void **state)
 static void the_server_closes_while_openapi_is_built(void **state)
 {
     struct fixture *f = *state;
-    struct client running = {.status = 0}, waiting = {.status = 0};
+    struct client running = {.status = 0}, waiting = {.status = 0}, index = {.status = 0};
     define_things(f);
-    begin(&running, "GET /openapi/v2", "", 0);
-    begin(&waiting, "GET /openapi/v2", "", 0);
+    client_send(f, &index, "GET /openapi/v3", NULL, NULL, SLICE(""));
+    char *line = mem_printf("GET %.*s", (int)strlen(THINGS_V3 "?hash=") + 16, strstr(index.answer.data, THINGS_V3));
+    client_release(&index);
+
+    begin(&running, line, "", 0);
+    begin(&waiting, line, "", 0);
+    mem_free(line);
     apiserver_close(f->api, on_closed, &f->closed);
     direct_run_ms(&f->d, 100);
     release_all();
 
     assert_true(f->closed);
+    assert_false(running.is_immutable || waiting.is_immutable);
     assert_answer(&running, 503, "shutting down");
     assert_answer(&waiting, 503, "shutting down");
     direct_release(&f->d);
