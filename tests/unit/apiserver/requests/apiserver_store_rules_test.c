@@ -205,11 +205,20 @@ static void object_at_the_size_limit(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
+static void a_selector_with_nul_deletes_nothing(void **state)
+{
+    expect(*state, "POST " MAPS, "{'metadata':{'name':'m'}}", 201, "");
+    expect(*state, "DELETE " MAPS "?labelSelector=a%3Db%00", "", 400, "NUL");
+    expect(*state, "DELETE " MAPS "?fieldSelector=metadata.name%3D%00", "", 400, "NUL");
+    expect(*state, "GET " MAPS "/m", "", 200, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(preconditions),
         CASE(collection_at_a_version),
+        CASE(a_selector_with_nul_deletes_nothing),
         CASE(repeated_owners),
         CASE(finalizer_from_admission),
         CASE(terminating_pod),
