@@ -8,12 +8,14 @@
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
 #include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/process/clock.h"
 #include "tools/keelson/state/files.h"
 
 #define REQUEST_MS 5000
 #define PINGS 20
 #define LATE_PINGS 4
 #define PAUSE_MS 500
+#define BURST_MS 250
 #define LATE_MS 200 /* TCP's shortest wait before it repeats a packet */
 
 static unsigned allowance_ms(const struct health_probe *f, size_t at)
@@ -38,17 +40,25 @@ static bool is_unsteady(struct api *a)
     return late == LATE_PINGS;
 }
 
-/* A store that runs in bursts may respond at once by chance, so it is timed twice. */
-static bool store_pauses(struct api *a, const struct members_state *s, size_t at)
+static bool store_is_late(struct api *a)
 {
-    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
-        if (m->responds && s->list[at].responded_ms >= m->responded_ms + PAUSE_MS)
-            return true;
-
     struct err why;
     const uint64_t began_ms = clock_monotonic_ms(api_clock(a));
     (void)api_text(a, "/metrics?component=store", NULL, &why); /* only its duration counts */
     return clock_monotonic_ms(api_clock(a)) - began_ms >= PAUSE_MS;
+}
+
+/* A store that runs in bursts may respond at once by chance, so each is timed again when a burst would be over. */
+static void time_stores(struct api *const *apis, struct health_probe *f)
+{
+    for (unsigned round = 0; round < 2; round++) {
+        sleep_ms(round * BURST_MS);
+        for (size_t at = 0; at < f->masters.count; at++) {
+            struct master_check *check = &f->checks[at];
+            if (apis[at] != NULL && check->api.code == 0 && !check->is_unsteady && allowance_ms(f, at) == 0)
+                check->is_unsteady = store_is_late(apis[at]);
+        }
+    }
 }
 
 /* The API server relays their metrics. That of an older release knows fewer of them, and responds with 404. */
@@ -86,7 +96,6 @@ static void ask(struct api *a, struct health_probe *f, size_t at)
     if (clocks_read(a, &theirs_s))
         ret->ahead_s = theirs_s - time(NULL);
     ask_processes(a, ret);
-    ret->is_unsteady = is_near && store_pauses(a, &f->masters, at);
 }
 
 void master_checks_collect(const struct cluster *c, struct health_probe *f)
@@ -94,14 +103,18 @@ void master_checks_collect(const struct cluster *c, struct health_probe *f)
     ASSERT(c->installed);
     struct tls *tls = cluster_identity(c, "ca", "admin", NULL);
     struct api_server servers[STORE_MEMBERS_MAX];
+    struct api *apis[STORE_MEMBERS_MAX] = {0};
     const size_t count = tls == NULL ? 0 : health_probe_api_servers(c, f, servers);
 
     for (const struct api_server *s = servers; s < servers + count; s++) {
         const unsigned more_ms = allowance_ms(f, s->member);
-        struct api *a =
+        apis[s->member] =
             api_open(&(struct api_options){.address = s->address, .tls = tls, .timeout_ms = REQUEST_MS + more_ms});
-        ask(a, f, s->member);
-        api_close(a);
+        ask(apis[s->member], f, s->member);
     }
+
+    time_stores(apis, f);
+    for (size_t at = 0; at < ARRAY_LEN(apis); at++)
+        api_close(apis[at]);
     tls_unref(tls);
 }

@@ -111,7 +111,6 @@ static void on_status(struct store_call *call, int status, const struct err *why
     /* After a recovery or a new installation, another store responds at the member's address. */
     if (status == 0 && strcmp(cluster, q->cluster) == 0 && call->header.member_id == q->member->id) {
         q->member->responds = true;
-        q->member->responded_ms = clock_monotonic_ms(&uv_env_env(q->request.batch->uv)->clock);
         q->member->leads = call->status.role == STORE_LEADER;
         q->member->is_stuck = call->status.stalled || call->status.disk_hangs;
         q->member->is_leaderless = call->status.leader == 0;

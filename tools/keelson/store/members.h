@@ -18,7 +18,6 @@ struct member_state {
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* in log entries; lag: behind the most advanced member */
     uint64_t last;         /* the last entry in its log */
-    uint64_t responded_ms; /* monotonic; all members are asked at the same time */
     uint64_t disk_free_bytes;
     uint64_t formats; /* the newest generation that its log may hold (docs/internals/formats.md) */
 };
