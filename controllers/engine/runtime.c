@@ -135,6 +135,7 @@ struct watched {
     struct interest interests[INTERESTS_MAX];
     size_t count;
     enum { CACHE_UNUSED, CACHE_AWAITED, CACHE_USABLE } state; /* in this term; not of a discovered one */
+    uint64_t first_version; /* at which it became usable */
     bool catches_up; /* for a plan */
 };
 
@@ -239,6 +240,12 @@ static uint64_t view_version(const struct view *v, const char *resource)
     const struct informer *i = is_built_in ? r->informers[resource_index(resource)] : discovered_informer(r, resource);
     const uint64_t version = i == NULL ? 0 : informer_version(i);
     return is_built_in && version < r->term_version ? 0 : version; /* one that has not caught up counts as not filled */
+}
+
+static uint64_t view_first_version(const struct view *v, const char *resource)
+{
+    const struct controller_runtime *r = v->impl;
+    return r->watched[resource_index(resource)].first_version;
 }
 
 static void view_owning(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg)
@@ -569,6 +576,7 @@ static void usable(void *arg)
     if (w->state != CACHE_AWAITED)
         return;
     w->state = CACHE_USABLE;
+    w->first_version = informer_version(w->runtime->informers[w->index]);
     for (size_t n = 0; n < w->count; n++) {
         struct runner *runner = w->interests[n].runner;
         if (!w->interests[n].watch->spare && --runner->missing == 0)
@@ -1028,6 +1036,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     r->env = env;
     r->client = o->client;
     r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .lags_behind = view_lags_behind, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
+    r->view.first_version = view_first_version;
     r->view.node_grace_ms = o->node_grace_ms;
     r->view.node_startup_grace_ms = o->node_startup_grace_ms;
     r->timeline.clock = o->clock;

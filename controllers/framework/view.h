@@ -19,6 +19,8 @@ struct view {
     struct cache *(*cache)(const struct view *v, const char *resource); /* NULL: the resource is not cached */
     /* The resourceVersion up to which the cache has every change. NULL: the caches are always current. */
     uint64_t (*version)(const struct view *v, const char *resource);
+    /* The same when a built-in resource's cache became usable in this term. NULL: it was empty then. */
+    uint64_t (*first_version)(const struct view *v, const char *resource);
     /* Calls `each` with the discovered resources that have objects of this owner. */
     void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
     /* For an owner that is deleted with the policy Orphan: a resource whose cache may lack a dependent from before the

@@ -6,6 +6,8 @@
 #include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
+#include <stdlib.h>
+
 #define ENDPOINTS_MAX 1000 /* addresses in one object; EndpointSlices have them all */
 #define HEADLESS_LABEL "service.kubernetes.io/headless"
 #define OVER_CAPACITY "endpoints.kubernetes.io/over-capacity"
@@ -178,16 +180,24 @@ static void keep_family(struct service_pods *l, enum ip_family f)
     l->count = kept;
 }
 
-/* Manual Endpoints have no owner, and go with their Service, too. Those that are created before a Service stay. */
+/* Endpoints go with their Service, also if it does not own them. The garbage collector deletes those that it owns. */
 static void delete_manual(const struct view *v, struct slice key, struct plan *plan)
 {
     const struct object *o = view_get(v, "endpoints", key);
-    if (o == NULL || o->deleting || o->owner_count > 0 || view_get(v, "services", key) != NULL)
+    if (o == NULL || o->deleting || view_get(v, "services", key) != NULL ||
+        (o->owner_count == 1 && slice_is(o->owners[0].kind, "Service") && slice_equal(o->owners[0].name, o->name)))
         return;
     struct plan_owner *service = arena_alloc(&plan->arena, sizeof *service);
     *service = (struct plan_owner){.path = resource_path(&plan->arena, resource_find("services"), o->namespace, o->name, NULL)};
-    plan_delete(plan, "endpoints", o, "");
+    plan_delete(plan, "endpoints", o, "metadata.annotations");
     plan_if_gone(plan, service, 1);
+}
+
+/* The Service may have been deleted while no controller ran. Newer Endpoints may still get theirs. */
+static bool is_left_over(const struct view *v, const struct object *o, struct json_doc *d)
+{
+    return v->first_version != NULL && strtoull(o->resource_version, NULL, 10) <= v->first_version(v, "endpoints") &&
+           json_get(json_at(object_tree(o, d), "metadata.annotations"), ENDPOINTS_LEADER_ANNOTATION) == NULL;
 }
 
 /* A Service that only waits for a finalizer, such as a load balancer's, still has Endpoints. */
@@ -205,8 +215,11 @@ static void endpoints_reconcile(const struct view *v, struct slice key, struct p
     }
     struct object *o = view_get(v, "services", key), *old = view_get(v, "endpoints", key);
     struct service_pods pods = {0};
-    if (o == NULL)
-        return; /* its Endpoints belong to it and go with it */
+    if (o == NULL) {
+        if (old != NULL && is_left_over(v, old, plan->doc))
+            delete_manual(v, key, plan);
+        return;
+    }
     const struct json *service = object_tree(o, plan->doc);
     if (!service_selects(service) || (old != NULL ? old->deleting : sheds_dependents(v, o)))
         return;

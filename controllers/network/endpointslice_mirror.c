@@ -13,7 +13,6 @@
 #define MANAGER_LABEL "endpointslice.kubernetes.io/managed-by"
 #define MANAGER "endpointslicemirroring-controller.k8s.io"
 #define SKIP_LABEL "endpointslice.kubernetes.io/skip-mirror"
-#define LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader" /* marks Endpoints that are only a lock */
 #define ENDPOINTS_MAX 1000 /* endpoints per subset; the rest is left out, as in Kubernetes */
 
 /* A Service with a selector has its own slices. It is reconciled here only to remove mirrored ones. */
@@ -160,7 +159,7 @@ static bool is_mirrored(const struct view *v, const struct object *o, const stru
     const struct object *service = view_get(v, "services", slice_str(o->key));
     return service != NULL && cache_selector(service) == NULL &&
            !slice_is(object_label(o, SLICE(SKIP_LABEL)), "true") &&
-           json_get(json_at(tree, "metadata.annotations"), LEADER_ANNOTATION) == NULL;
+           json_get(json_at(tree, "metadata.annotations"), ENDPOINTS_LEADER_ANNOTATION) == NULL;
 }
 
 static void create(struct mirroring *m, const struct mirrored *s)

@@ -9,6 +9,7 @@
 
 #define SERVICE_TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
 #define ENDPOINTS_MANAGER_LABEL "endpoints.kubernetes.io/managed-by"
+#define ENDPOINTS_LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader" /* marks those that are only a lock */
 
 struct service_pod {
     const struct object *object;

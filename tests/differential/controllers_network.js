@@ -1,5 +1,5 @@
 // Further scenarios of controllers_scenarios.js for EndpointSlices: missing nodes, missing owners and terminating owners.
-const { create, edit, hold, object, patch, pod, release, remove, service, together } = require('./controllers_steps.js');
+const { create, createOwned, edit, hold, object, patch, pod, release, remove, service, together } = require('./controllers_steps.js');
 
 const ports = [{ name: 'web', port: 8080 }];
 const subsets = ip => [{ addresses: [{ ip }], ports }];
@@ -28,6 +28,11 @@ const scenarios = {
   'endpoints: a mirrored slice without an owner': [
     create(object('Endpoints', 'w', { subsets: subsets('192.0.2.7') }), manualService),
     create(restored('old', 'endpointslicemirroring-controller.k8s.io')),
+  ],
+  'endpoints: those of another owner go with their Service': [
+    create(object('ConfigMap', 'm', {}), manualService),
+    createOwned(object('Endpoints', 'w', { subsets: subsets('192.0.2.7') }), ['ConfigMap', 'm']),
+    remove('Service', 'w'),
   ],
   'endpoints: new ports of a terminating Service': [
     create(service(), pod('p')),

@@ -295,6 +295,35 @@ static void a_zone_gets_its_least_number_of_endpoints(void **state)
     plan_free(p);
 }
 
+static uint64_t ten(const struct view *v UNUSED, const char *resource UNUSED) { return 10; }
+
+#define OWNED_BY(kind)                                                                                                 \
+    ",\"ownerReferences\":[{\"kind\":\"" kind "\",\"name\":\"db\",\"uid\":\"o\",\"controller\":true}]"
+
+static void endpoints_without_a_service_are_deleted(void **state)
+{
+    static const struct {
+        const char *key, *meta;
+        size_t deletions;
+    } rows[] = {
+        {"ns/db", ",\"resourceVersion\":\"10\"", 1},
+        {"ns/db", ",\"resourceVersion\":\"11\"", 0},
+        {"ns/db", ",\"resourceVersion\":\"10\",\"annotations\":{\"control-plane.alpha.kubernetes.io/leader\":\"\"}", 0},
+        {"services|ns/db", ",\"resourceVersion\":\"11\"" OWNED_BY("ConfigMap"), 1},
+        {"services|ns/db", ",\"resourceVersion\":\"11\"" OWNED_BY("Service"), 0}, /* the garbage collector does it */
+    };
+    struct fake_view *v = *state;
+    v->view.first_version = ten;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        add_endpoints(v, rows[i].meta, DATABASE);
+        struct plan *p = fake_view_reconcile(v, &controller_endpoints, rows[i].key);
+        assert_int_equal(p->count, rows[i].deletions);
+        if (p->count > 0)
+            assert_string_equal(fake_plan_find(p, PLAN_DELETE, 0)->owners[0].path, "/api/v1/namespaces/ns/services/db");
+        plan_free(p);
+    }
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fake_view_setup, fake_view_teardown)
 
 int main(void)
@@ -309,6 +338,7 @@ int main(void)
         CASE(a_terminating_service_keeps_a_slice_for_new_ports),
         CASE(terminating_endpoints_update_their_slices_but_get_no_new_ones),
         CASE(a_zone_gets_its_least_number_of_endpoints),
+        CASE(endpoints_without_a_service_are_deleted),
     };
     return RUN_TESTS(tests);
 }
