@@ -335,7 +335,8 @@ static void add_part(void *arg, struct object *o)
     static const char *const paths[] = {"addressType", "ports", "endpoints"};
     struct slicing *s = arg;
     struct slice v[ARRAY_LEN(paths)];
-    if (o->deleting || !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER) ||
+    if (o->deleting || !slice_equal(o->namespace, s->object->namespace) ||
+        !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER) ||
         json_pick(object_text(o, &s->plan->arena), paths, ARRAY_LEN(paths), v, NULL) != 0)
         return;
     struct part *part = arena_alloc(&s->plan->arena, sizeof *part);

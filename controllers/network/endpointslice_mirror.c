@@ -139,7 +139,8 @@ static void mirror_subset(struct mirroring *m, const struct json *subset, const 
 static void add_existing(void *arg, struct object *o)
 {
     struct mirroring *m = arg;
-    if (o->deleting || !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER))
+    if (o->deleting || !slice_equal(o->namespace, m->object->namespace) ||
+        !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER))
         return;
     struct json *tree = object_tree(o, m->plan->doc);
     struct mirrored *s = arena_alloc(&m->plan->arena, sizeof *s);

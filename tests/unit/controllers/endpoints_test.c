@@ -324,6 +324,27 @@ static void endpoints_without_a_service_are_deleted(void **state)
     }
 }
 
+static void a_copy_in_another_namespace_holds_no_endpoints(void **state)
+{
+    static const struct {
+        const struct controller *controller;
+        const char *spec;
+    } rows[] = {{&controller_endpointslice, SELECTING}, {&controller_endpointslice_mirror, ""}};
+    struct fake_view *v = *state;
+    add_pods(v, 0, 1, true);
+    add_endpoints(v, "", DATABASE);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        add_service(v, rows[i].spec);
+        struct plan *first = fake_view_reconcile(v, rows[i].controller, "ns/db");
+        json_set_str(first->doc, json_get(first->actions[0].body, "metadata"), "namespace", "other");
+        store(v, first);
+        struct plan *second = fake_view_reconcile(v, rows[i].controller, "ns/db");
+        assert_int_equal(fake_plan_count(second, PLAN_CREATE), 1);
+        plan_free(first);
+        plan_free(second);
+    }
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fake_view_setup, fake_view_teardown)
 
 int main(void)
@@ -339,6 +360,7 @@ int main(void)
         CASE(terminating_endpoints_update_their_slices_but_get_no_new_ones),
         CASE(a_zone_gets_its_least_number_of_endpoints),
         CASE(endpoints_without_a_service_are_deleted),
+        CASE(a_copy_in_another_namespace_holds_no_endpoints),
     };
     return RUN_TESTS(tests);
 }
