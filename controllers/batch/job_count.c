@@ -115,7 +115,10 @@ void job_count(struct job *j)
     int64_t unlisted = 0, unlisted_successes = 0;
     index_set_parse(json_string_at(old, "completedIndexes"), MAX(j->completions, (int64_t)0), &before);
     for (size_t i = 0; i < j->count; i++) {
-        if (j->pods[i].tracked && j->pods[i].state == JOB_POD_SUCCEEDED)
+        const bool is_success = j->pods[i].tracked && j->pods[i].state == JOB_POD_SUCCEEDED;
+        if (is_success && !j->indexed && json_has(named_failed, j->pods[i].object->uid))
+            job_pod_release(j->plan, j->pods[i].object); /* it was listed when its deletion began */
+        else if (is_success)
             unlisted_successes += count_success(j, &j->pods[i], named_succeeded, &before, new_succeeded);
         else if (j->pods[i].tracked && j->pods[i].state == JOB_POD_FAILED)
             unlisted += count_failure(j, &j->pods[i], named_failed, new_failed);

@@ -200,6 +200,23 @@ static void counts_once(void **state)
     assert_status(f, "succeeded", "1");
 }
 
+/* A deleted pod is listed as failed at once, and may then exit with 0 before it has lost its finalizer. */
+static void a_listed_failure_is_no_success_too(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"completions\":2,");
+    run(f);
+    end_pod(f, "p0", 1);
+    struct plan *p = fake_view_reconcile(&f->v, &controller_job, "ns/pi");
+    carry_out(f, p, fake_plan_find(p, PLAN_UPDATE, 0));
+    plan_free(p);
+
+    end_pod(f, "p0", 0);
+    run(f);
+    assert_status(f, "failed", "1");
+    assert_status(f, "succeeded", "");
+}
+
 static void fails_after_the_limit(void **state)
 {
     struct fixture *f = *state;
@@ -368,6 +385,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_back_off_of_an_index_outlasts_deleted_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(runs_to_completion, setup, teardown),
         cmocka_unit_test_setup_teardown(counts_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_listed_failure_is_no_success_too, setup, teardown),
         cmocka_unit_test_setup_teardown(fails_after_the_limit, setup, teardown),
         cmocka_unit_test_setup_teardown(indexed, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_for_failures, setup, teardown),
