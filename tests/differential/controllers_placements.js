@@ -91,6 +91,25 @@ function placement(seed, id) {
   return { nodes, running, pending, disruptionsAllowed: pick(0, 0, 1) };
 }
 
+const UNITS = { '': 1000, m: 1, M: 1e9, G: 1e12, Mi: 1000 * 2 ** 20, Gi: 1000 * 2 ** 30 };
+const thousandths = (quantity = '0') => parseInt(quantity) * UNITS[quantity.replace(/\d+/, '')];
+const sum = list => list.reduce((a, b) => a + b, 0);
+
+/** A generated pod has at most one init container. */
+function requested({ spec }, resource) {
+  const of = (containers = []) => sum(containers.map(one => thousandths(one.resources.requests[resource])));
+  const parts = [of(spec.containers), of(spec.initContainers)];
+  return spec.initContainers?.[0].restartPolicy ? sum(parts) : Math.max(...parts);
+}
+
+/** How close the requested shares of a node's CPU and memory are with the running pods, from 50 to 100. */
+function balanceOf({ nodes, running }, name) {
+  const { allocatable } = nodes.find(one => one.metadata.name === name).status;
+  const pods = running.filter(one => one.spec.nodeName === name);
+  const share = resource => Math.min(sum(pods.map(one => requested(one, resource))) / thousandths(allocatable[resource]), 1);
+  return Math.trunc((1 - Math.abs(share('cpu') - share('memory')) / 2) * 100);
+}
+
 const template = { metadata: { labels: { app: 'replica' } }, spec: { containers: [{ name: 'c', image: 'i' }] } };
 /** What all clusters share: kind, name and the rest. */
 const fixtures = [
@@ -101,4 +120,4 @@ const fixtures = [
   ...Object.entries(PRIORITIES).map(([name, value]) => ['PriorityClass', name, { value }]),
 ];
 
-module.exports = { placement, fixtures };
+module.exports = { placement, fixtures, balanceOf };

@@ -3,6 +3,7 @@
 #include "common/mem.h"
 #include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/plugins/plugins.h"
 
 #include <stdio.h>
 
@@ -431,6 +432,57 @@ static void unreadable_selectors_fail_closed(void **state)
     json_doc_free(d);
 }
 
+struct cpu_and_memory {
+    int milli_cpu, bytes;
+};
+
+static struct object *with_amounts(const char *name, const char *before, struct cpu_and_memory a, const char *after)
+{
+    char *text = mem_printf("{\"metadata\":{\"name\":\"%s\",\"uid\":\"u\"},%s{\"cpu\":\"%dm\",\"memory\":\"%d\"}%s}", name,
+                            before, a.milli_cpu, a.bytes, after);
+    struct object *o;
+    assert_ok(object_new(slice_str(text), &o, NULL));
+    mem_free(text);
+    return o;
+}
+
+/* The scores are those that Kubernetes 1.36 expects in balanced_allocation_test.go. */
+static void balance_scores_as_in_kubernetes(void **state UNUSED)
+{
+    static const struct {
+        struct cpu_and_memory node, placed, pod;
+        int32_t score;
+    } rows[] = {
+        {{4000, 10000}, {0, 0}, {3000, 5000}, 68},        {{6000, 10000}, {0, 0}, {3000, 5000}, 75},
+        {{10000, 20000}, {3000, 0}, {3000, 5000}, 73},    {{10000, 20000}, {3000, 5000}, {3000, 5000}, 74},
+        {{10000, 50000}, {3000, 5000}, {3000, 5000}, 70}, {{3000, 5000}, {3000, 0}, {0, 5000}, 100},
+        {{3000, 5000}, {0, 0}, {0, 5000}, 50},            {{6000, 10000}, {3000, 0}, {3000, 0}, 62},
+        {{6000, 10000}, {3000, 5000}, {3000, 0}, 62},     {{4000, 10000}, {0, 0}, {0, 0}, 0},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct object *node = with_amounts("n", "\"status\":{\"allocatable\":", rows[i].node, "}");
+        struct object *placed = with_amounts(
+            "a", "\"spec\":{\"nodeName\":\"n\",\"containers\":[{\"resources\":{\"requests\":", rows[i].placed, "}}]}");
+        struct object *o = with_amounts("b", "\"spec\":{\"containers\":[{\"resources\":{\"requests\":", rows[i].pod, "}}]}");
+        struct snapshot s = {0};
+        snapshot_set_node(&s, node);
+        snapshot_set_pod(&s, placed);
+
+        struct json_doc *doc = json_doc_new();
+        struct pod_info info;
+        pod_info_read(&s, &info, o, object_tree(o, doc));
+        struct cycle c = {.snapshot = &s, .table = &s.table, .pod = &info};
+        assert_int_equal(plugin_resources_balance.rate(&c, NULL, map_get(&s.nodes, SLICE("n"))), rows[i].score);
+
+        pod_info_release(&info);
+        json_doc_free(doc);
+        snapshot_release(&s);
+        object_unref(o);
+        object_unref(placed);
+        object_unref(node);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -450,6 +502,7 @@ int main(void)
         cmocka_unit_test(huge_requests_do_not_wrap_around),
         cmocka_unit_test(invented_resources_do_not_displace_real_ones),
         cmocka_unit_test(unreadable_selectors_fail_closed),
+        cmocka_unit_test(balance_scores_as_in_kubernetes),
     };
     return RUN_TESTS(tests);
 }
