@@ -59,7 +59,8 @@ start_servers() { # further flags of kube-apiserver…
     openssl ecparam -name prime256v1 -genkey -noout -out "$work/accounts.key" && openssl ec -in "$work/accounts.key" -pubout -out "$work/accounts.pub" 2>/dev/null ||
         die "openssl"
 
-    server etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls "http://$(at 0)" --advertise-client-urls "http://$(at 0)" \
+    # That etcd's Go ignores GOMEMLIMIT, so it would never collect garbage with GOGC=off.
+    GOGC=100 server etcd "$peer/etcd" --data-dir "$work/etcd" --listen-client-urls "http://$(at 0)" --advertise-client-urls "http://$(at 0)" \
         --listen-peer-urls "http://$(at 1)" --initial-advertise-peer-urls "http://$(at 1)" --initial-cluster "default=http://$(at 1)" --unsafe-no-fsync
     server raftstore "$bin/raftstore" --data "$work/raftstore" --member-id 00000000000000a1 --cluster-id 0123456789abcdef0123456789abcdef \
         --members "00000000000000a1=$(at 3)" --clients "00000000000000a1=$(at 4)" --listen-peer "$(at 3)" --listen-client "$(at 4)"

@@ -3,7 +3,7 @@
 
 #include "common/kube/client/leader.h"
 
-#define kube_patch(...) ((void)0) /* the test responds to the resignation */
+#define kube_patch(...) ((void)0)          /* the test responds to the resignation */
 #include "tools/keelson/balancer/holder.c" /* NOLINT(bugprone-suspicious-include) */
 
 static struct leader_options election;
