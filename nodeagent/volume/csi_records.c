@@ -243,14 +243,17 @@ static bool record_read(struct reading *r, struct json_doc *d, const char *path,
     bool read = host_json_read(path, RECORD_BYTES_MAX, d, &o, NULL) == 0;
     const char *driver = json_string_at(o, "driverName").data, *handle = json_string_at(o, "volumeHandle").data;
     const char *attachment = json_string_at(o, "attachmentID").data;
-    const bool refused = slice_is(json_string_at(o, "publication"), "Refused");
+    const bool notes_refusal = slice_is(json_string_at(o, "publication"), "Refused");
+    /* After a rollback, an older agent may have published it without changing the file. */
+    char *target = csi_records_target(&r->arena, r->records->directory, r->uid, volume);
+    const bool refused = notes_refusal && host_entry_at(csi_records_follow(&r->arena, target)) == HOST_ENTRY_ABSENT;
     struct csi_record record = {.uid = (char *)r->uid,
                                 .volume = (char *)volume,
                                 .driver = (char *)driver,
                                 .handle = (char *)handle,
                                 .attachment = (char *)(attachment == NULL ? "" : attachment),
                                 .publication = refused ? CSI_UNPUBLISHED : CSI_PUBLISHED,
-                                .notes_refusal = refused,
+                                .notes_refusal = notes_refusal,
                                 .ephemeral = slice_is(json_string_at(o, "volumeLifecycleMode"), "Ephemeral")};
     if (!read || driver == NULL || handle == NULL || strchr(driver, '/') != NULL)
         return false;

@@ -332,7 +332,8 @@ static void refuse_second_pod(struct csi_task *t)
 static void on_staged(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
-    if (status < 0 && is_final(a->call.code) && csi_volume_record(t)->publication == CSI_UNPUBLISHED)
+    const struct csi_record *r = csi_volume_record(t);
+    if (status < 0 && is_final(a->call.code) && r->publication == CSI_UNPUBLISHED && !r->notes_refusal)
         csi_volume_forget(t);
     on_requested(a, status, why);
 }

@@ -280,6 +280,9 @@ void worker_volumes_fetched(struct pod_worker *w)
     struct err err;
     const bool runs = w->observed.sandbox == POD_SANDBOX_READY;
 
+    if (runs) /* an older agent may have started it, and its refresh may keep failing */
+        (void)claims_mark(w, NULL);
+
     if (!runs && claims_check(w, &err) < 0) {
         worker_move(w, WORKER_IDLE);
         worker_volumes_written(w, err.code, &err);
@@ -333,7 +336,8 @@ bool pod_worker_uses(const struct pod_worker *w, const struct pod *other, const 
     if (w->pod != NULL && pod_is_finished(w->pod, &w->observed))
         return false;
     if (w->pod == NULL || w->found.is_stub)
-        return claim_is_marked(w, other->namespace, volume->claim);
+        return (w->pod == NULL || w->observed.sandbox != POD_SANDBOX_NONE) &&
+               claim_is_marked(w, other->namespace, volume->claim);
 
     /* If two pods start together, the first decides the group. If they agree, each applies it before it starts. */
     const bool is_preparing = w->action.kind == POD_WRITE_VOLUMES && w->call.impl != NULL;
