@@ -178,9 +178,10 @@ static void leave(struct holder *h)
 static void resigned(struct kube_call *call, int status, struct slice body UNUSED, const struct err *why UNUSED)
 {
     struct holder *h = call->data;
-    if (status == 0 || status == ERR_INVALID) /* or the Lease has another holder */
+    const bool is_done = status == 0 || status == ERR_INVALID; /* the election may have released the Lease first */
+    if (is_done)
         h->resignations_left = 0;
-    loop_timer_start(&h->env->loop, &h->look, status == 0 ? HEAD_START_MS : HOLDER_RESPONSE_MS);
+    loop_timer_start(&h->env->loop, &h->look, is_done ? HEAD_START_MS : HOLDER_RESPONSE_MS);
 }
 
 /* Slow writes of a sick master have lengthened its Lease, and its own API server cannot release that. No look runs
