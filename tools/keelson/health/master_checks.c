@@ -55,8 +55,12 @@ static void time_stores(struct api *const *apis, struct health_probe *f)
         sleep_ms(round * BURST_MS);
         for (size_t at = 0; at < f->masters.count; at++) {
             struct master_check *check = &f->checks[at];
-            if (apis[at] != NULL && check->api.code == 0 && !check->is_unsteady && allowance_ms(f, at) == 0)
-                check->is_unsteady = store_is_late(apis[at]);
+            if (apis[at] == NULL || check->api.code != 0 || check->is_unsteady || allowance_ms(f, at) != 0)
+                continue;
+
+            check->is_unsteady = store_is_late(apis[at]);
+            if (check->is_unsteady) /* another store's burst may begin at the same time */
+                sleep_ms(BURST_MS);
         }
     }
 }
