@@ -339,11 +339,21 @@ static void dispatch(struct api_request *r)
         discover(r);
 }
 
+/* A selector or dryRun that cannot be decoded must not count as absent. A proxy's query is left to its target. */
+static bool query_is_unreadable(const struct api_request *r)
+{
+    const struct subresource *sub = r->route.sub;
+    return !http_query_is_readable(r->x->request.query) && (sub == NULL || sub->connects != CONNECTS_PROXY) &&
+           extension_of(r) == NULL;
+}
+
 static void serve(struct api_request *r)
 {
     consult_routes(r);
     if (r->head_only && !is_read(&r->x->request)) /* it was allowed only after its body had been dropped */
         request_fail_crowded(r, LIMIT_BODY_SHARE);
+    else if (query_is_unreadable(r))
+        request_fail_with(r, ERR_BAD_REQUEST, "the query has a malformed escape or a NUL character; write %% as %%25");
     else if (timeout_is_invalid(r))
         request_fail_with(r, ERR_BAD_REQUEST, "invalid timeout specified in the request URL - use a duration such as 30s");
     else if (r->basis.count == 0 || (confirms_later(&r->route) && extension_of(r) == NULL))

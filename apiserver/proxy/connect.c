@@ -163,7 +163,7 @@ static void copy_query(struct connection *c, struct slice query)
     for (struct slice rest = query; rest.size > 0;) {
         struct slice value = slice_cut(&rest, '&'), key = slice_cut(&value, '='); /* encoded, and passed on so */
         for (size_t i = 0; i < ARRAY_LEN(passed); i++) {
-            if (!slice_is(key, passed[i].name))
+            if (!http_query_key_is(key, passed[i].name))
                 continue;
             if (passed[i].is_flag)
                 value = is_set[i] ? SLICE("1") : SLICE("0");

@@ -260,10 +260,6 @@ int request_selection(struct api_request *r, struct selection *ret)
     struct buf text = {0};
     struct err why;
     int code = 0;
-    const struct slice query = request_http(r)->query;
-    if (query.size > 0 && memmem(query.data, query.size, "%00", 3) != NULL) /* such a selector would count as absent */
-        return failure_set(&r->failure, ERR_BAD_REQUEST, "the query must not contain a NUL character");
-
     if (r->route.kind->namespaced)
         s.namespace = r->route.namespace;
     if (request_query(r, "labelSelector", &text) && text.size > SELECTOR_BYTES_MAX)

@@ -41,9 +41,9 @@ static struct json *options_of(struct api_request *r, const char *kind)
     for (struct slice rest = r->x->request.query; rest.size > 0;) {
         struct slice value = slice_cut(&rest, '&'), key = slice_cut(&value, '=');
         buf_reset(&one);
-        if (slice_is(key, "command") && http_percent_decode(value, true, &one) == 0)
+        if (http_query_key_is(key, "command") && http_percent_decode(value, true, &one) == 0)
             json_append(command, json_new_string(r->doc, buf_slice(&one)));
-        if (slice_is(key, "ports") && http_percent_decode(value, true, &one) == 0)
+        if (http_query_key_is(key, "ports") && http_percent_decode(value, true, &one) == 0)
             add_ports(r->doc, o, buf_slice(&one));
     }
     if (json_size(command) > 0)

@@ -20,6 +20,13 @@ struct slice http_header_get(const struct http_header *headers, size_t count, co
     return (struct slice){0};
 }
 
+/* The byte of the escape that begins at `i`; 0 or less: it is malformed or NUL. */
+static int escaped_at(struct slice s, size_t i)
+{
+    const int high = i + 2 < s.size ? hex_digit(s.data[i + 1]) : -1, low = high < 0 ? -1 : hex_digit(s.data[i + 2]);
+    return low < 0 ? -1 : high << 4 | low;
+}
+
 int http_percent_decode(struct slice s, bool plus_is_space, struct buf *out)
 {
     for (size_t i = 0; i < s.size; i++) {
@@ -27,11 +34,10 @@ int http_percent_decode(struct slice s, bool plus_is_space, struct buf *out)
         if (c == '+' && plus_is_space)
             c = ' ';
         if (c == '%') {
-            int high = i + 2 < s.size ? hex_digit(s.data[i + 1]) : -1;
-            int low = i + 2 < s.size ? hex_digit(s.data[i + 2]) : -1;
-            if (high < 0 || low < 0 || (high == 0 && low == 0))
+            const int byte = escaped_at(s, i);
+            if (byte <= 0)
                 return ERR_BAD_REQUEST;
-            c = (char)(uint8_t)(high << 4 | low);
+            c = (char)(uint8_t)byte;
             i += 2;
         }
         buf_append_char(out, c);
@@ -52,12 +58,31 @@ void http_percent_encode(struct slice s, struct buf *out)
     }
 }
 
+bool http_query_is_readable(struct slice query)
+{
+    for (size_t i = slice_find(query, '%'); i < query.size; i++)
+        if (query.data[i] == '%' && escaped_at(query, i) <= 0)
+            return false;
+    return true;
+}
+
+bool http_query_key_is(struct slice key, const char *name)
+{
+    for (size_t i = 0; i < key.size; name++) {
+        const bool is_escape = key.data[i] == '%';
+        if (*name == '\0' || (is_escape ? escaped_at(key, i) : key.data[i]) != *name)
+            return false;
+        i += is_escape ? 3 : 1;
+    }
+    return *name == '\0';
+}
+
 bool http_query_get(struct slice query, const char *name, struct buf *scratch, struct slice *ret)
 {
     while (query.data != NULL && query.size > 0) {
         struct slice value = slice_cut(&query, '&');
         struct slice key = slice_cut(&value, '=');
-        if (!slice_is(key, name))
+        if (!http_query_key_is(key, name))
             continue;
         buf_reset(scratch);
         buf_reserve(scratch, value.size);

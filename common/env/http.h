@@ -28,8 +28,11 @@ bool http_header_is(const struct http_header *h, const char *name); /* in any ca
 /* Value of the first header of that name (case-insensitive); empty slice with NULL data when absent. */
 struct slice http_header_get(const struct http_header *headers, size_t count, const char *name);
 
-/* Value of the first query parameter `name`, percent- and plus-decoded into `scratch`; false when absent. */
+/* Value of the first query parameter `name`, percent- and plus-decoded into `scratch`. False if it is absent or
+ * cannot be decoded: http_query_is_readable tells these apart. */
 bool http_query_get(struct slice query, const char *name, struct buf *scratch, struct slice *ret);
+bool http_query_key_is(struct slice key, const char *name); /* `key` may have escapes; `name` is an ASCII word */
+bool http_query_is_readable(struct slice query);            /* false: it has a malformed escape or an encoded NUL */
 
 /* Percent-decodes `s` into `out` (appended). ERR_BAD_REQUEST on a bad escape or an encoded NUL. */
 int http_percent_decode(struct slice s, bool plus_is_space, struct buf *out);

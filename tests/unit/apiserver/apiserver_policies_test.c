@@ -767,7 +767,7 @@ static void policies_see_what_the_client_has_omitted(void **state)
         {"POST " NS "/pods/p/eviction?dryRun=All", "{'metadata':{'name':'p'}}", 201, ""}, DROP,
 
         ON_PODS("CONNECT", "pods/portforward", "object.ports != [80, 81, 82]"),
-        {"POST " NS "/pods/p/portforward?ports=80%2C81&ports=82", "", 422, "failed expression"}, DROP,
+        {"POST " NS "/pods/p/portforward?ports=80%2C81&p%6Frts=82", "", 422, "failed expression"}, DROP,
 
         ON_PODS("DELETE", "pods", "request.options.gracePeriodSeconds == 30"),
         {"DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 422, "failed expression"},

@@ -205,11 +205,16 @@ static void object_at_the_size_limit(void **state)
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
-static void a_selector_with_nul_deletes_nothing(void **state)
+static void no_parameter_is_lost_to_its_escapes(void **state)
 {
     expect(*state, "POST " MAPS, "{'metadata':{'name':'m'}}", 201, "");
     expect(*state, "DELETE " MAPS "?labelSelector=a%3Db%00", "", 400, "NUL");
     expect(*state, "DELETE " MAPS "?fieldSelector=metadata.name%3D%00", "", 400, "NUL");
+    expect(*state, "DELETE " MAPS "?labelSelector=a%zz", "", 400, "malformed escape");
+    expect(*state, "DELETE " MAPS "?label%53elector=a%3Db", "", 200, "'items':[]");
+    expect(*state, "DELETE " MAPS "/m?dry%52un=All", "", 200, "");
+    expect(*state, "DELETE " MAPS "/m?dryRun=All%00", "", 400, "NUL");
+    expect(*state, "DELETE " MAPS "/m?dryRun=All%", "", 400, "malformed escape");
     expect(*state, "GET " MAPS "/m", "", 200, "");
 }
 
@@ -218,7 +223,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(preconditions),
         CASE(collection_at_a_version),
-        CASE(a_selector_with_nul_deletes_nothing),
+        CASE(no_parameter_is_lost_to_its_escapes),
         CASE(repeated_owners),
         CASE(finalizer_from_admission),
         CASE(terminating_pod),
