@@ -196,13 +196,21 @@ static void show_objects(struct api_request *r, struct review *q)
     }
 }
 
+/* The write itself is that of pods/binding. Earlier releases showed it so, and rules may rely on that. */
+bool review_is_of_bindings(const struct api_request *r)
+{
+    return r->write->kind == WRITE_BIND && slice_is(r->route.resource, kind_binding.plural) &&
+           !r->write->facts.release.lenient;
+}
+
 void review_make(struct api_request *r, struct json_doc *d, struct review *ret)
 {
     struct write *w = r->write;
+    const bool is_of_bindings = review_is_of_bindings(r);
     w->asks = (struct cel_authorizer){decide, r};
     *ret = (struct review){
-        .kind = r->route.kind,
-        .subresource = r->route.sub == NULL ? NULL : r->route.sub->name,
+        .kind = is_of_bindings ? &kind_binding : r->route.kind,
+        .subresource = r->route.sub == NULL || is_of_bindings ? NULL : r->route.sub->name,
         .namespace = r->route.kind->namespaced ? r->route.namespace : SLICE(""),
         .dry_run = w->dry_run,
         .user = user_of(r, d),

@@ -47,13 +47,15 @@ size_t weight_of_conversion(struct api_request *r)
 /* Does a rule of the policy name the request's resource? */
 static bool may_match(const struct api_request *r, const struct json *policy)
 {
+    const bool is_of_bindings = review_is_of_bindings(r);
+    const char *plural = is_of_bindings ? kind_binding.plural : r->route.kind->plural;
     for (struct json_iterator rule = json_iterate(json_at(policy, "spec.matchConstraints.resourceRules"));
          json_next(&rule);)
         for (struct json_iterator i = json_iterate(json_get(rule.value, "resources")); json_next(&i);) {
             struct slice rest = json_string(i.value);
             const struct slice resource = slice_cut(&rest, '/');
-            if ((slice_is(resource, r->route.kind->plural) || slice_is(resource, "*")) &&
-                (rest.size > 0 || r->route.sub == NULL))
+            if ((slice_is(resource, plural) || slice_is(resource, "*")) &&
+                (rest.size > 0 || r->route.sub == NULL || is_of_bindings))
                 return true;
         }
     return false;

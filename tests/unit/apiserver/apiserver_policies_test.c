@@ -774,6 +774,21 @@ static void policies_see_what_the_client_has_omitted(void **state)
         {"DELETE " NS "/pods/p", "", 200, ""});
 }
 
+static void bindings_are_a_resource_of_their_own(void **state)
+{
+#define TO_NODE "{'metadata':{'name':'p'},'target':{'name':'n'}}"
+    struct fixture *f = *state;
+    RUN(f, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        {"POST " NS "/pods", PLAIN_POD, 201, ""}, ON_PODS("CREATE", "pods/binding", "false"),
+        {"POST " NS "/bindings?dryRun=All", TO_NODE, 201, ""}, DROP,
+
+        ON_PODS("CREATE", "bindings", "false"), {"POST " NS "/pods/p/binding?dryRun=All", TO_NODE, 201, ""},
+        {"POST " NS "/bindings", TO_NODE, 422, "bindings \\'p\\' is forbidden"});
+
+    f->api->release.lenient = true;
+    RUN(f, {"POST " NS "/bindings", TO_NODE, 201, ""});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -791,6 +806,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(pod_security_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_guard_webhook_configurations, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_see_what_the_client_has_omitted, setup, teardown),
+        cmocka_unit_test_setup_teardown(bindings_are_a_resource_of_their_own, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
