@@ -146,11 +146,14 @@ static const struct json *scale_shown(struct api_request *r, struct json_doc *d,
     return o != NULL && scale_of(o, r->route.kind, r->write->revision, d, &scale) == 0 ? scale : NULL;
 }
 
-/* A Binding or an Eviction, with what the URL implies. */
+/* A Binding or an Eviction as the verb decodes it, with what the URL implies. */
 static const struct json *body_shown(const struct api_request *r, struct json_doc *d)
 {
     const struct write *w = r->write;
-    struct json *shown = json_share(d, w->binding != NULL ? w->binding : w->body);
+    const struct json *body = w->binding != NULL ? w->binding : w->body;
+    struct json *shown = NULL;
+    if (schema_decode(d, (w->evicting ? &kind_eviction : &kind_binding)->type, body, NULL, &shown, NULL) != 0)
+        shown = json_share(d, body); /* the verb refuses it */
     json_set_str(d, shown, "kind", w->evicting ? "Eviction" : "Binding");
     if (json_string_at(shown, "apiVersion").size == 0)
         json_set_str(d, shown, "apiVersion", w->evicting ? "policy/v1" : "v1");

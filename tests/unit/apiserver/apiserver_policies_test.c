@@ -789,6 +789,18 @@ static void bindings_are_a_resource_of_their_own(void **state)
     RUN(f, {"POST " NS "/bindings", TO_NODE, 201, ""});
 }
 
+static void policies_see_the_body_that_takes_effect(void **state)
+{
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        {"POST " NS "/pods", PLAIN_POD, 201, ""}, ON_PODS("CREATE", "pods/binding", "object.target.name == ~good~"),
+        {"POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'good','name':'bad'}}", 422, "denied"},
+        DROP,
+
+        ON_PODS("CREATE", "pods/eviction", "object.deleteOptions.gracePeriodSeconds > 0"),
+        {"POST " NS "/pods/p/eviction",
+         "{'metadata':{'name':'p'},'deleteOptions':{'gracePeriodSeconds':9,'gracePeriodSeconds':0}}", 422, "denied"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -807,6 +819,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(policies_guard_webhook_configurations, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_see_what_the_client_has_omitted, setup, teardown),
         cmocka_unit_test_setup_teardown(bindings_are_a_resource_of_their_own, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_see_the_body_that_takes_effect, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
