@@ -5,6 +5,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/policy_binding.h"
 #include "apiserver/verbs/managed/managed.h"
+#include "apiserver/verbs/release.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/write/snapshot.h"
 #include "common/encoding/json_budget.h"
@@ -98,6 +99,45 @@ static struct json *replace_mutated(struct write *w, const struct json *draft)
     return copy;
 }
 
+static void refuse_change(struct check *c, const char *path, const struct json *patched, const struct json *before,
+                          bool may_remove)
+{
+    const struct slice now = json_string_at(patched, path);
+    if (!slice_equal(now, json_string_at(before, path)) && (now.size > 0 || !may_remove))
+        check_fail_text_at(c, path, CHECK_INVALID, now, "field is immutable");
+}
+
+/* The draft keeps its identity anyway, but a mutation that has no effect must not pass unnoticed. An error is recorded. */
+static void check_identity(struct api_request *r, const struct review *q, const struct json *patched)
+{
+    const struct write *w = r->write;
+    const struct slice namespace = json_string_at(patched, "metadata.namespace");
+    struct check *c = &r->failure.check;
+    if (w->unstored != NULL || q->subresource != NULL || r->failure.code != 0)
+        return;
+
+    if (q->kind->namespaced && namespace.size > 0 && !slice_equal(namespace, q->namespace)) {
+        static const char moved[] =
+            "the namespace of the provided object does not match the namespace sent on the request";
+        if (!w->facts.release.lenient) {
+            failure_set(&r->failure, ERR_BAD_REQUEST, "%s", moved);
+            return;
+        }
+        strict_note(&r->notes, mem_printf("%s " RELEASE_LENIENT_NOTE, moved));
+    }
+    if (w->creating)
+        return;
+
+    refuse_change(c, "metadata.name", patched, q->object, false);
+    refuse_change(c, "metadata.uid", patched, q->object, true);
+    if (json_at(q->object, "metadata.deletionTimestamp") == NULL)
+        refuse_change(c, "metadata.deletionTimestamp", patched, q->object, true);
+    check_mark_strict(c, 0);
+    release_relax(&w->facts, c);
+    if (c->count > 0)
+        failure_invalid(&r->failure, q->kind, q->name);
+}
+
 int mutations_keep(struct api_request *r, const struct review *q, const struct kind *as, const struct json *patched,
                    struct strict *unknown, struct mutations *m, struct err *reterr)
 {
@@ -108,6 +148,7 @@ int mutations_keep(struct api_request *r, const struct review *q, const struct k
     const int code = mutation_draft(q, &t, patched, &draft, &changed, reterr);
     if (code != 0)
         return code;
+    check_identity(r, q, patched);
     repair_managers(q->d, draft, q->object);
     if (scales(w))
         scale_set_replicas(r->doc, w->result.draft, r->route.kind, json_int_at(draft, "spec.replicas", 0));

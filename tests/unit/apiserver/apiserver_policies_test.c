@@ -230,6 +230,8 @@ static void respond(struct http_call *c)
          "[{'op':'add','path':'/spec/containers/-','value':{'name':'side','image':'s'}}]"},
         {"/bad", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'remove','path':'/nothing'}]"},
         {"/rename", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'replace','path':'/metadata/name','value':'x'}]"},
+        {"/move", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'add','path':'/metadata/namespace','value':'x'}]"},
+        {"/uid", "'allowed':true,'patchType':'JSONPatch'", "[{'op':'add','path':'/metadata/uid','value':'x'}]"},
         {"/causes",
          "'allowed':false,'status':{'code':422,'details':{'name':'m','causes':[{'message':'odd','field':'data.a'}]}}",
          NULL},
@@ -801,6 +803,24 @@ static void policies_see_the_body_that_takes_effect(void **state)
          "{'metadata':{'name':'p'},'deleteOptions':{'gracePeriodSeconds':9,'gracePeriodSeconds':0}}", 422, "denied"});
 }
 
+static void a_patch_must_keep_the_identity(void **state)
+{
+    struct fixture *f = *state;
+    static const struct http_client_ops ops = {start, cancel};
+    struct script s = {.d = &f->d};
+    f->d.env.http = (struct http_client){&ops, &s};
+    deferred_init(&s.answer, answer_all);
+    RUN(f, MAKE_CHANGERS(HOOK("uid", "/uid", "")), {"POST " MAPS, MAP("m", ""), 201, ""},
+        {"PUT " MAPS "/m", MAP("m", ""), 422, "metadata.uid: Invalid value"}, DROP_CHANGERS,
+        MAKE_CHANGERS(HOOK("move", "/move", "")), {DRY, MAP("n", ""), 400, "does not match the namespace"},
+        DROP_CHANGERS, MAKE_CHANGERS(HOOK("rename", "/rename", "")),
+        {"PUT " MAPS "/m", MAP("m", ""), 422, "metadata.name: Invalid value"});
+
+    f->api->release.lenient = true;
+    RUN(f, {"PUT " MAPS "/m", MAP("m", ""), 200, "Warning: field is immutable (accepted only because"}, DROP_CHANGERS,
+        MAKE_CHANGERS(HOOK("move", "/move", "")), {DRY, MAP("n", ""), 201, "Warning: does not match the namespace"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -820,6 +840,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(policies_see_what_the_client_has_omitted, setup, teardown),
         cmocka_unit_test_setup_teardown(bindings_are_a_resource_of_their_own, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_see_the_body_that_takes_effect, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_patch_must_keep_the_identity, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
