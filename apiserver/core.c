@@ -71,6 +71,7 @@ static void request_release(struct deferred *d)
     failure_release(&r->failure);
     strict_release(&r->strict);
     strict_release(&r->notes);
+    strict_release(&r->advice);
     pending_webhooks_release(&r->asked);
     browser_token_release(&r->browser_token);
     flow_forget(r);
@@ -434,6 +435,7 @@ static void begin_again(struct answer_wait *w)
     failure_release(&r->failure);
     strict_release(&r->strict);
     strict_release(&r->notes);
+    strict_release(&r->advice);
     write_interrupt(r);
     handlers_free(r);
     r->x->drained = NULL;

@@ -110,6 +110,7 @@ struct api_request {
     struct changes *changes;
     struct archive_query *archive;
     struct metadata_stream *metadata;
+    struct strict advice; /* those `notes` of webhooks and policies that a refusal has too */
 };
 
 /* The document that lives as long as the request. */

@@ -376,10 +376,18 @@ void request_fail(struct api_request *r)
     if ((r->failure.code == ERR_FORBIDDEN || r->failure.code == ERR_UNAUTHORIZED) && request_decides_again(r))
         return;
     limit_hit(&r->api->count.limits, r->failure.limit);
-    strict_release(&r->notes); /* they are about a write that did not happen */
+    strict_release(&r->notes); /* the others are about a write that did not happen */
+    r->notes = r->advice;
+    r->advice = (struct strict){.count = 0};
     status_failure(&r->failure, &body);
     request_answer(r, err_http(r->failure.code), "application/json", buf_slice(&body));
     buf_release(&body);
+}
+
+void request_advise(struct api_request *r, struct slice text)
+{
+    strict_note(&r->notes, mem_slice_dup(text));
+    strict_note(&r->advice, mem_slice_dup(text));
 }
 
 int request_fail_with(struct api_request *r, int code, const char *format, ...)

@@ -26,6 +26,7 @@ void request_answer_cached(struct api_request *r, struct bytes *json);
 void request_drop_held(struct api_request *r); /* frees the response that waited for its confirmation, if any */
 void request_abort(struct api_request *r);     /* the server is closing; also of a stream */
 void request_fail(struct api_request *r);      /* from r->failure */
+void request_advise(struct api_request *r, struct slice text); /* a warning that is sent even if the request fails */
 int request_fail_with(struct api_request *r, int code, const char *format, ...) PRINTF_ARGS(3, 4);
 /* 429. Nothing was done, so the client may repeat the request in a second. */
 void request_fail_crowded(struct api_request *r, enum limit which);

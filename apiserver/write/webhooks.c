@@ -173,7 +173,7 @@ static int take_response(struct api_request *r, struct hook *h, const struct web
     struct json_iterator i = json_iterate(a->warnings);
     while (json_next(&i))
         if (json_string(i.value).size > 0)
-            strict_note(&r->notes, mem_slice_dup(json_string(i.value)));
+            request_advise(r, json_string(i.value));
     for (i = json_iterate(a->annotations); json_next(&i) && i.position <= ANNOTATIONS_MAX;) {
         char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name_of(h)), SLICE_ARGS(i.key));
         if (json_string(i.value).size > 0)

@@ -422,6 +422,7 @@ static enum stage_end prepare(struct api_request *r)
     facts_make(r);
     strict_release(&r->strict);
     strict_release(&r->notes);
+    strict_release(&r->advice);
     w->hooks = NULL;
     w->binding = NULL;
     w->creating = is_new(w);
@@ -468,6 +469,7 @@ static enum stage_end change(struct api_request *r)
         return STAGE_REFUSED;
     strict_release(&r->strict); /* a conversion repeats this stage */
     strict_release(&r->notes);
+    strict_release(&r->advice);
     buf_reset(&w->result.bytes);
     w->result.answer_status = false;
     w->result.draft = NULL;

@@ -241,7 +241,7 @@ bool claim_is_taken(const struct allocator *a, const char *key);
  * denial, and also an error if conversion_waits or view_waits is due. */
 void review_make(struct api_request *r, struct json_doc *d, struct review *ret); /* it lives as long as `d` */
 bool review_is_of_bindings(const struct api_request *r); /* admission sees the resource `bindings` */
-bool policies_possible(const struct api_request *r); /* false: no validating policy can apply */
+bool policies_possible(const struct api_request *r);     /* false: no validating policy can apply */
 int policies_check(struct api_request *r);
 
 /* webhooks.c: two stages. The first is pure: it applies policies and patches, and finds the webhooks that are due. The

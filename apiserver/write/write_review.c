@@ -259,7 +259,7 @@ int policies_check(struct api_request *r)
 
     const bool waits = versions_wait(&r->write->versions) || r->write->lacks != NULL || r->write->left.exceeded;
     for (size_t i = 0; !waits && i < notes.count; i++)
-        strict_note(&r->notes, mem_strdup(notes.texts[i]));
+        request_advise(r, slice_str(notes.texts[i]));
     r->notes.dropped += waits ? 0 : notes.dropped;
     strict_release(&notes);
     return waits ? ERR_UNAVAILABLE : code;

@@ -795,7 +795,8 @@ static void policies_see_the_body_that_takes_effect(void **state)
 {
     RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
         {"POST " NS "/pods", PLAIN_POD, 201, ""}, ON_PODS("CREATE", "pods/binding", "object.target.name == ~good~"),
-        {"POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'good','name':'bad'}}", 422, "denied"},
+        {"POST " NS "/pods/p/binding", "{'metadata':{'name':'p'},'target':{'name':'good','name':'bad'}}", 422,
+         "denied"},
         DROP,
 
         ON_PODS("CREATE", "pods/eviction", "object.deleteOptions.gracePeriodSeconds > 0"),
@@ -821,6 +822,21 @@ static void a_patch_must_keep_the_identity(void **state)
         MAKE_CHANGERS(HOOK("move", "/move", "")), {DRY, MAP("n", ""), 201, "Warning: does not match the namespace"});
 }
 
+static void a_refusal_has_the_warnings_of_admission(void **state)
+{
+    struct fixture *f = *state;
+    static const struct http_client_ops ops = {start, cancel};
+    struct script s = {.d = &f->d};
+    f->d.env.http = (struct http_client){&ops, &s};
+    deferred_init(&s.answer, answer_all);
+    RUN(f, {"POST " MAPS, MAP("m", ""), 201, ""}, MAKE_JUDGES(HOOK("warn", "/warn", "") "," HOOK("no", "/no", "")),
+        {"PUT " MAPS "/m", MAP("m", "'a':'1'"), 400, "Warning: think twice"}, DROP_JUDGES,
+
+        MAKE(MAPS_RULE ",'validations':[{'expression':'false'}]"),
+        {"POST " BINDINGS, "{'metadata':{'name':'b'},'spec':{'policyName':'p','validationActions':['Warn']}}", 201, ""},
+        {"POST " MAPS, MAP("m", ""), 409, "Warning: Validation failed"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -841,6 +857,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bindings_are_a_resource_of_their_own, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_see_the_body_that_takes_effect, setup, teardown),
         cmocka_unit_test_setup_teardown(a_patch_must_keep_the_identity, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_refusal_has_the_warnings_of_admission, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
