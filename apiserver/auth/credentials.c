@@ -64,9 +64,10 @@ static int of_issuers(const struct token_question *q, struct user *ret, struct e
 static int of_webhook(const struct token_question *q, struct user *ret, struct err *why)
 {
     struct apiserver *a = q->r->api;
-    if (a->token_webhook == NULL || !q->is_ours)
+    const struct token_audiences audiences = {a->audiences, q->audiences};
+    if (a->token_webhook == NULL)
         return ERR_NOT_FOUND;
-    return token_webhook(a->token_webhook, q->settings->token_webhook_version, q->token, a->audiences, &q->r->asked,
+    return token_webhook(a->token_webhook, q->settings->token_webhook_version, q->token, audiences, &q->r->asked,
                          q->r->doc, ret, why);
 }
 

@@ -7,28 +7,38 @@
 #include "common/encoding/json.h"
 #include "common/separated.h"
 
-void token_review_make(const char *version, struct slice token, const char *audiences, struct buf *out)
+void token_review_make(const char *version, struct slice token, struct token_audiences audiences, struct buf *out)
 {
     buf_printf(out,
                "{\"kind\":\"TokenReview\",\"apiVersion\":\"authentication.k8s.io/%s\",\"spec\":{\"token\":", version);
     json_print_string(token, out);
-    buf_append_str(out, ",\"audiences\":[");
-    for (struct slice rest = slice_str(audiences); rest.size > 0;) {
+    buf_append_str(out, ",\"audiences\":");
+    if (json_size(audiences.wanted) > 0) {
+        json_print(audiences.wanted, out);
+        buf_append_str(out, "}}");
+        return;
+    }
+
+    buf_append_char(out, '[');
+    for (struct slice rest = slice_str(audiences.own); rest.size > 0;) {
         json_print_string(slice_cut(&rest, ','), out);
         buf_append_str(out, rest.size > 0 ? "," : "");
     }
     buf_append_str(out, "]}}");
 }
 
-static bool is_for(const struct json *returned, const char *audiences)
+/* A server that returns no audiences is not aware of them, and speaks only for ours. */
+static bool is_for(const struct json *returned, struct token_audiences audiences)
 {
-    for (struct json_iterator i = json_iterate(returned); json_next(&i);)
-        if (separated_has(slice_str(audiences), ',', json_string(i.value)))
+    const bool is_aware = json_size(returned) > 0, names_some = json_size(audiences.wanted) > 0;
+    for (struct json_iterator i = json_iterate(is_aware ? returned : audiences.wanted); json_next(&i);)
+        if (is_aware && names_some ? json_has_slice(audiences.wanted, json_string(i.value))
+                                   : separated_has(slice_str(audiences.own), ',', json_string(i.value)))
             return true;
-    return json_size(returned) == 0; /* the server is not audience-aware */
+    return !is_aware && !names_some;
 }
 
-int token_review_read(struct slice answer, const char *audiences, struct json_doc *d, struct user *ret,
+int token_review_read(struct slice answer, struct token_audiences audiences, struct json_doc *d, struct user *ret,
                       struct err *reterr)
 {
     struct json *review = NULL;
@@ -38,10 +48,12 @@ int token_review_read(struct slice answer, const char *audiences, struct json_do
     struct slice error = json_string_at(review, "status.error");
     if (!json_bool_at(review, "status.authenticated", false))
         return error.size == 0 ? ERR_NOT_FOUND : err_set(reterr, ERR_UNAUTHORIZED, "%.*s", SLICE_ARGS(error));
-    if (!is_for(json_at(review, "status.audiences"), audiences))
+    const struct json *returned = json_at(review, "status.audiences");
+    if (!is_for(returned, audiences))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
     struct user u = {.name = json_string_at(about, "username"),
                      .uid = json_string_at(about, "uid"),
+                     .audiences = json_size(returned) > 0 ? returned : NULL,
                      .extra = json_type(extra) == JSON_OBJECT && json_size(extra) > 0 ? extra : NULL};
     if (u.name.size == 0)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: the webhook returned no user name");
@@ -55,7 +67,7 @@ int token_review_read(struct slice answer, const char *audiences, struct json_do
     return 0;
 }
 
-int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audiences,
+int token_webhook(struct webhook *w, const char *version, struct slice token, struct token_audiences audiences,
                   struct pending_webhooks *asked, struct json_doc *d, struct user *ret, struct err *reterr)
 {
     struct buf review = {0};

@@ -290,6 +290,8 @@ static void only_google_may_omit_its_scheme(UNUSED void **state)
     json_doc_free(d);
 }
 
+#define OURS ((struct token_audiences){.own = "us"})
+
 static void test_token_reviews(void **state)
 {
     static const struct {
@@ -314,13 +316,13 @@ static void test_token_reviews(void **state)
         struct err why;
         buf_reset(&json);
         buf_printf(&json, "{\"status\":%s}", cases[i].status);
-        int code = token_review_read(buf_slice(&json), "us", d, &u, &why);
+        int code = token_review_read(buf_slice(&json), OURS, d, &u, &why);
         told(code, &u, &why, &text);
         expect_text(cases[i].status, &text, cases[i].who);
         json_doc_free(d);
     }
     buf_reset(&json);
-    token_review_make("v1beta1", SLICE("a\"b"), "us", &json);
+    token_review_make("v1beta1", SLICE("a\"b"), OURS, &json);
     assert_string_equal(json.data,
                         "{\"kind\":\"TokenReview\",\"apiVersion\":\"authentication.k8s.io/v1beta1\",\"spec\":{"
                         "\"token\":\"a\\\"b\",\"audiences\":[\"us\"]}}");
@@ -341,7 +343,7 @@ static void test_many_groups(void **state)
         for (size_t n = 0; n < counts[i]; n++)
             buf_printf(&json, "%s\"group-%zu\"", n > 0 ? "," : "", n);
         buf_append_str(&json, "]}}}");
-        int code = token_review_read(buf_slice(&json), "us", d, &u, NULL);
+        int code = token_review_read(buf_slice(&json), OURS, d, &u, NULL);
         assert_int_equal(code, counts[i] < USER_GROUPS_MAX ? 0 : ERR_UNAUTHORIZED);
         for (size_t n = 0; code == 0 && n < counts[i]; n++) {
             char name[32];
@@ -719,7 +721,7 @@ static void an_unreachable_authenticator_admits_no_token(UNUSED void **state)
     expect_text("a webhook that is down", &text, "401");
 
     struct user u; /* of a caller that cannot wait for a webhook */
-    assert_int_equal(token_webhook(NULL, "v1", SLICE("hook"), "us", NULL, NULL, &u, NULL), ERR_UNAUTHORIZED);
+    assert_int_equal(token_webhook(NULL, "v1", SLICE("hook"), OURS, NULL, NULL, &u, NULL), ERR_UNAUTHORIZED);
 
     world_end(&w);
     buf_release(&text);
@@ -807,6 +809,27 @@ static void signed_claims_must_be_base64(UNUSED void **state)
     json_doc_free(d);
 }
 
+static void a_review_for_another_audience(UNUSED void **state)
+{
+#define JANE(rest) SLICE("{\"status\":{\"authenticated\":true,\"user\":{\"username\":\"jane\"}" rest "}}")
+    struct json_doc *d = json_doc_new();
+    struct json *wanted = json_new_array(d);
+    const struct token_audiences vault = {"us", wanted};
+    struct buf review = {0};
+    struct user u;
+    json_append(wanted, json_new_str(d, "vault"));
+
+    token_review_make("v1", SLICE("t"), vault, &review);
+    assert_non_null(strstr(review.data, "\"audiences\":[\"vault\"]}}"));
+    assert_ok(token_review_read(JANE(",\"audiences\":[\"vault\"]"), vault, d, &u, NULL));
+    assert_true(json_equal(u.audiences, wanted));
+    assert_int_equal(token_review_read(JANE(",\"audiences\":[\"us\"]"), vault, d, &u, NULL), ERR_UNAUTHORIZED);
+    assert_int_equal(token_review_read(JANE(""), vault, d, &u, NULL), ERR_UNAUTHORIZED);
+
+    buf_release(&review);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -828,6 +851,7 @@ int main(void)
         cmocka_unit_test(test_anonymous),
         cmocka_unit_test(test_reload),
         cmocka_unit_test(test_times_and_distributed_groups),
+        cmocka_unit_test(a_review_for_another_audience),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
