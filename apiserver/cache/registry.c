@@ -70,6 +70,8 @@ static size_t take_group(struct registry *r, size_t n, const struct kind **other
     return n;
 }
 
+static bool is_listed(const struct registry_entry *e) { return !e->hidden && !e->custom->is_unlisted; }
+
 static void list_kinds(struct registry *r)
 {
     const struct kind *const *built_in = kinds_all();
@@ -81,7 +83,7 @@ static void list_kinds(struct registry *r)
     for (size_t i = 0; (m = map_next(&r->definitions, &i)) != NULL;) {
         const struct defined *d = m->value;
         for (size_t k = 0; k < d->count; k++)
-            if (!d->entries[k]->hidden)
+            if (is_listed(d->entries[k]))
                 others[count++] = d->entries[k]->kind;
     }
     qsort(others, count, sizeof *others, by_group);
@@ -194,7 +196,7 @@ static char *version_key(struct slice group, struct slice version)
 
 static void count_version(struct registry *r, const struct registry_entry *e, bool served)
 {
-    if (e->hidden)
+    if (!is_listed(e))
         return;
     char *key = version_key(slice_str(e->kind->group), slice_str(e->kind->version));
     map_count(&r->versions, slice_str(key), served);

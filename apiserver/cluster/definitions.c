@@ -137,16 +137,20 @@ static void take_names(struct definitions *s, struct defined *d, const struct js
 static void serve(struct definitions *s, struct slice name, struct defined *d, const struct json *tree)
 {
     const bool established = custom_condition(tree, "Established");
+    const bool served = established || custom_condition(tree, "NamesAccepted"); /* as with an invalid CA bundle */
     const bool has_own_names = custom_served_names(tree) == json_at(tree, "spec.names");
-    char *version = !established ? NULL
-                                 : mem_printf("%.*s %" PRId64 "%s%s", SLICE_ARGS(json_string_at(tree, "metadata.uid")),
-                                              json_int_at(tree, "metadata.generation", 0),
-                                              has_own_names ? "" : d->words, has_own_names ? "" : d->kinds);
+    char *version = !served ? NULL
+                            : mem_printf("%.*s %" PRId64 " %d%s%s", SLICE_ARGS(json_string_at(tree, "metadata.uid")),
+                                         json_int_at(tree, "metadata.generation", 0), established,
+                                         has_own_names ? "" : d->words, has_own_names ? "" : d->kinds);
     bool same = version == NULL ? d->version == NULL : d->version != NULL && strcmp(version, d->version) == 0;
-    if (!same)
-        registry_define(s->api->registry, name, established ? custom_kinds_new(tree) : NULL);
-    if (!same)
+    if (!same) {
+        struct custom_kinds *kinds = served ? custom_kinds_new(tree) : NULL;
+        if (kinds != NULL)
+            kinds->is_unlisted = !established;
+        registry_define(s->api->registry, name, kinds);
         d->warning_due = json_size(json_at(tree, "spec.versions")) > CRD_VERSIONS_MAX;
+    }
     mem_free(d->version);
     d->version = version;
 }

@@ -15,6 +15,7 @@ struct custom_kind {
 /* Reference-counted. It owns its parts. */
 struct custom_kinds {
     unsigned references;
+    bool is_unlisted; /* the CRD is not established: its objects are served, but discovery omits them */
     struct arena arena;
     struct json_doc *doc; /* memory for the webhook's clientConfig; NULL: there is none */
     size_t stored, count; /* stored: index of the storage version */

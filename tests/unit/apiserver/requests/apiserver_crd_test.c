@@ -243,10 +243,12 @@ static void the_status_follows_the_bundle_and_the_names(void **state)
          "'webhook':{'conversionReviewVersions':['v1'],'clientConfig':{'url':'https://a','caBundle':'Cg=='}}}}}",
          201, ""},
         {"GET " CRD, "", 200, "'reason':'InvalidCABundle'"},
-        {"GET " TABS, "", 404, ""},
+        {"POST " TABS, TAB("early", ""), 201, ""},
+        {"GET /apis/example.com/v1", "", 404, ""},
         {"PATCH " CRD, "{'spec':{'conversion':null,'names':{'shortNames':null,'categories':null}}}", 200, ""},
         {"GET " CRD, "", 200, "'acceptedNames':{'plural':'tabs','singular':'tab','kind':'Tab','listKind':'TabList'}"},
-        {"GET " TABS, "", 200, ""},
+        {"GET " TABS, "", 200, "'name':'early'"},
+        {"GET /apis/example.com/v1", "", 200, "'name':'tabs'"},
     };
     expect_settled(*state, rows, ARRAY_LEN(rows));
 }
