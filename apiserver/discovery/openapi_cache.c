@@ -21,7 +21,7 @@ struct document {
     char *name;
     struct openapi_text text; /* without bytes while it is being built */
     uint64_t sources, build;  /* build: the number of the build that has made it */
-    struct list waiting;      /* of answer_wait */
+    struct list waiting;      /* requests, by answer_wait */
     struct list link;         /* entry in `recent`, unless it is permanent or being built */
 };
 
@@ -294,6 +294,14 @@ static void build_finish(struct build *b, struct list *woken)
     b->document = NULL;
 }
 
+/* The index waits for each built-in version in turn. These are built only once, so such restarts need no limit. */
+static void resume(struct api_request *r, const struct build *b)
+{
+    if (!is_v2(b) && is_permanent(b))
+        r->restarts = 0;
+    request_restart(r, 0);
+}
+
 /* A request that starts again may replace the document, so the list of requests is no longer the document's. */
 static void wake_waiting(struct build *b)
 {
@@ -303,14 +311,14 @@ static void wake_waiting(struct build *b)
     while (!list_empty(&woken)) {
         struct api_request *r = LIST_FIRST(&woken, struct api_request, answer_wait.link);
         list_remove(&r->answer_wait.link);
-        request_restart(r, 0);
+        resume(r, b);
     }
 }
 
 static void build_done(struct api_request *r, void *data)
 {
     wake_waiting(data);
-    request_restart(r, 0);
+    resume(r, data);
 }
 
 static void build_release(void *data)

@@ -2,6 +2,7 @@
  * and then lets the batch run. */
 #include "tests/support/api/api_expect.h"
 
+#include "apiserver/request/request.h"
 #include "common/encoding/gzip.h"
 
 #define MAPS "/api/v1/namespaces/default/configmaps"
@@ -492,6 +493,23 @@ static void the_type_check_has_a_budget(void **state)
     expect(f, "GET " POLICIES "/p", "", 200, "the policy is too large");
 }
 
+static void a_cold_openapi_index_uses_up_no_restarts(UNUSED void **state)
+{
+    struct client first = {.status = 0}, second = {.status = 0};
+    pool.holds = true;
+    begin(&first, "GET /openapi/v3", "", 0);
+    begin(&second, "GET /openapi/v3", "", 0);
+    while (!first.answered && !second.answered) {
+        assert_in_range(((const struct api_request *)first.x.data)->restarts, 0, 2);
+        assert_in_range(((const struct api_request *)second.x.data)->restarts, 0, 2);
+        release_one();
+    }
+
+    release_all();
+    assert_answer(&first, 200, "apis/apps/v1");
+    assert_answer(&second, 200, "apis/apps/v1");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -511,6 +529,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(workers_shape_responses, setup_two, teardown),
         cmocka_unit_test_setup_teardown(slow_work_leaves_the_loop_and_a_worker, setup_two, teardown),
         cmocka_unit_test_setup_teardown(the_type_check_has_a_budget, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(a_cold_openapi_index_uses_up_no_restarts, setup_two, teardown),
     };
     return RUN_TESTS(tests);
 }
