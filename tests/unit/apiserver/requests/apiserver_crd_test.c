@@ -336,6 +336,37 @@ static void invalid_utf8_is_replaced(void **state)
     client_release(&c);
 }
 
+static void a_new_crd_does_not_wait_for_the_deletion_of_another(void **state)
+{
+#define VERSION_KEY "\"resourceVersion\":\""
+    enum { OBJECTS = 200 };
+    struct fixture *f = *state;
+    struct client watch = {.status = 0}, deletion = {.status = 0};
+    struct json_doc *d = json_doc_new();
+    struct json *crd = NULL;
+    define(f, 201, OPEN, "");
+    for (int i = 0; i < OBJECTS; i++)
+        expect(f, "POST " TABS, "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'generateName':'t'}}", 201,
+               "");
+    client_send(f, &watch, "GET " TABS "?watch=1", NULL, NULL, SLICE(""));
+
+    client_hand(f->api, &deletion, "DELETE " CRDS "/tabs.example.com", NULL, NULL, SLICE(""));
+    while (strstr(watch.answer.data, "DELETED") == NULL)
+        assert_true(direct_step(&f->d, UINT64_MAX));
+    expect(f, "POST " CRDS, NAMED("example.org", "news", "New"), 201, "");
+    direct_run_ms(&f->d, 1000);
+
+    /* Each deletion takes a revision, and the new CRD's last one has established it. */
+    const int64_t began = strtoll(strstr(deletion.answer.data, VERSION_KEY) + strlen(VERSION_KEY), NULL, 10);
+    expect(f, "GET /apis/example.org/v1/news", "", 200, "");
+    assert_int_equal(ask(f, "GET " CRDS "/news.example.org", "", d, &crd), 200);
+    assert_in_range(strtoll(json_string_at(crd, "metadata.resourceVersion").data, NULL, 10) - began, 1, OBJECTS / 2);
+
+    json_doc_free(d);
+    client_release(&watch);
+    client_release(&deletion);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +388,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_status_is_written_although_the_root_is_invalid, setup, teardown),
         cmocka_unit_test_setup_teardown(a_status_write_owns_only_the_status, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_utf8_is_replaced, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_new_crd_does_not_wait_for_the_deletion_of_another, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

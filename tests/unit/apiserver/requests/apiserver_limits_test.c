@@ -436,6 +436,33 @@ static void attempts_keep_nothing(void **state)
     buf_release(&patch);
 }
 
+static void a_deletecollection_keeps_no_trees(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {.status = 0};
+    struct buf data = {0};
+    for (int i = 0; i < 2000; i++)
+        buf_printf(&data, "%s\"k%d\":\"\"", i > 0 ? "," : "", i);
+    for (int i = 0; i < 100; i++) {
+        char *body = mem_printf("{\"metadata\":{\"name\":\"m%d\"},\"data\":{%s}}", i, data.data);
+        assert_int_equal(ask(f, "POST " MAPS, body, NULL, NULL), 201);
+        mem_free(body);
+    }
+
+    const size_t before = heap_bytes();
+    size_t peak = before;
+    client_hand(f->api, &c, "DELETE " MAPS, NULL, NULL, SLICE(""));
+    while (!c.answered) {
+        peak = MAX(peak, heap_bytes());
+        assert_true(direct_step(&f->d, UINT64_MAX));
+    }
+    assert_int_equal(c.status, 200);
+    assert_in_range(peak - before, 0, 16 << 20); /* all trees together take 50 MiB */
+
+    client_release(&c);
+    buf_release(&data);
+}
+
 static void generate_attempts(void **state)
 {
     struct fixture *f = *state;
@@ -686,6 +713,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(watch_ring_age, setup, teardown),
         cmocka_unit_test_setup_teardown(update_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(attempts_keep_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_deletecollection_keeps_no_trees, setup, teardown),
         cmocka_unit_test_setup_teardown(generate_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(fresh_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(warnings, setup, teardown),
