@@ -91,6 +91,10 @@ static void sick_master(void **state UNUSED)
         check(&f, cases[i].text, "h3");
     }
 
+    (void)err_set(&f.api, ERR_TIMEOUT, "the load balancer has chosen h2");
+    f.checks[1] = cases[0].check;
+    check(&f, cases[0].text, "h3");
+
     f.masters.list[1].is_leaderless = true;
     check(&f, "h2 is cut off from the leader", "h3");
     json_doc_free(f.d);

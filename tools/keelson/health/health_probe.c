@@ -175,7 +175,8 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
             ret->rotation = json_new_object(ret->d); /* it was interrupted between its two objects */
     }
     ret->now_s = time(NULL);
-    if (c->installed && c->masters > 0 && ret->api.code == 0)
+    /* The load balancer may have chosen a sick master. */
+    if (c->installed && c->masters > 0 && (ret->api.code == 0 || ret->api.code == ERR_TIMEOUT))
         master_checks_collect(c, ret);
     if (c->masters > 0 && ret->store.code == 0)
         encryption_collect(c, ret);

@@ -410,14 +410,14 @@ void verdict_give(const struct health_probe *f, const struct verdict *v)
 {
     const bool store_works = judge_store(f, v);
     verdict_on_work(f, v);
+    for (size_t i = 0; i < f->masters.count && (store_works || f->api.code == 0); i++)
+        judge_processes(f->masters.list[i].name, &f->checks[i], v);
     if (f->api.code != 0) {
         if (store_works) /* otherwise it is only a consequence */
             report(v, mem_printf("the API does not respond: %s", f->api.message),
                    mem_printf("on %s: keelson logs apiserver", f->host));
         return;
     }
-    for (size_t i = 0; i < f->masters.count; i++)
-        judge_processes(f->masters.list[i].name, &f->checks[i], v);
     verdict_on_nodes(f, v);
     judge_reports(f, v);
     judge_node_reports(f, v);
