@@ -15,10 +15,11 @@
 #include "tools/keelson/install/node_labels.c"
 #include "tools/keelson/manifests/objects.c"
 #include "tools/keelson/migrate/tidy.c"
+#include "tools/keelson/pki/rotation_phases.c"
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/requests.c"
 #include "tools/keelson/undo/write.c"
-#include "tools/keelson/upgrade/upgrade.c"
+#include "tools/keelson/upgrade/turn.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_try_lock,
@@ -36,6 +37,7 @@ UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, clus
          undo_has_original_status, undo_hold, undo_is_due, undo_is_present, undo_list_pods, undo_overlay,
          undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume, undo_retain_meanwhile, unit_stop,
          volume_is_released, volume_is_retained, undo_confirm_claim);
+UNLINKED(procedure_run);
 UNLINKED(cluster_load, kubeadm_await, kubeadm_read, path_replace, static_pod_file);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
@@ -125,7 +127,7 @@ static void only_one_master_gets_the_upgrade_lease(void **state)
     expect(*state, "POST " LEASES, "{'metadata':{'name':'" LEASE "'}}", 201, "");
 
     before_next_write(key, "{'spec':{'holderIdentity':'h2'}}");
-    assert_int_equal(upgrade_lease_acquire(world.api, &own, 1, &world.why), ERR_TIMEOUT);
+    assert_int_equal(turn_take(&(struct turn){.c = &own, .api = world.api}, &world.why), STEP_WAITS);
     assert_stored(*state, key, "h2");
 }
 

@@ -1,8 +1,6 @@
 /* keelson pki rotate-ca: rotates a cluster's CAs without downtime (pki/rotation.h). This process only publishes
  * the step that each host should take, and waits for it: one master at a time, then all nodes. The progress is
- * stored in the cluster, so the command can be resumed at any time on any master.
- *
- *   create new CAs ──▶ trust ──▶ issue ──(users fetch new kubeconfigs)──▶ --finish: alone ──▶ done */
+ * stored in the cluster, so the command can be resumed at any time on any master. pki/rotation_phases.c has the order. */
 #include "common/base.h"
 #include "tools/keelson/pki/rotation.h"
 
@@ -17,6 +15,7 @@
 #include "common/crypto/pki_request.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/pki/rotation_phases.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/state/files.h"
@@ -24,7 +23,6 @@
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
-#define WAIT_S 300 /* without progress; a node of an older release polls only once a minute */
 #define KUBELETS_SECTION "see \"Clusters with kubelets\" in docs/security.md"
 #define NAMED_MAX 200
 #define LOOKS 4 /* retries for masters that do not respond */
@@ -38,11 +36,20 @@ static const char binding[] =
     "\"Group\",\"name\":\"system:nodes\"}]}";
 
 struct rotation {
+    struct procedure procedure;
     const struct cluster *c;
     struct api *api;
     struct members_state masters;
     struct json_doc *d;
     struct json *data; /* the ConfigMap's data, as last read; NULL: there is none */
+    bool force;
+
+    size_t master;  /* the one that takes the current step */
+    bool has_asked; /* it; a witness's report takes the place of its instructions */
+    unsigned nodes_done;
+
+    struct json_doc *judged;   /* the objects that the last step deletes, as they were before it */
+    struct json *secret, *map; /* NULL: absent */
 };
 
 /* --- the ConfigMap --- */
@@ -121,11 +128,13 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
 }
 
 /* The Secret is created first and only once. A rerun continues with the existing one. */
-static int make_secret(struct rotation *e, struct json_doc *d, struct err *reterr)
+static int create_secret(struct rotation *e, struct err *reterr)
 {
+    struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d), *secret = json_new_object(d), *response;
     struct buf sealed = {0};
     int rv = 0;
+    (void)printf("creating new CAs\n");
     for (size_t i = 0; rv == 0 && rotation_ca(i, NULL) != NULL; i++)
         rv = make_one(e->c, i, d, all, reterr);
     if (rv == 0)
@@ -137,19 +146,17 @@ static int make_secret(struct rotation *e, struct json_doc *d, struct err *reter
         rv = status == 409 ? 0 : api_result(status, reterr);
     }
     buf_release(&sealed);
+    json_doc_free(d);
     return rv;
 }
 
-static int begin(struct rotation *e, struct err *reterr)
+static int create_record(struct rotation *e, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
     char hash[PKI_HASH_TEXT];
-    (void)printf("creating new CAs\n");
-    int rv = make_secret(e, d, reterr);
-    if (rv == 0)
-        rv = api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr),
-                        reterr);
+    int rv =
+        api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr), reterr);
     if (rv == 0)
         rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
     if (rv == 0)
@@ -224,32 +231,40 @@ static int poll_witness(const struct rotation *e, const char *host, enum rotatio
     return rv;
 }
 
-static int master_advance(struct rotation *e, const struct member_state *m, enum rotation_step step, struct err *reterr)
+static int ask_master(struct rotation *e, const struct member_state *m, enum rotation_step step, struct err *reterr)
 {
-    const char *host = m->name;
-    const uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
     int rv = 0;
-    if (step_at(e, "done.", host) >= step)
-        return 0;
     if (m->witness)
-        rv = ask_witness(e, host, step, reterr);
-    else if (step_at(e, "master.", host) < step)
-        rv = set_step(e, "master.", host, step, reterr);
-    if (rv == 0 && strcmp(host, e->c->host) == 0)
-        rv = rotation_follow(e->c, reterr);
-    while (rv == 0 && (!m->witness || (rv = poll_witness(e, host, step, reterr)) == 0) &&
-           (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
-        if (monotonic_ms() > end_ms)
-            rv = err_set(reterr, ERR_TIMEOUT,
-                         "the master %s has not completed this step after %d minutes: check keelson logs keeper there, "
-                         "then run this command again to resume",
-                         host, WAIT_S / 60);
-        sleep_ms(1000);
+        rv = ask_witness(e, m->name, step, reterr);
+    else if (step_at(e, "master.", m->name) < step)
+        rv = set_step(e, "master.", m->name, step, reterr);
+    return rv == 0 && strcmp(m->name, e->c->host) == 0 ? rotation_follow(e->c, reterr) : rv;
+}
+
+static int advance_masters(struct rotation *e, enum rotation_step step, struct err *reterr)
+{
+    const struct member_state *m = &e->masters.list[e->master];
+    if (step_at(e, "done.", m->name) >= step) {
+        if (e->has_asked)
+            (void)printf("  %s\n", m->name);
+        e->has_asked = false;
+        return ++e->master < e->masters.count ? STEP_ADVANCES : 0;
     }
+
+    int rv = e->has_asked ? 0 : ask_master(e, m, step, reterr);
+    e->has_asked = true;
+    if (rv == 0 && m->witness)
+        rv = poll_witness(e, m->name, step, reterr);
     if (rv == 0)
-        (void)printf("  %s\n", host);
-    (void)fflush(stdout);
-    return rv;
+        rv = read_data(e, reterr);
+    if (rv != 0 || step_at(e, "done.", m->name) >= step)
+        return rv != 0 ? rv : STEP_ADVANCES;
+
+    (void)err_set(reterr, ERR_TIMEOUT,
+                  "the master %s has not completed this step after %d minutes: check keelson logs keeper there, "
+                  "then run this command again to resume",
+                  m->name, ROTATION_WAIT_S / 60);
+    return STEP_WAITS;
 }
 
 /* --- nodes --- */
@@ -294,29 +309,29 @@ static int look_at_nodes(const struct rotation *e, enum rotation_step step, stru
     return api_result(status, reterr);
 }
 
-static int nodes_advance(struct rotation *e, enum rotation_step step, struct err *reterr)
+static int advance_nodes(struct rotation *e, enum rotation_step step, struct err *reterr)
 {
     struct nodes_seen now;
-    uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
-    int rv = rotation_step_of(json_string_at(e->data, "nodes")) < step
-                 ? set_data(e, "nodes", rotation_step_name(step), reterr)
-                 : 0;
-    for (unsigned printed = 0; rv == 0 && (rv = look_at_nodes(e, step, &now, reterr)) == 0;) {
-        if (now.done > printed) {
-            (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
-            (void)fflush(stdout);
-            printed = now.done;
-            end_ms = monotonic_ms() + WAIT_S * 1000ULL;
-        }
-        if (now.behind == 0)
-            break;
-        if (monotonic_ms() > end_ms)
-            rv = err_set(reterr, ERR_TIMEOUT,
-                         "these nodes have not completed this step after %d minutes: %s. Check keelson logs keeper "
-                         "there and upgrade hosts of an older release, then run this command again to resume",
-                         WAIT_S / 60, now.names);
-        sleep_ms(1000);
+    int rv = 0;
+    if (rotation_step_of(json_string_at(e->data, "nodes")) < step) {
+        rv = set_data(e, "nodes", rotation_step_name(step), reterr);
+        json_set_str(e->d, e->data, "nodes", rotation_step_name(step));
     }
+    if (rv == 0)
+        rv = look_at_nodes(e, step, &now, reterr);
+    if (rv == 0 && now.done > e->nodes_done) {
+        (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
+        e->nodes_done = now.done;
+        return STEP_ADVANCES;
+    }
+    if (rv == 0 && now.behind > 0) {
+        (void)err_set(reterr, ERR_TIMEOUT,
+                      "these nodes have not completed this step after %d minutes: %s. Check keelson logs keeper "
+                      "there and upgrade hosts of an older release, then run this command again to resume",
+                      ROTATION_WAIT_S / 60, now.names);
+        return STEP_WAITS;
+    }
+
     if (rv == 0 && now.away > 0 && step != ROTATION_ALONE)
         (void)printf("  not Ready, and will catch up when they return: %s\n", now.names);
     else if (rv == 0 && now.away > 0)
@@ -359,32 +374,20 @@ static int check_kubelets(const struct rotation *e, bool finishes, bool force, s
 
 /* --- steps --- */
 
-static int all_hosts_advance(struct rotation *e, enum rotation_step step, const char *what, struct err *reterr)
+static void announce(struct rotation *e, enum rotation_step step)
 {
-    int rv = 0;
-    (void)printf("%s\n", what);
-    (void)fflush(stdout);
-    for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
-        rv = master_advance(e, &e->masters.list[i], step, reterr);
-    return rv == 0 ? nodes_advance(e, step, reterr) : rv;
+    static const char *const titles[] = {[ROTATION_TRUST] = "1 of 3: hosts trust both the old and the new CAs",
+                                         [ROTATION_ISSUE] = "2 of 3: hosts get certificates from the new CAs",
+                                         [ROTATION_ALONE] = "3 of 3: hosts trust only the new CAs"};
+    e->master = e->nodes_done = 0;
+    (void)printf("%s\n", titles[step]);
 }
 
-static int rotate_all(struct rotation *e, struct err *reterr)
+static int note_time(struct rotation *e, struct err *reterr)
 {
     char now[TIME_TEXT_MAX];
-    int rv = e->data == NULL ? begin(e, reterr) : 0;
-    if (rv == 0)
-        rv = all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust both the old and the new CAs", reterr);
-    if (rv == 0) /* `keelson token` prints the new CA's hash on a master that has taken the next step */
-        rv = install_publish_ca(e->api, e->c, reterr);
-    if (rv == 0)
-        rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates from the new CAs", reterr);
-    if (rv == 0)
-        rv = install_publish_ca(e->api, e->c, reterr);
-    if (rv == 0 && json_get(e->data, "since") == NULL) {
-        time_format((int64_t)time(NULL) * 1000000, 0, now);
-        rv = set_data(e, "since", now, reterr);
-    }
+    time_format((int64_t)time(NULL) * 1000000, 0, now);
+    const int rv = set_data(e, "since", now, reterr);
     return rv == 0 ? read_data(e, reterr) : rv;
 }
 
@@ -443,32 +446,37 @@ static int drop(const struct rotation *e, const char *path, const struct json *j
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
-static int finish(struct rotation *e, bool force, struct err *reterr)
+static int check_renewed(struct rotation *e, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *secret = NULL, *map = NULL;
-    int rv = read_object(e, ROTATION_SECRETS "/" ROTATION_NAME, d, &secret, reterr);
+    int rv = read_object(e, ROTATION_SECRETS "/" ROTATION_NAME, e->judged, &e->secret, reterr);
     if (rv == 0)
-        rv = read_object(e, ROTATION_MAPS "/" ROTATION_NAME, d, &map, reterr);
-    if (rv == 0)
-        rv = may_finish(e, force, reterr);
-    if (rv == 0)
-        rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust only the new CAs", reterr);
-    if (rv == 0)
-        rv = install_publish_ca(e->api, e->c, reterr);
-    if (rv == 0)
-        rv = rotation_witness_clear(e->c, reterr);
-    if (rv == 0)
-        rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, secret, reterr);
-    if (rv == 0) /* deleted last: while it exists, a rerun resumes */
-        rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, map, reterr);
-    json_doc_free(d);
+        rv = read_object(e, ROTATION_MAPS "/" ROTATION_NAME, e->judged, &e->map, reterr);
+    return rv == 0 ? may_finish(e, e->force, reterr) : rv;
+}
 
-    if (rv == 0)
-        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n"
-                     "A new backup follows within a minute, unless backups are disabled. Older backups hold the keys "
-                     "of the old CAs, and a restore of one makes those CAs valid again.\n");
-    return rv;
+static int act(struct procedure *p, const struct phase_step *step, struct err *reterr)
+{
+    struct rotation *e = container_of(p, struct rotation, procedure);
+    switch ((enum rotation_action)step->action) {
+    case ROTATE_ANNOUNCE: announce(e, step->parameter); break;
+    case ROTATE_ADVANCE_MASTERS: return advance_masters(e, step->parameter, reterr);
+    case ROTATE_ADVANCE_NODES: return advance_nodes(e, step->parameter, reterr);
+    case ROTATE_CREATE_SECRET: return create_secret(e, reterr);
+    case ROTATE_CREATE_RECORD: return create_record(e, reterr);
+    case ROTATE_PUBLISH_CA: return install_publish_ca(e->api, e->c, reterr);
+    case ROTATE_NOTE_TIME: return note_time(e, reterr);
+    case ROTATE_CHECK_RENEWED: return check_renewed(e, reterr);
+    case ROTATE_CLEAR_WITNESSES: return rotation_witness_clear(e->c, reterr);
+    case ROTATE_DELETE_SECRET: return drop(e, ROTATION_SECRETS "/" ROTATION_NAME, e->secret, reterr);
+    case ROTATE_DELETE_RECORD: return drop(e, ROTATION_MAPS "/" ROTATION_NAME, e->map, reterr);
+    }
+    return 0;
+}
+
+static unsigned facts(const struct procedure *p)
+{
+    const struct json *data = container_of(p, struct rotation, procedure)->data;
+    return (data != NULL ? ROTATE_HAS_RECORD : 0u) | (json_get(data, "since") != NULL ? ROTATE_HAS_TIME : 0u);
 }
 
 /* Retries, because a busy master may miss a request. */
@@ -496,19 +504,26 @@ static int find_masters(struct rotation *e, struct err *reterr)
 static int rotate(const struct cluster *c, bool finishes, bool force, struct err *reterr)
 {
     struct tls *tls = NULL;
-    struct rotation e = {.c = c, .api = cluster_admin(c, &tls, reterr)};
+    struct rotation e = {.procedure = {.phases = rotation_phases, .act = act, .facts = facts},
+                         .c = c,
+                         .api = cluster_admin(c, &tls, reterr),
+                         .force = force,
+                         .judged = json_doc_new()};
     int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
     if (rv == 0)
         rv = read_data(&e, reterr);
     if (rv == 0)
         rv = check_kubelets(&e, finishes, force, reterr);
-    if (rv == 0 && finishes) {
-        rv = finish(&e, force, reterr);
-    } else if (rv == 0) {
-        rv = rotate_all(&e, reterr);
-        if (rv == 0)
-            print_next_steps(&e);
-    }
+    if (rv == 0)
+        rv = procedure_run(&e.procedure, finishes ? ROTATE_FINISH : ROTATE_RENEW, reterr);
+
+    if (rv == 0 && finishes)
+        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n"
+                     "A new backup follows within a minute, unless backups are disabled. Older backups hold the keys "
+                     "of the old CAs, and a restore of one makes those CAs valid again.\n");
+    else if (rv == 0)
+        print_next_steps(&e);
+    json_doc_free(e.judged);
     json_doc_free(e.d);
     api_close(e.api);
     tls_unref(tls);

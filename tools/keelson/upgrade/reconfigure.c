@@ -1,7 +1,4 @@
-/* Changes the settings of this host; see reconfigure.h.
- *
- *   note the processes ──▶ write the files ──▶ restart each ──ready──▶ done
- *                                                  └──exits, or is not ready──▶ the same with the old settings */
+/* Changes the settings of this host: the actions of change_phases (phases.h). */
 #include "common/base.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 
@@ -19,6 +16,8 @@
 #include "tools/keelson/install/node_labels.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/reserved.h"
+#include "tools/keelson/upgrade/phases.h"
+#include "tools/keelson/upgrade/turn.h"
 
 #define PREVIOUS_FILE "pids/settings.previous"
 #define PENDING_FILE "pids/reconfiguring" /* the processes that may not have the saved settings yet */
@@ -211,41 +210,6 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
     return rv;
 }
 
-/* Appends each process to `touched` before it restarts it. */
-static int switch_to(const struct cluster *from, const struct cluster *to, const char *names, struct buf *touched,
-                     struct err *reterr)
-{
-    int rv = generated_write(to, reterr);
-    if (rv == 0 && names_differ(from, to))
-        rv = issue_server_certificates(to, reterr);
-    if (rv == 0)
-        rv = cluster_save(to, reterr);
-    for (const struct process *p = processes; rv == 0 && p < processes + ARRAY_LEN(processes); p++) {
-        if (!list_has(names, slice_str(p->name)))
-            continue;
-        list_append(touched, slice_str(p->name));
-        rv = restart(from, to, p, reterr);
-    }
-    return rv;
-}
-
-/* Returns true if the host runs with its old settings again. `failure` gets that, or the second error, appended. */
-static bool switch_back(const struct cluster *c, const struct cluster *failed, const char *touched, struct err *failure)
-{
-    const struct err first = *failure;
-    struct buf unused = {0};
-    struct err why;
-    (void)printf("restoring the previous settings\n");
-    int rv = switch_to(failed, c, touched, &unused, &why);
-    if (rv == 0)
-        rv = update_objects(failed, c, &why);
-    (void)err_set(
-        failure, first.code, "%.300s; %s%.150s", first.message,
-        rv == 0 ? "the previous settings are restored" : "with the previous settings: ", rv == 0 ? "" : why.message);
-    buf_release(&unused);
-    return rv == 0;
-}
-
 /* --- the previous settings --- */
 
 int reconfigure_save(const struct cluster *c, const char *name, struct err *reterr)
@@ -290,26 +254,92 @@ void reconfigure_commit(const struct cluster *c) { state_remove(c, PREVIOUS_FILE
 
 /* --- a change --- */
 
+struct change {
+    struct procedure procedure;
+    const struct cluster *settings[2]; /* by the steps' parameter */
+    struct buf restarts[2];            /* the same; lists of processes */
+    unsigned facts;
+    bool has_turned_back;
+};
+
+static bool names(const struct buf *list, const char *name)
+{
+    return list->size > 0 && list_has(list->data, slice_str(name));
+}
+
+static unsigned facts(const struct procedure *p)
+{
+    const struct change *change = container_of(p, struct change, procedure);
+    return change->facts | (state_exists(change->settings[CHANGE_TO_OLD], PENDING_FILE) ? CHANGE_HAS_STALE : 0u);
+}
+
+static int write_files(struct change *change, unsigned to, struct err *reterr)
+{
+    change->has_turned_back = to == CHANGE_TO_OLD;
+    if (change->has_turned_back)
+        (void)printf("restoring the previous settings\n");
+
+    int rv = generated_write(change->settings[to], reterr);
+    if (rv == 0 && names_differ(change->settings[!to], change->settings[to]))
+        rv = issue_server_certificates(change->settings[to], reterr);
+    return rv == 0 ? cluster_save(change->settings[to], reterr) : rv;
+}
+
+/* The way back restarts the processes that were reached, and those that an earlier change has left stale. */
+static int restart_all(struct change *change, unsigned to, struct err *reterr)
+{
+    int rv = 0;
+    for (const struct process *process = processes; rv == 0 && process < processes + ARRAY_LEN(processes); process++) {
+        if (!names(&change->restarts[to], process->name))
+            continue;
+        if (!names(&change->restarts[CHANGE_TO_OLD], process->name))
+            list_append(&change->restarts[CHANGE_TO_OLD], slice_str(process->name));
+        rv = restart(change->settings[!to], change->settings[to], process, reterr);
+    }
+    return rv;
+}
+
+static int act(struct procedure *p, const struct phase_step *step, struct err *reterr)
+{
+    struct change *change = container_of(p, struct change, procedure);
+    const struct cluster *c = change->settings[CHANGE_TO_OLD];
+    const unsigned to = step->parameter;
+
+    switch ((enum change_action)step->action) {
+    case CHANGE_CHECK_MASTERS: return masters_check_health(c, reterr);
+    case CHANGE_NOTE_PREVIOUS: return reconfigure_save(c, PREVIOUS_FILE, reterr);
+    case CHANGE_UPDATE_OBJECTS: return update_objects(change->settings[!to], change->settings[to], reterr);
+    case CHANGE_NOTE_STALE: return state_write(c, PENDING_FILE, buf_slice(&change->restarts[CHANGE_TO_WANTED]), reterr);
+    case CHANGE_WRITE_FILES: return write_files(change, to, reterr);
+    case CHANGE_RESTART: return restart_all(change, to, reterr);
+    case CHANGE_FORGET_STALE: state_remove(c, PENDING_FILE); break;
+    case CHANGE_FORGET_PREVIOUS: reconfigure_commit(c); break;
+    }
+    return 0;
+}
+
 int reconfigure(struct cluster *c, const struct cluster *wanted, struct err *reterr)
 {
-    struct buf names = {0}, touched = {0};
-    const bool is_first = !state_exists(c, PREVIOUS_FILE);
-    reconfigure_processes(c, wanted, &names);
-    int rv = is_first ? reconfigure_save(c, PREVIOUS_FILE, reterr) : 0;
-    if (rv == 0)
-        rv = update_objects(c, wanted, reterr);
-    if (rv == 0)
-        rv = state_write(c, PENDING_FILE, buf_slice(&names), reterr);
-    if (rv == 0) {
-        rv = switch_to(c, wanted, names.size > 0 ? names.data : "", &touched, reterr);
-        if (rv == 0 || switch_back(c, wanted, touched.size > 0 ? touched.data : "", reterr))
-            state_remove(c, PENDING_FILE);
-    }
-    if (rv != 0 && is_first && !state_exists(c, PENDING_FILE))
-        reconfigure_commit(c);
+    struct change change = {.procedure = {.phases = change_phases, .act = act, .facts = facts},
+                            .settings = {[CHANGE_TO_WANTED] = wanted, [CHANGE_TO_OLD] = c}};
+    struct buf *restarts = &change.restarts[CHANGE_TO_WANTED];
+    reconfigure_processes(c, wanted, restarts);
+    reconfigure_processes(c, c, &change.restarts[CHANGE_TO_OLD]);
+    if ((names(restarts, "raftstore") || names(restarts, "apiserver")) && reconfigure_host_serves(c))
+        change.facts |= CHANGE_INTERRUPTS;
+    if (!state_exists(c, PREVIOUS_FILE))
+        change.facts |= CHANGE_IS_FIRST;
+
+    const int rv = procedure_run(&change.procedure, CHANGE_PREPARE, reterr);
+    const struct err *later = &change.procedure.later_failure;
     if (rv == 0)
         *c = *wanted;
-    buf_release(&names);
-    buf_release(&touched);
+    else if (change.has_turned_back)
+        (void)err_set(reterr, rv, "%.300s; %s%.150s", change.procedure.failure.message,
+                      later->code == 0 ? "the previous settings are restored" : "with the previous settings: ",
+                      later->code == 0 ? "" : later->message);
+
+    buf_release(restarts);
+    buf_release(&change.restarts[CHANGE_TO_OLD]);
     return rv;
 }

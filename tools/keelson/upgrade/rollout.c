@@ -1,5 +1,4 @@
-/* Changes the cluster's settings on all masters, one at a time; see reconfigure.h. Each master holds the Lease
- * of `keelson upgrade` while it restarts processes.
+/* Changes the cluster's settings on all masters, one at a time: the actions of rollout_phases (phases.h).
  *
  *   the command:      change this master ──▶ publish ──▶ wait for the others ──one fails──▶ the same with the old settings
  *   each supervisor:  sees a newer generation ──▶ change this master ──▶ confirm it, or report the error
@@ -12,167 +11,60 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/store/members.h"
-#include "tools/keelson/upgrade/upgrade.h"
+#include "tools/keelson/upgrade/phases.h"
+#include "tools/keelson/upgrade/turn.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/process/task.h"
 
-#define FOLLOW_S 5         /* between two looks of a supervisor */
-#define FOLLOW_LEASE_S 20  /* for which a supervisor waits for the Lease, while it blocks its host's commands */
-#define PROGRESS_MS 240000 /* for one master: a restart, the restart with its old settings, and a lost Lease */
-#define LOOK_MS 500
+#define FOLLOW_S 5                     /* between two looks of a supervisor */
 #define UNDO_S 20                      /* for which a supervisor leaves an interrupted change to the operator */
 #define BASE_FILE "pids/settings.base" /* `base`, until all masters have completed the round */
 
 struct rollout {
+    struct procedure procedure;
     struct cluster *c;
-    struct api *a;        /* an administrator on this master */
-    struct cluster *base; /* the settings before the current round */
+    const struct config *g; /* NULL in a supervisor */
+    struct turn turn;
+    unsigned facts; /* those that steps have established */
+
+    struct json_doc *d;
+    struct cluster_settings published;
+    struct cluster base, wanted; /* the settings before and after the current round */
+    unsigned generation;         /* the one that `wanted` will have */
+    struct buf awaited;          /* the masters that were last printed */
 };
 
-/* A master that serves restarts nothing unless all others could take over. */
-static int change_host(struct cluster *c, const struct cluster *wanted, struct err *reterr)
+static void fact_set(struct rollout *r, unsigned fact, bool holds)
 {
-    struct buf names = {0};
-    reconfigure_processes(c, wanted, &names);
-    const bool interrupts =
-        names.size > 0 && (list_has(names.data, SLICE("raftstore")) || list_has(names.data, SLICE("apiserver")));
-    buf_release(&names);
-    const int rv = interrupts && reconfigure_host_serves(c) ? masters_check_health(c, reterr) : 0;
-    return rv == 0 ? reconfigure(c, wanted, reterr) : rv;
+    r->facts = holds ? r->facts | fact : r->facts & ~fact;
 }
 
-/* The generation is saved last, so that a supervisor repeats a change that was interrupted. */
-static int take_generation(struct api *a, struct cluster *c, unsigned generation, struct err *reterr)
+static unsigned facts(const struct procedure *p)
 {
-    reconfigure_commit(c);
-    c->generation = generation;
-    int rv = network_parts_publish(a, c, reterr);
-    if (rv == 0) /* for nodes that join later */
-        rv = cluster_settings_network_publish(a, c, reterr);
-    if (rv == 0)
-        rv = cluster_save(c, reterr);
-    return rv == 0 ? cluster_settings_confirm(a, c, generation, NULL, reterr) : rv;
+    const struct rollout *r = container_of(p, struct rollout, procedure);
+    const bool rewrites =
+        r->g != NULL && r->c->encrypt_secrets && config_value(r->g, setting_find("encryptSecrets")) != NULL;
+    return r->facts | (r->turn.is_held ? ROLLOUT_HAS_TURN : 0u) | (rewrites ? ROLLOUT_REWRITES : 0u);
 }
 
-/* --- interrupted changes --- */
+/* --- the other masters --- */
 
-int rollout_undo(struct cluster *c, struct err *reterr)
+static int fetch(struct rollout *r, struct err *reterr)
 {
-    struct cluster previous;
-    int rv = 0;
-    if (reconfigure_previous(c, &previous)) {
-        (void)printf("restoring the settings from before an interrupted change\n");
-        (void)fflush(stdout);
-        rv = change_host(c, &previous, reterr);
-    }
-    if (rv == 0)
-        reconfigure_commit(c);
+    json_doc_free(r->d);
+    r->d = json_doc_new();
+
+    const int rv = cluster_settings_fetch(r->turn.api, r->c, r->d, &r->published, reterr);
+    fact_set(r, ROLLOUT_IS_BEHIND, rv == 0 && cluster_settings_are_newer(&r->published, r->c));
     return rv;
 }
-
-void rollout_forget(const struct cluster *c) { state_remove(c, BASE_FILE); }
-
-int64_t rollout_undo_due_s(const struct cluster *c) { return reconfigure_is_unproven(c) ? time(NULL) + UNDO_S : 0; }
-
-int rollout_undo_run(const struct cluster *c, struct err *reterr)
-{
-    struct cluster now;
-    struct tls *tls = NULL;
-    const int lock = reconfigure_is_unproven(c) ? cluster_try_lock(c->directory) : -1;
-    if (lock < 0)
-        return 0;
-    int rv = cluster_load(c->directory, &now, reterr);
-    if (rv == 0)
-        rv = rollout_undo(&now, reterr);
-    struct api *a = rv == 0 && c->masters > 0 ? cluster_admin(c, &tls, NULL) : NULL;
-    if (a != NULL)
-        upgrade_lease_release(a, c);
-    api_close(a);
-    tls_unref(tls);
-    (void)close(lock);
-    return rv;
-}
-
-/* --- the supervisor --- */
-
-static int follow(struct api *a, struct cluster *c, struct json_doc *d, struct err *reterr)
-{
-    struct cluster_settings published;
-    struct cluster wanted = *c;
-    struct err why;
-    int rv =
-        cluster_settings_fetch(a, c, d, &published, reterr); /* again, because it may have changed before the Lease */
-    if (rv != 0 || !cluster_settings_are_newer(&published, c))
-        return rv;
-    (void)printf("taking generation %u of the cluster's settings\n", published.generation);
-    rv = cluster_settings_take_newer(&published, &wanted, reterr);
-    wanted.generation = c->generation;
-    if (rv == 0)
-        rv = configure_check(&(struct config){0}, &wanted, reterr);
-    if (rv == 0)
-        rv = change_host(c, &wanted, reterr);
-    (void)fflush(stdout);
-    if (rv == 0)
-        return take_generation(a, c, published.generation, reterr);
-    if (rv != ERR_UNAVAILABLE && rv != ERR_CANCELED) /* those may pass, so they are retried */
-        (void)cluster_settings_confirm(a, c, published.generation, reterr,
-                                       &why); /* otherwise the change is tried again */
-    return rv;
-}
-
-static int follow_in_turn(struct api *a, const char *directory, struct json_doc *d, struct err *reterr)
-{
-    struct cluster c;
-    const int lock = cluster_try_lock(directory);
-    if (lock < 0)
-        return TASK_PENDING;
-    int rv = cluster_load(directory, &c, reterr);
-    if (rv == 0 && upgrade_lease_acquire(a, &c, FOLLOW_LEASE_S, reterr) == 0) {
-        rv = rollout_undo(&c, reterr);
-        if (rv == 0)
-            rv = follow(a, &c, d, reterr);
-        upgrade_lease_release(a, &c);
-    }
-    (void)close(lock);
-    return rv == 0 ? TASK_PENDING : rv; /* another master may have had the Lease */
-}
-
-int64_t rollout_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + FOLLOW_S : 0; }
-
-int rollout_follow(const struct cluster *c, struct err *reterr)
-{
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
-    struct json_doc *d = json_doc_new();
-    struct cluster_settings published = {0};
-    int rv = a == NULL ? ERR_TLS : cluster_settings_fetch(a, c, d, &published, reterr);
-    if (rv != 0 || published.settings == NULL) {
-        rv = rv == ERR_CORRUPT || rv == 0 ? rv : TASK_PENDING; /* other checks report an API that is down */
-    } else {
-        const enum cluster_settings_progress own =
-            cluster_settings_progress_of(&published, c->members[0].store_id, reterr);
-        if (own == CLUSTER_SETTINGS_FAILED && cluster_settings_are_newer(&published, c))
-            rv = err_wrap(reterr, ERR_INVALID, "this master needs another keelson config apply");
-        else if (cluster_settings_are_newer(&published, c))
-            rv = follow_in_turn(a, c->directory, d, reterr);
-        else if (published.generation == c->generation && own != CLUSTER_SETTINGS_TAKEN) /* it has joined with them */
-            rv = cluster_settings_confirm(a, c, c->generation, NULL, reterr);
-    }
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return rv;
-}
-
-/* --- waiting for the other masters --- */
 
 /* Appends the masters that lack the published settings, as a list. ERR_INVALID: one could not take them. */
 static int find_pending(const struct cluster *c, const struct cluster_settings *published, bool needs_all,
@@ -194,51 +86,35 @@ static int find_pending(const struct cluster *c, const struct cluster_settings *
     return rv;
 }
 
-static int look(const struct rollout *r, bool needs_all, struct buf *pending, struct err *reterr)
+/* A master that is down is left to its supervisor, unless the encryption waits for it. */
+static int await_masters(struct rollout *r, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct cluster_settings published;
-    int rv = cluster_settings_fetch(r->a, r->c, d, &published, reterr);
-    if (rv == 0 && published.generation != r->c->generation)
+    struct buf pending = {0};
+    int rv = fetch(r, reterr);
+    if (rv == 0 && r->published.generation != r->c->generation)
         rv = err_set(reterr, ERR_CONFLICT, "another keelson config apply has changed the settings: run this one again");
     if (rv == 0)
-        rv = find_pending(r->c, &published, needs_all, pending, reterr);
-    json_doc_free(d);
-    return rv;
-}
+        rv = find_pending(r->c, &r->published, r->facts & ROLLOUT_ENCRYPTION_WAITS, &pending, reterr);
+    fact_set(r, ROLLOUT_IS_REFUSED, rv == ERR_INVALID);
 
-/* Without `needs_all`, a master that is down is left to its supervisor. */
-static int await_masters(const struct rollout *r, bool needs_all, struct err *reterr)
-{
-    struct buf pending = {0}, printed = {0};
-    int rv;
-    for (uint64_t end_ms = monotonic_ms() + PROGRESS_MS;; sleep_ms(LOOK_MS)) {
-        buf_reset(&pending);
-        rv = look(r, needs_all, &pending, reterr);
-        if ((rv == 0 && pending.size == 0) || rv == ERR_INVALID || rv == ERR_CONFLICT || rv == ERR_CANCELED)
-            break;
-        if (rv == 0 && !slice_equal(buf_slice(&pending), buf_slice(&printed))) {
+    if (rv == 0 && pending.size > 0) {
+        rv = slice_equal(buf_slice(&pending), buf_slice(&r->awaited)) ? STEP_WAITS : STEP_ADVANCES;
+        if (rv == STEP_ADVANCES)
             (void)printf("waiting for the masters: %s\n", pending.data);
-            (void)fflush(stdout);
-            buf_reset(&printed);
-            buf_append_slice(&printed, buf_slice(&pending));
-            end_ms = monotonic_ms() + PROGRESS_MS;
-        }
-        if (monotonic_ms() < end_ms)
-            continue;
-        if (rv == 0)
-            rv = err_set(reterr, ERR_TIMEOUT,
-                         "these masters have not taken the settings: %s. Their supervisors must run, and be of this "
-                         "release (keelson doctor, keelson upgrade); then run this again",
-                         pending.data);
-        break;
+        (void)err_set(reterr, ERR_TIMEOUT,
+                      "these masters have not taken the settings: %s. Their supervisors must run, and be of this "
+                      "release (keelson doctor, keelson upgrade); then run this again",
+                      pending.data);
+    } else if (rv != 0 && rv != ERR_INVALID && rv != ERR_CONFLICT && rv != ERR_CANCELED) {
+        buf_release(&pending);
+        return STEP_WAITS;
     }
-    buf_release(&pending);
-    buf_release(&printed);
+    buf_release(&r->awaited);
+    r->awaited = pending;
     return rv;
 }
 
-/* --- rounds --- */
+/* --- plans --- */
 
 static bool needs_publishing(const struct cluster *wanted, const struct cluster_settings *published, struct json_doc *d)
 {
@@ -254,20 +130,6 @@ static bool needs_publishing(const struct cluster *wanted, const struct cluster_
     return needs;
 }
 
-static int change_and_publish(const struct rollout *r, struct cluster *wanted, const struct cluster_settings *published,
-                              struct json_doc *d, struct err *reterr)
-{
-    wanted->generation = r->c->generation;
-    const bool publishes = needs_publishing(wanted, published, d);
-    int rv = change_host(r->c, wanted, reterr);
-    wanted->generation = MAX(wanted->generation, published->generation) + publishes;
-    if (rv == 0 && publishes)
-        rv = cluster_settings_publish(r->a, wanted, reterr);
-    return rv == 0 ? take_generation(r->a, r->c, wanted->generation, reterr) : rv;
-}
-
-enum round { ROUND_FIRST, ROUND_ENCRYPT, ROUND_BACK };
-
 /* If an interrupted run of this command has published its change, the way back leads to the settings before that. */
 static int keep_base(struct cluster *base, struct err *reterr)
 {
@@ -279,56 +141,98 @@ static int keep_base(struct cluster *base, struct err *reterr)
     return reconfigure_save(base, BASE_FILE, reterr);
 }
 
-/* Returns 1 if encryption has to wait for the next round. */
-static int plan_round(const struct rollout *r, const struct config *g, enum round round,
-                      const struct cluster_settings *published, struct cluster *ret, struct err *reterr)
+static int plan_round(struct rollout *r, unsigned round, struct err *reterr)
 {
-    *ret = *r->base;
-    if (round == ROUND_BACK)
+    if (round != PLAN_ROUND_BACK)
+        r->base = *r->c;
+    int rv = round == PLAN_ROUND_BACK ? 0 : cluster_settings_take_newer(&r->published, &r->base, reterr);
+    r->wanted = r->base;
+    if (rv == 0 && round != PLAN_ROUND_BACK)
+        config_overlay(r->g, &r->wanted);
+
+    const bool waits = round == PLAN_FIRST_ROUND && r->wanted.encrypt_secrets && !r->base.encrypt_secrets;
+    r->wanted.encrypt_secrets &= !waits;
+    r->wanted.generation = r->c->generation;
+    const bool publishes = needs_publishing(&r->wanted, &r->published, r->d);
+    r->generation = MAX(r->c->generation, r->published.generation) + publishes;
+
+    fact_set(r, ROLLOUT_ENCRYPTION_WAITS, waits);
+    fact_set(r, ROLLOUT_PUBLISHES, publishes);
+    return rv == 0 && round != PLAN_ROUND_BACK ? keep_base(&r->base, reterr) : rv;
+}
+
+static int plan_published(struct rollout *r, struct err *reterr)
+{
+    r->generation = r->published.generation;
+    (void)printf("taking generation %u of the cluster's settings\n", r->generation);
+
+    const int rv = cluster_settings_take_newer(&r->published, &r->wanted, reterr);
+    r->wanted.generation = r->c->generation;
+    return rv == 0 ? configure_check(&(struct config){0}, &r->wanted, reterr) : rv;
+}
+
+static int plan(struct rollout *r, unsigned kind, struct err *reterr)
+{
+    r->wanted = *r->c;
+    if (kind == PLAN_HERE) {
+        config_overlay(r->g, &r->wanted);
+        r->wanted.encrypt_secrets &= r->c->encrypt_secrets; /* that needs the other masters */
         return 0;
-    *r->base = *r->c;
-    int rv = cluster_settings_take_newer(published, r->base, reterr);
-    *ret = *r->base;
-    config_overlay(g, ret);
-    const bool waits = round == ROUND_FIRST && ret->encrypt_secrets && !r->base->encrypt_secrets;
-    ret->encrypt_secrets &= !waits;
-    if (rv == 0)
-        rv = keep_base(r->base, reterr);
-    return rv != 0 ? rv : waits;
-}
-
-/* Changes this master, and publishes the settings. Returns 1 as plan_round does. */
-static int begin_round(const struct rollout *r, const struct config *g, enum round round, struct err *reterr)
-{
-    struct json_doc *d = json_doc_new();
-    struct cluster_settings published;
-    struct cluster wanted;
-    int waits = 0, rv = upgrade_lease_acquire(r->a, r->c, UPGRADE_WAIT_S, reterr);
-    if (rv == 0) {
-        rv = cluster_settings_fetch(r->a, r->c, d, &published, reterr);
-        waits = rv == 0 ? plan_round(r, g, round, &published, &wanted, reterr) : rv;
-        rv = waits < 0 ? waits : change_and_publish(r, &wanted, &published, d, reterr);
-        upgrade_lease_release(r->a, r->c);
     }
-    json_doc_free(d);
-    return rv == 0 ? waits : rv;
+
+    if (kind == PLAN_ENCRYPTING_ROUND)
+        (void)printf("all masters can read encrypted Secrets: turning on the encryption\n");
+    if (kind == PLAN_ROUND_BACK)
+        (void)printf("a master cannot use the settings: restoring the previous ones on all masters\n");
+    return kind == PLAN_PUBLISHED ? plan_published(r, reterr) : plan_round(r, kind, reterr);
 }
 
-static int run_round(const struct rollout *r, const struct config *g, enum round round, struct err *reterr)
+/* --- this host --- */
+
+int rollout_undo(struct cluster *c, struct err *reterr)
 {
-    struct err why;
-    const int waits = begin_round(r, g, round, reterr);
-    if (waits < 0)
-        return waits;
-    const int rv = await_masters(r, waits == 1, reterr);
+    struct cluster previous;
+    int rv = 0;
+    if (reconfigure_previous(c, &previous)) {
+        (void)printf("restoring the settings from before an interrupted change\n");
+        (void)fflush(stdout);
+        rv = reconfigure(c, &previous, reterr);
+    }
     if (rv == 0)
-        rollout_forget(r->c);
-    if (rv != ERR_INVALID)
-        return rv == 0 ? waits : rv;
-    (void)printf("a master cannot use the settings: restoring the previous ones on all masters\n");
-    if (begin_round(r, g, ROUND_BACK, &why) != 0 || await_masters(r, false, &why) != 0)
-        (void)fprintf(stderr, "keelson: not all masters have the previous settings again: %s\n", why.message);
+        reconfigure_commit(c);
     return rv;
+}
+
+void rollout_forget(const struct cluster *c) { state_remove(c, BASE_FILE); }
+
+static int check_serving(struct rollout *r, struct err *reterr)
+{
+    if (reconfigure_host_serves(r->c))
+        return 0;
+    return err_set(reterr, ERR_UNAVAILABLE,
+                   "this master does not serve, so the other masters lack the settings, and encryption is not turned "
+                   "on: run this again once it is ready");
+}
+
+/* --- the published settings --- */
+
+static int take_generation(struct rollout *r, struct err *reterr)
+{
+    r->c->generation = r->generation;
+    int rv = network_parts_publish(r->turn.api, r->c, reterr);
+    if (rv == 0) /* for nodes that join later */
+        rv = cluster_settings_network_publish(r->turn.api, r->c, reterr);
+    if (rv == 0)
+        rv = cluster_save(r->c, reterr);
+    return rv == 0 ? cluster_settings_confirm(r->turn.api, r->c, r->generation, NULL, reterr) : rv;
+}
+
+/* Without a report, the supervisor tries the change again. */
+static int report_refusal(struct rollout *r, struct err *reterr)
+{
+    if (r->procedure.failure.code == ERR_UNAVAILABLE || r->procedure.failure.code == ERR_CANCELED)
+        return 0;
+    return cluster_settings_confirm(r->turn.api, r->c, r->generation, &r->procedure.failure, reterr);
 }
 
 /* --- Secrets that were stored before the encryption --- */
@@ -355,12 +259,12 @@ static int rewrite_page(struct api *a, struct buf *token, struct err *reterr)
     return rv;
 }
 
-static int rewrite_secrets(struct api *a, struct err *reterr)
+static int rewrite_secrets(struct rollout *r, struct err *reterr)
 {
     struct buf token = {0};
     int rv;
     do
-        rv = rewrite_page(a, &token, reterr);
+        rv = rewrite_page(r->turn.api, &token, reterr);
     while (rv == 0 && token.size > 0);
     buf_release(&token);
     if (rv != 0)
@@ -371,6 +275,44 @@ static int rewrite_secrets(struct api *a, struct err *reterr)
 
 /* --- the command --- */
 
+static int act(struct procedure *p, const struct phase_step *step, struct err *reterr)
+{
+    struct rollout *r = container_of(p, struct rollout, procedure);
+    switch ((enum rollout_action)step->action) {
+    case ROLLOUT_TAKE_TURN: return turn_take(&r->turn, reterr);
+    case ROLLOUT_CHECK_SERVING: return check_serving(r, reterr);
+    case ROLLOUT_UNDO: return rollout_undo(r->c, reterr);
+    case ROLLOUT_FETCH: return fetch(r, reterr);
+    case ROLLOUT_PLAN: return plan(r, step->parameter, reterr);
+    case ROLLOUT_CHANGE_HOST: return reconfigure(r->c, &r->wanted, reterr);
+    case ROLLOUT_PUBLISH:
+        r->wanted.generation = r->generation;
+        return cluster_settings_publish(r->turn.api, &r->wanted, reterr);
+    case ROLLOUT_COMMIT: reconfigure_commit(r->c); break;
+    case ROLLOUT_TAKE_GENERATION: return take_generation(r, reterr);
+    case ROLLOUT_REPORT_REFUSAL: return report_refusal(r, reterr);
+    case ROLLOUT_RELEASE_TURN: turn_release(&r->turn); break;
+    case ROLLOUT_AWAIT_MASTERS: return await_masters(r, reterr);
+    case ROLLOUT_FORGET_BASE: rollout_forget(r->c); break;
+    case ROLLOUT_REWRITE_SECRETS: return rewrite_secrets(r, reterr);
+    }
+    return 0;
+}
+
+static int run(struct rollout *r, unsigned phase, struct err *reterr)
+{
+    r->procedure = (struct procedure){.phases = rollout_phases, .act = act, .facts = facts};
+    int rv = turn_open(&r->turn, r->c, reterr);
+    r->turn.is_held = phase == ROLLOUT_RECOVER && r->turn.api != NULL;
+    if (rv == 0 || phase == ROLLOUT_RECOVER)
+        rv = procedure_run(&r->procedure, phase, reterr);
+
+    turn_close(&r->turn);
+    json_doc_free(r->d);
+    buf_release(&r->awaited);
+    return rv;
+}
+
 static bool gives_shared_settings(const struct config *g)
 {
     for (const struct setting *s = settings; s->key != NULL; s++)
@@ -379,53 +321,76 @@ static bool gives_shared_settings(const struct config *g)
     return g->ends_trial;
 }
 
-/* `a` NULL: without the Lease. */
-static int apply_here(struct cluster *c, const struct config *g, struct api *a, struct err *reterr)
+int rollout_apply(struct cluster *c, const struct config *g, struct err *reterr)
 {
-    struct cluster wanted = *c;
-    config_overlay(g, &wanted);
-    wanted.encrypt_secrets &= c->encrypt_secrets; /* that needs the other masters */
-    int rv = a == NULL ? 0 : upgrade_lease_acquire(a, c, UPGRADE_WAIT_S, reterr);
-    if (rv != 0)
-        return rv;
-    rv = change_host(c, &wanted, reterr);
-    if (rv == 0)
-        reconfigure_commit(c);
-    if (a != NULL)
-        upgrade_lease_release(a, c);
+    struct rollout r = {.c = c, .g = g};
+    const bool serves = c->masters > 0 && reconfigure_host_serves(c),
+               shares = c->masters > 0 && gives_shared_settings(g);
+    fact_set(&r, ROLLOUT_SERVED, serves);
+    fact_set(&r, ROLLOUT_SHARES, shares);
+    fact_set(&r, ROLLOUT_IS_LOCAL, !serves || !shares);
+
+    const int rv = run(&r, ROLLOUT_HERE, reterr);
+    if (r.procedure.later_failure.code != 0)
+        (void)fprintf(stderr, "keelson: not all masters have the previous settings again: %s\n",
+                      r.procedure.later_failure.message);
     return rv;
 }
 
-static int apply_everywhere(const struct rollout *r, const struct config *g, struct err *reterr)
+/* --- the supervisor --- */
+
+/* TASK_PENDING: a command has the host's lock, or another master the turn. */
+static int run_locked(const char *directory, unsigned phase, struct err *reterr)
 {
-    int rv = run_round(r, g, ROUND_FIRST, reterr);
-    if (rv == 1) {
-        (void)printf("all masters can read encrypted Secrets: turning on the encryption\n");
-        rv = run_round(r, g, ROUND_ENCRYPT, reterr);
-    }
-    return rv == 0 && r->c->encrypt_secrets && config_value(g, setting_find("encryptSecrets")) != NULL
-               ? rewrite_secrets(r->a, reterr)
-               : rv;
+    struct cluster c;
+    struct rollout r = {.c = &c};
+    const int lock = cluster_try_lock(directory);
+    if (lock < 0)
+        return TASK_PENDING;
+
+    int rv = cluster_load(directory, &c, reterr);
+    if (rv == 0 && (phase == ROLLOUT_FOLLOW || reconfigure_is_unproven(&c)))
+        rv = run(&r, phase, reterr);
+    (void)close(lock);
+    return rv < 0 && r.turn.has_failed ? TASK_PENDING : rv;
 }
 
-int rollout_apply(struct cluster *c, const struct config *g, struct err *reterr)
+int64_t rollout_undo_due_s(const struct cluster *c) { return reconfigure_is_unproven(c) ? time(NULL) + UNDO_S : 0; }
+
+int rollout_undo_run(const struct cluster *c, struct err *reterr)
 {
-    if (c->masters == 0)
-        return apply_here(c, g, NULL, reterr);
-    struct tls *tls = NULL;
-    struct cluster base = *c;
-    const struct rollout r = {c, cluster_admin(c, &tls, reterr), &base};
-    const bool serves = reconfigure_host_serves(c), shares = gives_shared_settings(g);
-    int rv = r.a == NULL ? ERR_TLS : 0;
-    if (rv == 0 && (!serves || !shares)) /* a master that is down needs no turn, and the change may repair it */
-        rv = apply_here(c, g, serves ? r.a : NULL, reterr);
-    if (rv == 0 && shares && !serves && !reconfigure_host_serves(c))
-        rv = err_set(reterr, ERR_UNAVAILABLE,
-                     "this master does not serve, so the other masters lack the settings, and encryption is not turned "
-                     "on: run this again once it is ready");
-    if (rv == 0 && shares)
-        rv = apply_everywhere(&r, g, reterr);
-    api_close(r.a);
-    tls_unref(tls);
+    return reconfigure_is_unproven(c) ? MIN(run_locked(c->directory, ROLLOUT_RECOVER, reterr), 0) : 0;
+}
+
+int64_t rollout_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + FOLLOW_S : 0; }
+
+static int follow(const struct cluster *c, struct err *reterr)
+{
+    const int rv = run_locked(c->directory, ROLLOUT_FOLLOW, reterr);
+    return rv == 0 ? TASK_PENDING : rv; /* the next look checks the result */
+}
+
+int rollout_follow(const struct cluster *c, struct err *reterr)
+{
+    struct turn turn;
+    struct json_doc *d = json_doc_new();
+    struct cluster_settings published = {0};
+    int rv = turn_open(&turn, c, reterr);
+    if (rv == 0)
+        rv = cluster_settings_fetch(turn.api, c, d, &published, reterr);
+    if (rv != 0 || published.settings == NULL) {
+        rv = rv == ERR_CORRUPT || rv == 0 ? rv : TASK_PENDING; /* other checks report an API that is down */
+    } else {
+        const enum cluster_settings_progress own =
+            cluster_settings_progress_of(&published, c->members[0].store_id, reterr);
+        if (own == CLUSTER_SETTINGS_FAILED && cluster_settings_are_newer(&published, c))
+            rv = err_wrap(reterr, ERR_INVALID, "this master needs another keelson config apply");
+        else if (cluster_settings_are_newer(&published, c))
+            rv = follow(c, reterr);
+        else if (published.generation == c->generation && own != CLUSTER_SETTINGS_TAKEN) /* it has joined with them */
+            rv = cluster_settings_confirm(turn.api, c, c->generation, NULL, reterr);
+    }
+    json_doc_free(d);
+    turn_close(&turn);
     return rv;
 }

@@ -1,12 +1,9 @@
-/* The steps of `keelson upgrade`. `keelson config apply` takes turns in the same way. */
+/* The steps of `keelson upgrade`. */
 #ifndef TOOLS_KEELSON_UPGRADE_UPGRADE_H
 #define TOOLS_KEELSON_UPGRADE_UPGRADE_H
 
 #include "common/base.h"
-#include "tools/keelson/api/api.h"
 #include "tools/keelson/settings/plan.h"
-
-#define UPGRADE_WAIT_S 900
 
 /* --- upgrade.c --- */
 /* Upgrades an installed host, or resumes its upgrade. The caller holds the lock of the host's directory. */
@@ -15,17 +12,14 @@ int upgrade_host(struct cluster *c, struct err *reterr);
  * This removes its record and releases its Lease. */
 int64_t upgrade_conclude_due_s(const struct cluster *c);
 int upgrade_conclude(const struct cluster *c, struct err *reterr);
-/* The Lease that a master holds while it restarts processes. `a` is an administrator. */
-int upgrade_lease_acquire(struct api *a, const struct cluster *c, unsigned wait_s, struct err *reterr);
-void upgrade_lease_release(struct api *a, const struct cluster *c); /* if this host holds it */
 /* Counts the member's processes that run another release, and prints them if `names`. */
 unsigned count_old(const struct cluster *c, const struct member *m, bool names);
-/* Checks that all stores respond and have caught up. ERR_UNAVAILABLE names one that has not. */
-int masters_check_health(const struct cluster *c, struct err *reterr);
+
+/* --- member.c --- */
+/* Runs upgrade_phases from that phase. For the phases that resume, `m` may be NULL. */
+int member_upgrade(struct cluster *c, const struct member *m, unsigned phase, struct err *reterr);
 /* ERR_FORMAT: the store may hold formats that the raftstore in the directory `programs` cannot read. */
 int formats_check(const struct cluster *c, const char *programs, struct err *reterr);
-/* Stops a master's apiserver before its store, which it needs for the requests in flight. */
-void apiserver_end(const struct cluster *c, const struct member *m);
 
 /* --- upgrade_balance.c --- */
 int balancer_replace(const struct cluster *c, const struct member *m, struct err *reterr);

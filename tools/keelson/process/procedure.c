@@ -1,0 +1,65 @@
+/* Runs a long command; see procedure.h. */
+#include "common/base.h"
+#include "tools/keelson/process/procedure.h"
+
+#include <stdio.h>
+
+#include "tools/keelson/process/clock.h"
+
+#define PAUSE_MS 500
+
+static bool hold(unsigned wanted, unsigned facts) { return (facts & wanted) == wanted; }
+
+const struct phase_step *procedure_next(const struct procedure_phase *phases, struct procedure_place *at,
+                                        unsigned facts)
+{
+    while (at->phase != PROCEDURE_END) {
+        const struct procedure_phase *phase = &phases[at->phase];
+        const bool is_skipped = at->done == 0 && !hold(phase->when, facts);
+        ASSERT(at->done < PHASE_STEPS_MAX);
+
+        const struct phase_step *step = &phase->steps[at->done++];
+        if (is_skipped || step->action == PROCEDURE_END)
+            *at = (struct procedure_place){.phase = phase->after_success};
+        else if (hold(step->when, facts) && (step->unless & facts) == 0)
+            return step;
+    }
+    return NULL;
+}
+
+static int step_run(struct procedure *p, const struct phase_step *step, struct err *reterr)
+{
+    for (uint64_t since_ms = monotonic_ms();;) {
+        const int rv = p->act(p, step, reterr);
+        (void)fflush(stdout);
+        if (rv <= 0)
+            return rv;
+
+        ASSERT(IMPLIES(rv == STEP_WAITS, reterr->code < 0));
+        if (rv == STEP_ADVANCES)
+            since_ms = monotonic_ms();
+        else if (monotonic_ms() - since_ms >= step->wait_s * 1000ULL)
+            return reterr->code;
+        else
+            sleep_ms(PAUSE_MS);
+    }
+}
+
+int procedure_run(struct procedure *p, unsigned phase, struct err *reterr)
+{
+    struct procedure_place at = {.phase = phase};
+    const struct phase_step *step;
+    p->failure.code = p->later_failure.code = 0;
+
+    while ((step = procedure_next(p->phases, &at, p->facts(p))) != NULL) {
+        struct err why = {0};
+        const int rv = step_run(p, step, &why);
+        if (rv == 0)
+            continue;
+
+        if (p->later_failure.code == 0)
+            (void)err_set(p->failure.code == 0 ? &p->failure : &p->later_failure, rv, "%s", why.message);
+        at = (struct procedure_place){.phase = p->phases[at.phase].after_failure};
+    }
+    return p->failure.code == 0 ? 0 : err_set(reterr, p->failure.code, "%s", p->failure.message);
+}
