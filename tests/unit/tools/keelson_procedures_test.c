@@ -55,8 +55,9 @@ static struct member_model {
     unsigned kind; /* its facts */
     bool is_local;
     enum run runs;
-    bool has_record, has_lease;              /* locally, the record is the draining file */
-    bool stays, has_turn, checked, has_lock; /* of the running command */
+    bool has_record, has_lease;     /* locally, the record is the draining file */
+    bool stays, has_turn, has_lock; /* of the running command */
+    unsigned done;                  /* a bit for each action since the last change of its turn, or its start */
 } member;
 
 static bool is_master(void) { return member.kind & UPGRADE_IS_MASTER; }
@@ -66,23 +67,26 @@ static unsigned member_facts(UNUSED const struct procedure *p)
     return member.kind | (member.has_turn ? UPGRADE_HAS_TURN : 0u) | (member.stays ? UPGRADE_STAYS : 0u);
 }
 
+static bool has_done(enum upgrade_action action) { return member.done & 1u << action; }
+static bool has_awaited(void) { return has_done(UPGRADE_AWAIT_STORES) && has_done(UPGRADE_AWAIT_APIS); }
+
 static void member_stop(void)
 {
     assert_true(member.has_record);
     assert_true(member.has_lock || !member.is_local);
-    if (member.runs != STOPPED && is_master()) {
-        assert_true(member.checked);
-        assert_true(member.has_lease || member.is_local);
-    }
+    if (member.runs != STOPPED && (member.kind & UPGRADE_HAS_STORE))
+        assert_true(member.is_local ? has_awaited() : has_done(UPGRADE_CHECK_MASTERS));
+    if (member.runs != STOPPED && is_master() && !member.is_local)
+        assert_true(member.has_lease && has_done(UPGRADE_CHECK_FORMATS) && has_done(UPGRADE_PUBLISH_PERMISSIONS));
     member.runs = STOPPED;
 }
 
 static void member_change(enum upgrade_action action)
 {
-    member.checked |= action == UPGRADE_CHECK_MASTERS || action == UPGRADE_AWAIT_MASTERS;
+    member.done = action == UPGRADE_START ? 0 : member.done | 1u << action;
     if (action == UPGRADE_TAKE_TURN || action == UPGRADE_RELEASE_TURN) {
         member.has_turn = member.has_lease = action == UPGRADE_TAKE_TURN;
-        member.checked = false; /* another master may have restarted meanwhile */
+        member.done = 0; /* another master may have restarted meanwhile */
     }
     if (action == UPGRADE_LOCK || action == UPGRADE_UNLOCK)
         member.has_lock = action == UPGRADE_LOCK;
@@ -112,14 +116,19 @@ static int member_act(struct procedure *p, const struct phase_step *step, struct
 static int upgrade(UNUSED void *arg)
 {
     struct procedure p = {.phases = upgrade_phases, .act = member_act, .facts = member_facts};
-    member.checked = member.has_lock = false;
+    member.done = 0;
+    member.has_lock = false;
     member.has_turn = member.has_record && is_master() && !member.is_local;
-    member.stays = member.runs != STOPPED && is_master();
+    member.stays = member.runs != STOPPED && (member.kind & UPGRADE_HAS_STORE);
 
-    int rv = member.has_record ? procedure_run(&p, member.is_local ? UPGRADE_LOCAL_RESUME : UPGRADE_RESUME, NULL) : 0;
-    member.checked = false;
-    if (rv == 0 && member.runs == OLD)
+    int rv = 0;
+    if (member.has_record || member.is_local)
+        rv = procedure_run(&p, member.is_local ? UPGRADE_LOCAL_RESUME : UPGRADE_RESUME, NULL);
+    if (rv == 0 && member.runs == OLD) {
+        member.done = 0;
         rv = procedure_run(&p, member.is_local ? UPGRADE_LOCAL : UPGRADE_MEMBER, NULL);
+    }
+    assert_true(rv != 0 || !member.is_local || has_awaited());
     member.has_record &= rv != 0;
     return rv;
 }
@@ -128,6 +137,7 @@ static void an_upgrade(void)
 {
     static const struct member_model members[] = {
         {.kind = UPGRADE_IS_MASTER | UPGRADE_HAS_STORE},
+        {.kind = UPGRADE_HAS_STORE},
         {.kind = 0},
         {.kind = UPGRADE_IS_MASTER | UPGRADE_HAS_STORE | UPGRADE_HAS_OTHERS, .is_local = true},
     };

@@ -1,8 +1,8 @@
 /* The procedure (process/procedure.h) of `keelson pki rotate-ca`. Its record is the ConfigMap of rotation.h. Pure.
  *
- * Invariants:
- * - No host presents a certificate of the new CAs before all running hosts trust them.
- * - No host stops trusting the old CAs before all running hosts have new certificates.
+ * Invariants, of the masters and of the Ready nodes with keelson's agent:
+ * - No host presents a certificate of the new CAs before all trust them.
+ * - No host stops trusting the old CAs before all have new certificates, except with --force.
  * - The Secret exists as long as a host may need it, and the record outlasts it. */
 #ifndef TOOLS_KEELSON_PKI_ROTATION_PHASES_H
 #define TOOLS_KEELSON_PKI_ROTATION_PHASES_H

@@ -6,7 +6,8 @@
 
 #include "tools/keelson/process/clock.h"
 
-#define PAUSE_MS 500
+#define PAUSE_MS_MIN 250
+#define PAUSE_MS_MAX 1000
 
 static bool hold(unsigned wanted, unsigned facts) { return (facts & wanted) == wanted; }
 
@@ -41,7 +42,7 @@ static int step_run(struct procedure *p, const struct phase_step *step, struct e
         else if (monotonic_ms() - since_ms >= step->wait_s * 1000ULL)
             return reterr->code;
         else
-            sleep_ms(PAUSE_MS);
+            sleep_ms(monotonic_ms() - since_ms < PAUSE_MS_MAX ? PAUSE_MS_MIN : PAUSE_MS_MAX);
     }
 }
 

@@ -28,6 +28,7 @@ struct restart {
     struct turn turn;
     bool stays;
     int lock;
+    unsigned ready_count; /* of API servers, in the current wait */
 };
 
 static unsigned facts(const struct procedure *p)
@@ -91,13 +92,16 @@ static int check_ready(const struct cluster *c, const struct member *m, struct e
     return rv == 0 ? 0 : err_wrap(reterr, rv, "%s is not ready", m->name);
 }
 
-static int await_masters(struct restart *r, struct err *reterr)
+static int wait_unless(int rv) { return rv == 0 || rv == ERR_CANCELED ? rv : STEP_WAITS; }
+
+static int await_apis(struct restart *r, struct err *reterr)
 {
-    const struct cluster *c = r->c;
-    int rv = masters_check_health(c, reterr);
-    for (unsigned i = 0; rv == 0 && i < c->masters; i++)
-        rv = check_ready(c, &c->members[i], reterr);
-    return rv == 0 || rv == ERR_CANCELED ? rv : STEP_WAITS;
+    const int rv = check_ready(r->c, &r->c->members[r->ready_count], reterr);
+    if (rv != 0)
+        return wait_unless(rv);
+
+    r->ready_count = (r->ready_count + 1) % r->c->masters;
+    return r->ready_count == 0 ? 0 : STEP_ADVANCES;
 }
 
 /* --- an installed host --- */
@@ -210,7 +214,8 @@ static int act(struct procedure *p, const struct phase_step *step, struct err *r
     case UPGRADE_STOP: return stop(r, reterr);
     case UPGRADE_START: return start(r, reterr);
     case UPGRADE_RELEASE_TURN: turn_release(&r->turn); break;
-    case UPGRADE_AWAIT_MASTERS: return await_masters(r, reterr);
+    case UPGRADE_AWAIT_STORES: return wait_unless(masters_check_health(r->c, reterr));
+    case UPGRADE_AWAIT_APIS: return await_apis(r, reterr);
     case UPGRADE_LOCK: return lock(r, reterr);
     case UPGRADE_UNLOCK: unlock(r); break;
     case UPGRADE_DRAIN: return drain(r, reterr);

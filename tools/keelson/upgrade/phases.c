@@ -5,8 +5,9 @@
 #define TURN_S 900
 #define FOLLOW_TURN_S 20 /* a waiting supervisor blocks its host's commands */
 #define MASTER_S 240     /* for one master: a restart, the restart with its old settings, and a lost Lease */
-#define HEALTHY_S 10     /* for masters that should already be healthy */
-#define RESTARTED_S 90
+#define HEALTHY_S 5      /* for stores that should already be healthy */
+#define RESTARTED_S 60
+#define READY_S 60 /* for each API server */
 #define LOCK_S 3
 
 const struct procedure_phase upgrade_phases[] = {
@@ -24,21 +25,25 @@ const struct procedure_phase upgrade_phases[] = {
                         .steps = {{UPGRADE_STOP, .unless = UPGRADE_STAYS}, {.action = UPGRADE_START}}},
     [UPGRADE_RELEASE] = {.steps = {{UPGRADE_RELEASE_TURN, .when = UPGRADE_HAS_TURN}}},
 
-    /* The other release takes the lock when it starts the member. */
-    [UPGRADE_LOCAL] = {.after_success = UPGRADE_LOCAL_END,
-                       .after_failure = UPGRADE_LOCAL_END,
-                       .steps = {{UPGRADE_AWAIT_MASTERS, .when = UPGRADE_IS_MASTER, .wait_s = HEALTHY_S},
-                                 {UPGRADE_LOCK, .wait_s = LOCK_S},
-                                 {UPGRADE_DRAIN, .when = UPGRADE_IS_MASTER | UPGRADE_HAS_OTHERS},
-                                 {.action = UPGRADE_STOP},
-                                 {.action = UPGRADE_UNLOCK},
-                                 {.action = UPGRADE_START},
-                                 {UPGRADE_AWAIT_MASTERS, .when = UPGRADE_IS_MASTER, .wait_s = RESTARTED_S}}},
+    /* Without the lock, the draining file may be another command's. The other release takes the lock for its start. */
+    [UPGRADE_LOCAL] = {.after_success = UPGRADE_LOCAL_RESTART,
+                       .steps = {{UPGRADE_AWAIT_STORES, .when = UPGRADE_IS_MASTER, .wait_s = HEALTHY_S},
+                                 {UPGRADE_AWAIT_APIS, .when = UPGRADE_IS_MASTER, .wait_s = READY_S},
+                                 {UPGRADE_LOCK, .wait_s = LOCK_S}}},
+    [UPGRADE_LOCAL_RESTART] = {.after_success = UPGRADE_LOCAL_END,
+                               .after_failure = UPGRADE_LOCAL_END,
+                               .steps = {{UPGRADE_DRAIN, .when = UPGRADE_IS_MASTER | UPGRADE_HAS_OTHERS},
+                                         {.action = UPGRADE_STOP},
+                                         {.action = UPGRADE_UNLOCK},
+                                         {.action = UPGRADE_START},
+                                         {UPGRADE_AWAIT_STORES, .when = UPGRADE_IS_MASTER, .wait_s = RESTARTED_S},
+                                         {UPGRADE_AWAIT_APIS, .when = UPGRADE_IS_MASTER, .wait_s = READY_S}}},
     [UPGRADE_LOCAL_RESUME] = {.after_failure = UPGRADE_LOCAL_END,
                               .steps = {{UPGRADE_START, .when = UPGRADE_IS_MASTER},
                                         {.action = UPGRADE_UNDRAIN},
-                                        {UPGRADE_AWAIT_MASTERS, .when = UPGRADE_IS_MASTER, .wait_s = RESTARTED_S},
-                                        {UPGRADE_AWAIT_MASTERS, .unless = UPGRADE_IS_MASTER, .wait_s = HEALTHY_S}}},
+                                        {UPGRADE_AWAIT_STORES, .when = UPGRADE_IS_MASTER, .wait_s = RESTARTED_S},
+                                        {UPGRADE_AWAIT_STORES, .unless = UPGRADE_IS_MASTER, .wait_s = HEALTHY_S},
+                                        {UPGRADE_AWAIT_APIS, .wait_s = READY_S}}},
     [UPGRADE_LOCAL_END] = {.steps = {{.action = UPGRADE_UNLOCK}, {.action = UPGRADE_UNDRAIN}}},
 };
 

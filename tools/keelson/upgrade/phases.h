@@ -1,10 +1,11 @@
 /* The procedures (process/procedure.h) of `keelson upgrade` and `keelson config apply`. Pure.
  *
  * Invariants:
- * - A master that serves stops its store or API server only while all are healthy, and only in its turn (turn.h).
- *   The undo of an interrupted change takes no new turn.
- * - Whenever a command is killed, a durable record names what is stopped or stale.
- * - Settings are published only after they have worked on one master.
+ * - A host that serves begins to restart its store or API server only while all stores are healthy.
+ * - An installed master does so only in its turn (turn.h), except to undo an interrupted change. A witness takes none.
+ * - When a command is killed on an installed host, a durable record names its stopped or stale processes. In a local
+ *   cluster, it names only one of several masters.
+ * - Settings are published only after the processes of one master have started with them.
  * - No API server encrypts Secrets before all can read them. */
 #ifndef TOOLS_KEELSON_UPGRADE_PHASES_H
 #define TOOLS_KEELSON_UPGRADE_PHASES_H
@@ -14,7 +15,15 @@
 
 /* --- member.c: one member gets another release. The record is UNFINISHED_UPGRADE, or locally the draining file --- */
 
-enum { UPGRADE_MEMBER = 1, UPGRADE_RESUME, UPGRADE_RELEASE, UPGRADE_LOCAL, UPGRADE_LOCAL_RESUME, UPGRADE_LOCAL_END };
+enum {
+    UPGRADE_MEMBER = 1,
+    UPGRADE_RESUME,
+    UPGRADE_RELEASE,
+    UPGRADE_LOCAL,
+    UPGRADE_LOCAL_RESTART,
+    UPGRADE_LOCAL_RESUME,
+    UPGRADE_LOCAL_END
+};
 
 enum upgrade_action {
     UPGRADE_TAKE_TURN = 1,
@@ -25,7 +34,8 @@ enum upgrade_action {
     UPGRADE_STOP,
     UPGRADE_START,
     UPGRADE_RELEASE_TURN,
-    UPGRADE_AWAIT_MASTERS,
+    UPGRADE_AWAIT_STORES,
+    UPGRADE_AWAIT_APIS,
     UPGRADE_LOCK,
     UPGRADE_UNLOCK,
     UPGRADE_DRAIN,
