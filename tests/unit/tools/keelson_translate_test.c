@@ -125,6 +125,7 @@ static void flags_are_kept(void **state UNUSED)
         {API("audit-log-path=-"), " --audit-log-path=/var/log/keelson/audit.log"},
         {API("service-cluster-ip-range=10.96.0.0/16,fd00::/112"), "dualStack: true"},
         {API("service-node-port-range=80-32767"), "nodePortRange: 80-32767"},
+        {API("apiserver-count=3"), "arguments.apiserver: ", "apiserver-count"},
         {API("profiling=false"), "note kube-apiserver --profiling", "--profiling="},
         {API(NULL), " --enable-bootstrap-token-auth=false", .removed = "enable-bootstrap"},
         {CONTROLLERS(NULL), "arguments.controllers: --allocate-node-cidrs=false\n", .removed = "allocate"},

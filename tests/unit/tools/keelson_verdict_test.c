@@ -7,12 +7,13 @@
 
 #define NOW_S 1800000000 /* 2027-01-15T08:00:00Z */
 
-/* These three do no I/O, but their files do. */
+/* These four do no I/O, but their files do. */
 const char *member_needed(const struct members_state *s) { return s->needed == 0 ? NULL : s->list[s->needed - 1].name; }
 const struct json *condition_of(const struct json *object, const char *type UNUSED)
 {
     return json_get(object, "ready");
 }
+bool node_has_kubelet(const struct json *node) { return json_get(node, "kubelet") != NULL; }
 bool node_is_ready(const struct json *node) { return json_get(node, "ready") == NULL; }
 
 /* tests/e2e/operations/status_work.sh covers these. */
@@ -80,6 +81,7 @@ static void sick_master(void **state UNUSED)
     } cases[] = {
         {{.api = {.code = ERR_TIMEOUT}}, "the API server of the master h2 does not respond"},
         {{.hung = "scheduler"}, "the process scheduler of the master h2 does not respond"},
+        {{.misses_pods = true}, "the master h2 reaches no pods"},
         {{.absent = "keeper"}, "the process keeper of the master h2 cannot be reached"},
         {{.is_unsteady = true}, "some responses of the master h2 are late"},
         {{.ahead_s = -7200}, "the clock of the master h2 is 120 minutes behind"},
@@ -200,6 +202,8 @@ static void rotation_and_nodes(void **state UNUSED)
     f.nodes =
         parsed(&f, "[{\"metadata\":{\"name\":\"a\"}},{\"metadata\":{\"name\":\"b\"},\"ready\":{\"message\":\"off\"}}]");
     check(&f, "the node b is not Ready: off\nonce it is up, on b: keelson doctor", "node a");
+    f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"b\"},\"ready\":{\"message\":\"off\"},\"kubelet\":true}]");
+    check(&f, "once it is up, on b: journalctl -u kubelet", "doctor");
     json_doc_free(f.d);
 }
 

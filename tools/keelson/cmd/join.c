@@ -12,6 +12,7 @@
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/install/names.h"
 #include "tools/keelson/install/rejoin.h"
@@ -241,6 +242,8 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     struct api *a = tls == NULL ? NULL : api_open(&(struct api_options){.address = j->address, .tls = tls});
     if (rv == 0)
         rv = a == NULL ? ERR_TLS : check_with_masters(j, a, reterr);
+    if (rv == 0 && !is_retired)
+        rv = install_check_proxy_port(c, reterr);
     if (rv == 0)
         rv = c->witness ? reserved_publish(a, c, reterr) : prepare_master(j, a, reterr);
     if (rv == 0 && is_retired)
@@ -261,6 +264,8 @@ static int publish_master(const struct cluster *c, struct err *reterr)
     struct tls *tls = NULL;
     struct api *a = cluster_admin(c, &tls, reterr);
     const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
+    if (rv == 0)
+        kubelets_advise(a, c);
     api_close(a);
     tls_unref(tls);
     return rv;

@@ -11,6 +11,7 @@
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/state/unfinished.h"
@@ -127,6 +128,8 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
     if (rv == 0)
         rv = ranges_admit_host(c, reterr);
     if (rv == 0)
+        rv = install_check_proxy_port(c, reterr);
+    if (rv == 0)
         rv = epoch_advance(c, reterr);
     if (rv == 0)
         rv = trial_check_address(c, all, r->wish, reterr);
@@ -226,7 +229,7 @@ static int run_restore(struct restoring *r, struct err *reterr)
     if (rv != 0)
         return rv;
     unfinished_end(r->c);
-    if (r->c->nodes == 0 && !r->declines_pods)
+    if (r->c->nodes == 0 && !r->declines_pods && !kubelet_is_here())
         (void)printf("note: this master runs no pods. If it should, run keelson down --break-quorum, and restore again "
                      "with --pods\n");
     trial_print(r->c);

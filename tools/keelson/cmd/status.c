@@ -5,6 +5,7 @@
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/health/report.h"
@@ -342,6 +343,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                          : "");
     (void)printf("this is keelson %s (commit %s)\n", keelson_version, keelson_commit);
     trial_print(c);
+    kubelets_warn_of_expiry(c);
     removed_early_print(c, &api->facts);
     slow_responses_print(c, &api->facts);
     if (api->judges_all || json_size(api->problems) > 0)

@@ -28,6 +28,7 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/upgrade/trial.h"
@@ -524,6 +525,7 @@ unsigned doctor_run(const struct cluster *c)
         .api = tls == NULL ? NULL
                            : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
     trial_print(c);
+    kubelets_warn_of_expiry(c);
     const enum doctor_scope scope = doctor_host_state(&d);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)
         if (checks[i].scope <= scope)

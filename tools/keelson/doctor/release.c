@@ -271,7 +271,7 @@ void doctor_release(struct doctor *d)
         const long minor = gauge(&metrics, "\napiserver_served_minor_version ");
         const bool is_older = minor > 0 && minor < KUBE_MINOR_NUMBER;
         if (is_older && list_has_flag(d->c->apiserver_arguments, "emulated-version"))
-            doctor_note("once you will not go back, remove that flag from arguments.apiserver",
+            doctor_note("once you will not go back, run keelson migrate confirm, which removes that flag",
                         "--emulated-version holds the cluster at the API of Kubernetes " KUBE_MAJOR ".%ld", minor);
         else if (is_older)
             doctor_note("run keelson upgrade on every master, and remove masters that will not return",

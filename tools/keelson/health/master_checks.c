@@ -7,7 +7,10 @@
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/membership/membership.h"
 #include "tools/keelson/process/clock.h"
 #include "tools/keelson/state/files.h"
 
@@ -16,6 +19,7 @@
 #define LATE_PINGS 4
 #define PAUSE_MS 500
 #define BURST_MS 250
+#define DNS_METRICS "/api/v1/namespaces/kube-system/services/kube-dns:metrics/proxy/metrics"
 #define LATE_MS 200 /* TCP's shortest wait before it repeats a packet */
 
 static unsigned allowance_ms(const struct health_probe *f, size_t at)
@@ -102,6 +106,26 @@ static void ask(struct api *a, struct health_probe *f, size_t at)
     ask_processes(a, ret);
 }
 
+static bool is_ready_node(const struct json *nodes, const struct member_state *m)
+{
+    const struct slice host = membership_host(slice_str(m->address));
+    for (struct json_iterator i = json_iterate(nodes); json_next(&i);)
+        if (node_is_ready(i.value) && json_find(json_at(i.value, "status.addresses"), "address", host) != NULL)
+            return true;
+    return false;
+}
+
+/* A master that is no Node may still have routes. kubeadm's CoreDNS is a pod that shows it. */
+static bool misses_pods(struct api *a, const struct health_probe *f, size_t at)
+{
+    if (f->checks[at].api.code != 0 || !kubelets_exist(f->nodes) || is_ready_node(f->nodes, &f->masters.list[at]))
+        return false;
+
+    struct err why;
+    const int status = api_text(a, DNS_METRICS, NULL, &why);
+    return status == ERR_TIMEOUT || (status >= 500 && strstr(why.message, "no endpoints") == NULL);
+}
+
 void master_checks_collect(const struct cluster *c, struct health_probe *f)
 {
     ASSERT(c->installed);
@@ -115,6 +139,7 @@ void master_checks_collect(const struct cluster *c, struct health_probe *f)
         apis[s->member] =
             api_open(&(struct api_options){.address = s->address, .tls = tls, .timeout_ms = REQUEST_MS + more_ms});
         ask(apis[s->member], f, s->member);
+        f->checks[s->member].misses_pods = c->disable_dns && !c->trial && misses_pods(apis[s->member], f, s->member);
     }
 
     time_stores(apis, f);

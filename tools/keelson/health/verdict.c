@@ -9,6 +9,7 @@
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/health/encryption.h"
 #include "tools/keelson/health/pod_starts.h"
 #include "tools/keelson/health/report.h"
@@ -187,6 +188,9 @@ static void judge_processes(const char *name, const struct master_check *check, 
         report(v, mem_printf("the process %s of the master %s does not respond", check->hung, name),
                mem_printf("on %s: keelson logs %s\ncheck that host's disk, and restart the process if it still hangs",
                           name, check->hung));
+    if (check->misses_pods)
+        report(v, mem_printf("the master %s reaches no pods, so its calls of webhooks and aggregated APIs fail", name),
+               mem_strdup("make it a Ready Node with kubeadm join, or give it routes to the pods: " AFTER_THE_MOVE));
 }
 
 static void judge_host(const char *name, const struct master_check *check, const struct verdict *v)
@@ -223,10 +227,10 @@ void verdict_on_nodes(const struct health_probe *f, const struct verdict *v)
         report(v,
                mem_printf("the node %.*s is not Ready: %.*s", SLICE_ARGS(name),
                           SLICE_ARGS(json_string_at(condition_of(i.value, "Ready"), "message"))),
-               mem_printf("once it is up, on %.*s: keelson doctor\n"
+               mem_printf("once it is up, on %.*s: %s\n"
                           "if %.*s is permanently lost, on %s: kubectl delete node %.*s",
-                          SLICE_ARGS(name), SLICE_ARGS(name), f->masters.count > 0 ? f->host : "a master",
-                          SLICE_ARGS(name)));
+                          SLICE_ARGS(name), node_has_kubelet(i.value) ? "journalctl -u kubelet" : "keelson doctor",
+                          SLICE_ARGS(name), f->masters.count > 0 ? f->host : "a master", SLICE_ARGS(name)));
     }
     if (count > NODES_NAMED_MAX)
         report(v, mem_printf("%u more nodes are not Ready", count - NODES_NAMED_MAX),

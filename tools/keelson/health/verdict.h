@@ -21,6 +21,7 @@ struct master_check {          /* master_checks.h; all zero if it was not asked 
     struct err api;            /* why its API server does not respond */
     const char *hung, *absent; /* one of its processes, or NULL */
     bool is_unsteady;          /* some responses are late */
+    bool misses_pods;          /* it is no Node, and has no route to the pods of kubelets */
     int64_t ahead_s;           /* its clock, compared with this host's */
 };
 

@@ -8,6 +8,7 @@
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/install/configure.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/node_labels.h"
 #include "tools/keelson/settings/settings.h"
 
@@ -193,6 +194,10 @@ static int port_check(const char *address, unsigned port, struct err *reterr)
         (void)close(fd);
     if (rv == EADDRNOTAVAIL)
         return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this host has no such address", address);
+    if (rv == EADDRINUSE && port == 10250 && kubelet_is_here())
+        return err_set(reterr, ERR_ADDRESS_IN_USE,
+                       "this host's kubelet already runs its pods: a node needs no keelson join, and a master no "
+                       "--pods. To replace the kubelet with keelson's agent, " AFTER_THE_MOVE);
     if (rv == EADDRINUSE)
         return err_set(reterr, ERR_ADDRESS_IN_USE,
                        "port %u of %s is in use: stop the process that listens there (ss -ltnp 'sport = :%u' shows it)",
@@ -212,7 +217,12 @@ static int ports_check(const struct cluster *c, const char *address, struct err 
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rows); i++)
         if (rows[i].master ? c->masters > 0 || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
             rv = port_check(rows[i].loopback ? "127.0.0.1" : address, rows[i].port, reterr);
-    return rv == 0 && plan_routes_only(c) ? port_check(address, 10256, reterr) : rv;
+    return rv;
+}
+
+int install_check_proxy_port(const struct cluster *c, struct err *reterr)
+{
+    return plan_routes_only(c) ? port_check(c->members[0].address, 10256, reterr) : 0;
 }
 
 /* --- the plan --- */
@@ -237,7 +247,12 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
         rv = images_find(c, reterr);
     if (rv == 0)
         rv = configure_plan(o->config, c, reterr);
-    return rv == 0 && !o->inherits_ports ? ports_check(c, c->members[0].address, reterr) : rv;
+    if (rv != 0 || o->inherits_ports)
+        return rv;
+
+    const bool knows_network = o->config != NULL && !o->config->joins;
+    rv = ports_check(c, c->members[0].address, reterr);
+    return rv == 0 && (knows_network || !kubelet_is_here()) ? install_check_proxy_port(c, reterr) : rv;
 }
 
 int install_add_node(struct cluster *c, struct err *reterr)

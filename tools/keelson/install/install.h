@@ -20,6 +20,9 @@ struct install_options {
 /* Locks the directory and plans the host. Returns 1 if an earlier command started or finished the installation; `c`
  * is then its plan, and install_check_same has accepted `o`. */
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr);
+/* Beside a kubelet, kube-proxy has netproxy's port, which only some pod networks need on a master. So a join or a
+ * restore calls this once it has the cluster's settings. */
+int install_check_proxy_port(const struct cluster *c, struct err *reterr);
 /* Makes a planned master run pods, before any of its processes has started. The caller then writes its files. */
 int install_add_node(struct cluster *c, struct err *reterr);
 /* ERR_CONFLICT names the first option that is set and differs from the installed host `c`. */

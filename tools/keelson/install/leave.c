@@ -10,6 +10,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/state/unfinished.h"
@@ -124,5 +125,7 @@ int leave_cluster(const struct cluster *c, bool force, const char *command, stru
     (void)unfinished_begin(c, command, NULL); /* a full disk must not prevent the deletion */
     if (l.has_left && c->masters > 0 && forget_self(&l, &why) != 0)
         (void)fprintf(stderr, "keelson: %s; the other masters try again\n", why.message);
+    if (c->masters > 0 && !l.resumes)
+        kubelets_advise_on_leaving(c);
     return 0;
 }

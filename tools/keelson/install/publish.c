@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/token.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -249,6 +250,8 @@ int install_finish(struct cluster *c, struct err *reterr)
         (void)printf("To add a node, run this on it within a day:\n");
         rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
     }
+    if (rv == 0)
+        kubelets_advise(a, c);
     api_close(a);
     tls_unref(tls);
     return rv;

@@ -10,8 +10,9 @@
 /* keelson and other pod networks put addresses of the ranges on these devices. */
 static bool is_of_pods(const struct ifaddrs *i)
 {
-    static const char *const prefixes[] = {"cni",  "veth", "keelson", "kube-",     "flannel",    "cilium", "lxc",
-                                           "cali", "tunl", "vxlan.",  "vxlan-v6.", "wireguard.", "antrea", "weave"};
+    static const char *const prefixes[] = {"cni",       "veth",       "keelson", "kube-", "flannel",
+                                           "cilium",    "lxc",        "cali",    "tunl",  "vxlan.",
+                                           "vxlan-v6.", "wireguard.", "antrea",  "weave", "nodelocaldns"};
     for (size_t n = 0; n < ARRAY_LEN(prefixes); n++)
         if (strncmp(i->ifa_name, prefixes[n], strlen(prefixes[n])) == 0)
             return true;
@@ -45,7 +46,10 @@ static enum overlap compare(const struct cluster *c, enum range_kind kind, const
     ip_network_print(&network, network_text);
     (void)err_set(why, ERR_CONFLICT, "the %s range %s overlaps this host's network %s on %s",
                   kind == RANGE_PODS ? "pod" : "Service", range_text, network_text, i->ifa_name);
-    return ip_range_has(&range, &address) ? OVERLAP_WITHIN : OVERLAP_AROUND;
+
+    /* Another pod network routes only the blocks that it uses, as Calico does in 192.168.0.0/16. */
+    const bool is_routed = kind != RANGE_PODS || strcmp(c->pod_network, "none") != 0;
+    return is_routed && ip_range_has(&range, &address) ? OVERLAP_WITHIN : OVERLAP_AROUND;
 }
 
 enum overlap ranges_overlap_host(const struct cluster *c, struct err *why)
@@ -75,7 +79,8 @@ int ranges_admit_host(const struct cluster *c, struct err *reterr)
     struct err why;
     const enum overlap overlap = ranges_overlap_host(c, &why);
     if (overlap == OVERLAP_AROUND)
-        (void)fprintf(stderr, "keelson: warning: %s: machines in that range will be unreachable\n", why.message);
+        (void)fprintf(stderr, "keelson: warning: %s: machines at addresses that the cluster uses will be unreachable\n",
+                      why.message);
     if (overlap != OVERLAP_WITHIN)
         return 0;
     return err_set(reterr, ERR_CONFLICT, "%s: a cluster's ranges cannot change, so move the host to another network",

@@ -7,7 +7,7 @@
 
 enum overlap {
     OVERLAP_NONE,
-    OVERLAP_AROUND, /* a range is a part of a larger network, which may leave it unused */
+    OVERLAP_AROUND, /* a larger network may leave a range unused, or another pod network the hosts' part of it */
     OVERLAP_WITHIN, /* an address of this host is in a range */
 };
 

@@ -49,7 +49,8 @@ int migrate_confirm(struct migration *m, struct err *reterr)
 
     if (!holds_version(&h->cluster) && state_is_absent(&h->cluster, UNFINISHED_APPLY)) {
         (void)printf("The move is already confirmed.\n");
-        return 0;
+        const bool may_lag = !m->is_dry_run && h->cluster.masters > 0; /* release 1.1 did not record the version */
+        return may_lag ? move_record_version(h, KUBE_PLAIN_VERSION, reterr) : 0;
     }
 
     (void)printf("The API servers restart one at a time, and then serve Kubernetes 1." KUBE_MINOR ".\n"
@@ -58,6 +59,8 @@ int migrate_confirm(struct migration *m, struct err *reterr)
         return 0;
 
     rv = ask_to_continue(m->yes, reterr);
+    if (rv == 0)
+        rv = move_record_version(h, KUBE_PLAIN_VERSION, reterr);
     if (rv == 0)
         rv = write_confirmed_settings(h, reterr);
     if (rv != 0)

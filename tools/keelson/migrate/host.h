@@ -106,6 +106,8 @@ int master_uninstall(struct move_host *h, struct err *reterr);
 
 /* --- tidy.c --- */
 
+/* kubeadm refuses to join or upgrade a node if kubeadm-config names a version two below its own. */
+int move_record_version(struct move_host *h, const char *version, struct err *reterr);
 int move_tidy(struct move_host *h, struct err *reterr);
 
 /* --- survey.c: both change nothing, and give `out` the arrays `notes` and `refusals` --- */

@@ -222,6 +222,10 @@ static int describe_keys(struct survey *s, struct err *reterr)
 
 static int check_settings(struct survey *s, struct err *reterr)
 {
+    struct err why;
+    if (ranges_overlap_host(&s->h->cluster, &why) == OVERLAP_AROUND) /* the first master shows no warning of a step */
+        translation_add(&s->t, s->t.notes, "%s, so pods and Services must not get a machine's address", why.message);
+
     const int rv = configure_check(&(struct config){0}, &s->h->cluster, reterr);
     return rv == 0 ? ranges_admit_host(&s->h->cluster, reterr) : rv;
 }

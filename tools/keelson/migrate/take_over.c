@@ -16,12 +16,11 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/caller/user_api.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/pki/backup_key.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/rehearsal/rehearsal.h"
-
-#define ADMIN_KUBECONFIG "/etc/kubernetes/admin.conf"
 
 struct planning {
     struct migration *m;
@@ -43,14 +42,14 @@ static int read_cluster(struct planning *p, struct err *reterr)
                  {KUBEADM_CONFIG, &map}};
     struct user_api admin;
 
-    int rv = user_api_open(&(struct user_api_options){.kubeconfig = ADMIN_KUBECONFIG}, &admin, reterr);
+    int rv = user_api_open(&(struct user_api_options){.kubeconfig = KUBEADM_ADMIN_KUBECONFIG}, &admin, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(reads); i++)
         rv = api_result(api_request(admin.api, "GET", reads[i].path, NULL, p->h->doc, reads[i].ret, reterr), reterr);
     user_api_close(&admin);
 
     if (rv == 0)
         rv = config_file_parse(p->h->doc, json_string_at(map, "data.ClusterConfiguration"), &p->configuration, reterr);
-    return rv == 0 ? 0 : err_wrap(reterr, ERR_UNAVAILABLE, "read the cluster with " ADMIN_KUBECONFIG);
+    return rv == 0 ? 0 : err_wrap(reterr, ERR_UNAVAILABLE, "read the cluster with " KUBEADM_ADMIN_KUBECONFIG);
 }
 
 static int add_host(struct migration *m, const struct json *node, struct err *reterr)

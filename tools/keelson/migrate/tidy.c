@@ -1,6 +1,8 @@
-/* Once kube-apiserver serves again: records etcd's new directory for kubeadm, and deletes keelson's own objects. */
+/* Keeps kubeadm-config true, and deletes keelson's own objects once kube-apiserver serves again. */
 #include "common/base.h"
 #include "tools/keelson/migrate/host.h"
+
+#include <stdlib.h>
 
 #include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
@@ -14,8 +16,13 @@
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/pki/rotation.h"
 
-/* `kubeadm upgrade` writes etcd's manifest from this, and would otherwise start it with the data from before the move. */
-static int record_directory(struct move_host *h, struct api *a, struct err *reterr)
+static bool is_same_minor(const char *one, const char *other)
+{
+    return strncmp(one, "v1.", 3) == 0 && strncmp(other, "v1.", 3) == 0 &&
+           strtol(one + 3, NULL, 10) == strtol(other + 3, NULL, 10);
+}
+
+static int record(struct move_host *h, struct api *a, const char *field, const char *value, struct err *reterr)
 {
     struct json *map, *configuration;
     int rv = api_result(api_request(a, "GET", KUBEADM_CONFIG, NULL, h->doc, &map, reterr), reterr);
@@ -24,16 +31,38 @@ static int record_directory(struct move_host *h, struct api *a, struct err *rete
     if (rv != 0)
         return rv;
 
-    const struct slice former = json_string_at(configuration, "etcd.local.dataDir");
+    const struct slice former = json_string_at(configuration, field);
     if (former.size == 0)
-        return err_set(reterr, ERR_NOT_FOUND, "the ConfigMap kubeadm-config lacks etcd.local.dataDir: add it");
+        return err_set(reterr, ERR_NOT_FOUND, "the ConfigMap kubeadm-config lacks %s: add it", field);
+    if (is_same_minor(former.data, value))
+        return 0;
 
     struct buf text = {0};
-    path_replace(json_string_at(map, "data.ClusterConfiguration"), former.data,
-                 static_pod_file(&h->pods[KUBE_ETCD], "data-dir"), &text);
+    path_replace(json_string_at(map, "data.ClusterConfiguration"), former.data, value, &text);
     json_set_string(h->doc, json_get(map, "data"), "ClusterConfiguration", buf_slice(&text));
     buf_release(&text);
     return api_result(api_request(a, "PUT", KUBEADM_CONFIG, map, h->doc, &map, reterr), reterr);
+}
+
+int move_record_version(struct move_host *h, const char *version, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(&h->cluster, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : record(h, a, "kubernetesVersion", version, reterr);
+
+    api_close(a);
+    tls_unref(tls);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "record the version in kubeadm-config");
+}
+
+/* `kubeadm upgrade` writes the manifests from this. It would start etcd with the data from before the move. */
+static int record_return(struct move_host *h, struct api *a, struct err *reterr)
+{
+    struct json *served;
+    int rv = api_result(api_request(a, "GET", "/version", NULL, h->doc, &served, reterr), reterr);
+    if (rv == 0 && json_string_at(served, "gitVersion").size > 0)
+        rv = record(h, a, "kubernetesVersion", json_string_at(served, "gitVersion").data, reterr);
+    return rv == 0 ? record(h, a, "etcd.local.dataDir", static_pod_file(&h->pods[KUBE_ETCD], "data-dir"), reterr) : rv;
 }
 
 #define OWN_MAPS                                                                                                       \
@@ -95,7 +124,7 @@ int move_tidy(struct move_host *h, struct err *reterr)
 
     struct tls *tls = NULL;
     struct api *a = cluster_admin(&h->cluster, &tls, reterr);
-    rv = a == NULL ? ERR_TLS : record_directory(h, a, reterr);
+    rv = a == NULL ? ERR_TLS : record_return(h, a, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(collections); i++)
         rv = delete_own(h, a, &collections[i], reterr);
 

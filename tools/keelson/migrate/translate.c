@@ -146,6 +146,7 @@ static const struct rule {
     void (*apply)(struct part *p, struct pod_flag f); /* NULL: keelson has its own value */
     const char *absent; /* Kubernetes' default, if the rule applies to that too; otherwise NULL */
 } rules[] = {
+    {OF_API, "apiserver-count", NULL, NULL}, /* the reconciler `lease` ignores it */
     {OF_API, "advertise-address bind-address emulated-version proxy-client-cert-file proxy-client-key-file", NULL,
      NULL},
     {OF_API,
