@@ -1,11 +1,13 @@
 # A real kubeadm cluster on the hosts of booted.bash: static pods, kubelets, containerd, kube-proxy and CoreDNS.
-# Every host is a master that also runs pods, and has keelson's package. Host 1 reaches the others over ssh.
+# The masters also run pods. Every host has keelson's package, and host 1 reaches the others over ssh.
 # No registry is reachable, so one image with all programs gets the names of Kubernetes' images.
 # The test sets `masters`, and before lib.sh `kube` and `coredns`, which are the directories of those programs.
+# With `further`, the pod network has routes to that many further hosts, which the test adds itself.
 . tests/e2e/lib/booted.bash
 mapfile -t hosts < <(seq "$masters")
 kubernetes=$("$kube/kubeadm" version -o short)
 encryption_key=thirty-two-bytes-for-the-secrets
+token=abcdef.0123456789abcdef
 endpoint=$network.100 # host 1 has it, as if keepalived had put it there
 
 kubectl() { in_lan env GOMAXPROCS=1 "$kubectl_program" --kubeconfig "$work/admin.conf" --request-timeout 60s "$@"; }
@@ -77,7 +79,7 @@ END
 # A kubelet sets these kernel parameters for the whole machine unless it finds its values there.
 configure_kubelet() {
     put /usr/local/bin/before-kubelet <<END
-[ ! -e /dev/kmsg ] || exit 0
+[ -e /var/lib/kubelet/config.yaml ] && [ ! -e /dev/kmsg ] || exit 0
 ln -s null /dev/kmsg && mount --make-rshared /
 for setting in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on_oops=1} \\
     kernel/keys/{root_maxkeys=1000000,root_maxbytes=25000000}; do
@@ -86,7 +88,9 @@ done
 
 echo 1 >/proc/sys/net/ipv4/ip_forward
 [ $selected != 1 ] || ip address add $endpoint/32 dev eth0
-for host in ${hosts[*]/$selected/}; do ip route add 10.32.\$((host - 1)).0/24 via $network.\$((host + 1)); done
+for host in $(seq $((masters + ${further:-0})) | grep -vx "$selected" | xargs); do
+    ip route add 10.32.\$((host - 1)).0/24 via $network.\$((host + 1))
+done
 END
     put /etc/systemd/system/kubelet.service <<END
 [Service]
@@ -180,14 +184,19 @@ END
 
 # This CoreDNS is older than kubeadm's Corefile.
 configure_dns() {
-    printf '%s\n' '.:53 {' health ready 'kubernetes shop.internal' '}' >"$work/Corefile"
+    printf '%s\n' '.:53 {' health ready 'prometheus :9153' 'kubernetes shop.internal' '}' >"$work/Corefile"
     kubectl -n kube-system create configmap coredns --from-file "$work/Corefile" --dry-run=client -o json |
         kubectl replace -f - >/dev/null && kubectl -n kube-system delete pods -l k8s-app=kube-dns >/dev/null ||
         fail "configure CoreDNS"
 }
 
+join_kubelet() { # further arguments
+    must kubeadm join "$endpoint:6443" --token "$token" --discovery-token-unsafe-skip-ca-verification \
+        --skip-phases preflight "$@"
+}
+
 new_kubeadm_cluster() {
-    local host token=abcdef.0123456789abcdef key
+    local host key
     key=$(printf %064d 1)
     on_all new_kubeadm_host
 
@@ -195,10 +204,7 @@ new_kubeadm_cluster() {
     must kubeadm init --config /root/kubeadm.yaml --upload-certs --skip-phases preflight
     cp "$root/etc/kubernetes/admin.conf" "$work/" || fail "copy the kubeconfig"
 
-    for host in "${hosts[@]:1}"; do
-        at "$host" must kubeadm join "$endpoint:6443" --token "$token" --discovery-token-unsafe-skip-ca-verification \
-            --control-plane --certificate-key "$key" --skip-phases preflight
-    done
+    for host in "${hosts[@]:1}"; do at "$host" join_kubelet --control-plane --certificate-key "$key"; done
 
     kubectl taint nodes --all node-role.kubernetes.io/control-plane- >/dev/null || fail "remove the taints"
     configure_dns

@@ -105,7 +105,6 @@ withdraw_permissions() {
 }
 
 deploy_shop() {
-    withdraw_permissions
     write_chart
     deploy_database
     out=$(helm install shop "$work/shop" --wait 2>&1) || fail "helm install: $out"

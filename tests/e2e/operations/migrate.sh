@@ -245,6 +245,7 @@ stage_power() {
 
 step "a kubeadm cluster with $masters masters"
 new_kubeadm_cluster
+withdraw_permissions
 deploy_shop
 kubectl create namespace filler >/dev/null &&
     in_lan python3 tests/support/steady_writer.py "$work" "${OBJECTS:-0}" "$endpoint" || fail "create the objects"
