@@ -52,7 +52,9 @@ int move_record_version(struct move_host *h, const char *version, struct err *re
 
     api_close(a);
     tls_unref(tls);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "record the version in kubeadm-config");
+    if (rv == 0 || rv == ERR_NOT_FOUND) /* a cluster that no longer uses kubeadm may have deleted it */
+        return 0;
+    return err_wrap(reterr, rv, "record the version in kubeadm-config");
 }
 
 /* `kubeadm upgrade` writes the manifests from this. It would start etcd with the data from before the move. */
