@@ -11,7 +11,7 @@
 #include "apiserver/cluster/store_monitor.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
-#include "common/kube/client/patience.h"
+#include "common/kube/client/adaptive_timeout.h"
 
 #define PROBE_MS 1000 /* shares its wakeup with the client's ping */
 #define PAUSE_MS 1000
@@ -25,7 +25,7 @@ struct store_monitor {
     struct store_call probe;
     bool probing;
     uint64_t asked_ms; /* the start of the last probe */
-    struct patience silence;
+    struct adaptive_timeout silence;
 };
 
 static void notify(struct deferred *d)
@@ -52,7 +52,7 @@ static void on_probed(struct store_call *call, int status, const struct err *why
 
     /* The next probe may wait behind a write as well. */
     const uint64_t took_ms = a->store_seen_ms - m->asked_ms;
-    patience_responded(&m->silence, 2 * patience_lasting_ms(&m->silence, took_ms));
+    adaptive_timeout_responded(&m->silence, 2 * adaptive_timeout_lasting_ms(&m->silence, took_ms));
 }
 
 static void probe(struct store_monitor *m)
@@ -73,7 +73,7 @@ static void on_tick(struct timer *t)
     /* A pause of this process says nothing about the store. The short delays of a busy one count, or they would add up. */
     const uint64_t until_ms = now_ms > t->deadline_ms + PAUSE_MS ? t->deadline_ms : now_ms;
     const uint64_t silent_ms = until_ms - MIN(a->store_seen_ms, until_ms);
-    const uint64_t lost_ms = patience_ms(&m->silence);
+    const uint64_t lost_ms = adaptive_timeout_ms(&m->silence);
     a->store_seen_ms = now_ms - silent_ms;
     if (!a->store_lost && silent_ms >= lost_ms) {
         a->store_lost = true;
@@ -91,7 +91,7 @@ void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *
     struct store_monitor *m = a->store_monitor = NEW(struct store_monitor);
     m->api = a;
     m->on_lost = on_lost;
-    m->silence = (struct patience){.base_ms = LOST_MS, .factor_max = 2};
+    m->silence = (struct adaptive_timeout){.base_ms = LOST_MS, .factor_max = 2};
     a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
     deferred_init(&m->notify, notify);
     timer_init(&m->tick, on_tick);

@@ -12,7 +12,7 @@
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/request/computed_response.h"
-#include "common/kube/client/patience.h"
+#include "common/kube/client/adaptive_timeout.h"
 #include "common/kube/condition.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -33,7 +33,7 @@ struct usage_ask {
     struct slice node; /* a key of `nodes` */
     struct node_route route;
     char *url;
-    struct patience patience;
+    struct adaptive_timeout timeout;
     uint64_t called_ms;
 };
 
@@ -224,12 +224,12 @@ static void keep_all(struct usages *u, struct slice node, const struct json *sum
 static void call_agent(struct usage_ask *ask)
 {
     struct apiserver *a = ask->owner->api;
-    const struct patience *known = map_get(&a->usage_slow_nodes, ask->node);
-    ask->patience = known != NULL ? *known : (struct patience){0};
-    ask->patience.base_ms = ask->route.tunnels ? TUNNEL_MS : AGENT_MS;
+    const struct adaptive_timeout *known = map_get(&a->usage_slow_nodes, ask->node);
+    ask->timeout = known != NULL ? *known : (struct adaptive_timeout){0};
+    ask->timeout.base_ms = ask->route.tunnels ? TUNNEL_MS : AGENT_MS;
     ask->called_ms = clock_monotonic_ms(&a->env->clock);
 
-    ask->call.timeout_ms = MIN(patience_ms(&ask->patience), (unsigned)READER_MS);
+    ask->call.timeout_ms = MIN(adaptive_timeout_ms(&ask->timeout), (unsigned)READER_MS);
     ask->call.silence_ms = known != NULL ? ask->call.timeout_ms : 0; /* gives its handshake more time too */
     node_route_apply(a, &ask->route, &ask->call);
     http_call_start(&a->env->http, &ask->call);
@@ -245,18 +245,18 @@ static void note_speed(struct usage_ask *ask, int status)
 {
     struct apiserver *a = ask->owner->api;
     if (status == 0)
-        patience_responded(&ask->patience, clock_monotonic_ms(&a->env->clock) - ask->called_ms);
+        adaptive_timeout_responded(&ask->timeout, clock_monotonic_ms(&a->env->clock) - ask->called_ms);
     else if (status == ERR_TIMEOUT)
-        patience_expired(&ask->patience, patience_factor(&ask->patience));
+        adaptive_timeout_expired(&ask->timeout, adaptive_timeout_factor(&ask->timeout));
 
     mem_free(map_remove(&a->usage_slow_nodes, ask->node));
-    if (patience_factor(&ask->patience) == 1)
+    if (adaptive_timeout_factor(&ask->timeout) == 1)
         return;
 
     if (a->usage_slow_nodes.size >= SLOW_NODES_MAX)
         usages_forget_speeds(a);
-    struct patience *kept = NEW(struct patience);
-    *kept = ask->patience;
+    struct adaptive_timeout *kept = NEW(struct adaptive_timeout);
+    *kept = ask->timeout;
     (void)map_put(&a->usage_slow_nodes, ask->node, kept);
 }
 

@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/encryption/kms.h"
+#include "common/backoff.h"
 #include "common/encoding/wire/protobuf_flat.h"
 #include "common/http/grpc.h"
 #include "common/map.h"
@@ -225,7 +226,8 @@ static void poll_over(struct kms *k, const struct err *why)
     k->healthy = why == NULL;
     const bool is_settled = k->healthy && list_empty(&k->failed) && k->decrypts == 0;
     loop_timer_start(&k->env->loop, &k->poll, is_settled ? KMS_POLL_MS : k->retry_ms);
-    k->retry_ms = is_settled ? RETRY_FIRST_MS : MIN(k->retry_ms * 2, k->healthy ? KMS_POLL_MS : RETRY_MAX_MS);
+    k->retry_ms =
+        is_settled ? RETRY_FIRST_MS : backoff_next_ms(k->retry_ms, 0, k->healthy ? KMS_POLL_MS : RETRY_MAX_MS);
     if (k->healthy) {
         list_splice(&k->queued, &k->failed);
         decrypt_more(k);

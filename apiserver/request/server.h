@@ -133,7 +133,7 @@ struct apiserver {
     bool closing, leaving;
     struct list usage_readers;   /* usage.c: requests that still have agents to call, served round robin */
     size_t usage_asks;           /* their calls in flight */
-    struct map usage_slow_nodes; /* name → struct patience */
+    struct map usage_slow_nodes; /* name → struct adaptive_timeout */
     size_t caches_open, ops_open;
     struct deferred finish;
     struct closing close;

@@ -25,7 +25,7 @@
 #define CROWD_PLANS 32  /* waiting in one namespace */
 #define CREATES_MAX 16  /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
-#define CONFLICTS_MAX 3 /* the limit for one action whose grounds hold */
+#define CONFLICTS_MAX 3 /* the limit for one action whose preconditions hold */
 #define GONE_MAX 4096   /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define SETTLE_MS 10000      /* between two looks at caches that do not show a plan's writes */
@@ -204,7 +204,7 @@ static void expect_effect(struct execution *x, const struct plan_action *a, stru
     struct slice v[ARRAY_LEN(paths)], name = {0};
     if (a->kind == PLAN_DELETE) {
         e.key = a->key;
-        e.uid = a->grounds.judged->uid;
+        e.uid = a->preconditions.judged->uid;
     } else {
         if (json_pick(body, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size < 2)
             return;
@@ -396,10 +396,12 @@ static void end_as_stale(struct action_call *c)
     advance(call_end(c));
 }
 
-static void read_grounds(struct action_call *c, const struct grounds *g, const char *path,
-                         void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
+static void read_preconditions(struct action_call *c, const struct preconditions *g, const char *path,
+                               void (*done)(struct kube_call *call, int status, struct slice body,
+                                            const struct err *why))
 {
-    c->call = (struct kube_call){.done = done, .data = c, .accept = grounds_are_metadata(g) ? KUBE_METADATA : NULL};
+    c->call =
+        (struct kube_call){.done = done, .data = c, .accept = preconditions_are_metadata(g) ? KUBE_METADATA : NULL};
     kube_get(c->execution->executor->client, &c->call, path);
 }
 
@@ -411,9 +413,9 @@ static void send_for_version(struct action_call *c, struct slice version)
     struct json_doc *d = c->execution->plan->doc;
     struct json *conditions = json_get(a->body, a->kind == PLAN_DELETE ? "preconditions" : "metadata");
 
-    json_set_str(d, conditions, "uid", a->grounds.judged->uid);
+    json_set_str(d, conditions, "uid", a->preconditions.judged->uid);
     if (a->kind == PLAN_DELETE)
-        json_set(d, conditions, OWNER_PRECONDITION, owner_precondition_of(d, object_tree(a->grounds.judged, d)));
+        json_set(d, conditions, OWNER_PRECONDITION, owner_precondition_of(d, object_tree(a->preconditions.judged, d)));
     if (c->sent < CONFLICTS_MAX)
         json_set_string(d, conditions, "resourceVersion", version);
     else
@@ -430,10 +432,10 @@ static void conflict_seen(struct kube_call *call, int status, struct slice body,
     }
 
     struct buf version = {0};
-    const enum grounds_verdict verdict = grounds_check(&action_of(c)->grounds, body, &version);
-    if (verdict == GROUNDS_HOLD && !c->execution->executor->stopped)
+    const enum preconditions_verdict verdict = preconditions_check(&action_of(c)->preconditions, body, &version);
+    if (verdict == PRECONDITIONS_HOLD && !c->execution->executor->stopped)
         send_for_version(c, buf_slice(&version));
-    else if (verdict == GROUNDS_REPLACED && action_of(c)->kind == PLAN_DELETE)
+    else if (verdict == PRECONDITIONS_REPLACED && action_of(c)->kind == PLAN_DELETE)
         action_end(c, 0, body, NULL);
     else
         end_as_stale(c);
@@ -444,9 +446,10 @@ static void action_done(struct kube_call *call, int status, struct slice body, c
 {
     struct action_call *c = call->data;
     const struct plan_action *a = action_of(c);
-    const bool may_repeat = a->grounds.judged != NULL && c->sent <= CONFLICTS_MAX && !c->execution->executor->stopped;
+    const bool may_repeat =
+        a->preconditions.judged != NULL && c->sent <= CONFLICTS_MAX && !c->execution->executor->stopped;
     if (status == ERR_CONFLICT && may_repeat)
-        read_grounds(c, &a->grounds, a->path, conflict_seen);
+        read_preconditions(c, &a->preconditions, a->path, conflict_seen);
     else if (!create_again(c, status))
         action_end(c, status, body, why);
 }
@@ -530,7 +533,7 @@ static void premise_seen(struct kube_call *call, int status, struct slice body, 
 {
     struct action_call *c = call->data;
     struct execution *x = c->execution;
-    x->is_confirmed = status == 0 && grounds_check(&x->plan->premise, body, NULL) == GROUNDS_HOLD;
+    x->is_confirmed = status == 0 && preconditions_check(&x->plan->premise, body, NULL) == PRECONDITIONS_HOLD;
     if (x->is_confirmed) {
         advance(x);
         look_further(c);
@@ -604,7 +607,7 @@ static void look_further(struct action_call *c)
         return;
     }
     if (!c->execution->is_confirmed) {
-        read_grounds(c, &c->execution->plan->premise, c->execution->plan->premise_path, premise_seen);
+        read_preconditions(c, &c->execution->plan->premise, c->execution->plan->premise_path, premise_seen);
         return;
     }
     if (a->reviews != NULL) {

@@ -6,6 +6,7 @@
  * The stream may report a CRD before discovery does. Its lines are then buffered until its informer is added. */
 #include "common/base.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/mem.h"
@@ -180,7 +181,7 @@ static void on_closed(struct kube_stream *s, int status, const struct err *why)
             m->since = 0;
     }
     loop_timer_start(&m->env->loop, &m->retry, m->alone ? RETRY_NONE_MS : m->retry_ms);
-    m->retry_ms = MIN(m->retry_ms * 2, (unsigned)RETRY_MAX_MS);
+    m->retry_ms = backoff_next_ms(m->retry_ms, 0, RETRY_MAX_MS);
 }
 
 static void ask(struct timer *t)

@@ -24,7 +24,7 @@ void plan_free(struct plan *p)
     if (p == NULL)
         return;
     for (size_t i = 0; i < p->count; i++)
-        object_unref(p->actions[i].grounds.judged);
+        object_unref(p->actions[i].preconditions.judged);
     object_unref(p->premise.judged);
     json_doc_free(p->doc);
     arena_clear(&p->arena);
@@ -106,9 +106,9 @@ void plan_exact(struct plan *p, const struct object *o)
     json_set_str(p->doc, json_ensure_object(p->doc, a->body, "metadata"), "resourceVersion", o->resource_version);
 }
 
-static struct grounds grounds_of(const struct plan *p, const char *resource, const struct object *o, const char *fields)
+static struct preconditions preconditions_of(const struct plan *p, const char *resource, const struct object *o, const char *fields)
 {
-    return (struct grounds){
+    return (struct preconditions){
         .judged = object_ref((struct object *)o), /* only its count of references changes */
         .fields = fields,
         .reduce = resources_find(p->resources, resource)->seen->reduce,
@@ -121,13 +121,13 @@ void plan_while_same(struct plan *p, const struct object *o, const char *fields)
         return;
     struct plan_action *a = &p->actions[p->count - 1];
     plan_exact(p, o);
-    a->grounds = grounds_of(p, a->resource, o, fields);
+    a->preconditions = preconditions_of(p, a->resource, o, fields);
 }
 
 void plan_premise(struct plan *p, const char *resource, const struct object *o, const char *fields)
 {
     if (p->premise.judged == NULL) {
-        p->premise = grounds_of(p, resource, o, fields);
+        p->premise = preconditions_of(p, resource, o, fields);
         p->premise_path = resource_path(&p->arena, resources_find(p->resources, resource), o->namespace, o->name, NULL);
     }
     ASSERT(p->premise.judged == o);
@@ -269,7 +269,7 @@ void plan_delete_with(struct plan *p, const char *resource, const struct object 
     struct plan_action *a = add(p, PLAN_DELETE, resource, o->namespace, o->name, NULL);
     if (a == NULL)
         return;
-    a->grounds = grounds_of(p, resource, o, fields);
+    a->preconditions = preconditions_of(p, resource, o, fields);
     a->body = kube_deletion_options(p->doc, &deletion);
 }
 
@@ -283,7 +283,7 @@ void plan_delete_member(struct plan *p, const char *resource, const struct objec
 {
     plan_delete(p, resource, o, fields);
     if (!p->overflowed)
-        p->actions[p->count - 1].grounds.selector = json_at(workload, "spec.selector");
+        p->actions[p->count - 1].preconditions.selector = json_at(workload, "spec.selector");
 }
 
 void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace, size_t limit)

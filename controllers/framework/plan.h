@@ -7,7 +7,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/work_budget.h"
-#include "controllers/framework/grounds.h"
+#include "controllers/framework/preconditions.h"
 
 struct pki_signing;
 struct resources;
@@ -51,7 +51,7 @@ struct plan_action {
     const char *resource;   /* "pods", "replicasets.apps": whose cache must show the effect */
     const char *path;       /* the request's path */
     const char *key;        /* "namespace/name" of the object, NULL for creates */
-    struct grounds grounds; /* after a conflict, the action is sent again while they hold */
+    struct preconditions preconditions; /* after a conflict, the action is sent again while they hold */
     const struct plan_owner *owners; /* who must be gone; in the plan's arena */
     size_t owner_count;
     const struct plan_review *reviews; /* asked one after the other until one allows it; else nothing is done */
@@ -84,7 +84,7 @@ struct plan {
     bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
     struct work_budget budget;
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
-    struct grounds premise; /* see plan_premise */
+    struct preconditions premise; /* see plan_premise */
     const char *premise_path;
     const char *lagging;  /* a built-in resource whose cache must catch up with `lagging_version`; "*": all; NULL: none */
     uint64_t lagging_version;
@@ -109,7 +109,7 @@ struct slice plan_error_text(struct slice error);
 void plan_without_grace(struct plan *p);
 /* The patch planned last, one of `o`, fails when `o` is no longer the version that was judged. */
 void plan_exact(struct plan *p, const struct object *o);
-/* The same, but the patch also applies to a later version with the same `fields` (grounds.h). */
+/* The same, but the patch also applies to a later version with the same `fields` (preconditions.h). */
 void plan_while_same(struct plan *p, const struct object *o, const char *fields);
 /* The whole plan fails unless the server shows the same `fields` of `o`. It is for a plan that can destroy other objects because
  * of `o`. A plan has one such object, and the fields of all calls count. */
@@ -126,7 +126,7 @@ void plan_patch_metadata(struct plan *p, const char *resource, const struct obje
 void plan_disown(struct plan *p, const char *resource, const struct object *o, struct slice owner_uid);
 /* Merges into the status, lists by their keys. */
 void plan_patch_status(struct plan *p, const char *resource, const struct object *o, struct json *status);
-/* Deletes the version `o`, or a later one with the same owners and the same `fields` (grounds.h). */
+/* Deletes the version `o`, or a later one with the same owners and the same `fields` (preconditions.h). */
 void plan_delete(struct plan *p, const char *resource, const struct object *o, const char *fields);
 void plan_delete_with(struct plan *p, const char *resource, const struct object *o, const char *fields, const char *propagation);
 /* The same of an object that `workload` selects: the labels of its selector must be the same too. */

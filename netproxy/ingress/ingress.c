@@ -10,6 +10,7 @@
  * Guards do not wait for a load. The running process gets them before it, between failed loads, and during a search. */
 #include "common/base.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
@@ -267,7 +268,7 @@ static void recheck(struct timer *t)
 {
     struct ingress *n = container_of(t, struct ingress, recheck);
     n->is_recheck_due = true;
-    n->recheck_ms = MIN(n->recheck_ms * 2, (unsigned)RECHECK_MAX_MS);
+    n->recheck_ms = backoff_next_ms(n->recheck_ms, 0, RECHECK_MAX_MS);
     settle_in(n, 0);
 }
 
@@ -503,7 +504,7 @@ static void engine_done(void *arg, int status, const struct err *why)
         route_map_release(&n->sent_guards);
     loop_timer_start(&n->env->loop, &n->rest, n->retry_ms);
     settle_in(n, 0); /* for the guards */
-    n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
+    n->retry_ms = backoff_next_ms(n->retry_ms, 0, INGRESS_RETRY_MAX_MS);
 }
 
 static void resume(struct timer *t) { engine_resume(container_of(t, struct ingress, resume)->engine); }

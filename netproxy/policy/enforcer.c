@@ -6,6 +6,7 @@
  * If the kernel rejects a change, a new table is built from the whole index. */
 #include "common/base.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/kube/client/share.h"
@@ -222,7 +223,7 @@ static void failed(struct enforcer *g, struct side *s, const struct err *why)
     g->failures++;
     s->failure = *why;
     s->begun = false;
-    g->retry_ms = MIN(MAX(g->retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
+    g->retry_ms = backoff_next_ms(g->retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
     log_error(g->env->log, "cannot apply the NetworkPolicies", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
     wake(g, g->retry_ms);
 }

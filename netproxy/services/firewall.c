@@ -7,6 +7,7 @@
  * listing. */
 #include "common/base.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/iptables_chain.h"
 #include "common/mem.h"
@@ -125,7 +126,7 @@ void firewall_check(struct firewall *f)
 static void note_failure(struct firewall *f, const char *why)
 {
     unsigned *retry_ms = &f->known[f->current].retry_ms;
-    *retry_ms = MIN(MAX(*retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
+    *retry_ms = backoff_next_ms(*retry_ms, RETRY_MIN_MS, RETRY_MAX_MS);
     f->known[f->current].retry_at_ms = clock_monotonic_ms(&f->env->clock) + *retry_ms;
     if (*retry_ms > RETRY_MIN_MS)
         log_error(f->env->log, "cannot let pod traffic through the host's firewall",

@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "nodeagent/device/device_plugins.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/kube/fields.h"
 #include "common/kube/names.h"
@@ -184,7 +185,7 @@ static void on_done(struct grpc_query *q, int status, const struct err *why)
     move(e, RESTING);
     if (was_present)
         await(e);
-    e->retry_ms = e->is_stale ? 0 : MIN(MAX(e->retry_ms * 2, (uint64_t)RETRY_FIRST_MS), (uint64_t)RETRY_MAX_MS);
+    e->retry_ms = e->is_stale ? 0 : backoff_next_ms(e->retry_ms, RETRY_FIRST_MS, RETRY_MAX_MS);
     e->is_stale = false;
     if (e->plugin.presence != DEVICE_PLUGIN_EXPIRED)
         loop_timer_start(&env->loop, &e->retry, e->retry_ms);

@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "nodeagent/host/plugin_registry.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
@@ -95,7 +96,7 @@ static void rest(struct entry *e)
 {
     struct env *env = e->registry->env;
     lose(e);
-    e->rest_ms = MIN(MAX(e->rest_ms * 2, (uint64_t)SCAN_MS), (uint64_t)REST_MAX_MS);
+    e->rest_ms = backoff_next_ms(e->rest_ms, SCAN_MS, REST_MAX_MS);
     e->again_at_ms = clock_monotonic_ms(&env->clock) + e->rest_ms;
     log_warn(env->log, "cannot register a plugin; retrying later", "socket=%s why=%s", e->path, e->why.message);
     move(e, RESTING);

@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
@@ -263,7 +264,7 @@ static void on_helper_ended(struct proc_session *session, int status, const stru
     if (!s->warned)
         log_warn(s->a->env->log, "graceful node shutdown is disabled: logind is not available", "why=%.*s",
                  SLICE_ARGS(why));
-    s->retry_ms = s->warned ? MIN(2 * s->retry_ms, RETRY_MS) : RETRY_FIRST_MS;
+    s->retry_ms = s->warned ? backoff_next_ms(s->retry_ms, 0, RETRY_MS) : RETRY_FIRST_MS;
     s->warned = true;
     buf_reset(&s->errors);
     if (s->state != SHUTDOWN_ENDING && s->over == NULL) /* otherwise the timer is in use */

@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "nodeagent/server/dial_back.h"
 
+#include "common/backoff.h"
 #include "common/closing.h"
 #include "common/crypto/tls.h"
 #include "common/http/http_dial.h"
@@ -182,7 +183,7 @@ static void on_stream_closed(struct kube_stream *s, int status, const struct err
         b->retry_ms = RETRY_MIN_MS;
     const bool is_unserved = status == ERR_FORBIDDEN || status == ERR_NOT_FOUND;
     loop_timer_start(&b->env->loop, &b->retry, is_unserved ? UNSERVED_MS : b->retry_ms);
-    b->retry_ms = MIN(b->retry_ms * 2, (unsigned)RETRY_MAX_MS);
+    b->retry_ms = backoff_next_ms(b->retry_ms, 0, RETRY_MAX_MS);
 }
 
 static void start_stream(struct timer *t)

@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "nodeagent/volume/csi_parts.h"
 
+#include "common/backoff.h"
 #include "common/kube/attachment.h"
 #include "common/kube/client/informer.h"
 #include "common/mem.h"
@@ -496,7 +497,7 @@ static void on_released(struct csi_call *call, int status, const struct err *why
     }
     log_warn(s->env->log, "cannot release a volume; retrying later", "uid=%s why=%s", u->uid, why->message);
     loop_timer_start(&s->env->loop, &u->retry, u->delay_ms);
-    u->delay_ms = MIN(2 * u->delay_ms, (unsigned)RELEASE_RETRY_MAX_MS);
+    u->delay_ms = backoff_next_ms(u->delay_ms, 0, RELEASE_RETRY_MAX_MS);
 }
 
 static void release_try(struct timer *t)

@@ -170,7 +170,7 @@ static void check_leadership(struct driver *d)
     if (role == d->last_role && leader == d->last_leader && term == d->last_term)
         return;
     if (leader != 0)
-        d->patience = (struct patience){0};
+        d->patience = (struct election_delay){0};
     else if (d->last_leader != 0)
         d->patience.lost_ms = driver_now_ms(d);
     if (leader != d->last_leader)

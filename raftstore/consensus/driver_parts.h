@@ -97,7 +97,7 @@ struct timed_write {
 };
 
 /* The elections since this member last knew a leader. */
-struct patience {
+struct election_delay {
     uint64_t terms, term; /* their number, and the last one's term */
     uint64_t until_ms;    /* it starts no other before */
     uint64_t lost_ms;     /* when it lost the leader; 0: it has one, or has not known one yet */
@@ -161,7 +161,7 @@ struct driver {
     struct contact contacts[2 * CONSENSUS_MEMBERS_MAX]; /* committed and newest configuration */
     struct driver_transfer transfer;
     struct timed_write timed;
-    struct patience patience;
+    struct election_delay patience;
     struct delays delays;
     struct progress_mark progress;
     uint64_t reassured_ms;      /* when driver_peer_sending last responded to the leader */

@@ -19,7 +19,7 @@
 
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
 {
-    struct patience *p = &d->patience;
+    struct election_delay *p = &d->patience;
     if (consensus_leader(d->consensus) != 0)
         return;
     p->terms += term != p->term;

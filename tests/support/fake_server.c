@@ -146,7 +146,7 @@ int fake_server_do(struct fake_server *s, const struct plan_action *a)
     if (a->kind != PLAN_DELETE)
         return write(s, a, old);
     struct slice version = json_string_at(a->body, "preconditions.resourceVersion");
-    if (strcmp(a->grounds.judged->uid, old->uid) != 0 ||
+    if (strcmp(a->preconditions.judged->uid, old->uid) != 0 ||
         (version.size > 0 && !slice_is(version, old->resource_version)))
         return ERR_CONFLICT;
     mark(s, a->resource, old);

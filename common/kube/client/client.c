@@ -14,7 +14,7 @@
 #include "common/crypto/tls.h"
 #include "common/kube/client/client_metrics.h"
 #include "common/kube/client/multiplex.h"
-#include "common/kube/client/patience.h"
+#include "common/kube/client/adaptive_timeout.h"
 
 #include <stdio.h>
 
@@ -33,7 +33,7 @@ struct endpoint {
     char *url;
     uint64_t heard_ms;    /* its last response or event; heartbeats and bookmarks do not prove that requests work */
     uint64_t transfer_ms; /* the last part of an incomplete response or event, which may delay everything else */
-    struct patience patience;
+    struct adaptive_timeout timeout;
     struct kube_call check; /* the health check */
 };
 
@@ -79,7 +79,7 @@ struct request {
     bool accepted, has_heartbeats, abandoned;
     uint64_t received_ms, sent_ms, sent_ns;
     size_t received_bytes; /* of a call's response, at the last look */
-    unsigned factor;       /* of its endpoint's patience, when it was sent */
+    unsigned factor;       /* of its endpoint's timeout, when it was sent */
     struct timer silence;
 };
 
@@ -99,7 +99,7 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
     struct kube_client *c = NEW(struct kube_client);
     c->env = env;
     for (size_t i = 0; i < o->endpoint_count; i++)
-        c->endpoints[i] = (struct endpoint){.url = mem_strdup(o->endpoints[i]), .patience.base_ms = KUBE_QUIET_MS};
+        c->endpoints[i] = (struct endpoint){.url = mem_strdup(o->endpoints[i]), .timeout.base_ms = KUBE_QUIET_MS};
     c->endpoint_count = o->endpoint_count;
     c->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     c->user_agent = mem_strdup(o->user_agent);
@@ -302,7 +302,7 @@ static void note_response(const struct request *r)
 
     const uint64_t took_ms = e->heard_ms - r->sent_ms;
     if (is_check(r) || r->has_heartbeats || took_ms < KUBE_PROGRESS_MS)
-        patience_responded(&e->patience, took_ms);
+        adaptive_timeout_responded(&e->timeout, took_ms);
 }
 
 static void answered(struct http_call *http, int status, const struct err *why)
@@ -363,7 +363,7 @@ static void send(struct request *r)
     r->received_bytes = 0;
     if (!is_check(r))
         r->endpoint = r->refused_by != 0 ? (r->endpoint + 1) % c->endpoint_count : c->current;
-    r->factor = patience_factor(&endpoint_of(r)->patience);
+    r->factor = adaptive_timeout_factor(&endpoint_of(r)->timeout);
     mem_free(r->url);
     r->url = mem_printf("%s%s", endpoint_of(r)->url, r->path);
     const char *accept = r->call != NULL ? r->call->accept : r->stream->accept;
@@ -425,7 +425,7 @@ static void check_watch(struct timer *t)
 {
     struct request *r = container_of(t, struct request, silence);
     struct endpoint *e = endpoint_of(r);
-    const unsigned factor = MIN(r->factor, patience_factor(&e->patience)); /* the watches of a dead server end together */
+    const unsigned factor = MIN(r->factor, adaptive_timeout_factor(&e->timeout)); /* the watches of a dead server end together */
     const uint64_t limit_ms = HEARTBEAT_PERIOD_MS + (uint64_t)(HEARTBEAT_SILENCE_MS - HEARTBEAT_PERIOD_MS) * factor;
     const uint64_t silent_ms = now_of(r->client) - MAX(r->received_ms, e->transfer_ms);
     if (r->http.http_status == 200 && !r->has_heartbeats) {
@@ -433,7 +433,7 @@ static void check_watch(struct timer *t)
     } else if (silent_ms < limit_ms) {
         loop_timer_start(&r->client->env->loop, t, MIN(limit_ms - silent_ms, (uint64_t)HEARTBEAT_SILENCE_MS));
     } else {
-        patience_expired(&e->patience, factor);
+        adaptive_timeout_expired(&e->timeout, factor);
         abandon(r);
         if (r->has_heartbeats)
             abandon_unmonitored(r->client, r->endpoint);
@@ -468,7 +468,7 @@ static void health_checked(struct kube_call *call, int status, struct slice body
 
     log_warn(c->env->log, "the API server does not respond; ending its calls", "server=%s reason=\"%s\"", e->url, why->message);
     if (status == ERR_TIMEOUT)
-        patience_expired(&e->patience, check->factor);
+        adaptive_timeout_expired(&e->timeout, check->factor);
 
     LIST_FOR_EACH(node, &c->requests) {
         struct request *r = container_of(node, struct request, link);
@@ -484,7 +484,7 @@ static void check_health(struct kube_client *c, size_t endpoint)
         return;
 
     struct request *r = request_new(c, "GET", "/livez");
-    e->check = (struct kube_call){.done = health_checked, .data = r, .timeout_ms = patience_ms(&e->patience), .impl = r};
+    e->check = (struct kube_call){.done = health_checked, .data = r, .timeout_ms = adaptive_timeout_ms(&e->timeout), .impl = r};
     r->call = &e->check;
     r->endpoint = endpoint;
     r->http.timeout_ms = e->check.timeout_ms;
@@ -618,7 +618,7 @@ static void note_stream_progress(struct request *r, struct slice bytes)
 {
     struct endpoint *e = endpoint_of(r);
     r->received_ms = now_of(r->client);
-    r->factor = patience_factor(&e->patience);
+    r->factor = adaptive_timeout_factor(&e->timeout);
 
     if (!slice_has_suffix(bytes, SLICE("\n")))
         e->heard_ms = e->transfer_ms = r->received_ms;

@@ -5,7 +5,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
 #include "common/kube/client/informer.h"
-#include "common/kube/client/patience.h"
+#include "common/kube/client/adaptive_timeout.h"
 #include "common/kube/path.h"
 #include "common/kube/standby.h"
 #include "common/mem.h"
@@ -64,7 +64,7 @@ struct elector {
     bool is_confirmed;    /* the watch has shown it before its response */
     uint64_t called_ms;   /* the start of the call in flight */
     uint64_t deadline_ms;
-    struct patience reads, writes;
+    struct adaptive_timeout reads, writes;
     unsigned lost_reads; /* in a row */
     uint64_t sighted_ms;  /* when most informers last worked */
     char *since;          /* acquireTime of our last term */
@@ -165,23 +165,23 @@ static void again(struct elector *e, unsigned delay_ms)
 }
 
 /* An apiserver that takes a request and is silent leaves time to ask another one. */
-static struct kube_call new_call(struct elector *e, const struct patience *p,
+static struct kube_call new_call(struct elector *e, const struct adaptive_timeout *p,
                                  void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
     e->busy = true;
     e->called_ms = clock_monotonic_ms(&e->env->clock);
-    return (struct kube_call){.done = done, .data = e, .timeout_ms = patience_ms(p), .gives_up = true, .is_urgent = true};
+    return (struct kube_call){.done = done, .data = e, .timeout_ms = adaptive_timeout_ms(p), .gives_up = true, .is_urgent = true};
 }
 
 /* An API server repeats a write when a guard has changed. So writes that stay rather slow get the first doubling early. */
 static void note_write(struct elector *e, uint64_t took_ms)
 {
-    const uint64_t lasting_ms = patience_lasting_ms(&e->writes, took_ms);
-    patience_responded(&e->writes, MAX(took_ms, MIN(WRITE_ATTEMPTS * lasting_ms, (uint64_t)e->writes.base_ms)));
+    const uint64_t lasting_ms = adaptive_timeout_lasting_ms(&e->writes, took_ms);
+    adaptive_timeout_responded(&e->writes, MAX(took_ms, MIN(WRITE_ATTEMPTS * lasting_ms, (uint64_t)e->writes.base_ms)));
     e->next_roll_call_ms = e->called_ms + MAX(ROLL_CALL_PAUSE_WRITES * lasting_ms, (uint64_t)e->options.retry_ms);
 }
 
-static void call_ended(struct elector *e, struct patience *p, int status)
+static void call_ended(struct elector *e, struct adaptive_timeout *p, int status)
 {
     const uint64_t took_ms = clock_monotonic_ms(&e->env->clock) - e->called_ms;
     e->busy = false;
@@ -191,10 +191,10 @@ static void call_ended(struct elector *e, struct patience *p, int status)
         if (p == &e->writes)
             note_write(e, took_ms);
         else
-            patience_responded(p, took_ms);
-    } else if (status == ERR_TIMEOUT && took_ms > patience_ms(p) * 3 / 4) { /* an earlier one is that of a connect */
+            adaptive_timeout_responded(p, took_ms);
+    } else if (status == ERR_TIMEOUT && took_ms > adaptive_timeout_ms(p) * 3 / 4) { /* an earlier one is that of a connect */
         if (p == &e->writes || e->lost_reads++ % LOST_READS_PER_DOUBLING == 0)
-            patience_expired(p, patience_factor(p));
+            adaptive_timeout_expired(p, adaptive_timeout_factor(p));
     }
 
     /* An earlier read may have waited for the dead leader's API server. An earlier write has started the roll call. */
@@ -214,7 +214,7 @@ static uint64_t deadline_of_sent(const struct elector *e) { return e->sent_ms + 
 static void hold(struct elector *e, struct slice lease)
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
-    const unsigned factor = patience_factor(&e->writes);
+    const unsigned factor = adaptive_timeout_factor(&e->writes);
     buf_append_slice(&e->held, lease);
     set_deadline(e, deadline_of_sent(e));
     if (now < e->deadline_ms)
@@ -276,7 +276,7 @@ static void set_times(struct elector *e, struct json_doc *d, struct json *spec, 
     if (acquired)
         json_set_str(d, spec, "acquireTime", e->sent_time);
     json_set_str(d, spec, "holderIdentity", e->identity);
-    json_set_int(d, spec, "leaseDurationSeconds", duration_s(e, patience_factor(&e->writes)));
+    json_set_int(d, spec, "leaseDurationSeconds", duration_s(e, adaptive_timeout_factor(&e->writes)));
 }
 
 /* Empty if there is none. An acquisition by a patch leaves the annotation, which then names the holder. */
@@ -322,7 +322,7 @@ static void send(struct elector *e, const struct json *lease, bool create)
         note_duration(e, lease);
     json_print(lease, &text);
     e->sent_ms = clock_monotonic_ms(&e->env->clock);
-    e->sent_factor = patience_factor(&e->writes);
+    e->sent_factor = adaptive_timeout_factor(&e->writes);
     e->is_confirmed = false;
     if (e->leads && deadline_of_sent(e) < e->deadline_ms) /* a shorter duration applies even if the response is lost */
         set_deadline(e, deadline_of_sent(e));
@@ -514,7 +514,7 @@ static bool may_become_standby(const struct elector *e)
 /* A standby that was slow must learn of its recovery before the next holder becomes slow. */
 static bool is_roll_call_due(const struct elector *e)
 {
-    const bool is_slow = e->is_lengthened || patience_factor(&e->writes) > 1;
+    const bool is_slow = e->is_lengthened || adaptive_timeout_factor(&e->writes) > 1;
     return e->is_named && is_slow && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
@@ -542,7 +542,7 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         return;
     }
     if (left > 0 && is_candidate && is_roll_call_due(e)) {
-        if (patience_factor(&e->writes) == 1)
+        if (adaptive_timeout_factor(&e->writes) == 1)
             write_standby(e, lease, false);
         else /* it would lengthen the Lease too, and could lose its place in a roll call */
             time_a_write(e);
@@ -678,7 +678,7 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
         e->options.renew_ms = 10000;
         e->options.retry_ms = 2000;
     }
-    e->reads = e->writes = (struct patience){.base_ms = e->options.renew_ms / 2};
+    e->reads = e->writes = (struct adaptive_timeout){.base_ms = e->options.renew_ms / 2};
     e->identity = mem_strdup(o->identity);
     e->collection = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases", o->namespace);
     e->path = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", o->namespace, o->name);

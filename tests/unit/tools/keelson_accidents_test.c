@@ -16,7 +16,7 @@ UNLINKED(api_open, directory_make, directory_sync, file_write_durably, plan_api_
 #define SECRET "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}"
 
 /* Each letter is an object. A dot makes the file a single JSON value. A dot alone is a blank file. */
-static void read_letters(struct reading *r, struct json *applied, const char *path, struct slice letters,
+static void read_letters(struct manifest_scan *r, struct json *applied, const char *path, struct slice letters,
                          struct map *declared)
 {
     struct json *listed = json_new_object(r->d), *objects = json_new_array(r->d), *ids = json_new_array(r->d);
@@ -28,7 +28,7 @@ static void read_letters(struct reading *r, struct json *applied, const char *pa
         json_append(ids, json_new_string(r->d, slice_of(letters.data + i, 1)));
     }
     const struct slice text = is_json ? SLICE("{}") : SLICE("---");
-    reading_add(r, listed, json_size(ids) > 0 ? text : SLICE("\n"), objects, ids);
+    manifest_scan_add(r, listed, json_size(ids) > 0 ? text : SLICE("\n"), objects, ids);
 
     for (struct json_iterator i = json_iterate(ids); json_next(&i);) {
         const struct slice id = json_string(i.value);
@@ -36,7 +36,7 @@ static void read_letters(struct reading *r, struct json *applied, const char *pa
             continue;
         if (json_get_slice(applied, id) == NULL)
             json_set_slice(r->d, applied, id, parse(r->d, SECRET));
-        reading_record(r, path, json_element(objects, 0), json_get_slice(applied, id));
+        manifest_scan_record(r, path, json_element(objects, 0), json_get_slice(applied, id));
     }
 }
 
@@ -46,24 +46,24 @@ static bool waits(struct slice passes)
     static const char *const paths[] = {"/manifests/1", "/manifests/2", "/manifests/3"};
     struct json_doc *d = json_doc_new();
     struct json *applied = json_new_object(d);
-    struct reading r = {0};
+    struct manifest_scan r = {0};
     while (passes.size > 0) {
         const struct json *earlier_files = r.files;
         struct slice files = slice_cut(&passes, ' ');
         struct map declared = {0};
 
-        r = reading_begin(d, "/manifests", applied);
+        r = manifest_scan_begin(d, "/manifests", applied);
         for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
             const struct slice letters = slice_cut(&files, ',');
             if (letters.size > 0)
                 read_letters(&r, applied, paths[i], letters, &declared);
         }
-        reading_note_moves(&r, earlier_files, &declared);
+        manifest_scan_note_moves(&r, earlier_files, &declared);
         map_release(&declared);
     }
 
     const bool result =
-        may_hold_or_guard_data(json_get(applied, "S")) && reading_may_have_cut_off(&r, json_get(applied, "S"));
+        may_hold_or_guard_data(json_get(applied, "S")) && manifest_scan_may_have_cut_off(&r, json_get(applied, "S"));
     json_doc_free(d);
     return result;
 }

@@ -51,7 +51,7 @@ static void a_slow_link_ends_no_server(void **state UNUSED)
 {
     for (unsigned needs_ms = 900; needs_ms < LIVENESS_TIMEOUT_MAX_MS; needs_ms += 100) {
         struct liveness chosen = liveness_new(), spare = liveness_new();
-        patience_responded(&spare.timeout, LIVENESS_TIMEOUT_MAX_MS);
+        adaptive_timeout_responded(&spare.timeout, LIVENESS_TIMEOUT_MAX_MS);
         uint64_t now_ms = 1;
         for (int i = 0; i < 6; i++) {
             probe(&spare, now_ms, needs_ms);
@@ -70,7 +70,7 @@ static void an_open_connection_outdoes_no_new_one(void **state UNUSED)
 {
     struct liveness connecting = liveness_new(), open = liveness_new();
     uint64_t now_ms = 1;
-    patience_responded(&open.timeout, 2000);
+    adaptive_timeout_responded(&open.timeout, 2000);
 
     for (int i = 0; i < 5; i++) {
         probe(&open, now_ms, 1300);

@@ -16,6 +16,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/env/beat.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
@@ -753,7 +754,7 @@ static void on_learned(struct http_call *call, int status, const struct err *why
     buf_release(&call->content_type);
     if (!b->closing)
         loop_timer_start(&b->env->loop, &b->learn, knows_few(b) ? LEARN_MIN_MS : b->learn_ms);
-    b->learn_ms = MIN(b->learn_ms * 2, (unsigned)LEARN_MAX_MS);
+    b->learn_ms = backoff_next_ms(b->learn_ms, 0, LEARN_MAX_MS);
 }
 
 static void on_learn(struct timer *timer)

@@ -13,7 +13,7 @@ struct liveness liveness_new(void)
     return (struct liveness){.timeout = {.base_ms = LIVENESS_TIMEOUT_MIN_MS, .factor_max = factor_max}};
 }
 
-unsigned liveness_timeout_ms(const struct liveness *l) { return patience_ms(&l->timeout); }
+unsigned liveness_timeout_ms(const struct liveness *l) { return adaptive_timeout_ms(&l->timeout); }
 
 void liveness_respond(struct liveness *l, uint64_t now_ms)
 {
@@ -30,7 +30,7 @@ void liveness_respond(struct liveness *l, uint64_t now_ms)
     l->failures = 0;
     l->responded_ms = now_ms;
     l->took_ms = took_ms;
-    patience_responded(&l->timeout, took_ms * MARGIN / 2); /* which doubles it again */
+    adaptive_timeout_responded(&l->timeout, took_ms * MARGIN / 2); /* which doubles it again */
 }
 
 void liveness_fail(struct liveness *l, uint64_t now_ms)
@@ -62,7 +62,7 @@ void liveness_time_out(struct liveness *l, uint64_t now_ms)
 
     /* The first failure keeps the timeout, so that a failover takes two short ones. */
     if (has_progress || liveness_is_failing(l))
-        patience_expired(&l->timeout, patience_factor(&l->timeout));
+        adaptive_timeout_expired(&l->timeout, adaptive_timeout_factor(&l->timeout));
 }
 
 void liveness_limit(struct liveness *l, const struct liveness *better)

@@ -6,23 +6,23 @@
 #define TOOLS_KEELSON_BALANCER_LIVENESS_H
 
 #include "common/base.h"
-#include "common/kube/client/patience.h"
+#include "common/kube/client/adaptive_timeout.h"
 
 #define LIVENESS_TIMEOUT_MIN_MS 1000U
 #define LIVENESS_TIMEOUT_MAX_MS 16000U
 #define LIVENESS_SILENCE_MS 30000U
 
 struct liveness {
-    struct patience timeout;        /* the limit for the next probe */
-    unsigned failures;              /* consecutive probes during which nothing arrived */
-    uint64_t failed_ms, waited_ms;  /* when the first of those ended, and their total duration */
-    uint64_t longest_ms;            /* the longest of those, because each begins again with a new connection */
-    uint64_t unanswered_ms;         /* when the last of those began */
-    uint64_t recovered_ms;          /* the start of the last probe that ended a time of failures or slow responses */
-    uint64_t asked_ms;              /* when the last probe began */
-    uint64_t responded_ms, took_ms; /* the end and the duration of the last probe that got a response */
-    unsigned probation;             /* timely responses in a row that it needs after another server has outdone it */
-    uint64_t received_ms;           /* when a client last got data from the server */
+    struct adaptive_timeout timeout; /* the limit for the next probe */
+    unsigned failures;               /* consecutive probes during which nothing arrived */
+    uint64_t failed_ms, waited_ms;   /* when the first of those ended, and their total duration */
+    uint64_t longest_ms;             /* the longest of those, because each begins again with a new connection */
+    uint64_t unanswered_ms;          /* when the last of those began */
+    uint64_t recovered_ms;           /* the start of the last probe that ended a time of failures or slow responses */
+    uint64_t asked_ms;               /* when the last probe began */
+    uint64_t responded_ms, took_ms;  /* the end and the duration of the last probe that got a response */
+    unsigned probation;              /* timely responses in a row that it needs after another server has outdone it */
+    uint64_t received_ms;            /* when a client last got data from the server */
 };
 
 struct liveness liveness_new(void);

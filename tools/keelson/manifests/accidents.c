@@ -7,9 +7,9 @@
 #include "tools/keelson/manifests/documents.h"
 #include "tools/keelson/settings/settings.h"
 
-struct reading reading_begin(struct json_doc *d, const char *directory, const struct json *applied)
+struct manifest_scan manifest_scan_begin(struct json_doc *d, const char *directory, const struct json *applied)
 {
-    return (struct reading){
+    return (struct manifest_scan){
         d, directory, applied, directory_mounts(d), json_new_object(d), json_new_object(d), json_new_object(d)};
 }
 
@@ -27,7 +27,7 @@ static int64_t count_values(const struct json *v)
 
 /* A cut between an object's name and its namespace gives it another ID, whose entry stays empty while the cut is
  * reported. NULL: the object is new. */
-static const struct json *earlier_entry(const struct reading *r, const char *path, const struct json *object,
+static const struct json *earlier_entry(const struct manifest_scan *r, const char *path, const struct json *object,
                                         const char *id)
 {
     const struct json *entry = json_get(r->applied, id);
@@ -51,8 +51,8 @@ static int64_t count_of(const struct json *ids, const char *id)
     return count;
 }
 
-void reading_add(struct reading *r, const struct json *listed, struct slice text, const struct json *objects,
-                 struct json *ids)
+void manifest_scan_add(struct manifest_scan *r, const struct json *listed, struct slice text,
+                       const struct json *objects, struct json *ids)
 {
     const char *path = json_string_at(listed, "path").data;
     if (json_size(objects) == 0) {
@@ -79,7 +79,8 @@ void reading_add(struct reading *r, const struct json *listed, struct slice text
     json_set(r->d, r->files, path, file);
 }
 
-void reading_record(const struct reading *r, const char *path, const struct json *object, struct json *entry)
+void manifest_scan_record(const struct manifest_scan *r, const char *path, const struct json *object,
+                          struct json *entry)
 {
     const struct json *source = json_get(json_get(r->files, path), "source");
     ASSERT(source != NULL);
@@ -117,7 +118,7 @@ static bool shows_its_end(const struct json *file, const struct json *entry)
 }
 
 /* A file without objects and comments is what a failed generator leaves, so it counts in every pass. */
-static bool may_be_cut(const struct reading *r, const struct json *earlier_files, struct slice path)
+static bool may_be_cut(const struct manifest_scan *r, const struct json *earlier_files, struct slice path)
 {
     const struct json *file = json_get_slice(r->files, path);
     if (json_bool(json_get_slice(r->empty, path), false))
@@ -139,7 +140,8 @@ static bool has_handed_over(const struct json *earlier, const struct json *file,
     return has;
 }
 
-void reading_note_moves(const struct reading *r, const struct json *earlier_files, const struct map *declared)
+void manifest_scan_note_moves(const struct manifest_scan *r, const struct json *earlier_files,
+                              const struct map *declared)
 {
     size_t cuts = 0;
     for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
@@ -162,7 +164,7 @@ void reading_note_moves(const struct reading *r, const struct json *earlier_file
     }
 }
 
-bool reading_may_have_cut_off(const struct reading *r, const struct json *entry)
+bool manifest_scan_may_have_cut_off(const struct manifest_scan *r, const struct json *entry)
 {
     const struct slice path = json_string_at(entry, "source.path");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
@@ -179,7 +181,7 @@ static bool is_truncated(const struct json *file, const struct json *entry)
            (lost_newline || json_bool_at(file, "lastHasShrunk", false));
 }
 
-static bool has_files_in(const struct reading *r, struct slice directory)
+static bool has_files_in(const struct manifest_scan *r, struct slice directory)
 {
     for (struct json_iterator i = json_iterate(r->files); json_next(&i);)
         if (directory_contains(directory, i.key))
@@ -198,7 +200,7 @@ static bool was_parent(const struct json *entry, const char *directory)
 }
 
 /* The outermost directory above `path` that has no manifests. */
-static struct slice emptied_tree(const struct reading *r, struct slice path)
+static struct slice emptied_tree(const struct manifest_scan *r, struct slice path)
 {
     size_t size = MIN(strlen(r->directory), path.size);
     while (size < path.size && (path.data[size] != '/' || has_files_in(r, slice_of(path.data, size))))
@@ -207,7 +209,8 @@ static struct slice emptied_tree(const struct reading *r, struct slice path)
 }
 
 /* A directory without any manifest may prune only its last file, and only if applying it again would repair that. */
-static bool is_too_much_for_no_input(const struct reading *r, const struct json *entry, const struct json *missing)
+static bool exceeds_limit_of_empty_directory(const struct manifest_scan *r, const struct json *entry,
+                                             const struct json *missing)
 {
     const struct slice path = json_string_at(entry, "source.path"), tree = emptied_tree(r, path);
     for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
@@ -218,20 +221,20 @@ static bool is_too_much_for_no_input(const struct reading *r, const struct json 
     return may_hold_or_guard_data(entry);
 }
 
-static void check_removed_file(struct reading *r, const struct json *entry, const struct json *missing)
+static void check_removed_file(struct manifest_scan *r, const struct json *entry, const struct json *missing)
 {
     const char *path = json_string_at(entry, "source.path").data;
     struct buf parent = {0};
     directory_nearest(path, &parent);
     if (!has_files_in(r, buf_slice(&parent)) &&
-        (!was_parent(entry, parent.data) || is_too_much_for_no_input(r, entry, missing)))
+        (!was_parent(entry, parent.data) || exceeds_limit_of_empty_directory(r, entry, missing)))
         json_set_str(r->d, r->accidents, parent.data, "the directory has no manifests");
     else if (!path_is_absent(path))
         json_set_str(r->d, r->accidents, path, "it exists, but was not read");
     buf_release(&parent);
 }
 
-static void check_entry(struct reading *r, const struct json *entry, const struct json *missing)
+static void check_entry(struct manifest_scan *r, const struct json *entry, const struct json *missing)
 {
     const struct slice path = json_string_at(entry, "source.path"), mount = json_string_at(entry, "source.mount");
     const struct json *file = path.size == 0 ? NULL : json_get_slice(r->files, path);
@@ -246,7 +249,7 @@ static void check_entry(struct reading *r, const struct json *entry, const struc
         check_removed_file(r, entry, missing);
 }
 
-void reading_find_cuts(struct reading *r, const struct json *missing)
+void manifest_scan_find_cuts(struct manifest_scan *r, const struct json *missing)
 {
     for (struct json_iterator i = json_iterate(missing); json_next(&i);) {
         const struct slice path = json_string_at(i.value, "source.path");
@@ -256,7 +259,7 @@ void reading_find_cuts(struct reading *r, const struct json *missing)
     }
 }
 
-void reading_find_accidents(struct reading *r, const struct json *missing, const struct json *placeholders)
+void manifest_scan_find_accidents(struct manifest_scan *r, const struct json *missing, const struct json *placeholders)
 {
     for (struct json_iterator i = json_iterate(missing); json_next(&i);)
         check_entry(r, i.value, missing);

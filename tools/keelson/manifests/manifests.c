@@ -12,7 +12,7 @@
  *                     current, "missing": since when, "confirmed" if the user wants it pruned, "goesInUse": false
  *                     when its use is reported and true once that is confirmed, and for a CRD "defines": hash_kind
  *   placeholders      the files that were empty while no object was missing
- *   sources           what the last pass saw in each file, from which reading_note_moves sets "mayHaveMoved" in entries
+ *   sources           what the last pass saw in each file, from which manifest_scan_note_moves sets "mayHaveMoved" in entries
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
 #include "common/base.h"
@@ -67,7 +67,7 @@ struct pass {
     struct json *reports;   /* for each present or former master's ID, its whole report; null: unreadable */
     const char *unreported; /* a master whose declarations are unknown; NULL: none */
     const char *directory;
-    struct reading reading;
+    struct manifest_scan reading;
     struct objects objects;
     uint8_t key[SEALED_KEY_SIZE];
     int64_t now_s;
@@ -153,7 +153,7 @@ static void declare_file(struct pass *p, const struct json *file, struct slice t
     struct json *ids = json_new_array(p->d);
     for (struct json_iterator i = json_iterate(objects); json_next(&i);)
         declare(p, file, i.value, ids);
-    reading_add(&p->reading, file, text, objects, ids);
+    manifest_scan_add(&p->reading, file, text, objects, ids);
 }
 
 static void read_file(struct pass *p, const struct json *file)
@@ -185,7 +185,7 @@ static bool take_confirmation(const struct pass *p)
 static bool awaits_confirmation(const struct pass *p, const struct json *missing)
 {
     return !json_bool_at(missing, "confirmed", false) && may_hold_or_guard_data(missing) &&
-           (p->c->confirm_pruned_data || reading_may_have_cut_off(&p->reading, missing));
+           (p->c->confirm_pruned_data || manifest_scan_may_have_cut_off(&p->reading, missing));
 }
 
 static struct json *unconfirmed_missing(struct pass *p, bool confirms)
@@ -211,9 +211,9 @@ static void report_accidents(struct pass *p, bool confirms)
 {
     const bool has_read_all = p->problem_count == 0;
     const struct json *missing = unconfirmed_missing(p, confirms && has_read_all);
-    reading_find_cuts(&p->reading, missing);
+    manifest_scan_find_cuts(&p->reading, missing);
     if (has_read_all)
-        reading_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
+        manifest_scan_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
 
     for (struct json_iterator i = json_iterate(p->reading.accidents); json_next(&i);) {
         char *text = mem_printf("%s, so nothing is pruned. To delete the missing objects, run: touch %s/" CONFIRMATION,
@@ -430,7 +430,7 @@ static void apply(struct pass *p, const struct declared *o)
     if (json_get(p->reading.accidents, o->path) != NULL) /* its last object may have lost fields */
         return;
 
-    reading_record(&p->reading, o->path, o->object, entry);
+    manifest_scan_record(&p->reading, o->path, o->object, entry);
     if (documents_is_crd(o->object)) {
         char kind[ID_SIZE];
         hash_kind(p, json_string_at(o->object, "spec.group"), json_string_at(o->object, "spec.names.kind"), kind);
@@ -559,11 +559,11 @@ static void prune_all(struct pass *p)
 static int converge(struct pass *p, const struct json *files, struct err *reterr)
 {
     const bool confirms = take_confirmation(p);
-    p->reading = reading_begin(p->d, p->directory, p->applied);
+    p->reading = manifest_scan_begin(p->d, p->directory, p->applied);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
     if (files != NULL) {
-        reading_note_moves(&p->reading, json_get(p->state, "sources"), &p->declared);
+        manifest_scan_note_moves(&p->reading, json_get(p->state, "sources"), &p->declared);
         json_set(p->d, p->state, "sources", p->reading.files);
     }
     if (files != NULL && p->c->prune_manifests)

@@ -17,6 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/backoff.h"
 #include "common/env/beat.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
@@ -141,7 +142,7 @@ static void check_process(struct supervisor *s, const struct member *m, const st
     }
     if (k->due_ms == 0) {
         bool well = k->began_ms == 0 || now - k->began_ms >= STABLE_MS;
-        k->backoff_ms = well ? BACKOFF_MIN_MS : MIN(k->backoff_ms * 2, (unsigned)BACKOFF_MAX_MS);
+        k->backoff_ms = well ? BACKOFF_MIN_MS : backoff_next_ms(k->backoff_ms, 0, BACKOFF_MAX_MS);
         k->due_ms = now + k->backoff_ms;
     }
     if (now >= k->due_ms)

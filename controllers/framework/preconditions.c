@@ -1,6 +1,6 @@
-/* Compares a judged object with its current version; see grounds.h. */
+/* Compares a judged object with its current version; see preconditions.h. */
 #include "common/base.h"
-#include "controllers/framework/grounds.h"
+#include "controllers/framework/preconditions.h"
 
 #include "common/mem.h"
 
@@ -26,7 +26,7 @@ static bool has_same_label(const struct object *judged, const struct object *cur
     return (before.data == NULL) == (now.data == NULL) && slice_equal(before, now);
 }
 
-static bool has_same_labels(const struct grounds *g, const struct object *current)
+static bool has_same_labels(const struct preconditions *g, const struct object *current)
 {
     const struct json *labels = json_get(g->selector, "matchLabels");
     if (labels == NULL)
@@ -41,20 +41,21 @@ static bool has_same_labels(const struct grounds *g, const struct object *curren
     return true;
 }
 
-static enum grounds_verdict compare(const struct grounds *g, const struct object *current)
+static enum preconditions_verdict compare(const struct preconditions *g, const struct object *current)
 {
     if (strcmp(g->judged->uid, current->uid) != 0)
-        return GROUNDS_REPLACED;
+        return PRECONDITIONS_REPLACED;
 
     struct json_doc *d = json_doc_new();
     const struct json *before = object_tree(g->judged, d), *now = object_tree(current, d);
     const bool hold = has_same_fields("metadata.ownerReferences", before, now) &&
                       has_same_fields(g->fields, before, now) && has_same_labels(g, current);
     json_doc_free(d);
-    return hold ? GROUNDS_HOLD : GROUNDS_CHANGED;
+    return hold ? PRECONDITIONS_HOLD : PRECONDITIONS_CHANGED;
 }
 
-enum grounds_verdict grounds_check(const struct grounds *g, struct slice current, struct buf *ret_version)
+enum preconditions_verdict preconditions_check(const struct preconditions *g, struct slice current,
+                                               struct buf *ret_version)
 {
     struct buf reduced = {0};
     struct object *o = NULL;
@@ -64,8 +65,9 @@ enum grounds_verdict grounds_check(const struct grounds *g, struct slice current
         g->reduce(current, &reduced);
         current = buf_slice(&reduced);
     }
-    const enum grounds_verdict verdict = object_new(current, &o, NULL) == 0 ? compare(g, o) : GROUNDS_CHANGED;
-    if (verdict == GROUNDS_HOLD && ret_version != NULL)
+    const enum preconditions_verdict verdict =
+        object_new(current, &o, NULL) == 0 ? compare(g, o) : PRECONDITIONS_CHANGED;
+    if (verdict == PRECONDITIONS_HOLD && ret_version != NULL)
         buf_append_str(ret_version, o->resource_version);
 
     object_unref(o);
@@ -73,7 +75,7 @@ enum grounds_verdict grounds_check(const struct grounds *g, struct slice current
     return verdict;
 }
 
-bool grounds_are_metadata(const struct grounds *g)
+bool preconditions_are_metadata(const struct preconditions *g)
 {
     for (struct slice rest = slice_str(g->fields); rest.size > 0;)
         if (!slice_has_prefix(slice_cut(&rest, ' '), SLICE("metadata.")))
