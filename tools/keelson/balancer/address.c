@@ -147,7 +147,7 @@ static const struct holder_ops host_ops = {
 
 int64_t virtual_address_due_s(const struct cluster *c)
 {
-    return c->masters > 0 && !c->trial && c->virtual_address[0] != '\0' ? time(NULL) : 0;
+    return cluster_has_master(c) && !c->trial && c->virtual_address[0] != '\0' ? time(NULL) : 0;
 }
 
 int virtual_address_run(const struct cluster *c, struct err *reterr)

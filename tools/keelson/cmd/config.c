@@ -55,7 +55,7 @@ static bool is_same_identity(const struct setting *s, const char *given, const s
 {
     struct ip one, other;
     if (s->type == SETTING_BOOL)
-        return c->masters == 0 || setting_is_true(slice_str(given)) == (c->nodes > 0);
+        return !cluster_has_master(c) || setting_is_true(slice_str(given)) == (c->nodes > 0);
     if (strcmp(s->key, "dataDir") == 0) {
         char *real = realpath(given, NULL);
         const bool is = real != NULL && strcmp(real, c->directory) == 0;

@@ -31,9 +31,9 @@ static const char *user_prefix(const struct cluster *c) { return c->own_identiti
 static int bind_role(const struct cluster *c, bool on, struct err *reterr)
 {
     char address[80];
-    struct tls *tls = c->masters == 0 ? NULL : cluster_identity(c, "ca", "admin", reterr);
+    struct tls *tls = !cluster_has_master(c) ? NULL : cluster_identity(c, "ca", "admin", reterr);
     if (tls == NULL)
-        return c->masters == 0 ? 0 : ERR_TLS;
+        return !cluster_has_master(c) ? 0 : ERR_TLS;
     plan_endpoint(c, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     struct json_doc *d = json_doc_new();
@@ -150,7 +150,7 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
         rv = node_label_set(a, c->host, INGRESS_NODE_LABEL, false, reterr);
     if (rv == 0)
         rv = bind_role(c, false, reterr);
-    if (rv == 0 && c->masters == 0)
+    if (rv == 0 && !cluster_has_master(c))
         (void)printf("Revoke its permissions as an administrator:\n  kubectl delete clusterrolebinding " ROLE ":%s\n",
                      c->host);
     return rv;

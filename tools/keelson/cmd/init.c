@@ -53,7 +53,7 @@ static int init(const struct install_options *o, struct err *reterr)
 {
     struct cluster c = {0};
     int rv = install_begin(o, &c, reterr);
-    if (rv == 1 && (c.masters == 0 || c.stores[0] != '\0'))
+    if (rv == 1 && (!cluster_has_master(&c) || c.stores[0] != '\0'))
         return err_set(reterr, ERR_EXISTS, "this host has already joined a cluster (%s)", c.directory);
     if (rv == 1)
         (void)printf("resuming the installation in %s\n", c.directory);
@@ -107,7 +107,7 @@ int keelson_token(struct keelson_args a)
         return rv;
     clocks_warn(&c);
     struct tls *tls = NULL;
-    struct api *api = c.installed && c.masters > 0 ? cluster_admin(&c, &tls, NULL) : NULL;
+    struct api *api = c.installed && cluster_has_master(&c) ? cluster_admin(&c, &tls, NULL) : NULL;
     rv = api == NULL ? err_set(&err, ERR_BAD_REQUEST,
                                "run keelson token on a master that was installed with keelson init or join --master")
                      : install_print_join(api, &c, master,

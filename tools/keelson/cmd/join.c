@@ -117,7 +117,7 @@ static int save_ca(const struct joining *j, struct err *reterr)
 static bool is_locked_out(const struct cluster *c)
 {
     struct validity validity;
-    return c->masters == 0 && !c->witness &&
+    return !cluster_has_store(c) &&
            (certificate_validity(c, "node", &validity, NULL) != 0 || !validity_covers(&validity, time(NULL)));
 }
 
@@ -331,7 +331,7 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
     struct buf id = {0};
     const int status = api_text(a, "/readyz?store-id", &id, reterr);
     const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
-    const uint64_t own = j->c->masters > 0 || j->c->witness ? epoch_of(slice_str(j->c->id)) : 0;
+    const uint64_t own = cluster_has_store(j->c) ? epoch_of(slice_str(j->c->id)) : 0;
     int rv = MIN(status, 0);
     j->epoch = is_known ? epoch_of(buf_slice(&id)) : 0;
     const uint64_t newest = MAX(own, epoch_seen(j->c));
@@ -347,7 +347,7 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
 
 static int refuse_keys_on_node(const struct cluster *c, struct err *reterr)
 {
-    const char *key = c->masters > 0 || c->witness ? NULL : keys_find_private(c);
+    const char *key = cluster_has_store(c) ? NULL : keys_find_private(c);
     if (key == NULL)
         return 0;
     return err_set(reterr, ERR_EXISTS, "a node must not have %s/pki/%s: move it away, and run this again", c->directory,
@@ -378,21 +378,21 @@ static int with_token(struct joining *j, bool is_installed, struct err *reterr)
     const bool owns_leaves = rv == 0 || !has_placed_keys;
     if (rv == 0 && !is_installed) /* an interrupted join may have had another role */
         rv = keys_remove_issued(c, reterr);
-    if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
+    if (rv == 0 && is_installed && !cluster_has_store(c))
         rv = rejoin_stop(c, reterr);
     if (rv == 0)
-        rv = c->masters > 0 || c->witness ? join_store(j, is_installed, reterr) : join_node(j, reterr);
+        rv = cluster_has_store(c) ? join_store(j, is_installed, reterr) : join_node(j, reterr);
     if (rv != 0 && !is_installed)
         abandon(c, owns_leaves);
     if (rv == 0)
         rv = unfinished_begin(c, "join", reterr);
     if (rv == 0)
-        rv = c->masters > 0 ? files_make(c, reterr) : cluster_save(c, reterr);
+        rv = cluster_has_master(c) ? files_make(c, reterr) : cluster_save(c, reterr);
     if (rv == 0)
         rv = install_reset_balancer(c, j->epoch, reterr);
     if (rv == 0)
         rv = install_start(c, reterr);
-    return rv == 0 && c->masters > 0 ? publish_master(c, reterr) : rv;
+    return rv == 0 && cluster_has_master(c) ? publish_master(c, reterr) : rv;
 }
 
 static int take_new_address(const struct install_options *o, struct joining *j, struct err *reterr)
@@ -415,7 +415,7 @@ static int check_master(struct joining *j, struct err *reterr)
     int rv = same_cluster(j, reterr);
     if (rv == 0)
         rv = check_epoch(j, buf_slice(&j->ca), reterr);
-    if (rv != 0 || (c->masters == 0 && !c->witness))
+    if (rv != 0 || !cluster_has_store(c))
         return rv;
     if (j->epoch > own || epoch_corrects(j->epoch, own))
         retirement_record(c, RETIREMENT_OBSOLETE);
@@ -529,9 +529,9 @@ int keelson_join(struct keelson_args a)
     if (rv != 0)
         return complain(&err);
     (void)printf("joined: %s is a %s\n", c.host,
-                 c.witness        ? "witness"
-                 : c.masters == 0 ? "node"
-                 : c.nodes == 0   ? "master"
-                                  : "master that runs pods");
+                 c.witness                 ? "witness"
+                 : !cluster_has_master(&c) ? "node"
+                 : c.nodes == 0            ? "master"
+                                           : "master that runs pods");
     return 0;
 }

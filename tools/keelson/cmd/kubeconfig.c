@@ -63,7 +63,7 @@ static int check_and_print(const struct cluster *c, const char *user, char *list
     static const char *const administrators[] = {"system:masters", NULL};
     struct err err;
     int rv;
-    if (c->masters == 0)
+    if (!cluster_has_master(c))
         rv = err_set(&err, ERR_BAD_REQUEST, "this host is not a master: run this command on a master");
     else if (list != NULL)
         rv = err_set(&err, ERR_BAD_REQUEST, "--group: give at most %d groups", NET_PEER_GROUPS_MAX);

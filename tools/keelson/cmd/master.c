@@ -76,7 +76,7 @@ int keelson_master(struct keelson_args a)
                           removes ? &name : NULL);
     if (rv >= 0)
         return rv;
-    if (c.masters == 0 && !(c.witness && lists)) {
+    if (!cluster_has_master(&c) && !(c.witness && lists)) {
         (void)fprintf(stderr, "keelson: this host is not a master: run this command on a master\n");
         return 1;
     }

@@ -180,7 +180,7 @@ int keelson_recover(struct keelson_args a)
     int rv = cluster_args(a, KEELSON_RECOVER_USAGE, &c, NULL);
     if (rv >= 0)
         return rv;
-    if (!c.installed || c.masters == 0) {
+    if (!c.installed || !cluster_has_master(&c)) {
         (void)fprintf(stderr, "keelson: run keelson recover on a master that was installed with keelson init or join "
                               "--master; for any other store, use rsctl recover\n");
         return 1;

@@ -557,7 +557,7 @@ int keelson_pki(struct keelson_args a)
         return rv;
     if (strcmp(verb, "rotate-ca") != 0 || (force && !finishes))
         return complain_usage(KEELSON_PKI_USAGE);
-    rv = !c.installed || c.masters == 0
+    rv = !c.installed || !cluster_has_master(&c)
              ? err_set(&err, ERR_BAD_REQUEST,
                        "run keelson pki rotate-ca on a master that was installed with keelson init or join --master")
              : rotate(&c, finishes, force, &err);

@@ -276,7 +276,7 @@ static int run_verify(struct restoring *r, struct err *reterr)
 static int master_load(const char *directory, struct cluster *c, struct err *reterr)
 {
     const int rv = cluster_load(directory, c, reterr);
-    if (rv != 0 || (c->installed && c->masters > 0))
+    if (rv != 0 || (c->installed && cluster_has_master(c)))
         return rv;
     return err_set(reterr, ERR_BAD_REQUEST,
                    "take backups on a master that was installed with keelson init or join --master; for any other "
@@ -344,7 +344,7 @@ static int run_save(const char *directory, const char *file, struct cluster *c, 
 static int run_take_over(const char *directory, struct cluster *c, struct err *reterr)
 {
     int rv = cluster_load(directory, c, reterr);
-    if (rv == 0 && (!c->installed || c->masters == 0 || epoch_of(slice_str(c->id)) == 0))
+    if (rv == 0 && (!c->installed || !cluster_has_master(c) || epoch_of(slice_str(c->id)) == 0))
         return err_set(reterr, ERR_BAD_REQUEST, "--take-over without a backup is for the host of an earlier restore");
     if (rv == 0)
         rv = cluster_lock(c->directory, reterr);

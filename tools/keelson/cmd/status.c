@@ -100,7 +100,7 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
 {
     const struct verdict v = {add_problem, all};
     char address[80];
-    *all = (struct responses){.tls = c->masters > 0 ? cluster_identity(c, "ca", "admin", NULL) : NULL};
+    *all = (struct responses){.tls = cluster_has_master(c) ? cluster_identity(c, "ca", "admin", NULL) : NULL};
     plan_endpoint(c, address, sizeof address);
     if (all->tls != NULL)
         all->api = api_open(&(struct api_options){.address = address, .tls = all->tls, .timeout_ms = REQUEST_MS});
@@ -110,7 +110,7 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
         all->api = NULL;
     }
     all->problems = json_new_array(all->facts.d);
-    all->judges_all = c->installed && (c->masters > 0 || c->witness);
+    all->judges_all = c->installed && cluster_has_store(c);
     if (!all->judges_all) {
         (c->installed ? verdict_on_work : verdict_on_local)(&all->facts, &v);
         return;
@@ -223,7 +223,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
         json_set(d, all, "problems", api->problems);
     if (api->judges_all)
         add_masters(&api->facts, d, all);
-    if (c->installed && c->masters > 0) {
+    if (c->installed && cluster_has_master(c)) {
         struct listing nodes = list_in(d, all, "nodes");
         struct json_iterator i = json_iterate(api->facts.nodes);
         while (json_next(&i)) {
@@ -234,7 +234,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     } else if (!c->installed) {
         add_leaders(c, d, all);
     }
-    if (c->masters > 0 && api->api == NULL)
+    if (cluster_has_master(c) && api->api == NULL)
         json_set_str(d, all, "apiProblem", api->facts.api.message);
     json_set(d, all, "removedEarly", removed_early_collect(c, &api->facts));
     json_set(d, all, "slow", slow_responses_collect(c, &api->facts));
@@ -291,10 +291,10 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     plan_endpoint(c, endpoint, sizeof endpoint);
     if (c->installed)
         (void)printf("%s, %s of a cluster, in %s\n", c->host,
-                     c->witness        ? "a witness"
-                     : c->masters == 0 ? "a node"
-                     : c->nodes == 0   ? "a master"
-                                       : "a master that runs pods",
+                     c->witness               ? "a witness"
+                     : !cluster_has_master(c) ? "a node"
+                     : c->nodes == 0          ? "a master"
+                                              : "a master that runs pods",
                      c->directory);
     else
         (void)printf("cluster %s, https://%s, %u master%s, %u %snode%s\n", c->directory, endpoint, c->masters,
@@ -318,7 +318,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         print_nodes(api->facts.nodes);
     else
         print_leaders(c);
-    if (c->masters > 0 && api->api == NULL)
+    if (cluster_has_master(c) && api->api == NULL)
         (void)printf("the API does not respond, so nodes, backups and idle objects are unknown: %s\n",
                      api->facts.api.message);
     if (c->installed && api->api != NULL)

@@ -157,7 +157,8 @@ static void swap(struct doctor *d)
     else if (is_on)
         doctor_note("encrypt it; or swapoff -a, and remove it from /etc/fstab",
                     "swap is on (%.*s): Secrets in memory can be written to it%s", SLICE_ARGS(first),
-                    d->c->masters > 0 ? ", and a store that is paged out responds late and causes elections" : "");
+                    cluster_has_master(d->c) ? ", and a store that is paged out responds late and causes elections"
+                                             : "");
     buf_release(&text);
 }
 
@@ -195,7 +196,7 @@ static void syncs(struct doctor *d)
     double ms[SYNCS];
     size_t n = 0;
     char *path = mem_printf("%s/.doctor", d->c->directory);
-    int fd = d->c->masters == 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    int fd = !cluster_has_master(d->c) ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     for (; fd >= 0 && n < SYNCS; n++) {
         const double began = now_ms();
         if (write(fd, page, sizeof page) != (ssize_t)sizeof page || fdatasync(fd) != 0)
@@ -309,7 +310,7 @@ static void master_routes(struct doctor *d)
 static void virtual_address(struct doctor *d)
 {
     struct err err;
-    if (d->c->masters > 0 && d->c->virtual_address[0] != '\0' &&
+    if (cluster_has_master(d->c) && d->c->virtual_address[0] != '\0' &&
         virtual_address_check(d->c->virtual_address, NULL, &err) != 0)
         doctor_report(d, "set a different virtualAddress in cluster.json on every master", "%s", err.message);
 }
@@ -341,7 +342,7 @@ static void cluster(struct doctor *d)
     const struct verdict v = {report_problem, d};
     struct health_probe f;
     health_probe_collect(d->c, d->api, &f);
-    if (d->c->masters > 0 || d->c->witness)
+    if (cluster_has_store(d->c))
         verdict_give(&f, &v);
     else if (f.api.code == 0)
         verdict_on_nodes(&f, &v);
@@ -385,7 +386,7 @@ static void pod_networks(struct doctor *d)
 
 static void server_certificates(struct doctor *d)
 {
-    if (d->c->installed && d->c->masters > 0)
+    if (d->c->installed && cluster_has_master(d->c))
         serving_certificates_check(d->api, d->c, report_problem, d);
 }
 
@@ -393,7 +394,8 @@ static void server_certificates(struct doctor *d)
 static void kubelet_certificates(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
-    struct json_iterator i = json_iterate(d->c->masters > 0 ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
+    struct json_iterator i =
+        json_iterate(cluster_has_master(d->c) ? json_get(ask(d, doc, "/api/v1/nodes"), "items") : NULL);
     for (unsigned asked = 0; asked < NAMED_MAX && json_next(&i);) {
         const struct slice name = json_string_at(i.value, "metadata.name");
         if (!node_is_ready(i.value) || !node_has_kubelet(i.value))
@@ -517,7 +519,7 @@ unsigned doctor_run(const struct cluster *c)
 {
     char address[80];
     /* A node's own certificate cannot list Nodes. */
-    const char *identity = !c->installed || c->masters > 0 ? "admin" : c->own_identities ? "netproxy" : "node";
+    const char *identity = !c->installed || cluster_has_master(c) ? "admin" : c->own_identities ? "netproxy" : "node";
     struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
     plan_endpoint(c, address, sizeof address);
     struct doctor d = {

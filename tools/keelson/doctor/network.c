@@ -61,9 +61,9 @@ static void check_ports(struct doctor *d, const struct firewall *f, bool alone, 
         const char *protocol;
         unsigned port;
         const char *purpose;
-    } rows[] = {{c->masters > 0, false, "tcp", 6443, "API"},
-                {c->masters > 0 || c->witness, alone, "tcp", 2379, "store clients"},
-                {c->masters > 0 || c->witness, alone, "tcp", 2380, "store members"},
+    } rows[] = {{cluster_has_master(c), false, "tcp", 6443, "API"},
+                {cluster_has_store(c), alone, "tcp", 2379, "store clients"},
+                {cluster_has_store(c), alone, "tcp", 2380, "store members"},
                 {c->nodes > 0, alone, "tcp", 10250, "logs and exec"},
                 {if_nametoindex("keelson-vxlan") != 0, false, "udp", 8472, "VXLAN"},
                 {if_nametoindex("keelson-wg") != 0, false, "udp", 51820, "WireGuard"}};
@@ -92,7 +92,7 @@ static void check_pods(struct doctor *d, const struct firewall *f)
     const bool no_dns = firewall_blocks_port(f->listing, f->pods, "udp", 53, true) &&
                         firewall_blocks_port(f->listing, f->pods, "udp", DNS_SPARE_PORT, true) &&
                         mtu_of("to", plan_service_address(d->c, SERVICE_DNS, dns)) > 0; /* otherwise it is disabled */
-    const bool no_api = d->c->masters > 0 && firewall_blocks_port(f->listing, f->pods, "tcp", 6443, true);
+    const bool no_api = cluster_has_master(d->c) && firewall_blocks_port(f->listing, f->pods, "tcp", 6443, true);
     const bool no_forwarding = firewall_blocks_forwarding(f->listing, f->pods);
     struct buf remedy = {0};
     if (f->kind == FIREWALL_FIREWALLD)
@@ -196,7 +196,7 @@ void doctor_firewalls(struct doctor *d)
     struct buf tables = {0};
     if (!d->c->installed)
         return;
-    const bool alone = d->c->masters > 0 && members_fetch(d->c, &members, NULL) == 0 && members.count == 1;
+    const bool alone = cluster_has_master(d->c) && members_fetch(d->c, &members, NULL) == 0 && members.count == 1;
     check_iptables(d, f, false, alone);
     check_iptables(d, f, true, alone);
     /* `list tables` parses all sets, and may crash on those of a newer nft. `list chains` may be too long. */

@@ -267,7 +267,7 @@ void doctor_release(struct doctor *d)
 {
     struct buf metrics = {0};
     struct err why;
-    if (d->api != NULL && d->c->masters > 0 && api_text(d->api, "/metrics", &metrics, &why) == 200) {
+    if (d->api != NULL && cluster_has_master(d->c) && api_text(d->api, "/metrics", &metrics, &why) == 200) {
         const long minor = gauge(&metrics, "\napiserver_served_minor_version ");
         const bool is_older = minor > 0 && minor < KUBE_MINOR_NUMBER;
         if (is_older && list_has_flag(d->c->apiserver_arguments, "emulated-version"))

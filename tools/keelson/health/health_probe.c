@@ -150,11 +150,11 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
 {
     int64_t created_us;
     *ret = (struct health_probe){.host = c->installed ? c->host : "this machine",
-                                 .backup_s = c->installed && c->masters > 0 ? c->backup_s : 0,
+                                 .backup_s = c->installed && cluster_has_master(c) ? c->backup_s : 0,
                                  .disk_is_full = report_disk_is_full(c),
                                  .link_is_slow = slow_responses_here(c),
                                  .d = json_doc_new()};
-    if (c->masters > 0 || c->witness)
+    if (cluster_has_store(c))
         collect_store(c, ret);
     if (a == NULL && !c->witness)
         (void)err_set(&ret->api, ERR_TLS, "cannot read the certificates in %s/pki", c->directory);
@@ -164,7 +164,7 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
         verdict_on_delays(ret, &(struct verdict){wait_longer, a});
         ret->nodes = json_get(get(a, "/api/v1/nodes?limit=5000", ret), "items");
     }
-    if (a != NULL && c->installed && c->masters > 0) {
+    if (a != NULL && c->installed && cluster_has_master(c)) {
         const struct json *namespace = get(a, "/api/v1/namespaces/kube-system", ret);
         if (time_parse(json_string_at(namespace, "metadata.creationTimestamp"), &created_us) == 0)
             ret->created_s = created_us / 1000000;
@@ -176,11 +176,11 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
     }
     ret->now_s = time(NULL);
     /* The load balancer may have chosen a sick master. */
-    if (c->installed && c->masters > 0 && (ret->api.code == 0 || ret->api.code == ERR_TIMEOUT))
+    if (c->installed && cluster_has_master(c) && (ret->api.code == 0 || ret->api.code == ERR_TIMEOUT))
         master_checks_collect(c, ret);
-    if (c->masters > 0 && ret->store.code == 0)
+    if (cluster_has_master(c) && ret->store.code == 0)
         encryption_collect(c, ret);
-    if (c->masters > 0 && ret->api.code == 0 && json_size(ret->nodes) > 0)
+    if (cluster_has_master(c) && ret->api.code == 0 && json_size(ret->nodes) > 0)
         pod_starts_collect(a, ret);
 }
 

@@ -181,13 +181,13 @@ int report_run(const struct cluster *c, struct err *reterr)
     struct buf text = {0};
     char *path = mem_printf(PUBLISHED_FILE, c->directory);
     int rv = 0;
-    const struct json *report = c->masters > 0 ? report_make(c, d) : node_report_make(c, d);
+    const struct json *report = cluster_has_master(c) ? report_make(c, d) : node_report_make(c, d);
     json_print(report, &text);
     const size_t size = text.size;
     buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
                (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
     if (!is_published(path, buf_slice(&text))) {
-        rv = (c->masters > 0 ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
+        rv = (cluster_has_master(c) ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0644, reterr);
     }

@@ -198,7 +198,7 @@ struct json *slow_responses_collect(const struct cluster *c, const struct health
     add_nodes(f, list);
     if (f->pods.code != 0)
         add(f, mem_printf("not all pending pods were checked: %s", f->pods.message), list);
-    if (c->masters > 0 && (f->api.code == 0 || !c->installed))
+    if (cluster_has_master(c) && (f->api.code == 0 || !c->installed))
         add_api_servers(c, f, list);
     return list;
 }

@@ -196,9 +196,9 @@ static void warn_of_idle_settings(const struct config *g, const struct cluster *
         if (config_value(g, s) == NULL || (s->roles & host_roles(c)) != 0)
             continue;
         (void)err_set(&why, ERR_BAD_REQUEST, "has no effect on %s",
-                      c->witness        ? "a witness"
-                      : c->masters == 0 ? "a node"
-                                        : "a master without pods");
+                      c->witness               ? "a witness"
+                      : !cluster_has_master(c) ? "a node"
+                                               : "a master without pods");
         (void)config_blame(g, s, NULL, &why);
         (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
     }
@@ -308,9 +308,9 @@ static int take_published(struct api *a, struct cluster *c, struct err *reterr)
 
 int configure_join(struct api *a, const struct config *g, struct cluster *c, struct err *reterr)
 {
-    int rv = c->masters > 0 ? take_published(a, c, reterr)
-             : c->witness   ? 0
-                            : cluster_settings_network_learn(a, c, reterr);
+    int rv = cluster_has_master(c) ? take_published(a, c, reterr)
+             : c->witness          ? 0
+                                   : cluster_settings_network_learn(a, c, reterr);
     if (rv == 0 && g != NULL)
         rv = compare(g, c, "the cluster", reterr);
     if (rv == 0)

@@ -62,7 +62,7 @@ void identities_join(struct api *a, const struct cluster *c)
 int identities_obtain(struct cluster *c, struct err *reterr)
 {
     int rv = 0;
-    if (c->masters == 0 && !c->own_identities) {
+    if (!cluster_has_master(c) && !c->own_identities) {
         struct tls *tls;
         struct api *a = open_as_node(c, &tls, reterr);
         rv = a == NULL ? ERR_TLS : check_issuers(a, reterr);

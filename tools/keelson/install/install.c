@@ -215,7 +215,7 @@ static int ports_check(const struct cluster *c, const char *address, struct err 
                 {true, true, 10251}, {false, true, 10248}};
     int rv = c->witness ? 0 : port_check("127.0.0.1", 6443, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rows); i++)
-        if (rows[i].master ? c->masters > 0 || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
+        if (rows[i].master ? cluster_has_master(c) || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
             rv = port_check(rows[i].loopback ? "127.0.0.1" : address, rows[i].port, reterr);
     return rv;
 }
@@ -257,7 +257,7 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
 
 int install_add_node(struct cluster *c, struct err *reterr)
 {
-    ASSERT(c->masters > 0 && c->nodes == 0);
+    ASSERT(cluster_has_master(c) && c->nodes == 0);
     const struct member master = c->members[0];
     const unsigned certificate_s = c->certificate_s, backup_s = c->backup_s;
     plan_host(c, true, true, master.address, 0);
@@ -269,7 +269,7 @@ int install_add_node(struct cluster *c, struct err *reterr)
     return rv == 0 ? ports_check(c, master.address, reterr) : rv;
 }
 
-bool install_is_founder(const struct cluster *c) { return c->masters > 0 && c->stores[0] == '\0'; }
+bool install_is_founder(const struct cluster *c) { return cluster_has_master(c) && c->stores[0] == '\0'; }
 
 int install_refuse_change(const char *flag, const char *given, const char *has, struct err *reterr)
 {
@@ -281,7 +281,7 @@ int install_refuse_change(const char *flag, const char *given, const char *has, 
 
 int install_check_same(const struct install_options *o, const struct cluster *c, struct err *reterr)
 {
-    const char *is = c->witness ? "witness" : c->masters > 0 ? "master" : "node";
+    const char *is = c->witness ? "witness" : cluster_has_master(c) ? "master" : "node";
     const char *wanted = o->witness ? "witness" : o->master ? "master" : o->node ? "node" : is;
     char address[IP_TEXT_MAX];
     if (strcmp(is, wanted) != 0)
@@ -610,8 +610,8 @@ static int await_node(const struct cluster *c, struct err *reterr)
     (void)printf("waiting for the node to %s\n",
                  strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
     (void)fflush(stdout);
-    const int rv =
-        await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_has_started, READY_MS, reterr);
+    const int rv = await(c, "ca", cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", path, node_has_started,
+                         READY_MS, reterr);
     mem_free(path);
     return rv == 0
                ? 0
@@ -632,7 +632,7 @@ int install_start(struct cluster *c, struct err *reterr)
     keys_commit(c);
     if (rv == 0)
         rv = start_members(c, reterr);
-    if (rv == 0 && c->masters > 0) {
+    if (rv == 0 && cluster_has_master(c)) {
         (void)printf("waiting for this master to be ready\n");
         (void)fflush(stdout);
         rv = await_master(c, reterr);

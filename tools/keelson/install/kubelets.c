@@ -64,7 +64,7 @@ void kubelets_warn_of_expiry(const struct cluster *c)
     struct json *config = NULL;
     struct buf pem = {0};
     int64_t until_s = 0;
-    if (c->installed && c->masters > 0)
+    if (c->installed && cluster_has_master(c))
         (void)config_file_read(d, KUBEADM_ADMIN_KUBECONFIG, &config, NULL); /* most masters have none */
 
     const struct json *user = json_element(json_get(config, "users"), 0);

@@ -114,7 +114,7 @@ int leave_cluster(const struct cluster *c, bool force, const char *command, stru
 {
     struct leaving l = {.c = c, .resumes = unfinished_is(c, "down")};
     struct err why;
-    const bool tries = (c->masters > 0 || c->witness) && retirement_known(c) != RETIREMENT_OBSOLETE;
+    const bool tries = cluster_has_store(c) && retirement_known(c) != RETIREMENT_OBSOLETE;
     if (tries && leave(&l, &why) != 0 && !l.resumes) {
         if (force)
             (void)fprintf(stderr, "keelson: continuing because of --break-quorum: %s\n", why.message);
@@ -123,9 +123,9 @@ int leave_cluster(const struct cluster *c, bool force, const char *command, stru
                            why.message, c->members[0].name);
     }
     (void)unfinished_begin(c, command, NULL); /* a full disk must not prevent the deletion */
-    if (l.has_left && c->masters > 0 && forget_self(&l, &why) != 0)
+    if (l.has_left && cluster_has_master(c) && forget_self(&l, &why) != 0)
         (void)fprintf(stderr, "keelson: %s; the other masters try again\n", why.message);
-    if (c->masters > 0 && !l.resumes)
+    if (cluster_has_master(c) && !l.resumes)
         kubelets_advise_on_leaving(c);
     return 0;
 }

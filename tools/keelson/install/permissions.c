@@ -246,7 +246,7 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
     return rv;
 }
 
-int64_t permissions_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) : 0; }
+int64_t permissions_due_s(const struct cluster *c) { return cluster_has_master(c) ? time(NULL) : 0; }
 
 static int run(const struct cluster *c, bool all, struct err *reterr)
 {

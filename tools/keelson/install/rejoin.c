@@ -226,14 +226,14 @@ static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struc
         rv = member_start(c, plan_find(c, "balance"), reterr);
     if (rv == 0 && has_moved)
         rv = membership_move(c, reterr);
-    if (rv == 0 && has_moved && c->masters > 0 && strchr(c->apiservers, ',') == NULL)
+    if (rv == 0 && has_moved && cluster_has_master(c) && strchr(c->apiservers, ',') == NULL)
         (void)printf("this is the only master, so nodes do not find it at its new address: run the command that "
                      "keelson token prints on each node\n");
-    return rv == 0 && c->masters > 0 ? update_master(c, o->from, has_moved, reterr) : rv;
+    return rv == 0 && cluster_has_master(c) ? update_master(c, o->from, has_moved, reterr) : rv;
 }
 
 int rejoin(struct cluster *c, const struct rejoin_options *o, struct err *reterr)
 {
-    const int rv = c->masters > 0 || c->witness ? rejoin_store(c, o, reterr) : rejoin_node(c, o, reterr);
+    const int rv = cluster_has_store(c) ? rejoin_store(c, o, reterr) : rejoin_node(c, o, reterr);
     return rv == 0 ? install_start(c, reterr) : rv;
 }

@@ -623,7 +623,7 @@ static int run_if_due(struct pass *p, const struct json *files, struct err *rete
     return rv;
 }
 
-int64_t manifests_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+int64_t manifests_due_s(const struct cluster *c) { return cluster_has_master(c) ? time(NULL) + LOOK_S : 0; }
 
 int manifests_run(const struct cluster *c, struct err *reterr)
 {

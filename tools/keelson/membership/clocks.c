@@ -48,7 +48,7 @@ void clocks_warn(const struct cluster *c)
 {
     struct own_store own;
     struct err why = {0};
-    struct tls *tls = c->installed && c->masters > 0 ? cluster_identity(c, "ca", "admin", NULL) : NULL;
+    struct tls *tls = c->installed && cluster_has_master(c) ? cluster_identity(c, "ca", "admin", NULL) : NULL;
     bool agrees = false;
     if (tls == NULL)
         return;

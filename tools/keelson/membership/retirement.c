@@ -22,7 +22,7 @@
 #define PATIENT_MS 3000
 #define STOPPING_MS 60000
 
-static bool has_store(const struct cluster *c) { return c->installed && (c->masters > 0 || c->witness); }
+static bool has_store(const struct cluster *c) { return c->installed && cluster_has_store(c); }
 
 /* --- the record --- */
 
@@ -207,7 +207,7 @@ int retirement_run(const struct cluster *c, struct err *reterr)
 {
     struct store_addresses own = {0};
     struct members_state s = {.count = 0};
-    if (c->masters > 0 && retirement_known(c) == RETIREMENT_NONE) {
+    if (cluster_has_master(c) && retirement_known(c) == RETIREMENT_NONE) {
         store_addresses_add_own(&own, c);
         members_ask(c, &own, false, ASK_MS, &s);
     }

@@ -178,13 +178,13 @@ int migrate_back(struct migration *m, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    const enum course course = m->self.record.course;
-    if (course == COURSE_KUBEADM && !state_is_absent(&m->self.cluster, "cluster.json"))
+    const enum move_phase phase = m->self.record.phase;
+    if (phase == PHASE_KUBEADM && !state_is_absent(&m->self.cluster, "cluster.json"))
         return err_set(reterr, MIGRATE_REFUSED, "this host did not move from kubeadm: see migrate.md in the manual");
-    if (course == COURSE_KUBEADM)
+    if (phase == PHASE_KUBEADM)
         return print_result(&m->self, reterr);
 
-    if (course != COURSE_LEAVE && course_towards(course, COURSE_KUBEADM) == COURSE_LEAVE)
+    if (phase != PHASE_LEAVE && move_phase_towards(phase, PHASE_KUBEADM) == PHASE_LEAVE)
         rv = plan_return(m, reterr);
     else
         (void)printf("This ends an interrupted move with kubeadm's control plane.\n");
@@ -193,6 +193,6 @@ int migrate_back(struct migration *m, struct err *reterr)
 
     rv = ask_to_continue(m->yes, reterr);
     if (rv == 0)
-        rv = migration_lead(m, COURSE_KUBEADM, reterr);
+        rv = migration_lead(m, PHASE_KUBEADM, reterr);
     return rv == 0 ? print_result(&m->self, reterr) : rv;
 }

@@ -45,7 +45,7 @@ static int act(struct move_host *h, enum move_action action, struct err *reterr)
 /* The turn is recorded first, because a step of an earlier one may still be on its way. */
 static int do_step(struct move_host *h, const struct move_record *step, struct err *reterr)
 {
-    const enum move_admission admission = course_admit(&h->record, step);
+    const enum move_admission admission = move_phase_admit(&h->record, step);
     if (admission == STEP_IS_STALE)
         return err_set(reterr, ERR_CONFLICT, "this master follows another run, on %s", h->record.first);
     if (admission == STEP_IS_DONE)
@@ -53,9 +53,9 @@ static int do_step(struct move_host *h, const struct move_record *step, struct e
 
     struct move_record begun = *step;
     begun.done = 0;
-    int rv = course_admit(&h->record, &begun) == STEP_IS_DUE ? move_record_write(h, &begun, reterr) : 0;
+    int rv = move_phase_admit(&h->record, &begun) == STEP_IS_DUE ? move_record_write(h, &begun, reterr) : 0;
     if (rv == 0)
-        rv = act(h, course_action(step), reterr);
+        rv = act(h, move_phase_action(step), reterr);
     return rv == 0 ? move_record_write(h, step, reterr) : rv;
 }
 

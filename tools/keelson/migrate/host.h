@@ -1,7 +1,7 @@
 /* What one master does in a move. The first master asks each with `keelson migrate host VERB`, also itself.
  *
  * MOVE_DIRECTORY has its files:
- *   record      how far this master is (course.h)
+ *   record      how far this master is (phases.h)
  *   plan        JSON: `masters` with the result of each survey, the own name `self`, the time `began`, and the `handover`
  *   NAME.yaml   kubeadm's four manifests
  *   etcdutl     from etcd's container, for the way back
@@ -11,7 +11,7 @@
 
 #include "common/mem.h"
 #include "tools/keelson/api/api.h"
-#include "tools/keelson/migrate/course.h"
+#include "tools/keelson/migrate/phases.h"
 #include "tools/keelson/migrate/static_pod.h"
 #include "tools/keelson/settings/plan.h"
 

@@ -1,4 +1,4 @@
-/* Reads the masters' records, asks course_next, and carries out its choice; see migrate.h. */
+/* Reads the masters' records, asks move_phase_next, and carries out its choice; see migrate.h. */
 #include "common/base.h"
 #include "tools/keelson/migrate/migrate.h"
 
@@ -37,7 +37,7 @@ int migration_open(struct migration *m, struct err *reterr)
 
     if (move_record_is_free(own) && path_is_absent(MOVE_PLAN)) /* another master has led the last move */
         *own = (struct move_record){.turn = own->turn};
-    return own->course == COURSE_KUBEADM ? 0 : read_hosts(m, reterr);
+    return own->phase == PHASE_KUBEADM ? 0 : read_hosts(m, reterr);
 }
 
 /* --- requests --- */
@@ -177,11 +177,11 @@ int migration_survey(struct migration *m, const char *verb, const char *argument
 /* --- steps --- */
 
 /* The turn is the time, so that it is new even if the records were deleted. etcd's new directory is named after it. */
-static int take_course(struct migration *m, enum course c, struct err *reterr)
+static int take_phase(struct migration *m, enum move_phase c, struct err *reterr)
 {
     struct move_host *h = &m->self;
     const int64_t known = h->record.turn;
-    struct move_record next = {.course = c, .turn = MAX((int64_t)time(NULL), known + 1)};
+    struct move_record next = {.phase = c, .turn = MAX((int64_t)time(NULL), known + 1)};
     (void)snprintf(next.first, sizeof next.first, "%.63s", m->hosts[0].name);
     for (size_t i = 0; i < m->count; i++) {
         next.turn = MAX(next.turn, m->views[i].record.turn + 1);
@@ -193,11 +193,11 @@ static int take_course(struct migration *m, enum course c, struct err *reterr)
         return lock;
 
     int rv = h->record.turn == known ? 0 : err_set(reterr, ERR_CONFLICT, "%s has begun another move", h->record.first);
-    if (rv == 0 && c == COURSE_ENTER)
+    if (rv == 0 && c == PHASE_ENTER)
         rv = move_plan_write(h, reterr);
     if (rv == 0)
         rv = move_record_write(h, &next, reterr);
-    if (rv == 0 && c == COURSE_KUBEADM)
+    if (rv == 0 && c == PHASE_KUBEADM)
         move_files_remove(h);
     (void)close(lock);
     return rv;
@@ -205,7 +205,7 @@ static int take_course(struct migration *m, enum course c, struct err *reterr)
 
 static void run_step(struct migration *m, const struct move_next *next, uint64_t began_ms)
 {
-    const enum move_action action = course_action(&next->record);
+    const enum move_action action = move_phase_action(&next->record);
     const char *step = move_json_text(&m->self, move_record_to_json(m->self.doc, &next->record));
     struct json *responses[MOVE_MASTERS_MAX];
 
@@ -219,7 +219,7 @@ static void run_step(struct migration *m, const struct move_next *next, uint64_t
         responses);
 }
 
-static int conclude(const struct migration *m, const struct move_next *next, enum course goal, struct err *reterr)
+static int conclude(const struct migration *m, const struct move_next *next, enum move_phase goal, struct err *reterr)
 {
     if (next->kind == NEXT_CONFLICT)
         return err_set(
@@ -230,15 +230,15 @@ static int conclude(const struct migration *m, const struct move_next *next, enu
     if (next->kind == NEXT_STUCK)
         return err_set(reterr, ERR_UNAVAILABLE, "not all masters have finished: remove the cause, and run this again");
 
-    if (m->self.record.course == goal)
+    if (m->self.record.phase == goal)
         return 0;
     return err_set(reterr, ERR_UNAVAILABLE, "the move was abandoned: %s control plane runs again, with all writes",
-                   goal == COURSE_KEELSON ? "kubeadm's" : "keelson's");
+                   goal == PHASE_KEELSON ? "kubeadm's" : "keelson's");
 }
 
-int migration_lead(struct migration *m, enum course goal, struct err *reterr)
+int migration_lead(struct migration *m, enum move_phase goal, struct err *reterr)
 {
-    const enum course first = course_towards(m->self.record.course, goal);
+    const enum move_phase first = move_phase_towards(m->self.record.phase, goal);
     const uint64_t began_ms = monotonic_ms();
 
     /* Each would leave the cluster without an API. */
@@ -246,16 +246,16 @@ int migration_lead(struct migration *m, enum course goal, struct err *reterr)
     (void)signal(SIGINT, SIG_IGN);
     (void)signal(SIGPIPE, SIG_IGN);
 
-    int rv = first == m->self.record.course ? 0 : take_course(m, first, reterr);
+    int rv = first == m->self.record.phase ? 0 : take_phase(m, first, reterr);
     while (rv == 0) {
         read_views(m);
         m->views[0].is_lost |= m->views[0].record.turn != m->self.record.turn; /* to another master's move */
 
-        const struct move_next next = course_next(m->views, m->count);
+        const struct move_next next = move_phase_next(m->views, m->count);
         if (next.kind == NEXT_STEP)
             run_step(m, &next, began_ms);
-        else if (next.kind == NEXT_COURSE)
-            rv = take_course(m, next.record.course, reterr);
+        else if (next.kind == NEXT_PHASE)
+            rv = take_phase(m, next.record.phase, reterr);
         else
             return conclude(m, &next, goal, reterr);
     }

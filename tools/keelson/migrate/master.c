@@ -121,11 +121,11 @@ int master_read_snapshot(struct move_host *h, const char *directory, struct err 
     return rv;
 }
 
-/* A store in its place has never served: the survey has found none, and the API server starts after this course. */
+/* A store in its place has never served: the survey has found none, and the API server starts after this phase. */
 int master_import(struct move_host *h, struct err *reterr)
 {
     static const char half[] = MOVE_STORE ".restoring";
-    ASSERT(h->record.course == COURSE_ENTER);
+    ASSERT(h->record.phase == PHASE_ENTER);
     int rv = open_cluster(h, reterr);
     if (rv != 0)
         return rv;

@@ -1,4 +1,4 @@
-/* keelson migrate on the first master, which leads all masters through the courses of course.h. */
+/* keelson migrate on the first master, which leads all masters through the phases of phases.h. */
 #ifndef TOOLS_KEELSON_MIGRATE_MIGRATE_H
 #define TOOLS_KEELSON_MIGRATE_MIGRATE_H
 
@@ -23,13 +23,13 @@ int migrate_back(struct migration *m, struct err *reterr);
 
 /* --- lead.c --- */
 
-/* Keeps other runs out, and reads the record. Unless the course is COURSE_KUBEADM, also reads the plan and `hosts`. */
+/* Keeps other runs out, and reads the record. Unless the phase is PHASE_KUBEADM, also reads the plan and `hosts`. */
 int migration_open(struct migration *m, struct err *reterr);
 int migration_reach(struct migration *m, struct err *reterr); /* reads all `views` */
 /* Prints the notes and refusals of all masters. `ret` gets their responses. */
 int migration_survey(struct migration *m, const char *verb, const char *argument, struct json **ret,
                      struct err *reterr);
 /* Runs steps until one control plane runs everywhere. It is an error if that is not the one of `goal`. */
-int migration_lead(struct migration *m, enum course goal, struct err *reterr);
+int migration_lead(struct migration *m, enum move_phase goal, struct err *reterr);
 
 #endif

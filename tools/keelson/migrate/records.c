@@ -82,7 +82,7 @@ struct json *move_record_to_json(struct json_doc *d, const struct move_record *r
 {
     struct json *object = json_new_object(d);
     json_set_str(d, object, "first", r->first);
-    json_set_int(d, object, "course", r->course);
+    json_set_int(d, object, "course", r->phase);
     json_set_int(d, object, "turn", r->turn);
     json_set_int(d, object, "done", r->done);
     return object;
@@ -91,12 +91,12 @@ struct json *move_record_to_json(struct json_doc *d, const struct move_record *r
 int move_record_from_json(const struct json *object, struct move_record *ret, struct err *reterr)
 {
     const struct slice first = json_string_at(object, "first");
-    const int64_t course = json_int_at(object, "course", -1), done = json_int_at(object, "done", -1);
-    if (first.data == NULL || first.size >= sizeof ret->first || course < 0 || course >= COURSES || done < 0 ||
-        done > course_length((enum course)course))
+    const int64_t phase = json_int_at(object, "course", -1), done = json_int_at(object, "done", -1);
+    if (first.data == NULL || first.size >= sizeof ret->first || phase < 0 || phase >= PHASES || done < 0 ||
+        done > move_phase_length((enum move_phase)phase))
         return err_set(reterr, ERR_CORRUPT, "the record of the move is invalid: see " MOVE_RECORD);
 
-    *ret = (struct move_record){"", (enum course)course, json_int_at(object, "turn", 0), (unsigned)done};
+    *ret = (struct move_record){"", (enum move_phase)phase, json_int_at(object, "turn", 0), (unsigned)done};
     memcpy(ret->first, first.data, first.size);
     return 0;
 }

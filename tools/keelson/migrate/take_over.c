@@ -382,20 +382,20 @@ static int seal_plan(struct migration *m, struct err *reterr)
 int migrate_take_over(struct migration *m, struct err *reterr)
 {
     int rv = migration_open(m, reterr);
-    const enum course course = m->self.record.course;
-    if (rv == 0 && course == COURSE_KUBEADM)
+    const enum move_phase phase = m->self.record.phase;
+    if (rv == 0 && phase == PHASE_KUBEADM)
         rv = make_plan(m, reterr);
     else if (rv == 0)
-        (void)printf(course == COURSE_KEELSON ? "This cluster has already moved.\n"
-                                              : "This continues an interrupted move.\n");
+        (void)printf(phase == PHASE_KEELSON ? "This cluster has already moved.\n"
+                                            : "This continues an interrupted move.\n");
     if (rv != 0 || m->is_dry_run)
         return rv;
 
-    rv = ask_to_continue(m->yes || course == COURSE_KEELSON, reterr);
-    if (rv == 0 && course == COURSE_KUBEADM)
+    rv = ask_to_continue(m->yes || phase == PHASE_KEELSON, reterr);
+    if (rv == 0 && phase == PHASE_KUBEADM)
         rv = seal_plan(m, reterr);
     if (rv == 0)
-        rv = migration_lead(m, COURSE_KEELSON, reterr);
+        rv = migration_lead(m, PHASE_KEELSON, reterr);
     if (rv == 0)
         (void)printf("keelson runs the cluster. Keep a copy of " KEELSON_STATE_DIR "/backup.key off the masters.\n"
                      "Run keelson migrate confirm here to stay, or keelson migrate back to return to kubeadm.\n");

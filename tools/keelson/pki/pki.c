@@ -103,7 +103,7 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
         {"ingress", "keelson-ingress", NULL, NULL, "ca", false, true}, /* an installed host has its own */
     };
     size_t count = 0;
-    if (c->masters > 0) { /* other hosts do not need them */
+    if (cluster_has_master(c)) { /* other hosts do not need them */
         memcpy(ret, clients, sizeof clients);
         count = ARRAY_LEN(clients) - c->installed;
     }
@@ -112,12 +112,12 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
     for (size_t i = 0; !c->installed && c->own_identities && i < c->member_count; i++)
         if (plan_has_node(c, &c->members[i]))
             netproxy_leaf(&c->members[i], &ret[count++]);
-    if (c->installed && c->nodes > 0 && (c->masters > 0 || c->own_identities)) {
-        if (c->masters == 0)
+    if (c->installed && c->nodes > 0 && (cluster_has_master(c) || c->own_identities)) {
+        if (!cluster_has_master(c))
             component_leaf(c, "balance", HOST_BALANCE, &ret[count++]);
         component_leaf(c, "ingress", HOST_INGRESS, &ret[count++]);
         component_leaf(c, "netproxy", HOST_NETPROXY, &ret[count++]);
-    } else if (c->installed && c->masters > 0) {
+    } else if (c->installed && cluster_has_master(c)) {
         component_leaf(c, "netproxy", IDENTITIES_MASTER_NETPROXY, &ret[count++]);
     }
     return count;

@@ -40,7 +40,7 @@ static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], 
 {
     static const char *const authorities[] = {"ca", "store-ca", "front-proxy-ca"};
     size_t n = 0;
-    for (size_t i = 0; i < (c->masters > 0 ? ARRAY_LEN(authorities) : c->witness ? 2 : 1); i++)
+    for (size_t i = 0; i < (cluster_has_master(c) ? ARRAY_LEN(authorities) : c->witness ? 2 : 1); i++)
         ret[n++] = authorities[i];
     for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++)
         ret[n++] = leaves[i].file;
@@ -59,7 +59,7 @@ int64_t renewal_due_s(const struct cluster *c)
     for (size_t i = 0, count = leaves_of(c, leaves); i < count; i++) {
         struct validity validity;
         const bool good = certificate_validity(c, leaves[i].file, &validity, NULL) == 0 &&
-                          (c->masters == 0 || leaf_is_current(c, &leaves[i])); /* a node cannot sign it itself */
+                          (!cluster_has_master(c) || leaf_is_current(c, &leaves[i])); /* a node cannot sign it itself */
         first_s = MIN(first_s, good ? renew_at_s(c, &validity, now_s) : now_s);
     }
     return first_s;
@@ -129,7 +129,7 @@ int renewal_run(const struct cluster *c, struct err *reterr)
     const int fd = certificates_lock(c, reterr);
     if (fd < 0)
         return ERR_IO;
-    int rv = certificates_renew(c, c->masters > 0, reterr);
+    int rv = certificates_renew(c, cluster_has_master(c), reterr);
     (void)close(fd);
     return rv;
 }
@@ -140,7 +140,7 @@ int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr
     bool admin = false;
     int rv = 0;
     struct err pending = {0};
-    for (size_t i = 0, count = leaves_of(c, leaves); c->masters == 0 && i < count; i++)
+    for (size_t i = 0, count = leaves_of(c, leaves); !cluster_has_master(c) && i < count; i++)
         if (!leaves[i].server)
             node_certificate_fall_back(c, leaves[i].file);
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++) {
@@ -151,7 +151,7 @@ int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr
         if (certificate_validity(c, l->file, &validity, NULL) == 0 && renew_at_s(c, &validity, now_s) > now_s &&
             (!rotated || leaf_is_current(c, l)))
             continue;
-        rv = c->masters > 0 || c->witness ? leaf_issue(c, l, reterr) : ask(c, l, reterr);
+        rv = cluster_has_store(c) ? leaf_issue(c, l, reterr) : ask(c, l, reterr);
         if (rv == ERR_TIMEOUT && l->server) { /* it may wait for an administrator; the other certificates must not */
             pending = *reterr;
             rv = 0;

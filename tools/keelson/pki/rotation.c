@@ -253,7 +253,7 @@ int64_t rotation_due_s(const struct cluster *c)
 {
     const bool in_progress = rotation_is_in_progress(c);
     struct validity validity;
-    int64_t pause_s = in_progress ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
+    int64_t pause_s = in_progress ? 1 : cluster_has_store(c) ? LOOK_S : NODE_LOOK_S;
     /* A node with short-lived certificates polls more often, so that it drops the old CA sooner. */
     if (pause_s == NODE_LOOK_S && certificate_validity(c, "node", &validity, NULL) == 0)
         pause_s = MIN(pause_s, (validity.until_s - validity.since_s) / 60);
@@ -268,13 +268,13 @@ static int report(const struct cluster *c, struct api *a, const char *mark, enum
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *response;
     char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
-    if (c->masters > 0)
+    if (cluster_has_master(c))
         json_set_str(d, json_ensure_object(d, patch, "data"), done, rotation_step_name(step));
     else
         json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"),
                      ROTATION_ANNOTATION, mark);
-    int status =
-        api_request(a, "PATCH", c->masters > 0 ? ROTATION_MAPS "/" ROTATION_NAME : node, patch, d, &response, reterr);
+    int status = api_request(a, "PATCH", cluster_has_master(c) ? ROTATION_MAPS "/" ROTATION_NAME : node, patch, d,
+                             &response, reterr);
     mem_free(node);
     mem_free(done);
     json_doc_free(d);
@@ -291,7 +291,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
     lineage_read(c, first);
     int rv = lineage_save(c, slice_str(first), reterr);
     if (rv == 0)
-        rv = c->masters > 0 ? take_all(c, a, step, reterr) : take_public(c, data, step, reterr);
+        rv = cluster_has_master(c) ? take_all(c, a, step, reterr) : take_public(c, data, step, reterr);
     if (rv == 0 && c->witness)
         rv = take_store(c, data, step, reterr);
     if (rv == 0)
@@ -299,7 +299,7 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
         if (!leaf_is_current(c, &leaves[i]))
             rv = err_set(reterr, ERR_UNAVAILABLE, "the certificate %s is not signed by the new CA yet", leaves[i].file);
-    if (rv == 0 && c->masters > 0)
+    if (rv == 0 && cluster_has_master(c))
         rv = kubeconfig_make(c, reterr);
     if (rv == 0)
         rv = sandboxes_refresh(c, reterr);
@@ -312,9 +312,9 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
 {
     char mark[64];
     char *own = mem_printf("master.%s", c->host);
-    const enum rotation_step step = rotation_step_of(json_string(json_get(data, c->masters > 0 ? own
-                                                                                : c->witness   ? "step"
-                                                                                               : "nodes")));
+    const enum rotation_step step = rotation_step_of(json_string(json_get(data, cluster_has_master(c) ? own
+                                                                                : c->witness          ? "step"
+                                                                                                      : "nodes")));
     const struct slice id = json_string_at(data, "id");
     int rv = 0;
     (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), rotation_step_name(step));
@@ -343,7 +343,7 @@ static int follow_api(const struct cluster *c, struct err *reterr)
 {
     char endpoint[64];
     plan_endpoint(c, endpoint, sizeof endpoint);
-    struct tls *tls = cluster_identity(c, "ca", c->masters > 0 ? "admin" : "node", reterr);
+    struct tls *tls = cluster_identity(c, "ca", cluster_has_master(c) ? "admin" : "node", reterr);
     if (tls == NULL)
         return ERR_TLS;
     struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});

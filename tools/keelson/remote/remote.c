@@ -28,7 +28,7 @@ int remote_check(const struct cluster *c, const struct inventory_access *access,
 {
     if (access->directory != NULL && access->directory[0] != '/')
         return err_set(reterr, ERR_BAD_REQUEST, "--remote-dir %s: must be an absolute path", access->directory);
-    if (c->installed && c->masters == 0)
+    if (c->installed && !cluster_has_master(c))
         return err_set(reterr, ERR_BAD_REQUEST, "this host is not a master: run this command on a master");
     return 0;
 }

@@ -215,7 +215,7 @@ static int take_all(struct slice text, const struct json *all, struct cluster *c
     char id[sizeof c->id];
     memcpy(id, c->id, sizeof id); /* plan_members makes a new one */
     if (c->installed)
-        plan_host(c, c->masters != 0, c->nodes != 0, "", 0);
+        plan_host(c, cluster_has_master(c), c->nodes != 0, "", 0);
     else if (plan_members(c, c->masters, c->nodes, ids, reterr) != 0)
         return at_key(text, c->nodes > KEELSON_NODES_MAX ? "nodes" : "masters", reterr);
     memcpy(c->id, id, sizeof id);

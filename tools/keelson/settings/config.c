@@ -244,7 +244,7 @@ void config_overlay(const struct config *g, struct cluster *c)
     for (const struct setting *s = settings; s->key != NULL; s++)
         if (config_value(g, s) != NULL && is_taken(g, s, c))
             setting_set(s, c, slice_str(config_value(g, s)));
-    if (config_value(g, setting_find("dualStack")) == NULL || c->masters == 0)
+    if (config_value(g, setting_find("dualStack")) == NULL || !cluster_has_master(c))
         c->dual_stack |= has_two_ranges(c);
     c->has_encryption_key |= c->encrypt_secrets;
     c->trial &= !g->ends_trial;
@@ -407,7 +407,7 @@ static int check_default_handler(const struct config *g, const struct cluster *c
 int config_check_together(const struct config *g, const struct cluster *c, struct err *reterr)
 {
     int rv = check_ipv6(g, c, reterr);
-    if (rv == 0 && c->masters > 0) /* a node takes the cluster's ranges */
+    if (rv == 0 && cluster_has_master(c)) /* a node takes the cluster's ranges */
         rv = check_ranges(g, c, reterr);
     if (rv == 0)
         rv = check_apiserver(g, c, reterr);

@@ -658,12 +658,12 @@ bool plan_has_address_pool(const struct cluster *c)
 
 bool plan_routes_only(const struct cluster *c)
 {
-    return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
+    return c->installed && cluster_has_master(c) && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
 }
 
 bool plan_tunnels_to_pods(const struct cluster *c)
 {
-    return c->installed && c->masters > 0 && c->nodes == 0 && !plan_routes_only(c);
+    return c->installed && cluster_has_master(c) && c->nodes == 0 && !plan_routes_only(c);
 }
 
 /* A master of an older release has no certificate for it yet, and uses that of the controllers, which may write
@@ -712,7 +712,7 @@ static void flag_listeners(struct process_plan *p, const struct cluster *c, cons
     plan_api_address(m, address, sizeof address);
     buf_append_str(&all, address);
 
-    for (size_t i = 0; c->masters > 0 && i < ARRAY_LEN(further); i++)
+    for (size_t i = 0; cluster_has_master(c) && i < ARRAY_LEN(further); i++)
         for (struct slice rest = slice_str(further[i]); list_next(&rest, &host);) {
             host_port(host.data, port_of(m, PORT_API), address, sizeof address);
             if (strcmp(host.data, c->members[0].address) != 0) /* the API server has that one */
@@ -728,7 +728,7 @@ static void flag_listeners(struct process_plan *p, const struct cluster *c, cons
 static void plan_balance(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     const bool borrows =
-        c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own certificate */
+        c->installed && !cluster_has_master(c) && !c->own_identities; /* until the masters issue its own certificate */
     arg(p, "balance");
     flag_listeners(p, c, m);
     if (c->installed) {
@@ -743,7 +743,7 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
     }
     flag_file(p, "ca", c, "ca.crt");
     flag_identity(p, c, borrows ? "node" : "balance");
-    if (c->installed && c->masters == 0) /* a variable, which an older release ignores after a rollback */
+    if (c->installed && !cluster_has_master(c)) /* a variable, which an older release ignores after a rollback */
         p->variables[p->variable_count++] = mem_strdup("KEELSON_BALANCE_ONE_MASTER=true");
 }
 

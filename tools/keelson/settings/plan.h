@@ -95,6 +95,10 @@ struct cluster {
     int balancer_socket;               /* listening socket for the next API load balancer to inherit; 0: none */
 };
 
+/* The roles of this machine. An installed host is a master, a witness or only a node. */
+static inline bool cluster_has_master(const struct cluster *c) { return c->masters > 0; }
+static inline bool cluster_has_store(const struct cluster *c) { return c->masters > 0 || c->witness; }
+
 #define KEELSON_DOMAIN "cluster.local"
 /* Generated from the settings (state/generated.h), in the cluster's directory. */
 #define KEELSON_ENCRYPTION_FILE "%s/pki/encryption.json"

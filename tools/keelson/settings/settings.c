@@ -790,7 +790,7 @@ const struct setting *setting_find(const char *key)
 
 unsigned host_roles(const struct cluster *c)
 {
-    return (c->masters > 0 ? ON_MASTER : 0u) | (c->nodes > 0 ? ON_NODE : 0u) | (c->witness ? ON_WITNESS : 0u);
+    return (cluster_has_master(c) ? ON_MASTER : 0u) | (c->nodes > 0 ? ON_NODE : 0u) | (c->witness ? ON_WITNESS : 0u);
 }
 
 /* --- text --- */

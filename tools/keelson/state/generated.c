@@ -129,8 +129,8 @@ static void print_registries(const struct cluster *c, struct buf *out)
 int generated_write(const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
-    int rv = c->masters > 0 && c->has_encryption_key ? write_encryption(c, reterr) : 0;
-    if (rv == 0 && c->masters > 0 && audit_is_on(c)) {
+    int rv = cluster_has_master(c) && c->has_encryption_key ? write_encryption(c, reterr) : 0;
+    if (rv == 0 && cluster_has_master(c) && audit_is_on(c)) {
         print_audit_policy(c, &text);
         rv = write_durably(mem_printf(KEELSON_AUDIT_POLICY_FILE, c->directory), buf_slice(&text), reterr);
     }

@@ -209,7 +209,7 @@ static void connect_store(struct changes *w)
 static void poll_store(struct timer *t)
 {
     struct changes *w = container_of(t, struct changes, poll);
-    const bool serves = w->c->installed && w->c->masters > 0;
+    const bool serves = w->c->installed && cluster_has_master(w->c);
     buf_reset(&w->state);
     if (serves && w->known.size == 0)
         connect_store(w);

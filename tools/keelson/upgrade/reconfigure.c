@@ -113,7 +113,7 @@ static int probe(const struct cluster *c, const struct process *p, struct err *w
 bool reconfigure_host_serves(const struct cluster *c)
 {
     struct err why;
-    return (c->masters > 0 || c->witness) && probe(c, &processes[c->witness ? 0 : 1], &why) == 200;
+    return cluster_has_store(c) && probe(c, &processes[c->witness ? 0 : 1], &why) == 200;
 }
 
 /* Without `needs_ready`, any response is enough: the process was not ready before either. */
@@ -166,7 +166,7 @@ static int restart(const struct cluster *from, const struct cluster *to, const s
 
 static bool names_differ(const struct cluster *a, const struct cluster *b)
 {
-    return a->masters > 0 &&
+    return cluster_has_master(a) &&
            (strcmp(a->public_name, b->public_name) != 0 || strcmp(a->virtual_address, b->virtual_address) != 0 ||
             strcmp(a->certificate_names, b->certificate_names) != 0);
 }
@@ -192,7 +192,7 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
     if (!marks && !moves)
         return 0;
     char address[80];
-    struct tls *tls = cluster_identity(to, "ca", to->masters > 0 ? "admin" : "node", reterr);
+    struct tls *tls = cluster_identity(to, "ca", cluster_has_master(to) ? "admin" : "node", reterr);
     if (tls == NULL)
         return ERR_TLS;
     if (from->trial) /* the load balancer may just have started */

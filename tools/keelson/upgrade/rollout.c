@@ -324,8 +324,8 @@ static bool gives_shared_settings(const struct config *g)
 int rollout_apply(struct cluster *c, const struct config *g, struct err *reterr)
 {
     struct rollout r = {.c = c, .g = g};
-    const bool serves = c->masters > 0 && reconfigure_host_serves(c),
-               shares = c->masters > 0 && gives_shared_settings(g);
+    const bool serves = cluster_has_master(c) && reconfigure_host_serves(c),
+               shares = cluster_has_master(c) && gives_shared_settings(g);
     fact_set(&r, ROLLOUT_SERVED, serves);
     fact_set(&r, ROLLOUT_SHARES, shares);
     fact_set(&r, ROLLOUT_IS_LOCAL, !serves || !shares);
@@ -362,7 +362,7 @@ int rollout_undo_run(const struct cluster *c, struct err *reterr)
     return reconfigure_is_unproven(c) ? MIN(run_locked(c->directory, ROLLOUT_RECOVER, reterr), 0) : 0;
 }
 
-int64_t rollout_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + FOLLOW_S : 0; }
+int64_t rollout_due_s(const struct cluster *c) { return cluster_has_master(c) ? time(NULL) + FOLLOW_S : 0; }
 
 static int follow(const struct cluster *c, struct err *reterr)
 {

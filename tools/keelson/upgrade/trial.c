@@ -209,13 +209,13 @@ int trial_take_over(struct cluster *c, struct err *reterr)
 
 void trial_print(const struct cluster *c)
 {
-    if (c->trial && c->masters > 0)
+    if (c->trial && cluster_has_master(c))
         (void)printf("note: this cluster is a trial restore: it takes no virtual address or load balancer address, and "
                      "runs no backup command\n"
                      "    to replace the original, run " OBSOLETE_MASTERS_TAKE_OVER " on the restored host\n");
 }
 
-int64_t trial_due_s(const struct cluster *c) { return c->trial && c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+int64_t trial_due_s(const struct cluster *c) { return c->trial && cluster_has_master(c) ? time(NULL) + LOOK_S : 0; }
 
 int trial_run(const struct cluster *c, struct err *reterr)
 {

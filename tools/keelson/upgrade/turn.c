@@ -24,9 +24,9 @@
 int turn_open(struct turn *t, const struct cluster *c, struct err *reterr)
 {
     *t = (struct turn){.c = c};
-    if (c->masters > 0)
+    if (cluster_has_master(c))
         t->api = cluster_admin(c, &t->tls, reterr);
-    return c->masters > 0 && t->api == NULL ? ERR_TLS : 0;
+    return cluster_has_master(c) && t->api == NULL ? ERR_TLS : 0;
 }
 
 void turn_close(struct turn *t)

@@ -117,7 +117,7 @@ static bool runs_installed_release(const struct cluster *c)
         if (!runs_completely(c, m) || count_old(c, m, false) > 0)
             return false;
 
-    return c->masters == 0 || reconfigure_host_serves(c);
+    return !cluster_has_master(c) || reconfigure_host_serves(c);
 }
 
 int upgrade_conclude(const struct cluster *c, UNUSED struct err *reterr)

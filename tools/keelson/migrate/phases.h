@@ -5,30 +5,30 @@
  *      └─ RETREAT ◀┘       │          └─ STAY ◀─┘ │        downwards: after a failure
  *                          └──────────────────────┘
  *
- * A course is a list of steps, each of which can be repeated. Only the first master, on which the move began, changes
- * the course: it writes its own record with a higher turn. A master refuses the steps of earlier turns.
+ * A phase is a list of steps, each of which can be repeated. Only the first master, on which the move began, changes
+ * the phase: it writes its own record with a higher turn. A master refuses the steps of earlier turns.
  *
  * Invariants:
  * - ENTER and LEAVE start no API server, so they can be abandoned without copying data.
  * - They end only when every master has done every step, so the former API servers stay off, also after a boot. */
-#ifndef TOOLS_KEELSON_MIGRATE_COURSE_H
-#define TOOLS_KEELSON_MIGRATE_COURSE_H
+#ifndef TOOLS_KEELSON_MIGRATE_PHASES_H
+#define TOOLS_KEELSON_MIGRATE_PHASES_H
 
 #include "common/base.h"
 
 #define MOVE_MASTERS_MAX 5
 
 /* Records hold these numbers. */
-enum course {
-    COURSE_KUBEADM,
-    COURSE_ENTER,
-    COURSE_RETREAT,
-    COURSE_JOIN,
-    COURSE_KEELSON,
-    COURSE_LEAVE,
-    COURSE_STAY,
-    COURSE_RETURN,
-    COURSES
+enum move_phase {
+    PHASE_KUBEADM,
+    PHASE_ENTER,
+    PHASE_RETREAT,
+    PHASE_JOIN,
+    PHASE_KEELSON,
+    PHASE_LEAVE,
+    PHASE_STAY,
+    PHASE_RETURN,
+    PHASES
 };
 
 enum move_action {
@@ -54,7 +54,7 @@ enum move_action {
 /* All zero on a host that has never moved. */
 struct move_record {
     char first[64]; /* the name of the first master */
-    enum course course;
+    enum move_phase phase;
     int64_t turn;
     unsigned done; /* the number of the last step that this master has finished, from 1 */
 };
@@ -70,7 +70,7 @@ struct move_view {
 struct move_next {
     enum {
         NEXT_STEP,     /* `masters` do the step that gives them `record` */
-        NEXT_COURSE,   /* the first master takes the course of `record` */
+        NEXT_PHASE,    /* the first master takes the phase of `record` */
         NEXT_REST,     /* one control plane runs on all masters */
         NEXT_STUCK,    /* a master needs a repair */
         NEXT_CONFLICT, /* `masters` have kube-apiserver's manifest, although keelson has the newest data */
@@ -79,15 +79,15 @@ struct move_next {
     unsigned masters; /* one bit for each */
 };
 
-struct move_next course_next(const struct move_view *masters, size_t count); /* the first master comes first */
-/* The course with which a command starts. `goal` is COURSE_KUBEADM or COURSE_KEELSON. */
-enum course course_towards(enum course current, enum course goal);
+struct move_next move_phase_next(const struct move_view *masters, size_t count); /* the first master comes first */
+/* The phase with which a command starts. `goal` is PHASE_KUBEADM or PHASE_KEELSON. */
+enum move_phase move_phase_towards(enum move_phase current, enum move_phase goal);
 
-unsigned course_length(enum course c);
-enum move_action course_action(const struct move_record *step); /* `done` is from 1 to course_length */
-bool move_record_is_free(const struct move_record *r);          /* its master is in no move, and does not run keelson */
+unsigned move_phase_length(enum move_phase c);
+enum move_action move_phase_action(const struct move_record *step); /* `done` is from 1 to move_phase_length */
+bool move_record_is_free(const struct move_record *r); /* its master is in no move, and does not run keelson */
 
 enum move_admission { STEP_IS_DUE, STEP_IS_DONE, STEP_IS_STALE };
-enum move_admission course_admit(const struct move_record *own, const struct move_record *step);
+enum move_admission move_phase_admit(const struct move_record *own, const struct move_record *step);
 
 #endif

@@ -10,7 +10,7 @@
 #include "common/mem.h"
 
 /* NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/migrate/course.c"
+#include "tools/keelson/migrate/phases.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define HOSTS 3
@@ -21,7 +21,7 @@ enum directory { OFF, ORIGINAL, RESTORED };
 
 /* These have only bytes, so that equal worlds have equal memory. */
 struct note {
-    uint8_t course, turn, done;
+    uint8_t phase, turn, done;
 };
 
 struct host {
@@ -43,7 +43,7 @@ struct world {
 
 static struct move_record record_of(struct note n)
 {
-    return (struct move_record){{n.turn > 0 ? 'a' : '\0'}, n.course, n.turn, n.done};
+    return (struct move_record){{n.turn > 0 ? 'a' : '\0'}, n.phase, n.turn, n.done};
 }
 
 static uint8_t etcd_data(const struct host *h)
@@ -89,7 +89,7 @@ static void write_and_check(struct world *w)
 
 static void check_rest(const struct world *w)
 {
-    const bool is_keelson = w->hosts[0].record.course == COURSE_KEELSON;
+    const bool is_keelson = w->hosts[0].record.phase == PHASE_KEELSON;
     for (const struct host *h = w->hosts; h < w->hosts + w->count; h++) {
         const struct move_record record = record_of(h->record);
         assert_true(h->keelson_api == is_keelson && h->store_runs == is_keelson && h->is_installed == is_keelson);
@@ -146,12 +146,12 @@ static bool serve(struct world *w, size_t host, struct note step, enum fate fate
     }
     if (fate == IS_DROPPED || fate == IS_DELAYED)
         return false;
-    if (course_admit(&own, &wanted) != STEP_IS_DUE)
-        return course_admit(&own, &wanted) == STEP_IS_DONE;
+    if (move_phase_admit(&own, &wanted) != STEP_IS_DUE)
+        return move_phase_admit(&own, &wanted) == STEP_IS_DONE;
 
     if (h->record.turn != step.turn)
-        h->record = (struct note){step.course, step.turn, 0};
-    const bool is_done = fate != ONLY_BEGINS && act(w, h, course_action(&wanted)) && fate != LOSES_RECORD;
+        h->record = (struct note){step.phase, step.turn, 0};
+    const bool is_done = fate != ONLY_BEGINS && act(w, h, move_phase_action(&wanted)) && fate != LOSES_RECORD;
     if (is_done)
         h->record = step;
 
@@ -168,15 +168,15 @@ static struct move_next next_of(const struct world *w)
         const struct host *h = &w->hosts[i];
         views[i] = (struct move_view){record_of(h->record), h->kube_api, h->is_lost, h->has_failed};
     }
-    return course_next(views, w->count);
+    return move_phase_next(views, w->count);
 }
 
-static void take_course(struct world *w, enum course c)
+static void take_phase(struct world *w, enum move_phase c)
 {
     w->hosts[0].record = (struct note){(uint8_t)c, (uint8_t)(w->hosts[0].record.turn + 1), 0};
     for (struct host *h = w->hosts; h < w->hosts + w->count; h++) {
         h->has_failed = false;
-        if (c != COURSE_ENTER || h->etcd != RESTORED)
+        if (c != PHASE_ENTER || h->etcd != RESTORED)
             continue;
 
         h->original = h->restored; /* of the next move */
@@ -186,23 +186,23 @@ static void take_course(struct world *w, enum course c)
     }
 }
 
-static void start_command(struct world *w, enum course goal)
+static void start_command(struct world *w, enum move_phase goal)
 {
-    const enum course current = w->hosts[0].record.course;
+    const enum move_phase current = w->hosts[0].record.phase;
     w->goal = (uint8_t)goal;
     for (struct host *h = w->hosts; h < w->hosts + w->count; h++)
         h->is_lost = h->has_failed = false;
 
-    if (course_towards(current, goal) != current)
-        take_course(w, course_towards(current, goal));
+    if (move_phase_towards(current, goal) != current)
+        take_phase(w, move_phase_towards(current, goal));
 }
 
 /* `fates` has a digit for each master. Returns the number of accidents, or -1 if the command has exited. */
 static int advance(struct world *w, const struct move_next *next, unsigned fates)
 {
-    const struct note step = {(uint8_t)next->record.course, (uint8_t)next->record.turn, (uint8_t)next->record.done};
-    if (next->kind == NEXT_COURSE)
-        take_course(w, next->record.course);
+    const struct note step = {(uint8_t)next->record.phase, (uint8_t)next->record.turn, (uint8_t)next->record.done};
+    if (next->kind == NEXT_PHASE)
+        take_phase(w, next->record.phase);
     else if (next->kind != NEXT_STEP)
         return -1;
 
@@ -216,7 +216,7 @@ static int advance(struct world *w, const struct move_next *next, unsigned fates
     return accidents;
 }
 
-static void run_undisturbed(struct world *w, enum course goal)
+static void run_undisturbed(struct world *w, enum move_phase goal)
 {
     start_command(w, goal);
     struct move_next next = next_of(w);
@@ -228,18 +228,18 @@ static void run_undisturbed(struct world *w, enum course goal)
 }
 
 /* One more run leaves one control plane everywhere, and another one the wanted one. */
-static void check_recovery(struct world w, enum course goal)
+static void check_recovery(struct world w, enum move_phase goal)
 {
     run_undisturbed(&w, goal);
     run_undisturbed(&w, goal);
-    assert_int_equal(w.hosts[0].record.course, goal);
+    assert_int_equal(w.hosts[0].record.phase, goal);
 }
 
 /* --- the search --- */
 
 static void explore(struct map *seen, struct world w);
 
-static void explore_command(struct map *seen, struct world w, enum course goal)
+static void explore_command(struct map *seen, struct world w, enum move_phase goal)
 {
     start_command(&w, goal);
     explore(seen, w);
@@ -248,20 +248,20 @@ static void explore_command(struct map *seen, struct world w, enum course goal)
 static void explore_accidents(struct map *seen, struct world w)
 {
     w.accidents--;
-    explore_command(seen, w, COURSE_KEELSON);
-    explore_command(seen, w, COURSE_KUBEADM);
+    explore_command(seen, w, PHASE_KEELSON);
+    explore_command(seen, w, PHASE_KUBEADM);
 
     for (size_t i = 0; i < w.count; i++) {
         struct world cut = w, revived = w;
         cut.hosts[i].is_lost = true;
         explore(seen, cut);
-        if (w.hosts[0].record.course != COURSE_ENTER)
+        if (w.hosts[0].record.phase != PHASE_ENTER)
             continue;
 
         revived.hosts[i].kube_api = true;
         revived.hosts[i].etcd = ORIGINAL;
         write_and_check(&revived);
-        explore_command(seen, revived, COURSE_KEELSON);
+        explore_command(seen, revived, PHASE_KEELSON);
     }
 }
 
@@ -287,13 +287,13 @@ static void explore(struct map *seen, struct world w)
     if (map_get(seen, slice_of(&w, sizeof w)) != NULL)
         return;
     (void)map_put(seen, slice_of(&w, sizeof w), seen);
-    check_recovery(w, COURSE_KEELSON);
-    check_recovery(w, COURSE_KUBEADM);
+    check_recovery(w, PHASE_KEELSON);
+    check_recovery(w, PHASE_KUBEADM);
 
     const struct move_next next = next_of(&w);
     explore_step(seen, &w, &next);
-    if (next.kind == NEXT_REST && w.goal == COURSE_KEELSON)
-        explore_command(seen, w, COURSE_KUBEADM);
+    if (next.kind == NEXT_REST && w.goal == PHASE_KEELSON)
+        explore_command(seen, w, PHASE_KUBEADM);
     if (w.accidents > 0)
         explore_accidents(seen, w);
 
@@ -311,7 +311,7 @@ static void search(uint8_t count, uint8_t accidents)
     for (size_t i = 0; i < count; i++)
         w.hosts[i] = (struct host){.kube_api = true, .etcd = ORIGINAL, .original = CURRENT};
 
-    explore_command(&seen, w, COURSE_KEELSON);
+    explore_command(&seen, w, PHASE_KEELSON);
     print_message("%zu states\n", seen.size);
     map_release(&seen);
 }
@@ -321,17 +321,17 @@ static void three_masters_with_two_accidents(void **state UNUSED) { search(3, 2)
 
 static void a_master_follows_one_move(void **state UNUSED)
 {
-    const struct move_record busy = {"a", COURSE_ENTER, 1, 1}, other = {"b", COURSE_ENTER, 9, 1};
-    const struct move_record finished = {"a", COURSE_RETURN, 5, course_length(COURSE_RETURN)};
+    const struct move_record busy = {"a", PHASE_ENTER, 1, 1}, other = {"b", PHASE_ENTER, 9, 1};
+    const struct move_record finished = {"a", PHASE_RETURN, 5, move_phase_length(PHASE_RETURN)};
 
-    assert_int_equal(course_admit(&busy, &other), STEP_IS_STALE);
-    assert_int_equal(course_admit(&finished, &other), STEP_IS_DUE);
+    assert_int_equal(move_phase_admit(&busy, &other), STEP_IS_STALE);
+    assert_int_equal(move_phase_admit(&finished, &other), STEP_IS_DUE);
 }
 
 static void a_revived_kube_apiserver_stops_the_move(void **state UNUSED)
 {
-    const struct move_view views[] = {{.record = {"a", COURSE_JOIN, 2, 0}}, {.has_kube_api = true}};
-    const struct move_next next = course_next(views, ARRAY_LEN(views));
+    const struct move_view views[] = {{.record = {"a", PHASE_JOIN, 2, 0}}, {.has_kube_api = true}};
+    const struct move_next next = move_phase_next(views, ARRAY_LEN(views));
 
     assert_int_equal(next.kind, NEXT_CONFLICT);
     assert_int_equal(next.masters, 2);
