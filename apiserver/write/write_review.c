@@ -157,7 +157,9 @@ static const struct json *body_shown(const struct api_request *r, struct json_do
     json_set_str(d, shown, "kind", w->evicting ? "Eviction" : "Binding");
     if (json_string_at(shown, "apiVersion").size == 0)
         json_set_str(d, shown, "apiVersion", w->evicting ? "policy/v1" : "v1");
-    json_set_string(d, json_ensure_object(d, shown, "metadata"), "namespace", r->route.namespace);
+    struct json *metadata = json_ensure_object(d, shown, "metadata");
+    json_set_string(d, metadata, "name", buf_slice(&w->name)); /* the body may omit it */
+    json_set_string(d, metadata, "namespace", r->route.namespace);
     return shown;
 }
 

@@ -804,6 +804,21 @@ static void policies_see_the_body_that_takes_effect(void **state)
          "{'metadata':{'name':'p'},'deleteOptions':{'gracePeriodSeconds':9,'gracePeriodSeconds':0}}", 422, "denied"});
 }
 
+static void policies_see_the_name_in_the_url(void **state)
+{
+#define NOT_P "object.?metadata.?name != optional.of(~p~)"
+    RUN(*state, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        {"POST " NS "/pods", PLAIN_POD, 201, ""}, ON_PODS("CREATE", "pods/eviction", NOT_P),
+        {"POST " NS "/pods/p/eviction", "{}", 422, "failed expression"}, DROP,
+
+        ON_PODS("CREATE", "pods/binding", NOT_P),
+        {"POST " NS "/pods/p/binding", "{'target':{'name':'n'}}", 422, "failed expression"}, DROP,
+
+        ON_PODS("CREATE", "bindings", NOT_P),
+        {"POST " NS "/bindings", "{'metadata':{'name':'p','name':''},'target':{'name':'n'}}", 422,
+         "failed expression"});
+}
+
 static void a_patch_must_keep_the_identity(void **state)
 {
     struct fixture *f = *state;
@@ -856,6 +871,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(policies_see_what_the_client_has_omitted, setup, teardown),
         cmocka_unit_test_setup_teardown(bindings_are_a_resource_of_their_own, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_see_the_body_that_takes_effect, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_see_the_name_in_the_url, setup, teardown),
         cmocka_unit_test_setup_teardown(a_patch_must_keep_the_identity, setup, teardown),
         cmocka_unit_test_setup_teardown(a_refusal_has_the_warnings_of_admission, setup, teardown),
     };
