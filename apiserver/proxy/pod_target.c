@@ -2,7 +2,9 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/pod_target.h"
+#include "apiserver/verbs/release.h"
 #include "common/kube/node_marks.h"
+#include "common/mem.h"
 
 #include <stdio.h>
 
@@ -15,13 +17,25 @@ static void names_of(const struct json *list, struct buf *out)
         buf_printf(out, "%s%.*s", i.position == 1 ? "" : " ", SLICE_ARGS(json_string_at(i.value, "name")));
 }
 
+/* Admission does not see a container that the annotation selects, so only logs and upgraded clusters may use it. */
+static struct slice default_container(struct api_request *r, const struct json *pod)
+{
+    const struct slice name =
+        json_string(json_get(json_at(pod, "metadata.annotations"), "kubectl.kubernetes.io/default-container"));
+    if (r->route.sub->connects != CONNECTS_NODE)
+        return name;
+    if (!r->api->release.lenient)
+        return SLICE("");
+
+    strict_note(&r->notes, mem_strdup("a container name must be specified " RELEASE_LENIENT_NOTE));
+    return name;
+}
+
 int pod_target_container(struct api_request *r, const struct json *pod, char ret_name[POD_TARGET_NAME_MAX])
 {
     static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
     struct buf asked = {0}, all = {0};
     const struct json *containers = json_at(pod, "spec.containers");
-    struct slice given =
-        json_string(json_get(json_at(pod, "metadata.annotations"), "kubectl.kubernetes.io/default-container"));
     struct slice name = {NULL, 0};
     int code = 0;
     if (request_query(r, "container", &asked) && asked.size > 0)
@@ -29,7 +43,7 @@ int pod_target_container(struct api_request *r, const struct json *pod, char ret
     else if (json_size(containers) == 1)
         name = json_string_at(json_element(containers, 0), "name");
     else
-        name = given;
+        name = default_container(r, pod);
     bool found = false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         found |= name.size > 0 && json_find(json_get(json_get(pod, "spec"), lists[i]), "name", name) != NULL;

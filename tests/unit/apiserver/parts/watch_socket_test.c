@@ -3,6 +3,7 @@
 #include "tests/support/api/api_fixture.h"
 
 #include "apiserver/fields/limits.h"
+#include "apiserver/request/request.h"
 #include "common/mem.h"
 #include "common/http/websocket.h"
 
@@ -313,6 +314,69 @@ static void logs_are_frames(void **state)
     }
 }
 
+/* --- exec --- */
+
+struct agent {
+    struct net_conn *conn; /* NULL: nothing was dialed */
+    struct buf head;
+};
+
+static void agent_connect(void *impl, struct net_conn *c, UNUSED const struct net_connect_options *o)
+{
+    c->impl = impl;
+    ((struct agent *)impl)->conn = c;
+}
+
+static void agent_write(struct net_conn *c, const struct slice *parts, UNUSED size_t n)
+{
+    buf_append_slice(&((struct agent *)c->impl)->head, parts[0]);
+}
+
+/* `wanted` is in the request that the node gets, or else in the response. */
+static void assert_exec(struct fixture *f, const char *line, const char *wanted)
+{
+    static const struct net_ops ops = {.connect = agent_connect, .write = agent_write};
+    struct agent a = {.conn = NULL};
+    struct viewer v = {.refusal = 0};
+    f->d.env.net = (struct net){&ops, &a};
+    viewer_open(f, &v, line, NULL);
+    if (a.conn != NULL) {
+        a.conn->callbacks->on_open(a.conn);
+        a.conn->callbacks->on_close(a.conn, &(struct err){.code = ERR_EOF});
+        direct_run_ms(&f->d, 10);
+    }
+
+    const char *seen = a.head.size > 0 ? a.head.data : v.client.answer.data;
+    if (strstr(seen, wanted) == NULL)
+        fail_msg("%s: wanted %s, got %s", line, wanted, seen);
+    buf_release(&a.head);
+    viewer_release(&v);
+}
+
+#define EXEC "GET /api/v1/namespaces/default/pods/p/exec?"
+
+static int setup_two_containers(void **state)
+{
+    static const char node[] = "{\"metadata\":{\"name\":\"n\"},"
+                               "\"status\":{\"addresses\":[{\"type\":\"InternalIP\",\"address\":\"10.0.0.9\"}]}}";
+    static const char pod[] =
+        "{\"metadata\":{\"name\":\"p\",\"annotations\":{\"kubectl.kubernetes.io/default-container\":\"b\"}},\"spec\":"
+        "{\"nodeName\":\"n\",\"containers\":[{\"name\":\"a\",\"image\":\"i\"},{\"name\":\"b\",\"image\":\"i\"}]}}";
+    const int code = setup(state);
+    assert_int_equal(ask(*state, "POST /api/v1/nodes", node, NULL, NULL), 201);
+    assert_int_equal(ask(*state, "POST /api/v1/namespaces/default/pods", pod, NULL, NULL), 201);
+    return code;
+}
+
+static void exec_must_name_one_of_several_containers(void **state)
+{
+    struct fixture *f = *state;
+    assert_exec(f, EXEC "command=ls", "a container name must be specified");
+
+    f->api->release.lenient = true;
+    assert_exec(f, EXEC "command=ls", "/exec/default/p/b?");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -322,6 +386,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bad_frames_end_it, setup, teardown),
         cmocka_unit_test_setup_teardown(handshakes_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(logs_are_frames, setup, teardown),
+        cmocka_unit_test_setup_teardown(exec_must_name_one_of_several_containers, setup_two_containers, teardown),
     };
     return RUN_TESTS(tests);
 }
