@@ -142,10 +142,15 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
 
 /* --- the question to the node --- */
 
+/* `value` is encoded. A kubelet drops a parameter with a bare semicolon, and would run another command than admission
+ * saw. */
 static void query_add(struct connection *c, const char *name, struct slice value)
 {
-    buf_printf(&c->target, "%s%s=%.*s", slice_find(buf_slice(&c->target), '?') < c->target.size ? "&" : "?", name,
-               SLICE_ARGS(value));
+    buf_printf(&c->target, "%s%s=", slice_find(buf_slice(&c->target), '?') < c->target.size ? "&" : "?", name);
+    while (value.size > 0) {
+        buf_append_slice(&c->target, slice_cut(&value, ';'));
+        buf_append_str(&c->target, value.data != NULL ? "%3B" : "");
+    }
 }
 
 /* A kubelet has other names than the API for most of it, and takes no yes but "1". Our own node agents know both; older

@@ -377,6 +377,11 @@ static void exec_must_name_one_of_several_containers(void **state)
     assert_exec(f, EXEC "command=ls", "/exec/default/p/b?");
 }
 
+static void a_semicolon_reaches_the_node_escaped(void **state)
+{
+    assert_exec(*state, EXEC "container=a&command=a;b%3B&command=c+d", "/p/a?command=a%3Bb%3B&command=c+d ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -387,6 +392,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(handshakes_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(logs_are_frames, setup, teardown),
         cmocka_unit_test_setup_teardown(exec_must_name_one_of_several_containers, setup_two_containers, teardown),
+        cmocka_unit_test_setup_teardown(a_semicolon_reaches_the_node_escaped, setup_two_containers, teardown),
     };
     return RUN_TESTS(tests);
 }
