@@ -18,6 +18,7 @@
 #define LOOK_MAX_MS 60000
 #define SINGLE_DELETIONS_MAX 500 /* in one plan */
 #define LOOK_AT_ONCE_MS 1 /* when nothing is left but the last step */
+#define HEAD_START_MS 6000 /* Kubernetes' five seconds, and the one that a timestamp may have lost */
 
 /* The last object of a resource that leaves a namespace lets it go on. */
 static void last_keys(const struct view *v, const char *resource, struct object *o, controller_add_fn *add, void *arg)
@@ -209,6 +210,16 @@ static int64_t terminating_ms(const struct view *v, const struct object *o, cons
     return (v->wall_us - view_since_us(v, o, since)) / 1000;
 }
 
+/* `kubectl delete -f` deletes a manifest's Namespace first, and fails if one of the following objects is gone already.
+ * Kubernetes leaves it time in every namespace. A bare one, as of `kubectl create namespace`, is spared that wait here:
+ * it has only the label with its name, and not the annotation of `kubectl apply`. */
+static int64_t head_start_left_ms(const struct view *v, const struct object *o, const struct json *namespace)
+{
+    const bool is_bare = json_size(json_at(namespace, "metadata.labels")) <= 1 &&
+                         json_size(json_at(namespace, "metadata.annotations")) == 0;
+    return is_bare ? 0 : HEAD_START_MS - terminating_ms(v, o, namespace);
+}
+
 /* Objects of a resource that is not discovered yet would outlive the namespace. */
 static bool waits_for_discovery(const struct view *v, const struct object *o)
 {
@@ -280,6 +291,11 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     const struct json *namespace = object_tree(o, plan->doc);
     if (!json_has(json_at(namespace, "spec.finalizers"), HOLD))
         return;
+    const int64_t wait_ms = head_start_left_ms(v, o, namespace);
+    if (wait_ms > 0) {
+        plan->again_ms = (uint64_t)wait_ms;
+        return;
+    }
     plan_premise(plan, "namespaces", o, "metadata.deletionTimestamp"); /* its name may have a new namespace by now */
     const char **empty = arena_alloc(&plan->arena, (resources_count(v->resources) + 1) * sizeof(const char *));
     const char **pods = arena_alloc(&plan->arena, 2 * sizeof(const char *));

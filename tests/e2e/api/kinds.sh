@@ -167,6 +167,16 @@ kubectl create namespace kinds-leaving >/dev/null || fail "namespace again"
 out=$(kubectl get cronjobs,poddisruptionbudgets,resourcequotas,ingresses,jobs -n kinds-leaving -o name)
 [ -z "$out" ] || fail "left behind by a namespace: $out"
 
+step "kubectl deletes the objects of a manifest before their namespace's controller does"
+cat >"$work/manifest.yaml" <<YAML
+---
+{apiVersion: v1, kind: Namespace, metadata: {name: kinds-manifest}}
+$(for i in {1..20}; do printf -- '---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: m%d}}\n' "$i"; done)
+YAML
+kubectl apply -n kinds-manifest -f "$work/manifest.yaml" >/dev/null || fail "kubectl apply -f"
+out=$(kubectl delete -n kinds-manifest -f "$work/manifest.yaml" --wait=false 2>&1) || fail "kubectl delete -f: $out"
+until_true 20 "the namespace is gone" is_gone namespace kinds-manifest
+
 step "the control plane"
 healthy() { [ "$(kubectl get cs --no-headers 2>/dev/null | grep -cE ' Healthy ')" = 3 ]; }
 until_true 20 "all parts are well" healthy

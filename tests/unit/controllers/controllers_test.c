@@ -458,6 +458,34 @@ static void a_namespace_tells_what_remains(void **state)
     plan_free(p);
 }
 
+static void a_namespace_of_a_manifest_leaves_kubectl_time(void **state)
+{
+    static const char bare[] = "\"labels\":{\"kubernetes.io/metadata.name\":\"x\"}",
+                      labeled[] = "\"labels\":{\"kubernetes.io/metadata.name\":\"x\",\"app\":\"a\"}",
+                      applied[] = "\"annotations\":{\"kubectl.kubernetes.io/last-applied-configuration\":\"{}\"}";
+    static const struct {
+        const char *metadata;
+        int second; /* of the deletion; it is 22:13:20 */
+        uint64_t wait_ms;
+    } cases[] = {{bare, 20, 0}, {labeled, 20, 6000}, {applied, 20, 6000}, {labeled, 15, 1000}, {labeled, 14, 0}};
+    struct fake_view *v = *state;
+    fake_view_add(v, "configmaps", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"x\",\"uid\":\"c\"}}");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        fake_view_add(v, "namespaces",
+                      "{\"metadata\":{\"name\":\"x\",\"uid\":\"u\",%s,\"deletionTimestamp\":\"2023-11-14T22:13:%dZ\"},"
+                      "\"spec\":{\"finalizers\":[\"kubernetes\"]}}",
+                      cases[i].metadata, cases[i].second);
+        struct plan *p = fake_view_reconcile(v, &controller_namespace, "x");
+        if (cases[i].wait_ms == 0) {
+            assert_non_null(fake_plan_find(p, PLAN_DELETE_COLLECTION, 0));
+        } else {
+            assert_int_equal(p->count, 0);
+            assert_int_equal(p->again_ms, cases[i].wait_ms);
+        }
+        plan_free(p);
+    }
+}
+
 /* One whose content a finalizer holds: nothing is asked for again, and the looks become rare. */
 static void a_namespace_that_is_held_is_left_alone(void **state)
 {
@@ -1125,6 +1153,7 @@ int main(void)
         CASE(namespace_is_emptied_before_it_goes),
         CASE(a_namespace_tells_what_remains),
         CASE(a_namespace_that_is_held_is_left_alone),
+        CASE(a_namespace_of_a_manifest_leaves_kubectl_time),
         CASE(endpoints_resolve_ports_by_name),
         CASE(endpointslices_show_who_is_going),
         CASE(endpointslices_show_zones),
