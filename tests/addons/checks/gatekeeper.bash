@@ -86,9 +86,11 @@ enforces first
 # Each audit writes its time into the constraints, once a minute. The quiet period fits between two.
 stops_writing
 
+# At the installation, the audit's container exits until the certificate has reached its volume.
+restarts() { kubectl -n gatekeeper-system get pods -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount}'; }
+earlier_restarts=$(restarts) || fail "the pods of Gatekeeper"
 without_each_master enforces
-refuse_output "restarts of its containers" '[1-9]' \
-    kubectl -n gatekeeper-system get pods -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount}'
+expect "no further restart of its containers" "^$earlier_restarts$" "$(restarts)"
 
 # The templates and constraints stay, so the garbage collector must delete the CRDs and policies that they own.
 uninstall gatekeeper.yaml gatekeeper
