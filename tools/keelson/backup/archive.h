@@ -41,7 +41,8 @@ int archive_spare_bytes(const struct archive *a, int64_t *ret, struct err *reter
 void archive_relieve_disk(const struct cluster *c, struct archive *a, uint64_t tried_bytes);
 
 /* archive_fork.c: records that the store of `c` continues `parent` from the revision `fork`, before that store is
- * written. `source` is a further archive's directory, or NULL. Returns by how much to raise the revision. */
+ * written. `source` is a further archive's directory, or NULL; its files up to the fork are copied.
+ * Returns by how much to raise the revision. */
 int archive_fork(const struct cluster *c, const char *parent, int64_t fork, const char *source, int64_t *ret_bump,
                  struct err *reterr);
 
