@@ -81,12 +81,12 @@ expect "a second run" "^nothing to undo" "$out"
 undoes "${back[@]}"
 has blue .data.color -n shop configmap settings
 
-step "a later change is a conflict, and --force takes back only the chosen one"
+step "a later change of the same field is a conflict, and --force takes back only the chosen one"
 chosen=$(kubectl -n shop patch configmap settings -p '{"data": {"size": "2"}}' -o 'jsonpath={.metadata.resourceVersion}')
-must -n shop patch configmap settings -p '{"data": {"color": "green"}}'
+must -n shop patch configmap settings -p '{"data": {"color": "green", "size": "3"}}'
 compact
 fails_with 3 'CONFLICT: it was changed again by "[^"]+" at' --yes --revision "$chosen"
-has 2 .data.size -n shop configmap settings
+has 3 .data.size -n shop configmap settings
 undoes --revision "$chosen" --force
 has '{"color":"green","new":"x","size":"1"}' .data -n shop configmap settings
 
@@ -106,7 +106,9 @@ expect "a text that is no time" "is not a revision, or a time such as" "$(laptop
 if grep -rqaE 'first-password|settings' "$work/laptop"; then fail "the archive's files are not encrypted"; fi
 
 fails_with 3 "REFUSED: an earlier undo wrote it" -n shop --since 10m --dry-run
-undo -n shop --since "$(sed -n 's/.*give a revision: --since //p' <<<"$out")" --dry-run || fail "the plan of a whole namespace: $out"
+fails_with 3 '^LEFT: customresourcedefinitions.*/widgets.example.com: created' -n shop --dry-run \
+    --since "$(sed -n 's/.*give a revision: --since //p' <<<"$out")"
+refuse "the plan of a whole namespace" 'REFUSED|CONFLICT|NO CONSENT|DIFFERS' "$out"
 expect "the plan of a whole namespace" "^- configmaps/settings -n shop" "$out"
 
 step "a user sees and undoes only what the user may"

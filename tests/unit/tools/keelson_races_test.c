@@ -31,12 +31,12 @@ UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, clus
          permissions_publish, pki_read, plan_domain, plan_find, plan_processes, plan_ranges, plan_release,
          plan_routes_only, process_is_old, process_state, reconfigure_host_serves, rotation_ca, rotation_follow,
          rotation_open, rotation_seal, rotation_step_name, rotation_step_of, rotation_witness_clear,
-         rotation_witness_get, rotation_witness_put, service_drop_addresses, service_drop_node_ports, state_exists,
-         state_read, state_remove, state_write, members_fetch_confirmed, undo_is_still_due, undo_check_relations,
-         undo_graph_crd, undo_graph_namespace, undo_graph_object, undo_graph_owner, undo_graph_set_live,
-         undo_has_original_status, undo_hold, undo_is_due, undo_is_present, undo_list_pods, undo_overlay,
-         undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume, undo_retain_meanwhile, unit_stop,
-         volume_is_released, volume_is_retained, undo_confirm_claim);
+         rotation_witness_get, rotation_witness_put, state_exists, state_read, state_remove, state_write,
+         members_fetch_confirmed, undo_is_still_due, undo_check_relations, undo_graph_crd, undo_graph_namespace,
+         undo_graph_object, undo_graph_owner, undo_graph_set_live, undo_has_original_status, undo_hold, undo_is_due,
+         undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume,
+         undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained, undo_confirm_claim,
+         workload_is_observed, object_remove, undo_graph_init, undo_graph_release);
 UNLINKED(procedure_run);
 UNLINKED(cluster_load, kubeadm_await, kubeadm_read, path_replace, static_pod_file);
 

@@ -8,14 +8,12 @@
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/graph.c"
 #include "tools/keelson/undo/guards.c"
-#include "tools/keelson/undo/hosts.c"
 #include "tools/keelson/undo/mistake.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
 #include "tools/keelson/undo/plan_kinds.c"
 #include "tools/keelson/undo/relations.c"
 #include "tools/keelson/undo/report.c"
-#include "tools/keelson/undo/rules.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NOON_MS 1772366400000
@@ -24,6 +22,7 @@
 static struct undo_plan plan;
 static struct undo_graph graph;
 static int64_t revision;
+static bool shows_authors; /* otherwise the comparisons leave those lines out */
 
 /* The texts have single quotes. */
 static struct json *object(const char *text)
@@ -85,11 +84,24 @@ static void make_plan(int64_t now_ms)
     undo_plan_make(&plan);
 }
 
+static bool is_author(const char *line)
+{
+    int length = 0;
+    (void)sscanf(line, "    %*7[a-z] by %n", &length);
+    return length > 0;
+}
+
 static void assert_printed(struct undo_tally (*printer)(struct undo_plan *p, struct buf *out), const char *wanted)
 {
     struct buf text = {0};
     buf_append_str(&text, "");
     printer(&plan, &text);
+
+    char *kept = text.data;
+    for (const char *line = text.data, *end; (end = strchr(line, '\n')) != NULL; line = end + 1)
+        if (shows_authors || !is_author(line))
+            kept = (char *)memmove(kept, line, (size_t)(end + 1 - line)) + (end + 1 - line);
+    *kept = '\0';
     assert_string_equal(text.data, wanted);
     buf_release(&text);
 }
@@ -105,6 +117,7 @@ static int set_up(UNUSED void **state)
     undo_graph_init(&graph);
     plan = (struct undo_plan){.graph = &graph};
     revision = 10;
+    shows_authors = false;
     return 0;
 }
 
@@ -122,8 +135,196 @@ static void only_the_fields_of_the_chosen_user_go_back(void **state)
     happens("bob", "changed", "configmaps/n/c", "{'data':{'a':'2'}}", "{'data':{'a':'2','b':'1'}}");
     choose_user("ann");
     is_now("configmaps/n/c", "{'data':{'a':'2','b':'1'},'metadata':{'labels':{'x':'y','own':'z'}}}");
-    assert_plan(NOON_MS, "~ configmaps/c -n n\n    data.a: \"2\" → \"1\"\n    metadata.labels.x: \"y\" → (none)\n"
-                         "    CONFLICT: it was changed again by \"bob\" at 2026-03-01T12:00:00Z (revision 12)\n");
+    assert_plan(NOON_MS, "~ configmaps/c -n n\n    data.a: \"2\" → \"1\"\n    metadata.labels.x: \"y\" → (none)\n");
+}
+
+#define AT_NOON " at 2026-03-01T12:00:00Z (revision "
+
+static void the_plan_names_the_author_of_each_change(UNUSED void **state)
+{
+    happens("ann", "deleted", "configmaps/n/c", "{'metadata':{'uid':'1'}}", NULL);
+    happens("", "deleted", "secrets/n/owned", "{'metadata':{'ownerReferences':[{'uid':'1'}]}}", NULL);
+    happens("ann", "changed", "dbs.example.com/n/db", "{'leader':1}", "{'leader':2}");
+    happens("operator\033", "changed", "dbs.example.com/n/db", "{'leader':2}", "{'leader':3}");
+    is_now("dbs.example.com/n/db", "{'leader':3}");
+    choose_user("");
+    shows_authors = true;
+    assert_plan(NOON_MS, "+ configmaps/c -n n\n"
+                         "    deleted by \"ann\"" AT_NOON "11)\n"
+                         "+ secrets/owned -n n\n"
+                         "~ dbs.example.com/db -n n\n"
+                         "    changed by \"ann\"" AT_NOON "13)\n"
+                         "    changed by \"operator?\"" AT_NOON "14)\n"
+                         "    leader: 3 → 1\n");
+}
+
+static void a_history_shows_no_value_of_a_secret(UNUSED void **state)
+{
+    struct buf text = {0};
+    happens("ann", "created", "secrets/n/s", NULL, "{'data':{'a':'1'}}");
+    happens("ann", "changed", "secrets/n/s", "{'data':{'a':'1'}}", "{'data':{'a':'2'}}");
+    happens("bob", "changed", "secrets/n/s", "{'data':{'a':'2'}}", "{'data':{'a':'2','b':'3'}}");
+    const struct undo_object *o = at("secrets/n/s");
+
+    undo_print_history(&graph, o, &o->changes[2], &text);
+    assert_string_equal(text.data, "  created by \"ann\"" AT_NOON "11)\n"
+                                   "  changed by \"ann\"" AT_NOON "12)\n"
+                                   "    data.a: \"*** (before)\" → \"*** (after)\"\n"
+                                   "* changed by \"bob\"" AT_NOON "13)\n"
+                                   "    data.b: (none) → \"*** (after)\"\n");
+    buf_release(&text);
+}
+
+/* Ann changes the first version to the second, and Bob that to the third. */
+static const struct undo_object *edit_twice(const char *key, const char *first, const char *second, const char *third)
+{
+    happens("ann", "changed", key, first, second);
+    happens("bob", "changed", key, second, third);
+    is_now(key, third);
+    choose_user("ann");
+    make_plan(NOON_MS);
+    return at(key);
+}
+
+#define APPLIED(n) "'metadata':{'annotations':{'" LAST_APPLIED "':'" n "'}}"
+
+static void a_conflict_is_a_change_of_the_same_field(UNUSED void **state)
+{
+    static const char *const rows[][4] = {
+        /* the three versions, and the result unless it is a conflict */
+        {"{'a':1,'b':1}", "{'a':2,'b':1}", "{'a':2,'b':2}", "{'a':1,'b':2}"},
+        {"{'a':1}", "{'a':2}", "{'a':3}"},
+        {"{'a':1}", "{'a':2}", "{}"},
+        {"{'m':{'a':1}}", "{'m':{'a':2}}", "{}"},
+        {"{}", "{'m':{'a':1}}", "{'m':{'a':1,'b':1}}", "{'m':{'b':1}}"},
+        {"{'metadata':{'labels':{'b':1}}}", "{'metadata':{'labels':{'a':1,'b':1}}}", "{'metadata':{'labels':{'a':1}}}",
+         "{'metadata':{}}"},
+        {"{'a':1}", "{}", "{'a':2}"},
+        {"{'l':[1,1]}", "{'l':[2,1]}", "{'l':[2,2]}"},
+        {"{'l':[{'name':'c','a':1}]}", "{'l':[{'name':'c','a':2}]}", "{'l':[{'name':'c','a':2,'b':1}]}",
+         "{'l':[{'name':'c','a':1,'b':1}]}"},
+        {"{'l':[{'name':'c','a':1}]}", "{'l':[{'name':'c','a':2}]}", "{'l':[{'name':'c','a':3}]}"},
+        {"{'l':[{'name':'c','a':1}]}", "{'l':[{'name':'c','a':2}]}", "{'l':[{'name':'c','a':2},{'name':'d'}]}"},
+        {"{" APPLIED("1") ",'a':1}", "{" APPLIED("2") ",'a':2}", "{" APPLIED("3") ",'a':2,'b':1}",
+         "{" APPLIED("1") ",'a':1,'b':1}"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const char *key = UNDO_TEXT(&plan, "configmaps/n/%zu", i);
+        const struct undo_object *o = edit_twice(key, rows[i][0], rows[i][1], rows[i][2]);
+        if (rows[i][3] == NULL ? o->step.hold != HOLD_CONFLICT
+                               : !undo_is_due(&plan, o) || !json_equal(o->step.target, object(rows[i][3])))
+            fail_msg("row %zu has another result", i);
+    }
+}
+
+static void a_node_that_has_registered_again_gets_its_labels(UNUSED void **state)
+{
+#define NODE(uid, labels, range)                                                                                       \
+    "{'metadata':{'uid':'" uid "','labels':{" labels "},'annotations':{'" REPORT_ANNOTATION "':'" uid "'}},"           \
+    "'spec':{'podCIDR':'" range "'}}"
+    happens("ann", "deleted", "nodes//h", NODE("1", "'os':'a','disk':'ssd'", "x"), NULL);
+    choose_user("ann");
+    is_now("nodes//h", NODE("2", "'os':'a'", "y"));
+    assert_plan(NOON_MS, "~ nodes/h\n    metadata.labels.disk: (none) → \"ssd\"\n");
+
+    is_now("nodes//h", NODE("2", "'os':'b'", "y"));
+    make_plan(NOON_MS);
+    assert_int_equal(at("nodes//h")->step.hold, HOLD_CONFLICT);
+}
+
+static void a_value_that_came_after_the_mistake_is_not_restored(UNUSED void **state)
+{
+    happens("bob", "changed", "configmaps/n/earlier", "{}", "{'a':1}");
+    happens("ann", "changed", "configmaps/n/earlier", "{'a':1}", "{}");
+    happens("bob", "changed", "configmaps/n/later", "{}", "{'a':1}");
+    happens("ann", "changed", "configmaps/n/later", "{'a':1}", "{}");
+    is_now("configmaps/n/earlier", "{}");
+    is_now("configmaps/n/later", "{}");
+    choose_user("ann");
+    plan.overwrites = true;
+    make_plan(NOON_MS);
+    assert_true(undo_is_due(&plan, at("configmaps/n/earlier")));
+    assert_false(undo_is_due(&plan, at("configmaps/n/later")));
+    assert_non_null(strstr(at("configmaps/n/later")->step.reason, "--since 13"));
+
+    plan.scope.after = 13;
+    make_plan(NOON_MS);
+    assert_true(undo_is_due(&plan, at("configmaps/n/later")));
+}
+
+static void a_request_that_a_controller_has_removed_does_not_return(UNUSED void **state)
+{
+    static const char key[] = "apps.example.com/n/a";
+    happens("ann", "changed", key, "{'spec':1,'status':1}", "{'spec':2,'status':1,'request':1}");
+    happens("operator", "changed", key, "{'spec':2,'status':1,'request':1}", "{'spec':2,'status':2}");
+    happens("operator", "changed", key, "{'spec':2,'status':2}", "{'spec':2,'status':3}");
+    is_now(key, "{'spec':2,'status':3}");
+    choose_user("operator");
+    assert_plan(NOON_MS, "");
+    assert_string_equal(at(key)->changes[1].follower, "operator");
+    assert_int_equal(at(key)->changes[1].followed, 12);
+
+    assert_string_equal(undo_last_change(at(key), &plan.scope, INT64_MAX)->user, "ann");
+    choose_user("ann");
+    assert_plan(NOON_MS, "~ apps.example.com/a -n n\n    spec: 2 → 1\n");
+}
+
+static void a_controllers_other_fields_count_as_any_users(UNUSED void **state)
+{
+    const struct undo_object *o = edit_twice("apps.example.com/n/edited", "{'spec':1,'status':1,'a':1}",
+                                             "{'spec':1,'status':1,'a':2}", "{'spec':1,'status':2,'a':3}");
+    assert_int_equal(o->step.hold, HOLD_CONFLICT);
+    choose_user("bob");
+    assert_plan(NOON_MS, "~ apps.example.com/edited -n n\n    a: 3 → 2\n");
+
+    static const char key[] = "apps.example.com/n/created";
+    happens("ann", "created", key, NULL, "{'spec':1,'request':1}");
+    happens("bob", "changed", key, "{'spec':1,'request':1}", "{'spec':1,'status':1}");
+    is_now(key, "{'spec':1,'status':1}");
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_int_equal(at(key)->step.hold, HOLD_CONFLICT);
+}
+
+static void an_autoscaler_returns_after_its_owner(UNUSED void **state)
+{
+    happens("ann", "deleted", "scaledobjects.keda.sh/n/web", "{'metadata':{'uid':'1'}}", NULL);
+    happens("", "deleted", "horizontalpodautoscalers.autoscaling/n/web",
+            "{'metadata':{'ownerReferences':[{'uid':'1'}]}}", NULL);
+    choose_user("ann");
+    assert_plan(NOON_MS, "+ scaledobjects.keda.sh/web -n n\n+ horizontalpodautoscalers.autoscaling/web -n n\n");
+}
+
+static void only_a_pod_that_no_controller_replaces_is_stale(UNUSED void **state)
+{
+#define SET(image, strategy)                                                                                           \
+    "{'metadata':{'uid':'1'},'spec':{'template':'" image "','updateStrategy':{'type':'" strategy "'}},"                \
+    "'status':{'currentRevision':'old','updateRevision':'good'}}"
+    static const struct {
+        const char *set, *revision, *ready, *year;
+        bool is_stale;
+    } rows[] = {
+        {SET("good", "RollingUpdate"), "bad", "False", "2027", true},
+        {SET("good", "RollingUpdate"), "bad", "True", "2027", false},
+        {SET("good", "RollingUpdate"), "good", "False", "2027", false},
+        {SET("good", "RollingUpdate"), "old", "False", "2027", false},
+        {SET("good", "OnDelete"), "bad", "True", "2027", true},
+        {SET("good", "OnDelete"), "older", "True", "2025", false},
+    };
+    happens("ann", "changed", STATEFULSETS "/n/s", SET("good", ""), SET("bad", ""));
+    choose_user("ann");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        is_now(STATEFULSETS "/n/s", rows[i].set);
+        is_now("pods/n/s-0",
+               UNDO_TEXT(&plan,
+                         "{'metadata':{'creationTimestamp':'%s-01-01T00:00:00Z','labels':"
+                         "{'controller-revision-hash':'%s'},'ownerReferences':[{'uid':'1','controller':true}]},"
+                         "'status':{'conditions':[{'type':'Ready','status':'%s'}]}}",
+                         rows[i].year, rows[i].revision, rows[i].ready));
+        make_plan(NOON_MS);
+        assert_true(undo_has_reverted_template(at(STATEFULSETS "/n/s")));
+        assert_int_equal(undo_is_stale_pod(at(STATEFULSETS "/n/s"), at("pods/n/s-0")), rows[i].is_stale);
+    }
 }
 
 static void what_an_operator_made_returns_but_not_what_controllers_make(void **state)
@@ -893,19 +1094,19 @@ static void assert_fates(const struct rule_change *changes, size_t count)
 static void no_path_is_served_without_its_guard(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
-        {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
         {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(ALL_SOURCES, "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
+        {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
         {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
         {"services/n/service", "deleted", "{}", NULL, NEEDS_FORCE},
         {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
         {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
-        {ROUTES "/o/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
+        {ROUTES "/o/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_HELD},
         {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
         {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
-        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, NEEDS_FORCE},
+        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_HELD},
         {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
         {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
         {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
@@ -914,13 +1115,22 @@ static void no_path_is_served_without_its_guard(UNUSED void **state)
     assert_fates(changes, ARRAY_LEN(changes));
 }
 
+static void the_fields_of_a_guard_a_volume_or_a_scale_down_count_as_one(UNUSED void **state)
+{
+    edit_twice(INGRESSES "/n/i", RULE("", "a", "/"), RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/admin"));
+    edit_twice(VOLUMES "//v", "{'a':1}", "{'a':2}", "{'a':2,'b':1}");
+    edit_twice(STATEFULSETS "/n/s", "{'spec':{'replicas':1}}", "{'spec':{'replicas':2}}", REPLICAS("2"));
+    UNDO_EACH (o, &graph)
+        assert_non_null(strstr(o->step.reason, "changed again by \"bob\""));
+}
+
 static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {INGRESSES "/n/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_REFUSED},
-        {INGRESSES "/o/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/o/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
+        {INGRESSES "/o/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_HELD},
+        {INGRESSES "/o/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_HELD},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -949,17 +1159,17 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
 #define WEBHOOKS "validatingwebhookconfigurations.admissionregistration.k8s.io"
 #define SERVER(namespace) "{'service':{'namespace':'" namespace "'}}"
 
-static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
+static void a_held_guard_holds_the_plan(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {"secrets/m/new", "created", NULL, "{}", NEEDS_FORCE},
         {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {"deployments.apps/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
-        {"deployments.apps/o/other", "deleted", "{}", NULL, IS_WRITTEN},
+        {"deployments.apps/o/other", "deleted", "{}", NULL, NEEDS_FORCE},
         {INGRESSES "/m/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
         {"apiservices.apiregistration.k8s.io//api", "deleted", "{'spec':" SERVER("n") "}", NULL, NEEDS_FORCE},
         {WEBHOOKS "//held", "deleted", "{'webhooks':[{'clientConfig':" SERVER("n") "}]}", NULL, NEEDS_FORCE},
-        {WEBHOOKS "//other", "deleted", "{'webhooks':[{'clientConfig':" SERVER("o") "}]}", NULL, IS_WRITTEN},
+        {WEBHOOKS "//other", "deleted", "{'webhooks':[{'clientConfig':" SERVER("o") "}]}", NULL, NEEDS_FORCE},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -979,45 +1189,22 @@ static void a_failed_guard_holds_the_next_ingress_with_its_backend(UNUSED void *
     assert_false(undo_is_still_due(&plan, web, admin));
 }
 
-static void a_deleted_namespace_returns_without_its_guard_unless_it_is_served(UNUSED void **state)
-{
-    static const struct rule_change changes[] = {
-        {NAMESPACES "//m", "deleted", "{}", NULL, IS_WRITTEN},
-        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
-        {INGRESSES "/m/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
-        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "b", "/admin"), NULL, IS_REFUSED},
-        {"services/m/web", "deleted", "{}", NULL, IS_WRITTEN},
-        {"services/n/web", "deleted", "{}", NULL, NEEDS_FORCE},
-        {INGRESSES "/n/web", "deleted", RULE("", "c", "/"), NULL, NEEDS_FORCE},
-    };
-    assert_fates(changes, ARRAY_LEN(changes));
-}
-
-static void a_chain_of_held_rules_lets_a_deleted_namespace_return(UNUSED void **state)
-{
-    static const struct rule_change changes[] = {
-        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
-        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
-        {INGRESSES "/n/wide", "deleted", RULE(GUARD, "*.c", "/x"), NULL, IS_HELD},
-        {"services/n/web", "deleted", "{}", NULL, IS_WRITTEN},
-        {INGRESSES "/n/web", "deleted", RULE("", "b", "/"), NULL, IS_HELD},
-    };
-    assert_fates(changes, ARRAY_LEN(changes));
-}
-
-static void a_pattern_or_a_client_certificate_may_guard_a_longer_path(UNUSED void **state)
+static void two_guards_need_force_only_if_they_differ_and_are_served(UNUSED void **state)
 {
     static const struct {
-        const char *later;
-        bool is_due;
+        const char *other;
+        bool lacks_namespace, is_due;
     } rows[] = {
-        {RULE(NGINX("auth-url"), "a", "/"), true},
-        {RULE(NGINX("auth-url"), "a", "/(api|ui)/admin"), false},
-        {RULE(NGINX("auth-tls-secret"), "a", "/"), false},
+        {RULE(GUARD, "a", "/"), false, true},
+        {RULE(NGINX("auth-url"), "a", "/"), true, true},
+        {RULE(NGINX("auth-url"), "a", "/"), false, false},
+        {RULE(NGINX("auth-url"), "b", "/"), false, false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (rows[i].lacks_namespace)
+            happens("ann", "deleted", NAMESPACES "//n", "{}", NULL);
         happens("ann", "deleted", INGRESSES "/n/api", RULE(GUARD, "a", "/api"), NULL);
-        happens("ann", "deleted", INGRESSES "/n/later", rows[i].later, NULL);
+        happens("ann", "deleted", INGRESSES "/n/other", rows[i].other, NULL);
         choose_user("ann");
         make_plan(NOON_MS);
         assert_int_equal(undo_is_due(&plan, at(INGRESSES "/n/api")), rows[i].is_due);
@@ -1134,7 +1321,7 @@ static bool random_undo_opens(uint64_t seed, bool is_forced, size_t *written)
             plan.has_failed = true;
         } else if (undo_is(o, INGRESSES)) {
             mix.ingresses[o->name[0] - '0'] = former.ingresses[o->name[0] - '0'];
-            undo_graph_set_live(&graph, o, undo_state_after(o));
+            undo_graph_set_live(&graph, o, o->step.target);
             ++*written;
         } else {
             for (size_t n = 0; n < HOST_INGRESSES; n++)
@@ -1157,7 +1344,7 @@ static void only_force_opens_a_path_between_two_writes(UNUSED void **state)
     }
     print_message("%zu writes; with --force %zu, and %zu seeds open a path\n", written, forced, opened);
     assert_true(opened > 0);
-    assert_true(written > forced / 3); /* holding everything would be safe too */
+    assert_true(written > forced / 5); /* holding everything would be safe too */
 }
 
 static void a_client_certificate_guards_its_whole_host(UNUSED void **state)
@@ -1175,6 +1362,16 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         CASE(only_the_fields_of_the_chosen_user_go_back),
+        CASE(the_plan_names_the_author_of_each_change),
+        CASE(a_history_shows_no_value_of_a_secret),
+        CASE(a_conflict_is_a_change_of_the_same_field),
+        CASE(a_node_that_has_registered_again_gets_its_labels),
+        CASE(a_value_that_came_after_the_mistake_is_not_restored),
+        CASE(a_request_that_a_controller_has_removed_does_not_return),
+        CASE(a_controllers_other_fields_count_as_any_users),
+        CASE(an_autoscaler_returns_after_its_owner),
+        CASE(only_a_pod_that_no_controller_replaces_is_stale),
+        CASE(the_fields_of_a_guard_a_volume_or_a_scale_down_count_as_one),
         CASE(what_an_operator_made_returns_but_not_what_controllers_make),
         CASE(a_finished_job_does_not_run_again),
         CASE(a_volume_returns_while_its_data_is_kept),
@@ -1225,11 +1422,9 @@ int main(void)
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
-        CASE(a_held_guard_holds_the_backends_of_its_host),
-        CASE(a_chain_of_held_rules_lets_a_deleted_namespace_return),
+        CASE(a_held_guard_holds_the_plan),
         CASE(a_failed_guard_holds_the_next_ingress_with_its_backend),
-        CASE(a_deleted_namespace_returns_without_its_guard_unless_it_is_served),
-        CASE(a_pattern_or_a_client_certificate_may_guard_a_longer_path),
+        CASE(two_guards_need_force_only_if_they_differ_and_are_served),
         CASE(only_force_opens_a_path_between_two_writes),
         CASE(a_client_certificate_guards_its_whole_host),
     };

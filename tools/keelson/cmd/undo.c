@@ -10,6 +10,9 @@ static int undo(struct undo_options o, const struct user_api_options *access)
     struct user_api u;
     struct err err;
     const int rv = user_api_open(access, &u, &err);
+    o.kubeconfig = access->kubeconfig;
+    o.context = access->context;
+    o.directory = access->directory;
     o.server = u.server;
     o.default_namespace = u.namespace;
     if (o.revision == FLAG_INT_NONE)

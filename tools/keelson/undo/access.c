@@ -4,9 +4,6 @@
 
 #include <inttypes.h>
 
-#include "common/decimal.h"
-#include "common/kube/path.h"
-
 struct rights {
     const char *forbidden; /* the first resource that the caller may not list, or NULL */
     bool has_any;
@@ -131,18 +128,13 @@ static int refuse_hidden_past(const struct undo_session *s, const char *namespac
 }
 
 /* An API server of release 1.0 names no predecessor. False also if the namespace cannot be read. */
-static bool is_older_than(struct undo_session *s, const char *namespace, int64_t after, int64_t since_ms)
+static bool is_older_than(struct undo_session *s, const char *name, int64_t after, int64_t since_ms)
 {
-    char *path = kube_path("/api/v1/namespaces/%s", namespace);
-    struct undo_request r = {.method = "GET", .path = path};
-    const int status = undo_send(s, &r, s->graph.doc);
-    mem_free(path);
-    if (status != 200)
-        return false;
-
+    struct undo_object namespace = {.resource = NAMESPACES, .namespace = "", .name = name, .version = "v1"};
+    undo_peek(s, &namespace);
     if (after < 0)
-        return object_is_older_than(r.response, since_ms);
-    return decimal_parse(json_string_at(r.response, "metadata.resourceVersion"), INT64_MAX / 2) <= after;
+        return namespace.live != NULL && object_is_older_than(namespace.live, since_ms);
+    return namespace.live != NULL && object_revision(namespace.live) <= after;
 }
 
 /* An age counts twice, as in undo_check_replacements, so that a refused command does not pass a moment later. An

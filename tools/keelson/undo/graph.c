@@ -9,6 +9,7 @@
 
 /* Beyond this, changes of rebuilt objects are dropped. The plan would only name them. */
 #define REBUILT_CHANGES_MAX (UNDO_CHANGES_MAX / 4)
+#define STATE_KEY "%s/%s/%" PRId64
 
 void undo_graph_init(struct undo_graph *g) { *g = (struct undo_graph){.doc = json_doc_new()}; }
 
@@ -27,6 +28,14 @@ void undo_graph_release(struct undo_graph *g)
 }
 
 /* --- objects --- */
+
+/* Takes `key`. */
+static void *look_up(const struct map *map, char *key)
+{
+    void *value = map_get(map, slice_str(key));
+    mem_free(key);
+    return value;
+}
 
 struct undo_object *undo_graph_object(struct undo_graph *g, const char *resource, struct slice namespace,
                                       struct slice name)
@@ -86,9 +95,18 @@ static struct undo_change change_of(const char *resource, const struct json *ite
 static bool changes_essence(const struct undo_change *c)
 {
     struct json_doc *d = json_doc_new();
-    const bool does = !json_equal(object_essence(d, c->object), object_essence(d, c->previous));
+    const bool does = !object_is_equal(object_essence(d, c->object), object_essence(d, c->previous));
     json_doc_free(d);
     return does;
+}
+
+/* Without the status subresource, the API server takes a controller's write for a user's. */
+static bool is_report(const char *resource, const struct undo_change *c)
+{
+    return c->event == EVENT_CHANGED && !c->is_undo && resource_is_custom(resource) &&
+           json_get(c->object, "status") != NULL && json_get(c->object, "spec") != NULL &&
+           object_is_equal(json_get(c->object, "spec"), json_get(c->previous, "spec")) &&
+           !object_is_equal(json_get(c->object, "status"), json_get(c->previous, "status"));
 }
 
 static bool matters(const struct undo_graph *g, const struct undo_change *c)
@@ -109,20 +127,24 @@ static const struct json *keep_version(struct undo_graph *g, struct undo_object 
     return c->role == ROLE_REBUILT ? object_outline(g->doc, version) : json_copy(g->doc, version);
 }
 
-char *undo_item_resource(const struct json *item)
+const char *undo_item_resource(struct undo_graph *g, const struct json *item)
 {
     const struct slice group = json_string_at(item, "group");
-    return mem_printf("%.*s%s%.*s", SLICE_ARGS(json_string_at(item, "resource")), group.size > 0 ? "." : "",
-                      SLICE_ARGS(group));
+    return arena_printf(&g->memory, "%.*s%s%.*s", SLICE_ARGS(json_string_at(item, "resource")),
+                        group.size > 0 ? "." : "", SLICE_ARGS(group));
 }
 
 void undo_graph_add_change(struct undo_graph *g, const struct json *item)
 {
-    char *resource = undo_item_resource(item);
+    const char *resource = undo_item_resource(g, item);
+    const struct slice namespace = json_string_at(item, "namespace"), name = json_string_at(item, "name");
     struct undo_change c = change_of(resource, item);
+    c.is_report = is_report(resource, &c);
+    const bool finalizes = c.event >= EVENT_GONE && json_at(c.previous, "metadata.finalizers") != NULL;
+    const bool follows = !c.is_automatic && (finalizes || (c.is_report && changes_essence(&c)));
+
     if (matters(g, &c)) {
-        struct undo_object *o =
-            undo_graph_object(g, resource, json_string_at(item, "namespace"), json_string_at(item, "name"));
+        struct undo_object *o = undo_graph_object(g, resource, namespace, name);
         c.user = arena_strdup(&g->memory, json_string_at(item, "user"));
         c.object = keep_version(g, o, &c, c.object);
         c.previous = keep_version(g, o, &c, c.previous);
@@ -131,7 +153,12 @@ void undo_graph_add_change(struct undo_graph *g, const struct json *item)
         o->changes[o->count++] = c;
         g->change_count++;
     }
-    mem_free(resource);
+
+    const struct undo_object *o = follows ? undo_graph_object(g, resource, namespace, name) : NULL;
+    if (o != NULL && o->count > 0) {
+        o->changes[o->count - 1].follower = arena_strdup(&g->memory, json_string_at(item, "user"));
+        o->changes[o->count - 1].followed = c.revision;
+    }
 }
 
 const struct json *undo_last_version(const struct undo_object *o)
@@ -165,27 +192,18 @@ void undo_graph_add_report(struct undo_graph *g, struct slice text)
 
 /* --- states --- */
 
-static char *state_key(const struct undo_object *o, int64_t revision)
-{
-    return mem_printf("%s/%s/%" PRId64, o->resource, o->namespace, revision);
-}
-
 struct undo_state *undo_graph_add_state(struct undo_graph *g, const struct undo_object *o, int64_t revision)
 {
     struct undo_state *state = arena_alloc(&g->memory, sizeof *state);
-    char *key = state_key(o, revision);
+    const char *key = arena_printf(&g->memory, STATE_KEY, o->resource, o->namespace, revision);
     const void *replaced = map_put(&g->states, slice_str(key), state);
     ASSERT(replaced == NULL);
-    mem_free(key);
     return state;
 }
 
 struct undo_state *undo_graph_state(const struct undo_graph *g, const struct undo_object *o, int64_t revision)
 {
-    char *key = state_key(o, revision);
-    struct undo_state *state = map_get(&g->states, slice_str(key));
-    mem_free(key);
-    return state;
+    return look_up(&g->states, mem_printf(STATE_KEY, o->resource, o->namespace, revision));
 }
 
 /* --- relatives --- */
@@ -193,10 +211,7 @@ struct undo_state *undo_graph_state(const struct undo_graph *g, const struct und
 struct undo_object *undo_graph_find(const struct undo_graph *g, const char *resource, const char *namespace,
                                     struct slice name)
 {
-    char *key = mem_printf("%s/%s/%.*s", resource, namespace, SLICE_ARGS(name));
-    struct undo_object *o = map_get(&g->by_name, slice_str(key));
-    mem_free(key);
-    return o;
+    return look_up(&g->by_name, mem_printf("%s/%s/%.*s", resource, namespace, SLICE_ARGS(name)));
 }
 
 struct undo_object *undo_graph_with_uid(const struct undo_graph *g, struct slice uid)
@@ -262,13 +277,44 @@ bool undo_uses_claim(const struct undo_object *pod, const struct undo_object *cl
            workload_mounts(pod->live, claim->name);
 }
 
-/* The name of a Role may hold any character, also one that a terminal would obey. */
-const char *undo_title(struct undo_graph *g, const struct undo_object *o)
+/* --- texts --- */
+
+char *undo_printable(char *text)
 {
-    char *title = arena_printf(&g->memory, "%s/%s%s%s", o->resource, o->name, o->namespace[0] != '\0' ? " -n " : "",
-                               o->namespace);
-    for (char *c = title; *c != '\0'; c++)
+    for (char *c = text; *c != '\0'; c++)
         if ((unsigned char)*c < ' ' || *c == 0x7f)
             *c = '?';
-    return title;
+    return text;
+}
+
+const char *undo_title(struct undo_graph *g, const struct undo_object *o)
+{
+    return undo_printable(arena_printf(&g->memory, "%s/%s%s%s", o->resource, o->name,
+                                       o->namespace[0] != '\0' ? " -n " : "", o->namespace));
+}
+
+const char *undo_time(struct undo_graph *g, int64_t time_ms, int digits)
+{
+    char text[TIME_TEXT_MAX];
+    time_format(time_ms * 1000, digits, text);
+    return arena_strdup(&g->memory, slice_str(text));
+}
+
+const char *undo_describe(struct undo_graph *g, const struct undo_change *c, const char *verb)
+{
+    static const char *const verbs[] = {"created", "changed", "deleted", "deleted"};
+    const char *user = c->user[0] == '\0' ? "a controller" : arena_printf(&g->memory, "\"%s\"", c->user);
+    return undo_printable(arena_printf(&g->memory, "%s by %s%s at %s (revision %" PRId64 ")",
+                                       verb != NULL ? verb : verbs[c->event], user, c->is_undo ? " in an undo" : "",
+                                       undo_time(g, c->time_ms, 0), c->revision));
+}
+
+const char *undo_describe_deletion(struct undo_graph *g, const struct undo_object *o)
+{
+    char *text = NULL;
+    for (struct json_iterator i = json_iterate(json_at(o->live, "metadata.finalizers")); json_next(&i);)
+        text = arena_printf(&g->memory, "%s %.*s", text != NULL ? text : "its deletion waits for the finalizer",
+                            SLICE_ARGS(json_string(i.value)));
+    return text != NULL ? undo_printable(text)
+                        : "it is still being deleted: kubectl delete it again to see what holds it";
 }

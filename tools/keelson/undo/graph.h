@@ -18,9 +18,13 @@ struct undo_change {
     int64_t revision, time_ms;
     const char *user;
     bool is_automatic, is_undo, is_unreadable;
+    bool is_report; /* a controller has written a custom resource's status, and has left its spec */
     const struct json *object, *previous; /* each may be NULL */
 
     int64_t cause; /* the revision of the mistake that it is or that it followed from; 0: it is not undone */
+
+    const char *follower; /* the controller that has then handled the object's request or finalizer, or NULL */
+    int64_t followed;     /* the revision of its last such write */
 };
 
 struct undo_object {
@@ -75,7 +79,7 @@ void undo_graph_release(struct undo_graph *g);
 /* Finds the object, or adds it. */
 struct undo_object *undo_graph_object(struct undo_graph *g, const char *resource, struct slice namespace,
                                       struct slice name);
-char *undo_item_resource(const struct json *item); /* the caller frees it */
+const char *undo_item_resource(struct undo_graph *g, const struct json *item);
 /* Items come in order of revisions, and are copied. */
 void undo_graph_add_change(struct undo_graph *g, const struct json *item);
 /* Takes the early removals from a host's report (health/report.h), which may be empty. */
@@ -107,9 +111,15 @@ static inline bool undo_is(const struct undo_object *o, const char *resource)
     return strcmp(o->resource, resource) == 0;
 }
 
+static inline enum undo_action undo_action_of(const struct undo_object *o) { return o ? o->step.action : UNDO_NOTHING; }
 bool undo_is_present(const struct undo_object *o); /* it exists, and is not being deleted; accepts NULL */
 bool undo_uses_claim(const struct undo_object *pod, const struct undo_object *claim); /* false for other kinds */
 const struct json *undo_last_version(const struct undo_object *o);                    /* in its changes, or NULL */
 const char *undo_title(struct undo_graph *g, const struct undo_object *o);            /* "secrets/db -n shop" */
+char *undo_printable(char *text); /* replaces the characters that a terminal would obey, as in the name of a Role */
+const char *undo_time(struct undo_graph *g, int64_t time_ms, int digits); /* RFC 3339, with that many decimals */
+/* `deleted by "ann" at TIME (revision 12)`. `verb` NULL: that of the event. */
+const char *undo_describe(struct undo_graph *g, const struct undo_change *c, const char *verb);
+const char *undo_describe_deletion(struct undo_graph *g, const struct undo_object *o); /* what it waits for */
 
 #endif

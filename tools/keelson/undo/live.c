@@ -31,44 +31,35 @@ static void add_listed(struct undo_session *s, const struct json *resource, cons
         undo_graph_set_live(g, o, object_outline(g->doc, item));
 }
 
-/* `next` is the continue token, before and after. Returns what api_request does. */
-static int list_page(struct undo_session *s, const struct json *resource, const char *namespace, struct buf *next,
-                     struct err *why)
-{
-    const struct slice name = json_string_at(resource, "fullName");
-    struct buf path = {0};
-    discovery_path(json_string_at(resource, "groupVersion"), name, slice_str(namespace), &path);
-    kube_path_append(&path, "?limit=500&continue=%.*s", SLICE_ARGS(buf_slice(next)));
-
-    struct json_doc *d = json_doc_new();
-    struct undo_request r = {.method = "GET",
-                             .path = path.data,
-                             .wants_metadata = !list_has(LISTED_IN_WHOLE, name),
-                             .accepts_failure = resource_is_custom(name.data)}; /* its webhook may be what is missing */
-    int status = undo_send(s, &r, d);
-    *why = r.why;
-    if (status == 200 && json_get(r.response, "items") == NULL)
-        status = err_set(why, ERR_CORRUPT, "the response is not a list");
-
-    for (struct json_iterator i = json_iterate(json_get(r.response, "items")); json_next(&i);)
-        add_listed(s, resource, i.value);
-    buf_reset(next);
-    buf_append_slice(next, json_string_at(r.response, "metadata.continue"));
-    if (next->size > 0 && s->graph.count > OBJECTS_MAX)
-        status = err_set(why, ERR_TOO_LARGE, "there are more than %d objects", OBJECTS_MAX);
-
-    buf_release(&path);
-    json_doc_free(d);
-    return status;
-}
-
+/* Returns what api_request does. */
 static int list_collection(struct undo_session *s, const struct json *resource, const char *namespace, struct err *why)
 {
-    struct buf next = {0};
-    int status = list_page(s, resource, namespace, &next, why);
-    while (status == 200 && next.size > 0)
-        status = list_page(s, resource, namespace, &next, why);
-    buf_release(&next);
+    const struct slice name = json_string_at(resource, "fullName");
+    struct slice next = SLICE("");
+    int status;
+    do {
+        struct buf path = {0};
+        discovery_path(json_string_at(resource, "groupVersion"), name, slice_str(namespace), &path);
+        kube_path_append(&path, "?limit=500&continue=%.*s", SLICE_ARGS(next));
+
+        struct json_doc *d = json_doc_new();
+        struct undo_request r = {.method = "GET",
+                                 .path = path.data,
+                                 .wants_metadata = !list_has(LISTED_IN_WHOLE, name),
+                                 .accepts_failure = resource_is_custom(name.data)}; /* its webhook may be missing */
+        status = undo_send(s, &r, d);
+        *why = r.why;
+        if (status == 200 && json_get(r.response, "items") == NULL)
+            status = err_set(why, ERR_CORRUPT, "the response is not a list");
+
+        for (struct json_iterator i = json_iterate(json_get(r.response, "items")); json_next(&i);)
+            add_listed(s, resource, i.value);
+        next = arena_slice(&s->graph.memory, json_string_at(r.response, "metadata.continue"));
+        if (next.size > 0 && s->graph.count > OBJECTS_MAX)
+            status = err_set(why, ERR_TOO_LARGE, "there are more than %d objects", OBJECTS_MAX);
+        buf_release(&path);
+        json_doc_free(d);
+    } while (status == 200 && next.size > 0);
     return status;
 }
 
@@ -115,9 +106,15 @@ static void collect_places(const struct undo_graph *g, struct map *out)
 {
     UNDO_EACH (o, g) {
         const bool leaves_nothing = undo_is(o, NAMESPACES) || undo_is(o, VOLUMES);
-        UNDO_EACH_CHANGE (c, o)
+        if (undo_is(o, NAMESPACES) && undo_loss(o) != NULL && object_is_terminating(o->live))
+            (void)map_put(out, slice_str(o->name), out); /* for the objects that hold it */
+        UNDO_EACH_CHANGE (c, o) {
+            const struct slice claim_place = json_string_at(c->previous, "spec.claimRef.namespace");
+            if (undo_is(o, VOLUMES) && c->event >= EVENT_DELETED && c->cause == c->revision && claim_place.size > 0)
+                (void)map_put(out, claim_place, out); /* its claim may stay */
             if (c->cause != 0 && undo_reaches_others(c) && (c->event == EVENT_CREATED || !leaves_nothing))
                 (void)map_put(out, slice_str(o->namespace), out);
+        }
     }
 }
 
@@ -193,42 +190,31 @@ void undo_look_for_mount(struct undo_session *s, struct undo_object *volume)
         return;
 
     UNDO_EACH (pod, &s->graph) {
-        struct undo_request r = {.method = "GET"};
+        struct undo_object fresh = *pod;
         if (!undo_uses_claim(pod, claim))
             continue;
 
-        struct json_doc *d = json_doc_new();
-        if (undo_send_for(s, pod, &r, d) == 200 && object_is_same(r.response, pod->live))
-            volume->is_mounted |= slice_is(json_string_at(r.response, "status.phase"), "Running");
-        json_doc_free(d);
+        undo_peek(s, &fresh);
+        volume->is_mounted |=
+            object_is_same(fresh.live, pod->live) && slice_is(json_string_at(fresh.live, "status.phase"), "Running");
     }
 }
 
 /* --- a volume's claim --- */
 
-/* `o` is not a part of the graph. */
-static void peek(struct undo_session *s, struct undo_object *o)
-{
-    struct undo_request r = {.method = "GET"};
-    const int status = undo_send_for(s, o, &r, s->graph.doc);
-    o->live = status == 200 ? r.response : NULL;
-    o->unavailable = status == 200 || status == 404 ? NULL : "it cannot be read";
-}
-
-static struct undo_object peek_owner(struct undo_session *s, const struct undo_object *o, const struct json *reference)
+/* `ret` gets only the names for a request, and is not a part of the graph. */
+static int locate_owner(struct undo_session *s, const struct undo_object *o, const struct json *reference,
+                        struct undo_object *ret, struct err *reterr)
 {
     const struct json *resource;
-    struct err why;
-    if (discovery_find_in_group(&s->discovery, json_string_at(reference, "apiVersion"), "kind",
-                                json_string_at(reference, "kind"), &resource, &why) != 0)
-        return (struct undo_object){0};
-
-    struct undo_object owner = {.resource = json_string_at(resource, "fullName").data,
-                                .namespace = json_bool_at(resource, "namespaced", false) ? o->namespace : "",
-                                .name = json_string_at(reference, "name").data,
-                                .version = json_string_at(resource, "groupVersion").data};
-    peek(s, &owner);
-    return owner;
+    const int rv = discovery_find_in_group(&s->discovery, json_string_at(reference, "apiVersion"), "kind",
+                                           json_string_at(reference, "kind"), &resource, reterr);
+    if (rv == 0)
+        *ret = (struct undo_object){.resource = json_string_at(resource, "fullName").data,
+                                    .namespace = json_bool_at(resource, "namespaced", false) ? o->namespace : "",
+                                    .name = json_string_at(reference, "name").data,
+                                    .version = json_string_at(resource, "groupVersion").data};
+    return rv;
 }
 
 /* The garbage collector leaves an object while one of its owners stays. */
@@ -239,7 +225,10 @@ static bool stays(struct undo_session *s, const struct undo_object *o, const str
         return false;
 
     for (struct json_iterator i = json_iterate(object_owners(o->live)); json_next(&i) && (*reads_left)-- > 0;) {
-        const struct undo_object owner = peek_owner(s, o, i.value);
+        struct undo_object owner = {0};
+        struct err why;
+        if (locate_owner(s, o, i.value, &owner, &why) == 0)
+            undo_peek(s, &owner);
         if (stays(s, &owner, i.value, reads_left))
             return true;
     }
@@ -253,8 +242,8 @@ int undo_confirm_claim(struct undo_session *s, const struct undo_object *volume,
     struct undo_object claim = {.resource = CLAIMS, .namespace = place.data, .name = name.data, .version = "v1"};
     struct undo_object namespace = {.resource = NAMESPACES, .namespace = "", .name = place.data, .version = "v1"};
     if (place.size > 0 && name.size > 0) {
-        peek(s, &namespace);
-        peek(s, &claim);
+        undo_peek(s, &namespace);
+        undo_peek(s, &claim);
     }
 
     int reads_left = UNDO_OWNER_DEPTH_MAX;
@@ -269,27 +258,22 @@ int undo_confirm_claim(struct undo_session *s, const struct undo_object *volume,
 
 /* --- whole objects --- */
 
-struct reading {
-    struct undo_session *session;
-    struct undo_graph *graph;
-    struct err failure;
-};
-
-static void get_once(struct reading *r, struct undo_object *o)
+static void get_once(struct undo_session *s, struct undo_object *o)
 {
-    if (r->failure.code == 0 && o->read_in != r->session->round)
-        (void)undo_get(r->session, o, &r->failure); /* the caller returns the failure */
-    o->read_in = r->session->round;
+    if (s->failure.code == 0 && o->read_in != s->round)
+        (void)undo_get(s, o, &s->failure); /* the caller returns the failure */
+    o->read_in = s->round;
 }
 
-static struct undo_object *get_named(struct reading *r, const char *resource, const char *namespace, struct slice name)
+static struct undo_object *get_named(struct undo_session *s, const char *resource, const char *namespace,
+                                     struct slice name)
 {
-    struct undo_object *o = undo_graph_object(r->graph, resource, slice_str(namespace), name);
+    struct undo_object *o = undo_graph_object(&s->graph, resource, slice_str(namespace), name);
     if (undo_is(o, CRDS))
         o->version = "apiextensions.k8s.io/v1";
     if (undo_is(o, "controllerrevisions.apps"))
         o->version = "apps/v1";
-    get_once(r, o);
+    get_once(s, o);
     return o;
 }
 
@@ -309,123 +293,114 @@ static const char *version_served_by(struct undo_graph *g, const struct json *cr
 }
 
 /* A path that is not served responds with 404, which does not show that the object is gone. */
-static void get_in_served_version(struct reading *r, struct undo_object *o, struct slice stored)
+static void get_in_served_version(struct undo_session *s, struct undo_object *o, struct slice stored)
 {
     const struct json *resource;
     struct err why;
-    const int rv =
-        discovery_find_in_group(&r->session->discovery, stored, "fullName", slice_str(o->resource), &resource, &why);
+    const int rv = discovery_find_in_group(&s->discovery, stored, "fullName", slice_str(o->resource), &resource, &why);
     if (rv != 0 && rv != ERR_NOT_FOUND) {
-        o->unavailable = arena_strdup(&r->graph->memory, slice_str(why.message));
+        o->unavailable = arena_strdup(&s->graph.memory, slice_str(why.message));
         return;
     }
 
     o->version = rv == 0 ? json_string_at(resource, "groupVersion").data : stored.data;
     const struct undo_object *crd = NULL;
     if (rv != 0 || !slice_is(stored, o->version))
-        crd = get_named(r, CRDS, "", slice_str(o->resource));
+        crd = get_named(s, CRDS, "", slice_str(o->resource));
     if (rv != 0 && undo_loss(crd) != NULL)
-        o->version = version_served_by(r->graph, undo_loss(crd)->previous, stored);
+        o->version = version_served_by(&s->graph, undo_loss(crd)->previous, stored);
 
-    get_once(r, o);
+    get_once(s, o);
     if (rv != 0 && undo_loss(crd) == NULL && undo_is_present(crd))
         o->unavailable = "its CRD serves no version";
 }
 
 /* An owner that was replaced long ago is found by its name. */
-static void get_owner(struct reading *r, struct undo_object *o, const struct json *reference)
+static void get_owner(struct undo_session *s, struct undo_object *o, const struct json *reference)
 {
-    struct undo_object *owner = undo_graph_owner(r->graph, reference);
+    struct undo_object *owner = undo_graph_owner(&s->graph, reference);
     if (undo_first_undone(owner) != NULL)
         return;
 
-    const struct json *resource;
+    struct undo_object named;
     struct err why;
-    const int rv = discovery_find_in_group(&r->session->discovery, json_string_at(reference, "apiVersion"), "kind",
-                                           json_string_at(reference, "kind"), &resource, &why);
+    const int rv = locate_owner(s, o, reference, &named, &why);
     if (rv != 0 && rv != ERR_NOT_FOUND)
-        o->unavailable = arena_printf(&r->graph->memory, "one of its owners cannot be found: %s", why.message);
+        o->unavailable = arena_printf(&s->graph.memory, "one of its owners cannot be found: %s", why.message);
     if (rv != 0)
         return;
 
-    owner = undo_graph_object(r->graph, json_string_at(resource, "fullName").data,
-                              slice_str(json_bool_at(resource, "namespaced", false) ? o->namespace : ""),
-                              json_string_at(reference, "name"));
-    if (undo_graph_owner(r->graph, reference) == NULL)
-        (void)map_put(&r->graph->by_uid, json_string_at(reference, "uid"), owner);
+    owner = undo_graph_object(&s->graph, named.resource, slice_str(named.namespace), slice_str(named.name));
+    if (undo_graph_owner(&s->graph, reference) == NULL)
+        (void)map_put(&s->graph.by_uid, json_string_at(reference, "uid"), owner);
     if (undo_first_undone(owner) != NULL)
         return;
 
-    owner->version = json_string_at(resource, "groupVersion").data;
-    get_once(r, owner);
+    owner->version = named.version;
+    get_once(s, owner);
 }
 
-static void get_claim(struct reading *r, const struct json *reference)
-{
-    const struct slice namespace = json_string_at(reference, "namespace"), name = json_string_at(reference, "name");
-    if (namespace.size > 0 && name.size > 0)
-        get_named(r, CLAIMS, namespace.data, name);
-}
-
-static void get_relatives(struct reading *r, struct undo_object *o, const struct json *version)
+static void get_relatives(struct undo_session *s, struct undo_object *o, const struct json *version)
 {
     for (struct json_iterator i = json_iterate(object_owners(version)); json_next(&i);)
         if (json_find(object_owners(o->live), "uid", json_string_at(i.value, "uid")) == NULL)
-            get_owner(r, o, i.value);
+            get_owner(s, o, i.value);
 
+    const struct slice place = json_string_at(version, "spec.claimRef.namespace");
+    const struct slice claim = json_string_at(version, "spec.claimRef.name");
     if (undo_is(o, CLAIMS) && json_string_at(version, "spec.volumeName").size > 0)
-        get_named(r, VOLUMES, "", json_string_at(version, "spec.volumeName"));
-    if (undo_is(o, VOLUMES) && volume_is_retained(version))
-        get_claim(r, json_at(version, "spec.claimRef"));
+        get_named(s, VOLUMES, "", json_string_at(version, "spec.volumeName"));
+    if (undo_is(o, VOLUMES) && volume_is_retained(version) && claim.size > 0 && place.size > 0)
+        get_named(s, CLAIMS, place.data, claim);
     if (undo_is(o, STATEFULSETS) && workload_is_rolling(version))
-        get_named(r, "controllerrevisions.apps", o->namespace, json_string_at(version, "status.currentRevision"));
+        get_named(s, "controllerrevisions.apps", o->namespace, json_string_at(version, "status.currentRevision"));
     if (undo_is(o, "secrets") && token_account_name(version).size > 0)
-        get_named(r, "serviceaccounts", o->namespace, token_account_name(version));
+        get_named(s, "serviceaccounts", o->namespace, token_account_name(version));
 }
 
-static void get_undone(struct reading *r, struct undo_object *o)
+static void get_undone(struct undo_session *s, struct undo_object *o)
 {
     bool is_first = true;
     UNDO_EACH_CHANGE (c, o) {
         const struct json *version = c->previous != NULL ? c->previous : c->object;
-        if (c->cause == 0 || undo_is_rebuilt(r->graph, c))
+        if (c->cause == 0 || undo_is_rebuilt(&s->graph, c))
             continue;
 
         const struct slice stored = json_string_at(version, "apiVersion");
         if (is_first)
-            get_in_served_version(r, o, stored.size > 0 ? stored : slice_str(o->version));
+            get_in_served_version(s, o, stored.size > 0 ? stored : slice_str(o->version));
         is_first = false;
 
-        get_relatives(r, o, c->event >= EVENT_DELETED ? undo_version_before(r->graph, o, c) : version);
-        get_relatives(r, o, o->live);
+        get_relatives(s, o, c->event >= EVENT_DELETED ? undo_version_before(&s->graph, o, c) : version);
+        get_relatives(s, o, o->live);
     }
 }
 
 /* Masters report in a ConfigMap, and nodes in an annotation (health/report.h). */
-static void collect_removals(struct reading *r)
+static void collect_removals(struct undo_session *s)
 {
-    const struct undo_object *masters = get_named(r, "configmaps", "kube-system", SLICE("keelson-reports"));
+    const struct undo_object *masters = get_named(s, "configmaps", "kube-system", SLICE("keelson-reports"));
     for (struct json_iterator i = json_iterate(json_get(masters->live, "data")); json_next(&i);)
-        undo_graph_add_report(r->graph, json_string(i.value));
-    UNDO_EACH (o, r->graph)
+        undo_graph_add_report(&s->graph, json_string(i.value));
+    UNDO_EACH (o, &s->graph)
         if (undo_is(o, "nodes"))
-            undo_graph_add_report(r->graph,
+            undo_graph_add_report(&s->graph,
                                   json_string(json_get(json_at(o->live, "metadata.annotations"), REPORT_ANNOTATION)));
 }
 
 static int get_objects(struct undo_session *s, struct err *reterr)
 {
-    struct reading r = {.session = s, .graph = &s->graph};
+    s->failure.code = 0;
     s->round++;
-    UNDO_EACH (o, r.graph)
-        get_undone(&r, o);
-    UNDO_EACH (o, r.graph)
+    UNDO_EACH (o, &s->graph)
+        get_undone(s, o);
+    UNDO_EACH (o, &s->graph)
         if (o->is_whole || o->former_owners != NULL)
-            get_once(&r, o);
+            get_once(s, o);
 
-    if (has_undone(r.graph, VOLUMES))
-        collect_removals(&r);
-    return r.failure.code == 0 ? 0 : err_set(reterr, r.failure.code, "%s", r.failure.message);
+    if (has_undone(&s->graph, VOLUMES))
+        collect_removals(s);
+    return s->failure.code == 0 ? 0 : err_set(reterr, s->failure.code, "%s", s->failure.message);
 }
 
 /* --- deletions in progress --- */
@@ -446,7 +421,7 @@ static int await_deletions(struct undo_session *s, uint64_t deadline_ms, struct 
         count++;
         int rv = undo_get(s, o, reterr);
         if (rv == 0 && is_awaited(&s->graph, o))
-            undo_say(s, "waiting until %s is deleted", undo_title(&s->graph, o));
+            undo_say(s, "waiting until %s is deleted, for at most --wait", undo_title(&s->graph, o));
         while (rv == 0 && is_awaited(&s->graph, o) && undo_pause(s, deadline_ms))
             rv = undo_get(s, o, reterr);
         if (rv != 0)

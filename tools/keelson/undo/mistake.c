@@ -324,13 +324,13 @@ const struct undo_object *undo_find_holder(const struct undo_graph *g, const str
 
 /* --- one object's past --- */
 
-const struct undo_change *undo_last_change(const struct undo_object *o, const struct undo_scope *s)
+const struct undo_change *undo_last_change(const struct undo_object *o, const struct undo_scope *s, int64_t end)
 {
     const struct undo_change *last = NULL;
     UNDO_EACH_CHANGE (c, o) {
-        if (c->is_undo || c->role == ROLE_REBUILT || c->role == ROLE_MEMBER || ends_a_request(o, c))
+        if (c->is_undo || c->is_report || c->role == ROLE_REBUILT || c->role == ROLE_MEMBER || ends_a_request(o, c))
             continue;
-        if (!s->has_contents || c->event >= EVENT_DELETED)
+        if (c->revision < end && (!s->has_contents || c->event >= EVENT_DELETED))
             last = c;
     }
     return last;

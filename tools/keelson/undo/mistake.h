@@ -49,8 +49,8 @@ bool undo_is_doomed(const struct undo_graph *g, const struct undo_object *o);
 /* The pod or the claim that keeps a deleted claim or volume from going, and that itself stays. NULL: none. */
 const struct undo_object *undo_find_holder(const struct undo_graph *g, const struct undo_object *o);
 
-/* The object's last change that is not an undo, or a namespace's last deletion. NULL: none. */
-const struct undo_change *undo_last_change(const struct undo_object *o, const struct undo_scope *s);
+/* The object's last change before `end` that is no undo and no report, or a namespace's last deletion. NULL: none. */
+const struct undo_change *undo_last_change(const struct undo_object *o, const struct undo_scope *s, int64_t end);
 /* The deletion of the object's predecessor, if it is the last change before `revision` and no undo. `ret_end_ms` is
  * when it was complete. */
 const struct undo_change *undo_deletion_before(const struct undo_object *o, int64_t revision, int64_t *ret_end_ms);

@@ -7,11 +7,13 @@
 #include "common/kube/archive_api.h"
 #include "common/kube/fields.h"
 #include "common/kube/ingress_names.h"
+#include "tools/keelson/health/report.h"
 #include "tools/keelson/settings/settings.h"
 
 #define RANK_WORKLOADS 7
 #define RANK_CUSTOM 8 /* after the objects that their operators would otherwise create again */
 #define ACCOUNT_UID "kubernetes.io/service-account.uid"
+#define BALANCER_FINALIZER "service.kubernetes.io/load-balancer-cleanup"
 #define SERVED_BY_NODES "keelson.io/NodeAddresses" /* a Service's condition */
 
 void object_remove(struct json *object, const char *names)
@@ -22,15 +24,11 @@ void object_remove(struct json *object, const char *names)
 
 /* --- roles --- */
 
-static bool is_root_ca(const struct json *map)
+static bool is_generated(const struct json *map)
 {
-    return slice_is(json_string_at(map, "metadata.name"), "kube-root-ca.crt");
-}
-
-static bool is_record_of_hosts(const struct json *map)
-{
-    return slice_is(json_string_at(map, "metadata.namespace"), "kube-system") &&
-           slice_is(json_string_at(map, "metadata.name"), INGRESS_CLAIMS_NAME);
+    const struct slice name = json_string_at(map, "metadata.name");
+    return slice_is(name, "kube-root-ca.crt") ||
+           (slice_is(name, INGRESS_CLAIMS_NAME) && slice_is(json_string_at(map, "metadata.namespace"), "kube-system"));
 }
 
 static bool is_plain_default(const struct json *account)
@@ -65,8 +63,7 @@ static const struct role_row {
     {"resourceclaims.resource.k8s.io", ROLE_REBUILT, "Pod", NULL},
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
     {"endpoints", ROLE_REBUILT, NULL, follows_selector},
-    {"configmaps", ROLE_REBUILT, NULL, is_root_ca},
-    {"configmaps", ROLE_REBUILT, NULL, is_record_of_hosts},
+    {"configmaps", ROLE_REBUILT, NULL, is_generated},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
     {"certificatesigningrequests.certificates.k8s.io", ROLE_REBUILT, NULL, NULL},
     {"csinodes.storage.k8s.io", ROLE_REBUILT, NULL, NULL},
@@ -105,9 +102,8 @@ static void renew_claim(struct json *claim, const struct json *old)
 }
 
 /* It stays reserved for a claim of the same name. */
-static void renew_volume(struct json *volume, const struct json *old)
+static void renew_volume(struct json *volume, UNUSED const struct json *old)
 {
-    (void)old;
     object_remove(json_at(volume, "spec.claimRef"), "uid resourceVersion");
 }
 
@@ -161,6 +157,8 @@ static const struct rule {
     {"replicasets.apps", .rank = 6},
     {"pods", .rank = 6, .renew = renew_pod},
     {"jobs.batch", .rank = RANK_WORKLOADS, .renew = renew_job},
+    /* It holds no data, and a webhook may refuse its owner beside an autoscaler that does not name that owner. */
+    {"horizontalpodautoscalers.autoscaling", .rank = RANK_CUSTOM + 1},
     /* Each of these could refuse the writes of the others while its own parts are still starting. */
     {"resourcequotas", .rank = RANK_LAST, .admits = true},
     {"apiservices.apiregistration.k8s.io", .rank = RANK_LAST, .admits = true},
@@ -208,6 +206,11 @@ bool object_is_same(const struct json *a, const struct json *b)
     return a != NULL && b != NULL && slice_equal(object_uid(a), object_uid(b));
 }
 
+int64_t object_revision(const struct json *object)
+{
+    return decimal_parse(json_string_at(object, "metadata.resourceVersion"), INT64_MAX / 2);
+}
+
 bool object_is_terminating(const struct json *object) { return json_at(object, "metadata.deletionTimestamp") != NULL; }
 
 bool object_is_unfinished(const struct json *object)
@@ -227,16 +230,18 @@ bool object_is_older_than(const struct json *object, int64_t time_ms)
     return created_us / 1000000 < time_ms / 1000;
 }
 
+bool object_has_condition(const struct json *object, const char *type)
+{
+    const struct json *condition = json_find(json_at(object, "status.conditions"), "type", slice_str(type));
+    return slice_is(json_string_at(condition, "status"), "True");
+}
+
 bool object_has_finished(const char *resource, const struct json *object)
 {
     if (strcmp(resource, "pods") == 0)
         return list_has("Succeeded Failed", json_string_at(object, "status.phase"));
-    for (struct json_iterator i = json_iterate(json_at(object, "status.conditions"));
-         strcmp(resource, "jobs.batch") == 0 && json_next(&i);)
-        if (list_has("Complete Failed", json_string_at(i.value, "type")) &&
-            slice_is(json_string_at(i.value, "status"), "True"))
-            return true;
-    return false;
+    return strcmp(resource, "jobs.batch") == 0 &&
+           (object_has_condition(object, "Complete") || object_has_condition(object, "Failed"));
 }
 
 bool workload_is_rolling(const struct json *set)
@@ -249,14 +254,10 @@ bool workload_is_rolling(const struct json *set)
            json_int_at(status, "updatedReplicas", 0) < json_int_at(set, "spec.replicas", 0);
 }
 
-bool workload_mounts(const struct json *workload, const char *claim)
+bool workload_is_observed(const struct json *workload)
 {
-    static const char *const paths[] = {"spec.volumes", "spec.template.spec.volumes",
-                                        "spec.jobTemplate.spec.template.spec.volumes"};
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-        if (json_find(json_at(workload, paths[i]), "persistentVolumeClaim.claimName", slice_str(claim)) != NULL)
-            return json_int_at(workload, "spec.replicas", 1) > 0;
-    return statefulset_has_ordinal(workload, statefulset_claim_ordinal(workload, claim));
+    return json_int_at(workload, "status.observedGeneration", INT64_MAX) >=
+           json_int_at(workload, "metadata.generation", 0);
 }
 
 static struct slice annotation_of(const struct json *object, const char *name)
@@ -310,10 +311,20 @@ int64_t statefulset_claim_ordinal(const struct json *set, const char *claim)
     return ordinal;
 }
 
-bool statefulset_has_ordinal(const struct json *set, int64_t ordinal)
+static bool statefulset_has_ordinal(const struct json *set, int64_t ordinal)
 {
     const int64_t start = json_int_at(set, "spec.ordinals.start", 0);
     return ordinal >= start && ordinal - start < json_int_at(set, "spec.replicas", 0);
+}
+
+bool workload_mounts(const struct json *workload, const char *claim)
+{
+    static const char *const paths[] = {"spec.volumes", "spec.template.spec.volumes",
+                                        "spec.jobTemplate.spec.template.spec.volumes"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        if (json_find(json_at(workload, paths[i]), "persistentVolumeClaim.claimName", slice_str(claim)) != NULL)
+            return json_int_at(workload, "spec.replicas", 1) > 0;
+    return statefulset_has_ordinal(workload, statefulset_claim_ordinal(workload, claim));
 }
 
 bool statefulset_deletes_claims(const struct json *set, const char *when)
@@ -348,13 +359,6 @@ static void prune_metadata(struct json *object)
             json_iterator_remove(&i);
 }
 
-static void remove_finalizers(struct json *object, const char *names)
-{
-    for (struct json_iterator i = json_iterate(json_at(object, "metadata.finalizers")); json_next(&i);)
-        if (list_has(names, json_string(i.value)))
-            json_iterator_remove(&i);
-}
-
 struct json *object_essence(struct json_doc *d, const struct json *object)
 {
     struct json *copy = json_copy(d, object);
@@ -368,7 +372,9 @@ struct json *object_essence(struct json_doc *d, const struct json *object)
 struct json *object_reborn(struct json_doc *d, const char *resource, const struct json *object)
 {
     struct json *copy = object_essence(d, object);
-    remove_finalizers(copy, "foregroundDeletion orphan customresourcecleanup.apiextensions.k8s.io");
+    for (struct json_iterator i = json_iterate(json_at(copy, "metadata.finalizers")); json_next(&i);)
+        if (list_has("foregroundDeletion orphan customresourcecleanup.apiextensions.k8s.io", json_string(i.value)))
+            json_iterator_remove(&i);
     if (rule_of(resource)->renew != NULL)
         rule_of(resource)->renew(copy, object);
 
@@ -383,11 +389,11 @@ struct json *object_reborn(struct json_doc *d, const char *resource, const struc
 struct json *object_comparable(struct json_doc *d, const struct json *object)
 {
     struct json *copy = object_essence(d, object);
-    remove_finalizers(copy, "service.kubernetes.io/load-balancer-cleanup");
+    (void)json_remove_all(json_at(copy, "metadata.finalizers"), NULL, SLICE(BALANCER_FINALIZER));
     object_remove(
         json_at(copy, "metadata.annotations"),
-        "deployment.kubernetes.io/revision deprecated.daemonset.template.generation "
-        "keelson.io/load-balancer-node volume.kubernetes.io/selected-node "
+        "deployment.kubernetes.io/revision deprecated.daemonset.template.generation " REPORT_ANNOTATION
+        " keelson.io/load-balancer-node volume.kubernetes.io/selected-node "
         "volume.kubernetes.io/storage-provisioner volume.beta.kubernetes.io/storage-provisioner " KEPT_DATA_ANNOTATION);
     prune_metadata(copy);
     return copy;
@@ -437,29 +443,17 @@ void token_drop(struct json *secret)
         object_remove(secret, "data");
 }
 
-bool service_drop_addresses(struct json *service)
-{
-    const struct slice address = json_string_at(service, "spec.clusterIP");
-    if (address.size == 0 || slice_is(address, "None"))
-        return false;
-    object_remove(json_get(service, "spec"), "clusterIP clusterIPs");
-    return true;
-}
-
-bool service_drop_node_ports(struct json *service)
-{
-    bool had = json_at(service, "spec.healthCheckNodePort") != NULL;
-    object_remove(json_get(service, "spec"), "healthCheckNodePort");
-    for (struct json_iterator i = json_iterate(json_at(service, "spec.ports")); json_next(&i);) {
-        had |= json_get(i.value, "nodePort") != NULL;
-        object_remove(i.value, "nodePort");
-    }
-    return had;
-}
-
 /* --- differences --- */
 
 static bool is_object(const struct json *v) { return json_type(v) == JSON_OBJECT; }
+
+static bool are_parallel(const struct json *a, const struct json *b)
+{
+    bool are = json_type(a) == JSON_ARRAY && json_type(b) == JSON_ARRAY && json_size(a) == json_size(b);
+    for (struct json_iterator i = json_iterate(a), n = json_iterate(b); are && json_next(&i) && json_next(&n);)
+        are = json_get(i.value, "name") != NULL && json_same(json_get(i.value, "name"), json_get(n.value, "name"));
+    return are;
+}
 
 /* The depth is bounded by the parser's. A map that the change added loses only the members that came with it. */
 void object_revert(struct json_doc *d, struct json *object, const struct json *before, const struct json *after)
@@ -480,6 +474,9 @@ void object_revert(struct json_doc *d, struct json *object, const struct json *b
             continue;
         if (is_object(now) && is_object(i.value))
             object_revert(d, now, i.value, is_object(changed) ? changed : NULL);
+        else if (are_parallel(i.value, changed) && are_parallel(changed, now))
+            for (size_t n = 0; n < json_size(now); n++)
+                object_revert(d, json_element(now, n), json_element(i.value, n), json_element(changed, n));
         else
             json_set_slice(d, object, i.key, json_copy(d, i.value));
     }

@@ -27,7 +27,7 @@ enum object_role {
 enum object_role object_role(const char *resource, const struct json *object);
 
 #define RANK_GUARDS 4 /* for Ingresses that restrict access: before Services, routes and other Ingresses */
-#define RANK_LAST 9
+#define RANK_LAST 10
 int resource_rank(const char *resource);    /* lower ones are created first */
 bool resource_admits(const char *resource); /* its objects can decide whether another write is accepted */
 bool resource_is_custom(const char *resource);
@@ -43,12 +43,15 @@ static inline struct json *object_owners(const struct json *object)
 
 const struct json *controller_of(const struct json *object);     /* its owner reference, or NULL */
 bool object_is_same(const struct json *a, const struct json *b); /* both exist, and have one UID */
+int64_t object_revision(const struct json *object);
 bool object_is_terminating(const struct json *object);
+bool object_has_condition(const struct json *object, const char *type); /* with the status True */
 bool object_is_unfinished(const struct json *object);
 bool object_is_managed_by_undo(const struct json *object);
 bool object_is_older_than(const struct json *object, int64_t time_ms);     /* by whole seconds */
 bool object_has_finished(const char *resource, const struct json *object); /* a Job or a pod, which would run again */
 bool workload_is_rolling(const struct json *set); /* some pods of a StatefulSet or DaemonSet have an older template */
+bool workload_is_observed(const struct json *workload); /* its controller has seen its spec, or it has none */
 bool workload_mounts(const struct json *workload, const char *claim); /* a pod, or a built-in controller */
 
 /* The ServiceAccount of a token Secret. Both are empty for other objects. */
@@ -62,7 +65,6 @@ bool volume_is_released(const struct json *volume);
 bool volume_is_retained(const struct json *volume);
 
 int64_t statefulset_claim_ordinal(const struct json *set, const char *claim); /* -1: the claim is not one of its own */
-bool statefulset_has_ordinal(const struct json *set, int64_t ordinal);
 /* `when` is "whenDeleted" or "whenScaled". */
 bool statefulset_deletes_claims(const struct json *set, const char *when);
 /* True if the change removes replicas whose claims are then deleted. */
@@ -86,11 +88,15 @@ void object_remove(struct json *object, const char *names); /* separated by spac
 void object_set_unfinished(struct json_doc *d, struct json *object, bool is_unfinished);
 void object_set_owners(struct json_doc *d, struct json *object, const struct json *owners); /* copies them */
 void token_drop(struct json *secret);
-/* Takes from a Service what another one may have now. False: it asks for nothing of the kind. */
-bool service_drop_addresses(struct json *service);
-bool service_drop_node_ports(struct json *service);
 
-/* Sets in `object` each field back that changed from `before` to `after`. A list is one field. */
+/* --- fields that change. A list is one field, unless all its versions have the same names in the same order --- */
+
+static inline bool object_is_equal(const struct json *a, const struct json *b) /* accepts NULL */
+{
+    return a == NULL || b == NULL ? a == b : json_equal(a, b);
+}
+
+/* Sets in `object` each field back that changed from `before` to `after`. */
 void object_revert(struct json_doc *d, struct json *object, const struct json *before, const struct json *after);
 struct json *object_merge_patch(struct json_doc *d, const struct json *from, const struct json *to);
 

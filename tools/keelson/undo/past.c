@@ -4,8 +4,6 @@
 
 #include <inttypes.h>
 
-#include "common/decimal.h"
-#include "common/env/clock.h"
 #include "common/kube/archive_api.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
@@ -47,10 +45,8 @@ int undo_current_revision(struct undo_session *s, int64_t *ret, struct err *rete
 /* The end of a span is as ambiguous as the beginning of the next one. No object has the selected name. */
 int undo_locate_end(struct undo_session *s, struct err *reterr)
 {
-    char since[TIME_TEXT_MAX];
+    const char *since = undo_time(&s->graph, s->plan.scope.until_ms + 1, 3);
     struct json *page;
-    time_format((s->plan.scope.until_ms + 1) * 1000, 3, since);
-
     const int rv = get_page(s, kube_path("?select=*/*/*/.&since=%s", since), s->graph.doc, &page, reterr);
     s->plan.scope.reached = json_int_at(page, "after", 0);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--until");
@@ -59,52 +55,41 @@ int undo_locate_end(struct undo_session *s, struct err *reterr)
 /* --- selectors --- */
 
 /* A name with a comma cannot be written in a selector, so all names are read for it. */
-static void add_selector(struct buf *out, const char *resource, const char *namespace, const char *name)
+static const char *selector(struct undo_graph *g, const char *resource, const char *namespace, const char *name)
 {
-    const char *dot = strchr(resource, '.');
-    buf_append_str(out, out->size > 0 ? "," : "");
-    if (resource[0] == '\0')
-        buf_append_str(out, "*/*");
-    else
-        buf_printf(out, "%s/%.*s", dot == NULL ? "" : dot + 1, (int)strcspn(resource, "."), resource);
-    buf_printf(out, "/%s/%s", namespace, name[0] == '\0' || strpbrk(name, ",/") != NULL ? "*" : name);
+    struct slice group = slice_str(resource[0] != '\0' ? resource : "*.*");
+    const struct slice plural = slice_cut(&group, '.');
+    return arena_printf(&g->memory, "%.*s/%.*s/%s/%s", SLICE_ARGS(group), SLICE_ARGS(plural), namespace,
+                        name[0] == '\0' || strpbrk(name, ",/") != NULL ? "*" : name);
 }
 
 static const char *or_anywhere(const char *namespace) { return namespace[0] == '\0' ? "*" : namespace; }
 
-static void add_place(struct map *places, const char *resource, const char *namespace)
-{
-    struct buf one = {0};
-    add_selector(&one, resource, namespace, "");
-    (void)map_put(places, buf_slice(&one), places);
-    buf_release(&one);
-}
-
 /* The dependents of a cluster-scoped object may be anywhere. */
-static void add_places(struct map *places, const struct undo_object *o, const struct undo_change *c)
+static void add_places(struct undo_graph *g, struct map *places, const struct undo_object *o, bool reaches_others)
 {
-    add_place(places, o->resource, o->namespace);
-    add_place(places, NAMESPACES, "");
-    if (!undo_reaches_others(c))
-        return;
-
-    add_place(places, "", undo_is(o, NAMESPACES) ? o->name : or_anywhere(o->namespace));
-    add_place(places, undo_is(o, NAMESPACES) ? "" : VOLUMES, "");
+    const bool is_namespace = undo_is(o, NAMESPACES);
+    const char *const rows[][2] = {{o->resource, o->namespace},
+                                   {NAMESPACES, ""},
+                                   {"", is_namespace ? o->name : or_anywhere(o->namespace)},
+                                   {is_namespace ? "" : VOLUMES, ""}};
+    for (size_t i = 0; i < (reaches_others ? ARRAY_LEN(rows) : 2) && places->size <= PLACES_MAX; i++)
+        (void)map_put(places, slice_str(selector(g, rows[i][0], rows[i][1], "")), places);
 }
 
-static void select_places(const struct undo_graph *g, struct buf *out)
+static void select_places(struct undo_graph *g, struct buf *out)
 {
     struct map places = {0};
     UNDO_EACH (o, g)
         UNDO_EACH_CHANGE (c, o)
             if (c->cause != 0)
-                add_places(&places, o, c);
+                add_places(g, &places, o, undo_reaches_others(c));
 
     const struct map_entry *e;
     for (size_t at = 0; places.size <= PLACES_MAX && (e = map_next(&places, &at)) != NULL;)
         buf_printf(out, "%s%s", out->size > 0 ? "," : "", e->key);
     if (places.size > PLACES_MAX)
-        add_selector(out, "", "*", "");
+        buf_append_str(out, selector(g, "", "*", ""));
     map_release(&places);
 }
 
@@ -114,18 +99,10 @@ struct query {
     const char *select, *user; /* may be empty */
     int64_t after, until;      /* `after` -1: from `since_ms`. It advances with each page */
     int64_t since_ms;
-    struct buf owners;
+    struct slice owners;
     bool ignores_gaps;
-    enum undo_predecessor *predecessor; /* gets the response to that question; NULL: it is not asked */
+    bool asks_predecessor, has_predecessor, lacks_response;
 };
-
-static void note_gaps(struct undo_session *s, const struct json *page)
-{
-    for (struct json_iterator i = json_iterate(json_get(page, "gaps")); json_next(&i);)
-        undo_note_gap(s, UNDO_TEXT(&s->plan, "the revisions %" PRId64 " to %" PRId64 " are missing: %.*s",
-                                   json_int_at(i.value, "first", 0), json_int_at(i.value, "last", 0),
-                                   SLICE_ARGS(json_string_at(i.value, "reason"))));
-}
 
 /* Only its resource is known, so the owner counts as its controller. */
 static enum object_role role_of_dependent(struct json_doc *d, const char *resource, const struct json *owner)
@@ -145,7 +122,7 @@ static void note_forbidden(struct undo_graph *g, struct undo_object *owner, cons
         return;
 
     if (role_of_dependent(g->doc, resource, undo_loss(owner)->previous) == ROLE_ORDINARY)
-        owner->forbidden = arena_strdup(&g->memory, slice_str(resource));
+        owner->forbidden = resource;
 }
 
 /* Only a deleted dependent has a revision. */
@@ -154,43 +131,33 @@ static void note_hidden(struct undo_session *s, const struct json *page)
     s->lacks_hidden |= json_get(page, "hidden") == NULL;
     for (struct json_iterator i = json_iterate(json_get(page, "hidden")); json_next(&i);) {
         struct undo_object *owner = undo_graph_with_uid(&s->graph, json_string_at(i.value, "owner"));
-        char *resource = undo_item_resource(i.value);
         if (undo_loss(owner) != NULL && json_int_at(i.value, "revision", INT64_MAX) >= undo_loss(owner)->cause)
-            note_forbidden(&s->graph, owner, resource);
-        mem_free(resource);
+            note_forbidden(&s->graph, owner, undo_item_resource(&s->graph, i.value));
     }
-}
-
-static void note_predecessor(enum undo_predecessor *predecessor, const struct json *page)
-{
-    if (json_bool_at(page, "predecessor", false))
-        *predecessor = PREDECESSOR_DELETED;
-    else if (json_get(page, "predecessor") == NULL && *predecessor == PREDECESSOR_NONE)
-        *predecessor = PREDECESSOR_UNKNOWN;
 }
 
 /* `g` gets the changes, and may be NULL. */
 static int read_changes(struct undo_session *s, struct query *q, struct undo_graph *g, struct err *reterr)
 {
-    char since[TIME_TEXT_MAX], room[DECIMAL_TEXT_SIZE];
-    time_format(q->since_ms * 1000, 3, since);
-
+    const char *since = undo_time(&s->graph, q->since_ms, 3);
     int rv = 0;
     for (bool more = true; rv == 0 && more && q->after < q->until;) {
         struct json_doc *d = json_doc_new();
         struct json *page;
         char *query = kube_path("?select=%s&user=%s&after=%s&since=%s&owners=%.*s&predecessor=%s", q->select, q->user,
-                                decimal_text(q->after, room).data, since, SLICE_ARGS(buf_slice(&q->owners)),
-                                q->predecessor != NULL ? "true" : "false");
+                                UNDO_NUMBER(&s->plan, q->after), since, SLICE_ARGS(q->owners),
+                                q->asks_predecessor ? "true" : "false");
         rv = get_page(s, query, d, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); g != NULL && json_next(&i);)
             undo_graph_add_change(g, i.value);
         if (rv == 0 && q->owners.size > 0)
             note_hidden(s, page);
-        if (q->predecessor != NULL)
-            note_predecessor(q->predecessor, page);
-        if (!q->ignores_gaps)
-            note_gaps(s, page);
+        q->has_predecessor |= json_bool_at(page, "predecessor", false);
+        q->lacks_response |= json_get(page, "predecessor") == NULL;
+        for (struct json_iterator i = json_iterate(json_get(page, "gaps")); !q->ignores_gaps && json_next(&i);)
+            undo_note_gap(s, UNDO_TEXT(&s->plan, "the revisions %" PRId64 " to %" PRId64 " are missing: %.*s",
+                                       json_int_at(i.value, "first", 0), json_int_at(i.value, "last", 0),
+                                       SLICE_ARGS(json_string_at(i.value, "reason"))));
 
         more = json_bool_at(page, "more", false) && json_int_at(page, "revision", 0) > q->after;
         q->after = MAX(q->after, json_int_at(page, "revision", 0));
@@ -205,30 +172,27 @@ static int read_changes(struct undo_session *s, struct query *q, struct undo_gra
     return rv;
 }
 
-/* Initializes `ret`, which the caller releases in any case. */
-static int read_scope(struct undo_session *s, struct query *q, bool has_contents, struct undo_graph *ret,
+/* Empties `g` first. */
+static int read_scope(struct undo_session *s, struct query *q, bool has_contents, struct undo_graph *g,
                       struct err *reterr)
 {
     const struct undo_scope *scope = &s->plan.scope;
-    struct buf select = {0};
-    add_selector(&select, scope->resource, or_anywhere(scope->namespace), scope->name);
+    undo_graph_release(g);
+    undo_graph_init(g);
+    q->select = selector(g, scope->resource, or_anywhere(scope->namespace), scope->name);
     if (has_contents)
-        add_selector(&select, "", scope->name, "");
+        q->select = arena_printf(&g->memory, "%s,%s", q->select, selector(g, "", scope->name, ""));
 
-    q->select = select.data;
     q->user = scope->user;
     q->until = scope->until;
-    undo_graph_init(ret);
-    const int rv = read_changes(s, q, ret, reterr);
-    buf_release(&select);
-    return rv;
+    return read_changes(s, q, g, reterr);
 }
 
 int undo_survey(struct undo_session *s, struct err *reterr)
 {
     struct undo_scope *scope = &s->plan.scope;
     struct query q = {.after = undo_scope_is_by_time(scope) ? -1 : scope->after, .since_ms = scope->since_ms};
-    struct undo_graph survey;
+    struct undo_graph survey = {0};
     const int rv = read_scope(s, &q, scope->has_contents, &survey, reterr);
     scope->until = MIN(scope->until, q.after); /* what is changed from now on is a conflict */
 
@@ -243,37 +207,32 @@ int undo_survey(struct undo_session *s, struct err *reterr)
 int undo_find_predecessor(struct undo_session *s, const struct undo_object *o, int64_t after, int64_t since_ms,
                           enum undo_predecessor *ret, struct err *reterr)
 {
-    struct buf select = {0};
-    add_selector(&select, o->resource, o->namespace, ".");
-    struct query q = {select.data, "", after, INT64_MAX, since_ms, .ignores_gaps = true, .predecessor = ret};
-
-    *ret = PREDECESSOR_NONE;
+    const char *select = selector(&s->graph, o->resource, o->namespace, ".");
+    struct query q = {select, "", after, INT64_MAX, since_ms, .ignores_gaps = true, .asks_predecessor = true};
     const int rv = read_changes(s, &q, NULL, reterr);
-    buf_release(&select);
+    *ret = q.lacks_response ? PREDECESSOR_UNKNOWN : PREDECESSOR_NONE;
+    *ret = q.has_predecessor ? PREDECESSOR_DELETED : *ret;
     return rv;
 }
 
 /* --- the last change --- */
 
 struct last_change {
-    int64_t revision; /* 0: none */
-    int64_t deletion; /* for a creation, the revision that deleted the predecessor; 0: none is known */
-    bool is_creation;
+    const struct undo_object *object;
+    const struct undo_change *change;   /* NULL: none */
+    const struct undo_change *deletion; /* of the predecessor, if the change has created the object again */
 };
 
+/* The scope may name an object in any namespace, if its CRD is gone. */
 static struct last_change last_change_in(const struct undo_graph *g, const struct undo_scope *scope)
 {
     struct last_change last = {0};
+    int64_t unused;
     UNDO_EACH (o, g) {
-        const struct undo_change *c = undo_scope_names(scope, o) ? undo_last_change(o, scope) : NULL;
-        if (c == NULL || c->revision < last.revision)
-            continue;
-
-        int64_t unused;
-        const struct undo_change *deletion = undo_deletion_before(o, c->revision, &unused);
-        last = (struct last_change){.revision = c->revision, .is_creation = c->event == EVENT_CREATED};
-        if (last.is_creation && deletion != NULL)
-            last.deletion = deletion->revision;
+        const struct undo_change *c = undo_scope_names(scope, o) ? undo_last_change(o, scope, INT64_MAX) : NULL;
+        if (c != NULL && (last.change == NULL || c->revision > last.change->revision))
+            last = (struct last_change){
+                o, c, c->event == EVENT_CREATED ? undo_deletion_before(o, c->revision, &unused) : NULL};
     }
     return last;
 }
@@ -289,77 +248,62 @@ static int refuse_unknown(const struct undo_session *s, struct err *reterr)
                    s->gaps.size > 0 ? "\n" : "", SLICE_ARGS(buf_slice(&s->gaps)));
 }
 
-/* Most mistakes are recent, so the search widens. It counts revisions, because a time can be ambiguous. */
-static int search_last_change(struct undo_session *s, struct last_change *ret, struct err *reterr)
-{
-    int64_t current;
-    int rv = undo_current_revision(s, &current, reterr);
-    for (int64_t width = 20000; rv == 0; width *= 8) {
-        struct query q = {.after = MAX(current - width, (int64_t)0)};
-        struct undo_graph g;
-        buf_reset(&s->gaps);
-        rv = read_scope(s, &q, false, &g, reterr);
-        *ret = last_change_in(&g, &s->plan.scope);
-        undo_graph_release(&g);
-
-        if (width >= current || (ret->revision != 0 && (!ret->is_creation || ret->deletion != 0)))
-            break;
-    }
-    return rv;
-}
-
-int undo_find_last_change(struct undo_session *s, struct err *reterr)
+static int choose(struct undo_session *s, struct last_change last, struct err *reterr)
 {
     struct undo_scope *scope = &s->plan.scope;
-    struct last_change last = {0};
-    const int rv = search_last_change(s, &last, reterr);
-    if (rv != 0)
-        return rv;
-    if (last.revision == 0)
-        return refuse_unknown(s, reterr);
-    if (last.deletion != 0)
+    if (last.deletion != NULL)
         return err_set(
             reterr, ERR_CONFLICT,
             "%s/%.100s was deleted and created again. To get the deleted version back, add --revision %" PRId64
             " --force. To delete the present one, add --revision %" PRId64,
-            scope->resource, scope->name, last.deletion, last.revision);
+            scope->resource, scope->name, last.deletion->revision, last.change->revision);
 
     buf_reset(&s->gaps);         /* those after the change are found again */
     scope->has_contents = false; /* they follow from its deletion */
-    scope->after = last.revision - 1;
-    scope->until = last.revision;
+    scope->after = last.change->revision - 1;
+    scope->until = last.change->revision;
+
+    struct buf lines = {0};
+    undo_print_history(&s->graph, last.object, last.change, &lines);
+    undo_say(s, "recent changes of %s; * marks the chosen one, and --revision chooses another:\n%.*s",
+             undo_title(&s->graph, last.object), (int)lines.size - 1, lines.data);
+    buf_release(&lines);
+
+    const struct undo_change *earlier = undo_last_change(last.object, scope, scope->until);
+    if (earlier == NULL || earlier->event != EVENT_CHANGED)
+        return 0;
+
+    const struct undo_scope other = {
+        scope->resource, scope->namespace, scope->name, "", .after = earlier->revision - 1, .until = earlier->revision};
+    undo_say(s, "for the change before it: %s", undo_command(s, other));
     return 0;
+}
+
+/* Most mistakes are recent, so the search widens. It counts revisions, because a time can be ambiguous. */
+int undo_find_last_change(struct undo_session *s, struct err *reterr)
+{
+    struct undo_graph g = {0};
+    struct last_change last = {0};
+    int64_t current;
+    int rv = undo_current_revision(s, &current, reterr);
+    for (int64_t width = 20000; rv == 0; width *= 8) {
+        struct query q = {.after = MAX(current - width, (int64_t)0)};
+        buf_reset(&s->gaps);
+        rv = read_scope(s, &q, false, &g, reterr);
+        last = last_change_in(&g, &s->plan.scope);
+        if (width >= current || last.deletion != NULL || (last.change != NULL && last.change->event != EVENT_CREATED))
+            break;
+    }
+
+    if (rv == 0)
+        rv = last.change == NULL ? refuse_unknown(s, reterr) : choose(s, last, reterr);
+    undo_graph_release(&g);
+    return rv;
 }
 
 /* --- states --- */
 
-/* `from` continues the list, and is set for the next page. An earlier release ignores `at`, and lists nothing. */
-static int read_state_page(struct undo_session *s, const char *select, int64_t revision, struct slice *from,
-                           struct undo_state *state, struct err *reterr)
-{
-    char room[DECIMAL_TEXT_SIZE];
-    char *query = kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&from=%.*s", select,
-                            decimal_text(revision, room).data, SLICE_ARGS(*from));
-    struct json_doc *d = json_doc_new();
-    struct json *page;
-    int rv = get_page(s, query, d, &page, reterr);
-
-    for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);) {
-        const struct json *version = json_get(i.value, "object");
-        if (version == NULL)
-            rv = err_set(reterr, ERR_UNAVAILABLE, "an object is damaged, or its encryption key is gone");
-        else
-            (void)map_put(&state->versions, object_uid(version), json_copy(s->graph.doc, version));
-    }
-
-    state->is_complete = rv == 0 && json_get(page, "next") != NULL;
-    s->lacks_states |= rv == 0 && !state->is_complete;
-    *from = arena_slice(&s->graph.memory, json_string_at(page, "next"));
-    json_doc_free(d);
-    return rv;
-}
-
-/* Without the state, an object returns in its last version. */
+/* Without the state, an object returns in its last version. An earlier release ignores `at`, and lists nothing. */
 static int read_state(struct undo_session *s, const struct undo_object *o, int64_t revision, struct err *reterr)
 {
     if (undo_graph_state(&s->graph, o, revision) != NULL)
@@ -367,14 +311,27 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
 
     struct undo_state *state = undo_graph_add_state(&s->graph, o, revision);
     struct slice from = SLICE("");
-    struct buf select = {0};
-    add_selector(&select, o->resource, o->namespace, "");
-
     int rv;
-    do
-        rv = read_state_page(s, select.data, revision, &from, state, reterr);
-    while (rv == 0 && from.size > 0);
-    buf_release(&select);
+    do {
+        char *query = kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&from=%.*s",
+                                selector(&s->graph, o->resource, o->namespace, ""), UNDO_NUMBER(&s->plan, revision),
+                                SLICE_ARGS(from));
+        struct json_doc *d = json_doc_new();
+        struct json *page;
+        rv = get_page(s, query, d, &page, reterr);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);) {
+            const struct json *version = json_get(i.value, "object");
+            if (version == NULL)
+                rv = err_set(reterr, ERR_UNAVAILABLE, "an object is damaged, or its encryption key is gone");
+            else
+                (void)map_put(&state->versions, object_uid(version), json_copy(s->graph.doc, version));
+        }
+
+        state->is_complete = rv == 0 && json_get(page, "next") != NULL;
+        s->lacks_states |= rv == 0 && !state->is_complete;
+        from = arena_slice(&s->graph.memory, json_string_at(page, "next"));
+        json_doc_free(d);
+    } while (rv == 0 && from.size > 0);
     if (rv != ERR_UNAVAILABLE)
         return rv;
 
@@ -400,21 +357,22 @@ int undo_read_past(struct undo_session *s, struct err *reterr)
 /* --- dependents that the caller may not list --- */
 
 struct owners {
-    struct buf uids;
+    struct slice uids;
     const char *resource; /* the last one has it */
 };
 
-/* The next lost objects in a namespace, or anywhere for NULL. `*at` starts as 0. The caller releases the UIDs. */
-static struct owners collect_owners(const struct undo_graph *g, const char *namespace, size_t *at)
+/* The next lost objects in a namespace, or anywhere for NULL. `*at` starts as 0. */
+static struct owners collect_owners(struct undo_graph *g, const char *namespace, size_t *at)
 {
-    struct owners owners = {0};
+    struct owners owners = {.uids = SLICE("")};
     for (; *at < g->count && owners.uids.size < OWNERS_BYTES_MAX; ++*at) {
         const struct undo_object *o = g->objects[*at];
         const struct undo_change *loss = undo_loss(o);
         if (loss == NULL || loss->role != ROLE_ORDINARY || (namespace != NULL && strcmp(o->namespace, namespace) != 0))
             continue;
 
-        buf_printf(&owners.uids, "%s%.*s", owners.uids.size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous)));
+        owners.uids = slice_str(arena_printf(&g->memory, "%.*s%s%.*s", SLICE_ARGS(owners.uids),
+                                             owners.uids.size > 0 ? "," : "", SLICE_ARGS(object_uid(loss->previous))));
         owners.resource = o->resource;
     }
     return owners;
@@ -428,7 +386,6 @@ int undo_find_hidden_dependents(struct undo_session *s, struct err *reterr)
         q.owners = collect_owners(&s->graph, NULL, &at).uids;
         if (q.owners.size > 0)
             rv = read_changes(s, &q, NULL, reterr);
-        buf_release(&q.owners);
     }
     return rv;
 }
@@ -443,39 +400,30 @@ static int64_t revision_before_losses(const struct undo_graph *g)
     return revision;
 }
 
-static int search_state(struct undo_session *s, const char *select, const struct owners *owners, int64_t revision,
-                        struct err *reterr)
-{
-    char room[DECIMAL_TEXT_SIZE];
-    struct slice group = slice_str(owners->resource);
-    const struct slice plural = slice_cut(&group, '.');
-    char *query =
-        kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&owners=%s&ownerResource=%.*s/%.*s", select,
-                  decimal_text(revision, room).data, owners->uids.data, SLICE_ARGS(group), SLICE_ARGS(plural));
-
-    struct json *page;
-    const int rv = get_page(s, query, s->graph.doc, &page, reterr);
-    if (rv == 0)
-        note_hidden(s, page);
-    return rv;
-}
-
 /* The earlier state has the orphans' owners. The later one has the dependents that were created between two losses. */
 static void search_collection(struct undo_session *s, const char *resource, const char *namespace,
                               const struct owners *owners)
 {
-    struct buf select = {0};
+    const int64_t revisions[] = {revision_before_losses(&s->graph), s->position};
+    struct slice group = slice_str(owners->resource);
+    const struct slice plural = slice_cut(&group, '.');
     struct err why;
-    add_selector(&select, resource, or_anywhere(namespace), "");
-    int rv = search_state(s, select.data, owners, revision_before_losses(&s->graph), &why);
-    if (rv == 0)
-        rv = search_state(s, select.data, owners, s->position, &why);
-    buf_release(&select);
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(revisions); i++) {
+        char *query =
+            kube_path("?after=" BEYOND_ALL_REVISIONS "&select=%s&at=%s&owners=%s&ownerResource=%.*s/%.*s",
+                      selector(&s->graph, resource, or_anywhere(namespace), ""), UNDO_NUMBER(&s->plan, revisions[i]),
+                      owners->uids.data, SLICE_ARGS(group), SLICE_ARGS(plural));
+        struct json *page;
+        rv = get_page(s, query, s->graph.doc, &page, &why);
+        if (rv == 0)
+            note_hidden(s, page);
+    }
     if (rv == 0)
         return;
 
     undo_say(s, "the %s cannot be searched for dependents, so some are assumed: %s", resource, why.message);
-    for (struct slice rest = buf_slice(&owners->uids); rest.size > 0;)
+    for (struct slice rest = owners->uids; rest.size > 0;)
         note_forbidden(&s->graph, undo_graph_with_uid(&s->graph, slice_cut(&rest, ',')), resource);
 }
 
@@ -490,7 +438,6 @@ void undo_find_hidden_survivors(struct undo_session *s)
             struct owners owners = collect_owners(&s->graph, namespace.data, &at);
             if (owners.uids.size > 0)
                 search_collection(s, resource, namespace.data, &owners);
-            buf_release(&owners.uids);
         }
     }
 }
@@ -501,8 +448,7 @@ void undo_find_hidden_survivors(struct undo_session *s)
 static bool may_be_orphan(const struct undo_object *o, int64_t revision, bool is_by_policy)
 {
     return undo_is_present(o) && undo_loss(o) == NULL && object_role(o->resource, o->live) == ROLE_ORDINARY &&
-           decimal_parse(json_string_at(o->live, "metadata.resourceVersion"), INT64_MAX / 2) > revision &&
-           (is_by_policy || object_owners(o->live) != NULL);
+           object_revision(o->live) > revision && (is_by_policy || object_owners(o->live) != NULL);
 }
 
 /* Workloads adopt their pods and revisions by themselves. */
@@ -544,13 +490,11 @@ static int check_replacement(struct undo_session *s, const struct undo_graph *pa
     if (deletion == NULL || o->step.first->time_ms - gone_ms > s->plan.scope.age_ms)
         return 0;
 
-    char deleted[TIME_TEXT_MAX], since[TIME_TEXT_MAX];
-    time_format(deletion->time_ms * 1000, 3, deleted);
-    time_format(s->plan.scope.since_ms * 1000, 3, since);
     return err_set(reterr, ERR_CONFLICT,
                    "%.200s was deleted before this span and created again in it. To undo both changes, use "
                    "--since %s. To delete it, use --since %s",
-                   undo_title(&s->graph, o), deleted, since);
+                   undo_title(&s->graph, o), undo_time(&s->graph, deletion->time_ms, 3),
+                   undo_time(&s->graph, s->plan.scope.since_ms, 3));
 }
 
 /* An earlier run with this age may have covered both halves of a replacement. It has left no trace if the two objects
@@ -558,18 +502,16 @@ static int check_replacement(struct undo_session *s, const struct undo_graph *pa
 int undo_check_replacements(struct undo_session *s, struct err *reterr)
 {
     const struct undo_scope *scope = &s->plan.scope;
-    struct undo_list deleted = {0};
-    UNDO_EACH (o, &s->graph)
-        if (o->step.action == UNDO_DELETE && undo_is_due(&s->plan, o))
-            undo_list_add(&s->graph, &deleted, o);
-    if (deleted.count == 0 || scope->age_ms == 0)
-        return 0;
-
     struct query q = {.after = -1, .since_ms = MAX(scope->since_ms - scope->age_ms, (int64_t)0), .ignores_gaps = true};
-    struct undo_graph past;
-    int rv = read_scope(s, &q, scope->has_contents, &past, reterr);
-    for (size_t i = 0; rv == 0 && i < deleted.count; i++)
-        rv = check_replacement(s, &past, deleted.items[i], reterr);
+    struct undo_graph past = {0};
+    int rv = 0;
+    UNDO_EACH (o, &s->graph) {
+        if (rv != 0 || scope->age_ms == 0 || o->step.action != UNDO_DELETE || !undo_is_due(&s->plan, o))
+            continue;
+
+        rv = past.doc == NULL ? read_scope(s, &q, scope->has_contents, &past, reterr) : 0;
+        rv = rv == 0 ? check_replacement(s, &past, o, reterr) : rv;
+    }
     undo_graph_release(&past);
     return rv;
 }

@@ -5,8 +5,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#include "common/env/clock.h"
 #include "common/kube/fields.h"
+
+#define LAST_APPLIED "kubectl.kubernetes.io/last-applied-configuration"
 
 bool undo_is_held(const struct undo_plan *p, const struct undo_object *o)
 {
@@ -18,16 +19,21 @@ bool undo_is_due(const struct undo_plan *p, const struct undo_object *o)
     return o->step.action != UNDO_NOTHING && !undo_is_held(p, o);
 }
 
-bool undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason)
+void undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason)
 {
     ASSERT(reason != NULL);
 
-    if (o->step.hold >= hold)
-        return false;
+    if (o->step.hold < hold) {
+        o->step.hold = hold;
+        o->step.reason = reason;
+    }
+}
 
-    o->step.hold = hold;
-    o->step.reason = reason;
-    return true;
+void undo_hold_for(struct undo_plan *p, struct undo_object *o, enum undo_hold hold, const char *text,
+                   const struct undo_object *cause)
+{
+    if (o->step.hold < hold)
+        undo_hold(o, hold, UNDO_TEXT(p, "%s %s", text, undo_title(p->graph, cause)));
 }
 
 void undo_list_add(struct undo_graph *g, struct undo_list *list, struct undo_object *o)
@@ -59,6 +65,11 @@ static void find_first(const struct undo_plan *p, struct undo_object *o)
     }
 }
 
+static bool is_foreign(const struct undo_graph *g, const struct undo_object *o, const struct undo_change *c)
+{
+    return !c->is_undo && c->cause == 0 && c->event != EVENT_GONE && !undo_is_stray(g, o, c->object);
+}
+
 static void find_later(const struct undo_graph *g, struct undo_object *o)
 {
     struct undo_step *s = &o->step;
@@ -70,7 +81,7 @@ static void find_later(const struct undo_graph *g, struct undo_object *o)
             s->undo = c;
         else if (c->cause != 0)
             s->undo = NULL;
-        else if (c->event != EVENT_GONE && !undo_is_stray(g, o, c->object))
+        else if (is_foreign(g, o, c))
             s->foreign = c;
 
         if (c->cause != 0 && c->is_unreadable && c->event != EVENT_CREATED)
@@ -81,9 +92,10 @@ static void find_later(const struct undo_graph *g, struct undo_object *o)
 
 /* --- the wanted state --- */
 
+/* A field that a controller removes with a report was a request, which it would carry out again. */
 static void revert_change(struct json_doc *d, struct json *object, const struct undo_change *c)
 {
-    if (object != NULL && c->event == EVENT_CHANGED)
+    if (object != NULL && c->event == EVENT_CHANGED && !(c->is_report && json_size(c->object) < json_size(c->previous)))
         object_revert(d, object, object_comparable(d, c->previous), object_comparable(d, c->object));
 }
 
@@ -286,39 +298,80 @@ static void compare_managers(struct undo_object *o)
 
 /* --- conflicts of one object --- */
 
-static const char *describe(struct undo_plan *p, const struct undo_change *c)
+/* Each kubectl apply rewrites its copy of the whole object, so that is no field of its own. */
+static struct json *fields_of(struct json_doc *d, const struct json *object)
 {
-    static const char *const verbs[] = {"created again", "changed again", "deleted", "deleted"};
-    char when[TIME_TEXT_MAX];
-    time_format(c->time_ms * 1000, 0, when);
+    struct json *copy = object != NULL ? object_comparable(d, object) : json_new_object(d);
+    (void)json_ensure_object(d, copy, "metadata.labels"); /* the last label would take its map along */
+    object_remove(json_ensure_object(d, copy, "metadata.annotations"), LAST_APPLIED);
+    return copy;
+}
 
-    struct buf by = {0};
-    buf_append_str(&by, c->user[0] != '\0' ? " by " : "");
-    if (c->user[0] != '\0')
-        json_print_string(slice_str(c->user), &by);
+/* A change and a step write the same field if their order matters. */
+static bool collides(const struct undo_object *o, const struct json *from, const struct json *to)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *step_last = fields_of(d, o->live), *change_last = fields_of(d, o->step.target);
+    object_revert(d, step_last, fields_of(d, to), fields_of(d, from));
+    object_revert(d, step_last, change_last, fields_of(d, o->live));
+    object_revert(d, change_last, fields_of(d, to), fields_of(d, from));
 
-    const char *text =
-        UNDO_TEXT(p, "it was %s%s at %s (revision %" PRId64 ")", verbs[c->event], by.data, when, c->revision);
-    buf_release(&by);
-    return text;
+    const bool does = !json_equal(step_last, change_last);
+    json_doc_free(d);
+    return does;
+}
+
+/* A mix of two users' fields can delete data or open a path, so such an object counts as one field. */
+static bool overwrites(const struct undo_object *o, const struct json *from, const struct json *to)
+{
+    const struct json *target = o->step.target;
+    return o->step.action != UNDO_UPDATE || undo_is(o, VOLUMES) || undo_is(o, CLAIMS) ||
+           statefulset_drops_claims(o->live, target) || undo_has_guard(o, from) || undo_has_guard(o, o->live) ||
+           undo_has_guard(o, target) || collides(o, from, to);
+}
+
+/* Finds another user's value that is newer than the mistake, and that a later undone change has replaced. */
+static void refuse_later_value(struct undo_plan *p, struct undo_object *o)
+{
+    const struct undo_change *start = NULL, *foreign = NULL, *setter = NULL;
+    UNDO_EACH_CHANGE (c, o) {
+        start = start == NULL && c->revision >= p->began ? c : start;
+        if (start != NULL && c->event == EVENT_CHANGED && is_foreign(p->graph, o, c) &&
+            collides(o, c->object, c->previous))
+            foreign = c;
+        setter = c->cause != 0 ? foreign : setter;
+    }
+    if (setter == NULL || !collides(o, o->step.target, start->previous))
+        return;
+
+    o->step.has_later_value = true;
+    undo_hold(o, HOLD_REFUSED,
+              UNDO_TEXT(p, "its former value is newer than the mistake, %s. To restore it, use --since %" PRId64,
+                        undo_describe(p->graph, setter, "set"), setter->revision));
 }
 
 static void find_conflict(struct undo_plan *p, struct undo_object *o)
 {
+    static const char *const verbs[] = {"it was created again", "it was changed again", "it was deleted"};
     const struct undo_step *s = &o->step;
     if (s->action <= UNDO_REPAIR || s->first == NULL || (s->is_lost && s->first->role != ROLE_ORDINARY))
         return;
 
-    const bool is_other = undo_is_present(o) && (s->is_lost || s->action == UNDO_DELETE);
-    if (s->foreign != NULL)
-        undo_hold(o, HOLD_CONFLICT, describe(p, s->foreign));
+    for (const struct undo_change *c = o->changes + o->count; c-- > s->first;)
+        if (is_foreign(p->graph, o, c) &&
+            (c->event != EVENT_CHANGED || c->is_unreadable || overwrites(o, c->previous, c->object)))
+            undo_hold(o, HOLD_CONFLICT, undo_describe(p->graph, c, verbs[c->event]));
+
+    const bool is_other = undo_is_present(o) && (s->is_lost || s->action == UNDO_DELETE) && s->creation == NULL;
     if (s->action == UNDO_CREATE && !s->is_lost)
         undo_hold(o, HOLD_CONFLICT, "a controller has deleted it since");
-    if (is_other && s->creation == NULL && object_role(o->resource, o->live) == ROLE_ORDINARY)
+    if (is_other && object_role(o->resource, o->live) == ROLE_ORDINARY && overwrites(o, NULL, o->live))
         undo_hold(o, HOLD_CONFLICT, "a controller has created another one");
     if (s->action == UNDO_REPLACE && (s->creation == NULL || s->creation->cause == 0))
         undo_hold(o, HOLD_CONFLICT, "the present object has to be deleted first");
 
+    if (s->action == UNDO_UPDATE && !s->is_lost)
+        refuse_later_value(p, o);
     if (undo_scope_is_by_time(&p->scope) && s->undo != NULL && (ends_an_undo(s->undo) || s->action == UNDO_DELETE))
         undo_hold(o, HOLD_REFUSED, "an earlier undo wrote it");
 }
@@ -333,9 +386,9 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
     const struct undo_object *holder = undo_find_holder(p->graph, o);
     o->step.is_lost = true;
     if (holder != NULL)
-        undo_hold(o, HOLD_BLOCKED, UNDO_TEXT(p, "its deletion waits for %s", undo_title(p->graph, holder)));
+        undo_hold_for(p, o, HOLD_BLOCKED, "its deletion waits for", holder);
     else if (object_is_terminating(o->live))
-        undo_hold(o, HOLD_BLOCKED, "it is still being deleted: kubectl delete it again to see what holds it");
+        undo_hold(o, HOLD_BLOCKED, undo_describe_deletion(p->graph, o));
     else
         undo_hold(o, HOLD_BLOCKED, "the controllers have yet to delete it: run this again with a longer --wait");
 }
@@ -345,18 +398,21 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
 /* First come the updates that lift a restriction or save an object from another's deletion. Deletions follow, in
  * the opposite order of creations, because they may free an address or a port. A guard goes last, when its successor
  * exists. */
+static bool is_urgent(const struct undo_object *o)
+{
+    const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
+    const bool helps = o->step.is_lost ? o->step.is_stranded : resource_rank(o->resource) == RANK_LAST || drops_owner;
+    return o->step.action == UNDO_UPDATE && (helps || undo_saves_volume(o));
+}
+
 static int step_rank(const struct undo_object *o)
 {
     const int rank = resource_rank(o->resource);
-    const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
-    const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
-    if (o->step.action == UNDO_UPDATE && (is_urgent || undo_saves_volume(o)))
+    if (o->step.is_early)
         return -2 - RANK_LAST;
-    if (o->step.adds_guard)
-        return RANK_GUARDS;
-    if (o->step.drops_guard)
-        return RANK_LAST;
-    if (o->step.may_open && o->step.action == UNDO_DELETE) /* a wider rule gets its paths */
+    if (o->step.routing > ROUTING_OPEN)
+        return o->step.routing < ROUTING_LOOSENS ? RANK_GUARDS : RANK_LAST;
+    if (o->step.routing == ROUTING_OPEN && o->step.action == UNDO_DELETE) /* a wider rule gets its paths */
         return RANK_GUARDS + 1;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }
@@ -365,7 +421,7 @@ static int by_rank(const void *left, const void *right)
 {
     const struct undo_object *a = *(struct undo_object *const *)left, *b = *(struct undo_object *const *)right;
     const int orders[] = {step_rank(a) - step_rank(b), strcmp(a->resource, b->resource),
-                          b->step.precedence - a->step.precedence, strcmp(a->namespace, b->namespace)};
+                          (int)a->step.routing - (int)b->step.routing, strcmp(a->namespace, b->namespace)};
     for (size_t i = 0; i < ARRAY_LEN(orders); i++)
         if (orders[i] != 0)
             return orders[i];
@@ -385,8 +441,11 @@ static void collect_steps(struct undo_plan *p)
 
 void undo_plan_make(struct undo_plan *p)
 {
-    UNDO_EACH (o, p->graph)
+    p->began = INT64_MAX;
+    UNDO_EACH (o, p->graph) {
         want(p, o);
+        p->began = MIN(p->began, o->step.first != NULL ? o->step.first->cause : INT64_MAX);
+    }
     undo_limit_wanted(p);
 
     UNDO_EACH (o, p->graph) {
@@ -399,7 +458,10 @@ void undo_plan_make(struct undo_plan *p)
 
     UNDO_EACH (o, p->graph) {
         compare_managers(o);
-        undo_compare_guards(o);
+        o->step.routing = undo_routing_of(o);
+        o->step.is_early = is_urgent(o);
+        if (o->doubt != NULL && o->step.action > UNDO_REPAIR)
+            undo_hold(o, HOLD_CONFLICT, o->doubt);
         find_conflict(p, o);
         hold_doomed(p, o);
         if (o->attempt.result >= ATTEMPT_OVERTAKEN && o->step.action != UNDO_NOTHING)

@@ -21,17 +21,21 @@ struct undo_plan {
 
     struct undo_list steps; /* the result, in the order of writing */
     bool has_failed;        /* a step, since the relations were checked */
-    bool changes_guards;    /* some step does */
+    int64_t began;          /* the revision of the first undone change */
 };
 
 void undo_plan_make(struct undo_plan *p);
 
 bool undo_is_held(const struct undo_plan *p, const struct undo_object *o);
 bool undo_is_due(const struct undo_plan *p, const struct undo_object *o); /* it has an action, and is not held */
-/* Does nothing, and returns false, if the step has such a hold or a stronger one. */
-bool undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason);
+/* Both do nothing if the step has such a hold or a stronger one. The second appends the title of `cause`. */
+void undo_hold(struct undo_object *o, enum undo_hold hold, const char *reason);
+void undo_hold_for(struct undo_plan *p, struct undo_object *o, enum undo_hold hold, const char *text,
+                   const struct undo_object *cause);
+#define UNDO_PASSED_HOLD(o) MIN((o)->step.hold, (enum undo_hold)HOLD_DEPENDENT) /* to a step that needs `o` */
 void undo_list_add(struct undo_graph *g, struct undo_list *list, struct undo_object *o);
 #define UNDO_TEXT(p, ...) arena_printf(&(p)->graph->memory, __VA_ARGS__)
+#define UNDO_NUMBER(p, number) UNDO_TEXT(p, "%" PRId64, number)
 
 /* The live object, with the fields changed in which `now` differs from the wanted state of a lost object. */
 struct json *undo_overlay(struct undo_graph *g, const struct undo_object *o, const struct json *now);
@@ -48,16 +52,16 @@ bool undo_saves_volume(const struct undo_object *o);
 /* Whether a retained volume's step lets its data go with its present claim. Accepts NULL. */
 bool undo_exposes_volume(const struct undo_object *o);
 bool undo_has_original_status(const struct undo_object *o); /* as far as a step's `interim` brings it back */
+/* A StatefulSet or DaemonSet that is as before, after a change of its template. */
+bool undo_has_reverted_template(const struct undo_object *set);
+/* A pod of such a set that has the undone template, and that its controller does not replace. */
+bool undo_is_stale_pod(const struct undo_object *set, const struct undo_object *pod);
 
-/* --- rules.c and guards.c --- */
+/* --- guards.c --- */
 
-void undo_compare_guards(struct undo_object *o); /* sets the step's fields for guards, once its action is known */
-/* Holds the steps that may open a guarded path while another step is held. Returns whether it has held one. */
-bool undo_require_guards(struct undo_plan *p);
-/* The same for the steps that may open one until a later step is written. */
-bool undo_check_guard_order(struct undo_plan *p);
-/* The same for the other steps in the namespaces of those Ingresses and routes. */
-bool undo_hold_backends(struct undo_plan *p);
+bool undo_has_guard(const struct undo_object *o, const struct json *version);
+enum undo_routing undo_routing_of(const struct undo_object *o); /* once its action is known */
+void undo_check_guards(struct undo_plan *p);                    /* holds the steps that may open a guarded path */
 
 /* --- relations.c --- */
 
@@ -71,10 +75,13 @@ bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const s
 
 struct undo_tally {
     size_t due;
-    size_t conflicts, refusals, failures; /* held steps, by what could help */
-    size_t differences;                   /* all objects that are or will be other than before, also those */
+    size_t conflicts, unconsented, refusals, failures; /* held steps, by what could help */
+    size_t differences; /* all objects that are or will be other than before, also those */
 };
 
+/* The changes of one object around the chosen one, which has a mark. */
+void undo_print_history(struct undo_graph *g, const struct undo_object *o, const struct undo_change *chosen,
+                        struct buf *out);
 struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out);
 /* For a plan that was made after the writes: a line for each object that is not as before. */
 struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out);

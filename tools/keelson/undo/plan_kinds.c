@@ -4,6 +4,7 @@
 #include "tools/keelson/undo/plan.h"
 
 #include "common/kube/archive_api.h"
+#include "tools/keelson/settings/settings.h"
 
 static void replace(struct undo_object *o)
 {
@@ -64,6 +65,12 @@ static void limit_binding(struct undo_plan *p, struct undo_object *volume)
     const struct undo_step *s = &volume->step;
     struct json *spec = json_get(s->wanted, "spec"), *former = json_get(spec, "claimRef");
     const struct json *present = json_at(volume->live, "spec.claimRef");
+    const struct json *original = json_at(s->original, "spec.claimRef");
+    const struct undo_object *claim = undo_graph_live_owner(p->graph, original);
+
+    /* A claim that has outlived its volume accepts only a volume with its UID. */
+    if (s->is_lost && undo_is_present(claim) && undo_graph_volume(p->graph, claim->live) == volume)
+        json_set(p->graph->doc, spec, "claimRef", json_copy(p->graph->doc, original));
     if (json_get(former, "uid") == NULL)
         return;
 
@@ -109,9 +116,7 @@ static const char *find_doubt(const struct undo_graph *g, const struct undo_obje
         return "its volume was Released with the policy Delete, so the driver may be deleting it: check the data";
 
     const struct undo_change *loss = undo_loss(volume);
-    if (loss == NULL || volume_is_retained(loss->previous))
-        return NULL;
-    if (map_get(&g->removed, slice_str(volume->name)) != NULL)
+    if (loss != NULL && !volume_is_retained(loss->previous) && map_get(&g->removed, slice_str(volume->name)) != NULL)
         return "its node has removed its volume's data early";
     return NULL;
 }
@@ -219,7 +224,7 @@ static void refine_claim(struct undo_plan *p, struct undo_object *claim)
 
     if (holder != NULL) {
         replace(claim);
-        undo_hold(claim, HOLD_CONFLICT, UNDO_TEXT(p, "its deletion waits for %s", undo_title(p->graph, holder)));
+        undo_hold_for(p, claim, HOLD_CONFLICT, "its deletion waits for", holder);
     } else if (undo_is_present(claim) && differ_in(s->wanted, claim->live, "spec.volumeName")) {
         replace(claim);
         undo_hold(claim, HOLD_CONFLICT, "it was created again, with another volume");
@@ -299,7 +304,8 @@ static void refine_volume(struct undo_plan *p, struct undo_object *volume)
         guard_binding(p, volume);
     if (s->action == UNDO_UPDATE && volume_is_retained(volume->live) && !volume_is_retained(s->target))
         guard_policy(p, volume);
-    if (s->action == UNDO_UPDATE && s->claim != NULL && is_offered_for_deletion(volume->live))
+    if ((s->action == UNDO_UPDATE && s->claim != NULL && is_offered_for_deletion(volume->live)) ||
+        (s->action == UNDO_CREATE && json_at(s->target, "spec.claimRef.uid") != NULL))
         undo_retain_meanwhile(p->graph, volume);
 
     const bool is_kept = s->undo != NULL && s->undo->cause == 0 && !volume_is_retained(s->undo->previous);
@@ -314,7 +320,7 @@ static void limit_snapshot(UNUSED struct undo_plan *p, struct undo_object *o)
         o->step.shortfall = "it does not get its former content back, and may take a new snapshot under the old name";
 }
 
-/* --- Services --- */
+/* --- addresses of Services and Nodes --- */
 
 static bool has_cluster_ip(const struct json *service, const struct json *address)
 {
@@ -354,11 +360,12 @@ static bool is_occupied(struct undo_plan *p, struct undo_object *service, const 
     return taker != NULL;
 }
 
-static void keep_live_member(struct json_doc *d, struct json *wanted, const struct json *live, const char *name)
+static void keep_live_members(struct json_doc *d, struct json *wanted, const struct json *live, const char *names)
 {
-    object_remove(wanted, name);
-    if (json_get(live, name) != NULL)
-        json_set(d, wanted, name, json_copy(d, json_get(live, name)));
+    object_remove(wanted, names);
+    for (struct json_iterator i = json_iterate(live); json_next(&i);)
+        if (list_has(names, i.key))
+            json_set_slice(d, wanted, i.key, json_copy(d, i.value));
 }
 
 static void limit_service(struct undo_plan *p, struct undo_object *o)
@@ -368,15 +375,13 @@ static void limit_service(struct undo_plan *p, struct undo_object *o)
     const struct json *live = json_get(o->live, "spec");
 
     if (is_occupied(p, o, "a node port", json_get(spec, "healthCheckNodePort"), has_node_port))
-        keep_live_member(d, spec, live, "healthCheckNodePort");
+        keep_live_members(d, spec, live, "healthCheckNodePort");
     for (struct json_iterator i = json_iterate(json_get(spec, "ports")); json_next(&i);)
         if (is_occupied(p, o, "a node port", json_get(i.value, "nodePort"), has_node_port))
-            keep_live_member(d, i.value, json_element(json_get(live, "ports"), i.position - 1), "nodePort");
+            keep_live_members(d, i.value, json_element(json_get(live, "ports"), i.position - 1), "nodePort");
 
-    if (is_occupied(p, o, "its address", json_get(spec, "clusterIP"), has_cluster_ip)) {
-        keep_live_member(d, spec, live, "clusterIP");
-        keep_live_member(d, spec, live, "clusterIPs");
-    }
+    if (is_occupied(p, o, "its address", json_get(spec, "clusterIP"), has_cluster_ip))
+        keep_live_members(d, spec, live, "clusterIP clusterIPs");
 }
 
 /* A load balancer gives out a requested address, and leaves it when the request is withdrawn. */
@@ -406,9 +411,17 @@ static void refine_service(struct undo_plan *p, struct undo_object *o)
 /* Hand-written Endpoints go with their Service. */
 static void refine_endpoints(struct undo_plan *p, struct undo_object *o)
 {
-    const struct undo_object *service = undo_graph_service(p->graph, o);
-    if (o->step.is_lost && undo_is_present(o) && service != NULL && service->step.action == UNDO_REPLACE)
+    if (o->step.is_lost && undo_is_present(o) && undo_action_of(undo_graph_service(p->graph, o)) == UNDO_REPLACE)
         replace(o);
+}
+
+/* A Node that has registered again keeps its new range, which cannot change. */
+static void limit_node(struct undo_plan *p, struct undo_object *o)
+{
+    struct json_doc *d = p->graph->doc;
+    if (o->step.is_lost && json_at(o->live, "spec.podCIDR") != NULL)
+        keep_live_members(d, json_ensure_object(d, o->step.wanted, "spec"), json_get(o->live, "spec"),
+                          "podCIDR podCIDRs");
 }
 
 /* --- tokens --- */
@@ -495,6 +508,36 @@ static void refine_statefulset(struct undo_plan *p, struct undo_object *set)
         undo_hold(set, HOLD_CONFLICT, "its present policy retains those claims");
 }
 
+bool undo_has_reverted_template(const struct undo_object *set)
+{
+    const struct undo_step *s = &set->step;
+    bool was_changed = false;
+    UNDO_EACH_CHANGE (c, set)
+        was_changed |= c->cause != 0 && differ_in(c->object, set->live, "spec.template");
+    return (undo_is(set, STATEFULSETS) || undo_is(set, "daemonsets.apps")) && was_changed && s->is_planned &&
+           s->wanted != NULL && s->action == UNDO_NOTHING;
+}
+
+/* A StatefulSet's rolling update waits until the broken pod is ready, as in Kubernetes. An outline has no conditions. */
+bool undo_is_stale_pod(const struct undo_object *set, const struct undo_object *pod)
+{
+    if (!undo_is(pod, "pods") || !undo_is_present(pod) || object_is_older_than(pod->live, set->step.first->time_ms) ||
+        !json_same(json_get(controller_of(pod->live), "uid"), json_at(set->live, "metadata.uid")))
+        return false;
+
+    const struct json *labels = json_at(pod->live, "metadata.labels");
+    const bool is_manual = slice_is(json_string_at(set->live, "spec.updateStrategy.type"), "OnDelete");
+    if (!undo_is(set, STATEFULSETS))
+        return is_manual && !json_same(json_get(labels, "pod-template-generation"),
+                                       json_get(json_at(set->live, "metadata.annotations"),
+                                                "deprecated.daemonset.template.generation"));
+
+    const struct json *revision = json_get(labels, "controller-revision-hash");
+    return !json_same(revision, json_at(set->live, "status.updateRevision")) &&
+           !json_same(revision, json_at(set->step.original, "status.currentRevision")) &&
+           (is_manual || !object_has_condition(pod->live, "Ready"));
+}
+
 /* Once a pod or a revision is back with its controller, that may delete it. */
 static void refine_controlled(struct undo_plan *p, struct undo_object *o)
 {
@@ -539,6 +582,7 @@ static const struct kind_rule {
     {"volumesnapshots.snapshot.storage.k8s.io", limit_snapshot, NULL},
     {"services", limit_service, refine_service},
     {"endpoints", NULL, refine_endpoints},
+    {"nodes", limit_node, NULL},
     {"secrets", limit_secret, NULL},
     {STATEFULSETS, NULL, refine_statefulset},
 };

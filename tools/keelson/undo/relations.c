@@ -2,19 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
-struct checking {
-    struct undo_plan *plan;
-    struct undo_graph *graph;
-    bool has_held; /* a step, in this round */
-};
-
-static void hold_for(struct checking *k, struct undo_object *o, enum undo_hold hold, const char *text,
-                     const struct undo_object *other)
-{
-    if (o->step.hold < hold)
-        k->has_held |= undo_hold(o, hold, UNDO_TEXT(k->plan, "%s %s", text, undo_title(k->graph, other)));
-}
-
 static bool is_plainly_deleted(const struct undo_object *o)
 {
     return o != NULL && o->step.action == UNDO_DELETE && o->step.hold == HOLD_NONE;
@@ -34,30 +21,27 @@ static bool holds_data(const struct undo_object *o)
 
 /* --- cascading deletions --- */
 
-static void add_dependent(struct undo_graph *g, struct undo_object *parent, struct undo_object *o)
+static void link_dependents(struct undo_plan *p)
 {
-    if (parent != NULL)
-        undo_list_add(g, &parent->step.dependents, o);
-}
-
-static void link_dependents(struct checking *k)
-{
-    struct undo_graph *g = k->graph;
+    struct undo_graph *g = p->graph;
     UNDO_EACH (o, g)
         o->step.dependents.count = 0;
 
     UNDO_EACH (o, g) {
         if (!undo_is_present(o))
             continue;
-        add_dependent(g, undo_graph_namespace(g, o), o);
-        add_dependent(g, undo_graph_crd(g, o), o);
-        add_dependent(g, undo_graph_with_uid(g, token_account_uid(o->live)), o);
-        add_dependent(g, undo_graph_service(g, o), o);
+        struct undo_object *const parents[] = {undo_graph_namespace(g, o), undo_graph_crd(g, o),
+                                               undo_graph_service(g, o),
+                                               undo_graph_with_uid(g, token_account_uid(o->live))};
+        for (size_t i = 0; i < ARRAY_LEN(parents); i++)
+            if (parents[i] != NULL)
+                undo_list_add(g, &parents[i]->step.dependents, o);
 
-        const bool is_released_first = o->step.action == UNDO_UPDATE && undo_is_due(k->plan, o) && !o->step.is_lost &&
+        const bool is_released_first = o->step.action == UNDO_UPDATE && undo_is_due(p, o) && !o->step.is_lost &&
                                        object_owners(o->step.target) == NULL;
         for (struct json_iterator i = json_iterate(object_owners(o->live)); !is_released_first && json_next(&i);)
-            add_dependent(g, undo_graph_live_owner(g, i.value), o);
+            if (undo_graph_live_owner(g, i.value) != NULL)
+                undo_list_add(g, &undo_graph_live_owner(g, i.value)->step.dependents, o);
     }
 }
 
@@ -159,10 +143,10 @@ static bool is_written_by_undo(const struct undo_object *o)
     return false;
 }
 
-static void check_earlier_undo(struct checking *k, struct undo_object *o, const struct undo_object *taken)
+static void check_earlier_undo(struct undo_plan *p, struct undo_object *o, const struct undo_object *taken)
 {
-    if (undo_scope_is_by_time(&k->plan->scope) && is_written_by_undo(taken))
-        hold_for(k, o, HOLD_REFUSED, "this would delete what an earlier undo wrote:", taken);
+    if (undo_scope_is_by_time(&p->scope) && is_written_by_undo(taken))
+        undo_hold_for(p, o, HOLD_REFUSED, "this would delete what an earlier undo wrote:", taken);
 }
 
 /* `o` is the step that deletes `taken`, which may be its own object. */
@@ -181,38 +165,37 @@ static bool is_consented(const struct undo_plan *p, const struct undo_object *o,
            (taken->step.creation != NULL || !object_is_older_than(taken->live, o->step.first->time_ms));
 }
 
-static void check_consent(struct checking *k, struct undo_object *o, const struct undo_object *taken)
+static void check_consent(struct undo_plan *p, struct undo_object *o, const struct undo_object *taken)
 {
-    if (o->step.unconsented != NULL || !holds_data(taken) || is_consented(k->plan, o, taken))
-        return;
-
-    o->step.unconsented = taken;
-    k->has_held = true;
+    if (o->step.unconsented == NULL && holds_data(taken) && !is_consented(p, o, taken))
+        o->step.unconsented = taken;
 }
 
 /* The step of `o` deletes the claim. Consent to that does not cover a volume that is retained, or that was. */
-static void check_policy(struct checking *k, struct undo_object *o, const struct undo_object *claim)
+static void check_policy(struct undo_plan *p, struct undo_object *o, const struct undo_object *claim)
 {
-    struct undo_object *volume = undo_graph_volume(k->graph, claim->live);
+    struct undo_object *volume = undo_graph_volume(p->graph, claim->live);
     if (undo_saves_volume(volume))
-        hold_for(k, o, MIN(volume->step.hold, (enum undo_hold)HOLD_DEPENDENT), "this would also delete", volume);
+        undo_hold_for(p, o, UNDO_PASSED_HOLD(volume), "this would also delete", volume);
     if (undo_exposes_volume(volume))
-        hold_for(k, volume, HOLD_DEPENDENT, "its former policy would delete its data, because its claim goes with", o);
+        undo_hold_for(p, volume, HOLD_DEPENDENT, "its former policy would delete its data, because its claim goes with",
+                      o);
 }
 
-static void check_taken(struct checking *k, struct undo_object *o, const struct undo_object *taken)
+static void check_taken(struct undo_plan *p, struct undo_object *o, struct undo_object *taken)
 {
-    check_earlier_undo(k, o, taken);
-    check_consent(k, o, taken);
+    taken->step.is_early = true;
+    check_earlier_undo(p, o, taken);
+    check_consent(p, o, taken);
     if (undo_is(taken, CLAIMS))
-        check_policy(k, o, taken);
-    if (taken->step.drops_guard && taken->step.hold >= HOLD_DEPENDENT)
-        hold_for(k, o, HOLD_DEPENDENT, "this would also delete", taken);
+        check_policy(p, o, taken);
+    if (taken->step.routing > ROUTING_CREATES && taken->step.hold >= HOLD_DEPENDENT)
+        undo_hold_for(p, o, HOLD_DEPENDENT, "this would also delete", taken);
 
-    if (o->step.action == UNDO_DELETE && !may_go(k->graph, taken))
-        hold_for(k, o, HOLD_CONFLICT, "this would also delete", taken);
+    if (o->step.action == UNDO_DELETE && !may_go(p->graph, taken))
+        undo_hold_for(p, o, HOLD_CONFLICT, "this would also delete", taken);
     if (o->step.action == UNDO_UPDATE && object_is_older_than(taken->live, o->step.first->time_ms))
-        hold_for(k, o, HOLD_CONFLICT, "this would delete the older", taken);
+        undo_hold_for(p, o, HOLD_CONFLICT, "this would delete the older", taken);
 }
 
 /* Provisioners name a volume after its claim's UID. */
@@ -225,25 +208,25 @@ static bool has_older_volume(const struct undo_graph *g, const struct undo_objec
     return !slice_has_suffix(name, object_uid(claim->live));
 }
 
-static void check_claim_deletion(struct checking *k, struct undo_object *claim)
+static void check_claim_deletion(struct undo_plan *p, struct undo_object *claim)
 {
-    const struct undo_object *pod = find_user(k->graph, claim);
-    if (has_older_volume(k->graph, claim))
-        k->has_held |= undo_hold(claim, HOLD_CONFLICT, "its volume may hold older data");
+    const struct undo_object *pod = find_user(p->graph, claim);
+    if (has_older_volume(p->graph, claim))
+        undo_hold(claim, HOLD_CONFLICT, "its volume may hold older data");
     if (pod != NULL)
-        hold_for(k, claim, HOLD_CONFLICT, "it is used by", pod);
-    check_policy(k, claim, claim);
+        undo_hold_for(p, claim, HOLD_CONFLICT, "it is used by", pod);
+    check_policy(p, claim, claim);
 }
 
-static void check_volume_deletion(struct checking *k, struct undo_object *volume)
+static void check_volume_deletion(struct undo_plan *p, struct undo_object *volume)
 {
-    const struct undo_object *claim = undo_graph_live_owner(k->graph, json_at(volume->live, "spec.claimRef"));
+    const struct undo_object *claim = undo_graph_live_owner(p->graph, json_at(volume->live, "spec.claimRef"));
     if (!undo_is_present(claim))
         return;
 
-    check_earlier_undo(k, volume, claim);
+    check_earlier_undo(p, volume, claim);
     if (!is_plainly_deleted(claim) || claim->step.unconsented != NULL)
-        hold_for(k, volume, HOLD_CONFLICT, "it is bound to", claim);
+        undo_hold_for(p, volume, HOLD_CONFLICT, "it is bound to", claim);
 }
 
 /* Returns why the objects are unknown that a step deletes or needs, or NULL. */
@@ -283,100 +266,100 @@ static bool is_created_again(const struct undo_object *namespace, const struct u
 }
 
 /* An object that an undo has brought back will do, whatever else keeps its step from being taken. */
-static void require(struct checking *k, struct undo_object *o, const struct undo_object *needed)
+static void require(struct undo_plan *p, struct undo_object *o, const struct undo_object *needed)
 {
     if (needed == NULL || needed == o || !needed->step.is_lost || needed->step.hold == HOLD_NONE)
         return;
     if (needed->step.action == UNDO_UPDATE && is_written_by_undo(needed))
         return;
-    hold_for(k, o, MIN(needed->step.hold, (enum undo_hold)HOLD_DEPENDENT),
-             "it needs an object that is not restored:", needed);
+    undo_hold_for(p, o, UNDO_PASSED_HOLD(needed), "it needs an object that is not restored:", needed);
 }
 
 /* A StatefulSet would replace a missing claim with an empty one. A pod would keep a wrong one from going. */
-static void require_claims(struct checking *k, struct undo_object *o)
+static void require_claims(struct undo_plan *p, struct undo_object *o)
 {
-    for (size_t i = 0; i < k->plan->steps.count; i++) {
-        const struct undo_object *claim = k->plan->steps.items[i];
+    for (size_t i = 0; i < p->steps.count; i++) {
+        const struct undo_object *claim = p->steps.items[i];
         if (claim->step.hold != HOLD_NONE && undo_is(claim, CLAIMS) && strcmp(claim->namespace, o->namespace) == 0 &&
             workload_mounts(o->step.target, claim->name))
-            require(k, o, claim);
+            require(p, o, claim);
     }
 }
 
 /* A volume is reserved for its claim's name, so it counts as a part of that namespace. */
-static void check_write(struct checking *k, struct undo_object *o)
+static void check_write(struct undo_plan *p, struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
     const struct undo_object *tenant = s->claim != NULL ? s->claim : o;
-    const struct undo_object *namespace = undo_graph_namespace(k->graph, tenant);
+    const struct undo_object *namespace = undo_graph_namespace(p->graph, tenant);
     if (is_created_again(namespace, tenant))
-        hold_for(k, o, HOLD_CONFLICT, "it belongs to an earlier namespace than the present", namespace);
+        undo_hold_for(p, o, HOLD_CONFLICT, "it belongs to an earlier namespace than the present", namespace);
 
-    require(k, o, namespace);
-    require(k, o, undo_graph_service(k->graph, o));
-    require(k, o, undo_graph_crd(k->graph, o));
+    require(p, o, namespace);
+    require(p, o, undo_graph_service(p->graph, o));
+    require(p, o, undo_graph_crd(p->graph, o));
     for (struct json_iterator i = json_iterate(object_owners(s->target)); json_next(&i);)
-        require(k, o, undo_graph_owner(k->graph, i.value));
+        require(p, o, undo_graph_owner(p->graph, i.value));
 
     if (s->claim != NULL && s->claim->step.hold == HOLD_CONFLICT)
-        require(k, o, s->claim);
+        require(p, o, s->claim);
     if (undo_is(o, CLAIMS) && s->action == UNDO_REPLACE)
-        require(k, o, undo_graph_volume(k->graph, s->target));
+        require(p, o, undo_graph_volume(p->graph, s->target));
     if (undo_is(o, STATEFULSETS) || (undo_is(o, "pods") && s->is_lost))
-        require_claims(k, o);
+        require_claims(p, o);
 }
 
-static void check_step(struct checking *k, struct undo_object *o)
+static void check_step(struct undo_plan *p, struct undo_object *o)
 {
     const struct undo_step *s = &o->step;
-    find_takes(k->graph, o);
+    find_takes(p->graph, o);
     for (size_t i = 0; s->action != UNDO_REPLACE && i < s->takes.count; i++)
-        check_taken(k, o, s->takes.items[i]);
+        check_taken(p, o, s->takes.items[i]);
 
-    const char *unlisted = find_unlisted(k->graph, o);
+    const char *unlisted = find_unlisted(p->graph, o);
     if (unlisted != NULL)
-        k->has_held |= undo_hold(o, HOLD_CONFLICT,
-                                 UNDO_TEXT(k->plan, "the objects that go with it are unknown, because %s", unlisted));
+        undo_hold(o, HOLD_CONFLICT, UNDO_TEXT(p, "the objects that go with it are unknown, because %s", unlisted));
 
     if (s->action != UNDO_DELETE) {
-        check_write(k, o);
+        check_write(p, o);
         return;
     }
 
-    check_consent(k, o, o);
+    check_consent(p, o, o);
     if (undo_is(o, CLAIMS))
-        check_claim_deletion(k, o);
+        check_claim_deletion(p, o);
     if (undo_is(o, VOLUMES))
-        check_volume_deletion(k, o);
+        check_volume_deletion(p, o);
 }
 
-/* A held step may hold others, so each round reaches one more level. */
+static size_t sum_of_holds(const struct undo_graph *g)
+{
+    size_t sum = 0;
+    UNDO_EACH (o, g)
+        sum += (size_t)o->step.hold + (o->step.unconsented != NULL);
+    return sum;
+}
+
+/* A held step may hold others, so each round reaches one more level. Holds only grow. */
 void undo_check_relations(struct undo_plan *p)
 {
     p->has_failed = false;
-    for (struct checking k = {p, p->graph, true}; k.has_held;) {
-        k.has_held = false;
-        link_dependents(&k);
+    for (size_t before = SIZE_MAX, now; (now = sum_of_holds(p->graph)) != before; before = now) {
+        link_dependents(p);
 
         for (size_t i = 0; i < p->steps.count; i++) {
             struct undo_object *o = p->steps.items[i];
-            p->changes_guards |= o->step.adds_guard || o->step.drops_guard;
             if (o->step.action > UNDO_REPAIR && o->attempt.result == ATTEMPT_NONE)
-                check_step(&k, o);
+                check_step(p, o);
         }
-        k.has_held |= undo_check_guard_order(p);
-        while (undo_require_guards(p)) /* the backends depend on which rules are left */
-            k.has_held = true;
-        k.has_held |= undo_hold_backends(p);
+        undo_check_guards(p);
     }
 }
 
 /* A step that has failed may hold those of other resources, and an Ingress may hold other Ingresses. */
 bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const struct undo_object *previous)
 {
-    const bool is_independent =
-        previous != NULL && undo_is(o, previous->resource) && !(o->step.may_open && p->changes_guards);
+    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && o->step.routing == ROUTING_NONE;
     if (p->has_failed && !is_independent)
         undo_check_relations(p);
     return undo_is_due(p, o);

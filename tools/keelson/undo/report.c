@@ -6,7 +6,8 @@
 #include "common/kube/changes.h"
 #include "common/kube/fields.h"
 
-#define NAMES_MAX 5 /* rebuilt objects that are named for one resource */
+#define NAMES_MAX 5   /* rebuilt objects that are named for one resource */
+#define CHANGES_MAX 5 /* of one object */
 
 static const char *const hold_words[] = {[HOLD_CONFLICT] = "CONFLICT",
                                          [HOLD_DEPENDENT] = "CONFLICT",
@@ -18,7 +19,13 @@ static const char *consent_text(struct undo_plan *p, const struct undo_object *o
     return UNDO_TEXT(p, "deleting %s needs --delete-data", undo_title(p->graph, o->step.unconsented));
 }
 
-/* --- the plan --- */
+static void count_hold(const struct undo_plan *p, const struct undo_object *o, struct undo_tally *t)
+{
+    t->conflicts += o->step.hold == HOLD_CONFLICT && !p->overwrites;
+    t->unconsented += o->step.unconsented != NULL;
+}
+
+/* --- changes of fields --- */
 
 static void hide_side(struct json_doc *d, struct json *map, const struct json *other, const char *changed)
 {
@@ -27,36 +34,54 @@ static void hide_side(struct json_doc *d, struct json *map, const struct json *o
                        json_new_str(d, json_same(i.value, json_get_slice(other, i.key)) ? "***" : changed));
 }
 
-/* As in kubectl diff, a Secret shows only which of its values change. Tools keep copies of them in annotations. */
-static void hide_values(struct json_doc *d, struct json *now, struct json *target)
+/* Returns whether the versions differ. As in kubectl diff, a Secret shows only which of its values change. Tools keep
+ * copies of them in annotations. */
+static bool print_changes(const struct undo_object *o, const struct json *from, const struct json *to, bool is_undo,
+                          struct buf *out)
 {
     static const char *const paths[] = {"data", "metadata.annotations"};
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
-        const struct json *plain = json_copy(d, json_at(now, paths[i]));
-        hide_side(d, json_at(now, paths[i]), json_at(target, paths[i]), "*** (now)");
-        hide_side(d, json_at(target, paths[i]), plain, "*** (before)");
+    struct json_doc *d = json_doc_new();
+    struct json *old = object_comparable(d, from), *new = object_comparable(d, to);
+    for (size_t i = 0; undo_is(o, "secrets") && i < ARRAY_LEN(paths); i++) {
+        const struct json *plain = json_copy(d, json_at(old, paths[i]));
+        hide_side(d, json_at(old, paths[i]), json_at(new, paths[i]), is_undo ? "*** (now)" : "*** (before)");
+        hide_side(d, json_at(new, paths[i]), plain, is_undo ? "*** (before)" : "*** (after)");
+    }
+
+    struct buf texts[2] = {0};
+    const bool differ = old != NULL && new != NULL && !json_equal(old, new);
+    if (differ) {
+        json_print(old, &texts[0]);
+        json_print(new, &texts[1]);
+        (void)changes_print(out, buf_slice(&texts[0]), buf_slice(&texts[1]), false);
+    }
+
+    buf_release(&texts[0]);
+    buf_release(&texts[1]);
+    json_doc_free(d);
+    return differ;
+}
+
+void undo_print_history(struct undo_graph *g, const struct undo_object *o, const struct undo_change *chosen,
+                        struct buf *out)
+{
+    UNDO_EACH_CHANGE (c, o) {
+        if (chosen - c >= CHANGES_MAX || c - chosen >= CHANGES_MAX || (c->event == EVENT_GONE && c != chosen))
+            continue;
+
+        buf_printf(out, "%c %s\n", c == chosen ? '*' : ' ', undo_describe(g, c, NULL));
+        if (c->event == EVENT_CHANGED)
+            print_changes(o, c->previous, c->object, false, out);
     }
 }
 
-static void print_fields(const struct undo_object *o, struct buf *out)
+/* --- the plan --- */
+
+static void print_fields(struct undo_graph *g, const struct undo_object *o, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
-    const struct json *live = o->step.action == UNDO_REPLACE ? object_reborn(d, o->resource, o->live) : o->live;
-    struct json *now = object_comparable(d, live), *target = object_comparable(d, o->step.target);
-    if (undo_is(o, "secrets"))
-        hide_values(d, now, target);
-
-    struct buf from = {0}, to = {0};
-    json_print(now, &from);
-    json_print(target, &to);
-    if (!json_equal(now, target))
-        (void)changes_print(out, buf_slice(&from), buf_slice(&to), false);
-    else if (o->step.action == UNDO_UPDATE && o->step.interim == NULL)
+    const struct json *live = o->step.action == UNDO_REPLACE ? object_reborn(g->doc, o->resource, o->live) : o->live;
+    if (!print_changes(o, live, o->step.target, true, out) && o->step.action == UNDO_UPDATE && o->step.interim == NULL)
         buf_append_str(out, "    it gets its owner's new UID\n");
-
-    buf_release(&from);
-    buf_release(&to);
-    json_doc_free(d);
 }
 
 static void print_takes(struct undo_plan *p, const struct undo_list *takes, struct buf *out)
@@ -74,11 +99,6 @@ static void print_takes(struct undo_plan *p, const struct undo_list *takes, stru
     }
 }
 
-static bool names_owner(const struct json *version, const struct undo_object *owner)
-{
-    return json_find(object_owners(version), "uid", object_uid(owner->live)) != NULL;
-}
-
 /* Workloads adopt their own objects again, and a step gives its object the new UID. */
 static void print_orphans(struct undo_plan *p, const struct undo_object *owner, struct buf *out)
 {
@@ -86,11 +106,21 @@ static void print_orphans(struct undo_plan *p, const struct undo_object *owner, 
         const struct undo_object *o = owner->step.dependents.items[i];
         const bool is_adopted =
             object_role(o->resource, o->live) != ROLE_ORDINARY && !resource_is_custom(owner->resource);
-        if (is_adopted || undo_graph_statefulset(p->graph, o) == owner || o->step.action > UNDO_REPAIR)
-            continue;
-        if (names_owner(o->live, owner))
+        if (!is_adopted && undo_graph_statefulset(p->graph, o) != owner && o->step.action <= UNDO_REPAIR &&
+            json_find(object_owners(o->live), "uid", object_uid(owner->live)) != NULL)
             buf_printf(out, "    also orphans %s\n", undo_title(p->graph, o));
     }
+}
+
+/* The deletions that followed from a change have no author of their own. */
+static void print_authors(struct undo_plan *p, const struct undo_object *o, struct buf *out)
+{
+    size_t count = 0;
+    for (const struct undo_change *c = o->step.first; c != NULL && c < o->changes + o->count; c++)
+        if (c->cause == c->revision && (++count <= CHANGES_MAX || p->names_all))
+            buf_printf(out, "    %s\n", undo_describe(p->graph, c, NULL));
+    if (count > CHANGES_MAX && !p->names_all)
+        buf_printf(out, "    and %zu more changes, which --dry-run names\n", count - CHANGES_MAX);
 }
 
 static void print_step(struct undo_plan *p, const struct undo_object *o, struct buf *out)
@@ -102,8 +132,9 @@ static void print_step(struct undo_plan *p, const struct undo_object *o, struct 
         return;
 
     buf_printf(out, "%s %s\n", marks[s->action], undo_title(p->graph, o));
+    print_authors(p, o, out);
     if (s->action == UNDO_UPDATE || s->action == UNDO_REPLACE)
-        print_fields(o, out);
+        print_fields(p->graph, o, out);
     if (s->action == UNDO_REPAIR)
         buf_append_str(out, "    its field managers are restored\n");
     if (s->note != NULL)
@@ -153,8 +184,8 @@ struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out)
         print_step(p, o, out);
 
         t.due += undo_is_due(p, o);
-        t.conflicts += o->step.hold == HOLD_CONFLICT && !p->overwrites;
-        t.refusals += o->step.hold == HOLD_REFUSED;
+        count_hold(p, o, &t);
+        t.refusals += o->step.hold == HOLD_REFUSED && !o->step.has_later_value;
         t.failures += o->step.hold == HOLD_BLOCKED;
         t.differences += undo_is_held(p, o) || o->step.shortfall != NULL;
     }
@@ -176,6 +207,8 @@ const char *undo_find_pending(struct undo_plan *p, const struct undo_object *o)
     if (s->wanted == NULL)
         return object_is_terminating(o->live) && !s->is_left_out ? "it is still being deleted" : NULL;
 
+    if (undo_has_reverted_template(o) && !workload_is_observed(o->live))
+        return "its controller has not seen its template";
     if (undo_is(o, CLAIMS) && is_bound(s->original) && !is_bound(o->live))
         return UNDO_TEXT(p, "it is not bound to its volume %.*s",
                          SLICE_ARGS(json_string_at(s->wanted, "spec.volumeName")));
@@ -225,7 +258,8 @@ struct undo_tally undo_print_differences(struct undo_plan *p, struct buf *out)
 
         buf_printf(out, "%s: %s: %s\n", d.word, undo_title(p->graph, o), d.reason);
         if (o->attempt.result == ATTEMPT_WRITTEN && o->step.action == UNDO_UPDATE)
-            print_fields(o, out);
+            print_fields(p->graph, o, out);
+        count_hold(p, o, &t);
         t.differences++;
         t.failures += d.is_failure;
     }

@@ -46,6 +46,29 @@ void undo_forget_discovery(struct undo_session *s)
     s->discovery = (struct discovery){.api = s->api, .d = s->graph.doc, .responses = json_new_object(s->graph.doc)};
 }
 
+void undo_session_init(struct undo_session *s, struct api *api, const struct undo_options *o)
+{
+    *s = (struct undo_session){.options = o, .api = api};
+    undo_graph_init(&s->graph);
+    undo_forget_discovery(s);
+    s->plan = (struct undo_plan){.graph = &s->graph,
+                                 .now_ms = clock_wall_ms(api_clock(api)),
+                                 .overwrites = o->force,
+                                 .deletes_data = o->delete_data,
+                                 .names_all = o->dry_run};
+}
+
+void undo_session_release(struct undo_session *s)
+{
+    undo_graph_release(&s->graph);
+    buf_release(&s->places);
+    buf_release(&s->gaps);
+    buf_release(&s->left);
+    buf_release(&s->remedies);
+    buf_release(&s->sequels);
+    map_release(&s->forbidden);
+}
+
 /* --- requests --- */
 
 static int send_once(struct undo_session *s, struct undo_request *r, struct json_doc *d)
@@ -126,4 +149,12 @@ int undo_get(struct undo_session *s, struct undo_object *o, struct err *reterr)
     o->is_whole |= o->unavailable == NULL;
     json_doc_free(d);
     return status < 0 ? err_set(reterr, status, "%s", r.why.message) : 0;
+}
+
+void undo_peek(struct undo_session *s, struct undo_object *o)
+{
+    struct undo_request r = {.method = "GET"};
+    const int status = undo_send_for(s, o, &r, s->graph.doc);
+    o->live = status == 200 ? r.response : NULL;
+    o->unavailable = status == 200 || status == 404 ? NULL : "it cannot be read";
 }

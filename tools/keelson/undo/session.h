@@ -18,18 +18,26 @@ struct undo_session {
     struct undo_mistake mistake;
     struct undo_plan plan;
 
-    struct buf places; /* selects the changes in the graph */
-    int64_t position;  /* the last revision that they were read for */
-    unsigned round;    /* counts the reads of the live objects */
-    struct buf gaps;   /* a line for each thing that may hide a part of the mistake */
-    bool is_limited;   /* the caller may not list some resource in the scope or in those places */
-    bool lacks_states; /* an API server of an earlier release has responded */
-    bool lacks_hidden; /* likewise, to a question about dependents that the caller may not list */
+    struct buf places;  /* selects the changes in the graph */
+    int64_t position;   /* the last revision that they were read for */
+    unsigned round;     /* counts the reads of the live objects */
+    struct err failure; /* the first of that round */
+    struct buf gaps;    /* a line for each thing that may hide a part of the mistake */
+    bool is_limited;    /* the caller may not list some resource in the scope or in those places */
+    bool lacks_states;  /* an API server of an earlier release has responded */
+    bool lacks_hidden;  /* likewise, to a question about dependents that the caller may not list */
 
     struct map forbidden; /* "RESOURCE/NAMESPACE" of each list that was refused; no namespace stands for all */
+
+    struct buf left; /* a line for each object that belongs to the mistake, but not to the plan */
+    size_t left_count;
+    struct buf remedies, sequels; /* the commands that must precede the next run, and those that follow it */
 };
 
 /* --- requests.c --- */
+
+void undo_session_init(struct undo_session *s, struct api *api, const struct undo_options *o);
+void undo_session_release(struct undo_session *s);
 
 struct undo_request {
     const char *method, *path;
@@ -49,6 +57,8 @@ int undo_send_for(struct undo_session *s, const struct undo_object *o, struct un
 
 /* Sets the object's `live`, or its `unavailable` after a refusal. An error means that there was no response. */
 int undo_get(struct undo_session *s, struct undo_object *o, struct err *reterr);
+/* The same for an object that is not a part of the graph. Any failure sets `unavailable`. */
+void undo_peek(struct undo_session *s, struct undo_object *o);
 
 uint64_t undo_deadline(const struct undo_session *s);          /* --wait from now */
 bool undo_pause(struct undo_session *s, uint64_t deadline_ms); /* false: there is no time for another attempt */
@@ -102,6 +112,14 @@ int undo_check_access(struct undo_session *s, struct err *reterr);
 int undo_find_hidden_contents(struct undo_session *s, struct err *reterr);
 /* Refuses a plan that deletes an object whose predecessor in an earlier namespace would be hidden from the caller. */
 int undo_check_hidden_past(struct undo_session *s, struct err *reterr);
+
+/* --- left.c --- */
+
+const char *undo_command(struct undo_session *s, struct undo_scope scope); /* it selects the same changes at any time */
+/* These add to `left`, `remedies` and `sequels`: after the plan, and after the controllers have seen the writes. */
+int undo_find_related(struct undo_session *s, struct err *reterr);
+int undo_find_stale_pods(struct undo_session *s, struct err *reterr);
+void undo_print_commands(struct undo_session *s, struct undo_tally t);
 
 /* --- write.c --- */
 

@@ -10,24 +10,12 @@
 
 #include "common/env/clock.h"
 #include "common/process/moment.h"
-#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/undo/session.h"
 
 #define AGE_WITHOUT_UNIT_MAX 86400 /* a larger number is taken for a revision */
 
 /* --- the scope --- */
-
-static int check_revision(struct undo_session *s, const char *flag, int64_t revision, struct err *reterr)
-{
-    int64_t current;
-    const int rv = undo_current_revision(s, &current, reterr);
-    if (rv != 0 || revision <= current)
-        return rv;
-    return err_set(reterr, ERR_BAD_REQUEST,
-                   "--%s %" PRId64 " is beyond the store's revision %" PRId64 ". For a Unix time, write @%" PRId64,
-                   flag, revision, current, revision);
-}
 
 static int parse_moment(struct undo_session *s, const char *flag, const char *text, struct moment *ret,
                         struct err *reterr)
@@ -43,7 +31,14 @@ static int parse_moment(struct undo_session *s, const char *flag, const char *te
         return 0;
     }
     undo_say(s, "--%s %s is a revision, not a time", flag, text);
-    return check_revision(s, flag, ret->revision, reterr);
+
+    int64_t current;
+    const int rv = undo_current_revision(s, &current, reterr);
+    if (rv != 0 || ret->revision <= current)
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "--%s %" PRId64 " is beyond the store's revision %" PRId64 ". For a Unix time, write @%" PRId64,
+                   flag, ret->revision, current, ret->revision);
 }
 
 static int parse_span(struct undo_session *s, struct undo_scope *scope, struct err *reterr)
@@ -117,27 +112,20 @@ static int parse_scope(struct undo_session *s, struct err *reterr)
 
 /* --- the plan --- */
 
-/* Releases `text`. */
-static void say_lines(const struct undo_session *s, struct buf *text)
-{
-    if (text->size > 0)
-        undo_say(s, "%.*s", (int)text->size - 1, text->data);
-    buf_release(text);
-}
-
-static struct undo_tally print(struct undo_session *s,
-                               struct undo_tally (*printer)(struct undo_plan *p, struct buf *out))
+/* What is left is printed before a question, and with the result. */
+static struct undo_tally print(struct undo_session *s, bool is_result)
 {
     struct buf text = {0};
-    const struct undo_tally t = printer(&s->plan, &text);
-    say_lines(s, &text);
-    return t;
-}
-
-static void print_unchecked(const struct undo_session *s)
-{
-    if (s->lacks_hidden)
+    struct undo_tally t = is_result ? undo_print_differences(&s->plan, &text) : undo_print_plan(&s->plan, &text);
+    t.differences += s->left_count;
+    if (is_result || !s->options->yes || s->options->dry_run)
+        buf_append_slice(&text, buf_slice(&s->left));
+    if (text.size > 0)
+        undo_say(s, "%.*s", (int)text.size - 1, text.data);
+    if (s->lacks_hidden && (is_result || s->options->dry_run))
         undo_say(s, "not checked: dependents that you may not list, because the API server is of an earlier release");
+    buf_release(&text);
+    return t;
 }
 
 static void print_advice(const struct undo_session *s, struct undo_tally t)
@@ -228,10 +216,8 @@ static void print_way_back(struct undo_session *s, int64_t before)
     if (user.size == 0 || undo_current_revision(s, &after, &r.why) != 0)
         return;
 
-    struct buf quoted = {0};
-    unfinished_append(&quoted, user.data);
-    undo_say(s, "to undo this: keelson undo --user%s --since %" PRId64 " --until %" PRId64, quoted.data, before, after);
-    buf_release(&quoted);
+    const struct undo_scope own = {"", "", "", user.data, .after = before, .until = after, .until_ms = INT64_MAX};
+    undo_say(s, "to undo this: %s", undo_command(s, own));
 }
 
 static int plan_again(struct undo_session *s, struct err *reterr)
@@ -282,26 +268,20 @@ static int write_plan(struct undo_session *s, size_t due, bool is_open_ended, st
     return rv == 0 ? 0 : err_wrap(reterr, rv, "the result is not verified, so run this again");
 }
 
-static int exit_code(const struct undo_session *s, struct undo_tally t)
+/* Returns the exit code. */
+static int conclude(struct undo_session *s, struct undo_tally t)
 {
+    undo_print_commands(s, t);
     if (t.failures > 0 || s->gaps.size > 0)
         return 1;
     return t.differences > 0 ? UNDO_EXIT_DIFFERENCES : 0;
 }
 
-/* An age would select another span in the next run. */
-static void print_how_to_continue(const struct undo_session *s)
-{
-    char since[TIME_TEXT_MAX];
-    time_format(s->plan.scope.since_ms * 1000, 3, since);
-    if (s->plan.scope.age_ms > 0)
-        undo_say(s, "when you run this again, use --since %s", since);
-}
-
 static void print_success(const struct undo_session *s, bool has_written)
 {
     if (has_written)
-        undo_say(s, "verified: the objects%s are as before", s->is_limited ? " that you may list" : "");
+        undo_say(s, "verified: the objects%s are as before revision %" PRId64,
+                 s->is_limited ? " that you may list" : "", s->mistake.first_revision);
     else
         undo_say(s, "nothing to undo%s", s->is_limited ? " among the objects that you may list" : "");
 }
@@ -309,19 +289,20 @@ static void print_success(const struct undo_session *s, bool has_written)
 /* Returns the exit code, or an error. So does the next function. */
 static int verify(struct undo_session *s, bool has_written, struct err *reterr)
 {
-    const int rv = await_controllers(s, reterr);
+    int rv = await_controllers(s, reterr);
+    if (rv == 0)
+        rv = undo_find_stale_pods(s, reterr);
     if (rv != 0)
         return err_wrap(reterr, rv, "the result is not verified, so run this again");
 
-    print_unchecked(s);
-    const struct undo_tally t = print(s, undo_print_differences);
+    const struct undo_tally t = print(s, true);
     if (has_written && s->gaps.size > 0)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
     else if (t.differences > 0)
         undo_say(s, "objects that are not as before: %zu", t.differences);
     else
         print_success(s, has_written);
-    return exit_code(s, t);
+    return conclude(s, t);
 }
 
 static int run(struct undo_session *s, struct err *reterr)
@@ -338,16 +319,17 @@ static int run(struct undo_session *s, struct err *reterr)
     rv = s->is_interrupted ? err_set(reterr, ERR_CANCELED, "interrupted") : undo_check_replacements(s, reterr);
     if (rv == 0 && s->options->revision == 0)
         rv = undo_check_hidden_past(s, reterr);
+    if (rv == 0)
+        rv = undo_find_related(s, reterr);
     if (rv != 0)
         return rv;
 
-    const struct undo_tally t = print(s, undo_print_plan);
+    const struct undo_tally t = print(s, false);
     print_advice(s, t);
     if (s->options->dry_run) {
-        print_unchecked(s);
         if (t.due + t.differences == 0)
             print_success(s, false);
-        return exit_code(s, t);
+        return conclude(s, t);
     }
 
     rv = t.due > 0 ? write_plan(s, t.due, is_open_ended, reterr) : 0;
@@ -356,26 +338,17 @@ static int run(struct undo_session *s, struct err *reterr)
 
 int undo_run(struct api *api, const struct undo_options *o)
 {
-    struct undo_session s = {.options = o, .api = api};
-    undo_graph_init(&s.graph);
-    undo_forget_discovery(&s);
-    s.plan = (struct undo_plan){.graph = &s.graph,
-                                .now_ms = clock_wall_ms(api_clock(api)),
-                                .overwrites = o->force,
-                                .deletes_data = o->delete_data,
-                                .names_all = o->dry_run};
+    struct undo_session s;
+    undo_session_init(&s, api, o);
 
     struct err err;
     const int result = run(&s, &err);
-    if (result != 0 && s.places.size > 0)
-        print_how_to_continue(&s);
+    if (result < 0 && s.plan.scope.age_ms > 0 && s.places.size > 0)
+        undo_say(&s, "the same span again: %s", undo_command(&s, s.plan.scope));
     (void)fflush(o->out);
     if (result < 0)
         (void)fprintf(o->errors, "keelson: %s\n", err.message);
 
-    undo_graph_release(&s.graph);
-    buf_release(&s.places);
-    buf_release(&s.gaps);
-    map_release(&s.forbidden);
+    undo_session_release(&s);
     return result < 0 ? 1 : result;
 }

@@ -14,7 +14,8 @@ struct undo_options {
     const char *kind, *name;                      /* NULL: no object is named */
     const char *namespace, *user, *since, *until; /* each may be NULL */
     const char *default_namespace, *server;
-    int64_t revision; /* 0: none */
+    const char *kubeconfig, *context, *directory; /* as given, for the commands that it prints; each may be NULL */
+    int64_t revision;                             /* 0: none */
     unsigned wait_ms;
     bool yes, dry_run, force, delete_data;
     FILE *in, *out, *errors;

@@ -8,8 +8,10 @@
 #include "tools/keelson/undo/session.h"
 
 #include "common/kube/fields.h"
+#include "tools/keelson/settings/settings.h"
 
 #define RACES_MAX 10
+#define IRREPLACEABLE NAMESPACES " " CRDS " " VOLUMES
 #define OVERTAKEN 1 /* instead of an HTTP status: the object is no longer as the plan saw it */
 
 struct writing {
@@ -151,10 +153,17 @@ static bool refuses_field(const struct writing *w, const char *field)
 }
 
 /* The plan knows only the Services that the caller may list. The verification names a lost address. */
-static bool gives_way(const struct writing *w, struct json *service)
+static bool gives_way(const struct writing *w, struct json *spec)
 {
-    return (refuses_field(w, "clusterIP") && service_drop_addresses(service)) ||
-           (refuses_field(w, "nodePort") && service_drop_node_ports(service));
+    const struct json *asked = json_copy(w->d, spec);
+    if (refuses_field(w, "clusterIP") && !slice_is(json_string_at(spec, "clusterIP"), "None"))
+        object_remove(spec, "clusterIP clusterIPs");
+    if (refuses_field(w, "nodePort")) {
+        object_remove(spec, "healthCheckNodePort");
+        for (struct json_iterator i = json_iterate(json_get(spec, "ports")); json_next(&i);)
+            object_remove(i.value, "nodePort");
+    }
+    return !json_same(asked, spec);
 }
 
 static int create(struct writing *w, struct undo_object *o)
@@ -171,7 +180,7 @@ static int create(struct writing *w, struct undo_object *o)
     int status;
     do
         status = request(w, o, (struct undo_request){.method = "POST", .body = body});
-    while (status == 422 && undo_is(o, "services") && gives_way(w, body));
+    while (status == 422 && undo_is(o, "services") && gives_way(w, json_get(body, "spec")));
     return status;
 }
 
@@ -347,8 +356,7 @@ static bool has_settled(const struct undo_object *o)
 {
     if (undo_is(o, VOLUMES))
         return !volume_is_released(o->live);
-    return undo_has_original_status(o) && json_int_at(o->live, "status.observedGeneration", INT64_MAX) >=
-                                              json_int_at(o->live, "metadata.generation", 0);
+    return undo_has_original_status(o) && workload_is_observed(o->live);
 }
 
 /* After the deadline a Service's interim state ends too, and the verification names the difference. */
@@ -472,18 +480,6 @@ size_t undo_write(struct undo_session *s)
 
 /* --- dry runs --- */
 
-static bool can_be_replaced(const struct undo_object *o)
-{
-    return o->step.is_lost && !undo_is(o, NAMESPACES) && !undo_is(o, CRDS) && !undo_is(o, VOLUMES);
-}
-
-static bool is_missing(const struct undo_object *parent)
-{
-    return parent != NULL && parent->step.action == UNDO_CREATE;
-}
-
-static bool is_refusal(int status) { return status == 400 || status == 403 || status == 422; }
-
 /* Nothing is deleted for an object that would then be refused. A quota still counts the present one. */
 static int try_replacement(struct writing *w, struct undo_object *o)
 {
@@ -504,14 +500,14 @@ static void try_step(struct writing *w, struct undo_object *o, bool is_certain)
     }
 
     const int status = o->step.action == UNDO_CREATE ? create(w, o) : take_step(w, o);
-    if (!is_refusal(status))
+    if (status != 400 && status != 403 && status != 422)
         return;
 
     const char *doubt = UNDO_TEXT(&w->s->plan, "it is refused unless an earlier step helps: %s", w->last.why.message);
     if (is_certain) {
         (void)succeeds(w, o, status);
-    } else if (o->step.adds_guard) { /* its failure would hold the namespace after the deletions */
-        o->doubt = doubt;
+    } else if (o->step.routing > ROUTING_OPEN && o->step.routing < ROUTING_LOOSENS) {
+        o->doubt = doubt; /* it would fail after the deletions */
         undo_hold(o, HOLD_CONFLICT, doubt);
     } else if (o->step.note == NULL) {
         o->step.note = doubt;
@@ -524,14 +520,15 @@ void undo_rehearse(struct undo_session *s)
     struct undo_plan *p = &s->plan;
     undo_plan_make(p);
     UNDO_EACH (o, w.g)
-        if (o->step.action == UNDO_UPDATE && can_be_replaced(o))
+        if (o->step.action == UNDO_UPDATE && o->step.is_lost && !list_has(IRREPLACEABLE, slice_str(o->resource)))
             o->is_immutable = update(&w, o, first_body(&w, o)) == 422 && !refuses_field(&w, "metadata.uid");
     undo_plan_make(p);
 
     bool is_certain = true;
     for (size_t i = 0; i < p->steps.count; i++) {
         struct undo_object *o = p->steps.items[i];
-        if (!undo_is_due(p, o) || is_missing(undo_graph_namespace(w.g, o)) || is_missing(undo_graph_crd(w.g, o)))
+        if (!undo_is_due(p, o) || undo_action_of(undo_graph_namespace(w.g, o)) == UNDO_CREATE ||
+            undo_action_of(undo_graph_crd(w.g, o)) == UNDO_CREATE)
             continue;
 
         try_step(&w, o, is_certain);

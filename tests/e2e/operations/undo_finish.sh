@@ -1,0 +1,243 @@
+#!/usr/bin/env bash
+# keelson undo shows who has changed what, names the related changes that it leaves, and prints the commands that
+# finish the job. Those commands are run. Operators are played by kubectl. Needs root.
+#   SCENARIOS="earlier_change stuck_pod …" selects the scenarios
+. tests/e2e/lib/lib.sh
+hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+. tests/e2e/lib/undo.bash
+keelson() { undoes "${@:2}"; }
+finishes() { # the number of commands in `out`, their label
+    local command commands
+    refuse "the result" '^verified' "$out"
+    mapfile -t commands < <(sed -n "s/^to ${2:-finish}: //p" <<<"$out")
+    [ "${#commands[@]}" = "$1" ] || fail "wanted $1 commands: $out"
+    for command in "${commands[@]}"; do eval "$command" || fail "$command"; done
+}
+merge() { as "$1" patch "${@:3}" --type merge -p "$2"; } # user, patch, object
+crd() {                                                  # plural, kind
+    must apply -f - <<END
+---
+{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: $1.example.com},
+ spec: {group: example.com, scope: Namespaced, names: {plural: $1, kind: $2}, versions: [{name: v1, served: true,
+  storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}
+END
+    must wait --for=condition=Established "crd/$1.example.com"
+}
+
+earlier_change() {
+    local earlier
+    must create deployment web --image keelson/demo:1 --replicas 0
+    as ann set image deployment/web demo=keelson/demo:bad
+    as bob set env deployment/web COLOR=red
+    undoes deployment/web --dry-run
+    expect "the earlier change" '^  changed by "ann" at 20.*Z \(revision [0-9]+\)$' "$out"
+    expect "its field" 'containers\[0\].image: "keelson/demo:1" → "keelson/demo:bad"$' "$out"
+    expect "the chosen change" '^\* changed by "bob" ' "$out"
+
+    earlier=$(sed -n 's/^for the change before it: //p' <<<"$out")
+    eval "$earlier"
+    expect "the author" '^    changed by "ann" at 20.*Z \(revision [0-9]+\)$' "$out"
+    has 'keelson/demo:1 red' '..containers[0].image} {..env[0].value' deployment web
+}
+conflict() {
+    local began
+    began=$(now)
+    as cat create configmap edited --from-literal a=1
+    merge bob '{"data": {"a": "2"}}' configmap edited
+    fails_with 3 'CONFLICT: it was changed again by "bob"' --user cat --since "$began" --yes
+    finishes 1 override
+    is_gone configmap edited || fail "the command has no effect: $out"
+}
+later_value() {
+    local began
+    must create configmap first
+    must create configmap newer --from-literal v=old
+    began=$(now)
+    as dan delete configmap first
+    merge bob '{"data": {"v": "bob"}}' configmap newer
+    merge dan '{"data": {"v": "dan"}}' configmap newer
+    fails_with 3 'REFUSED: its former value is newer than the mistake, set by "bob"' \
+        --user dan --since "$began" --yes --force
+    has dan .data.v configmap newer
+    undoes --user dan --since "$(sed -n 's/^REFUSED.*--since //p' <<<"$out")"
+    has bob .data.v configmap newer
+}
+stuck_pod() {
+    database stuck
+    must -n stuck set image statefulset/db c=keelson/demo:bad
+    until_output 60 "the broken pod" bad field '.spec.containers[0].image' -n stuck pod db-0
+    fails_with 3 '^LEFT: pods/db-0 -n stuck: it has the undone template' statefulset/db -n stuck --yes
+    finishes 1
+    has_rows stuck
+    undoes statefulset/db -n stuck
+}
+registered_node() {
+    local uid
+    must label node h1 disk=ssd
+    uid=$(field .metadata.uid node h1)
+    must delete node h1
+    succeeds 1 stop node
+    succeeds 1 start node
+    must wait --for=create node/h1 --timeout "$((60 * patience))s"
+    must wait --for=condition=Ready node/h1 --timeout "$((60 * patience))s"
+    until_output 30 "the Node has no taint" '^-$' field '.spec.taints}-{""' node h1
+    undoes node/h1
+    has ssd .metadata.labels.disk node h1
+    [ "$(field .metadata.uid node h1)" != "$uid" ] || fail "the Node was not deleted"
+}
+uninstall() { # name; sets `began`
+    must create namespace "$1"
+    must -n "$1" create serviceaccount "$1"
+    must create clusterrole "$1" --verb get --resource pods
+    must create clusterrolebinding "$1" --clusterrole "$1" --serviceaccount "$1:$1"
+    began=$(now)
+    as helm -n "$1" delete serviceaccount,clusterrole,clusterrolebinding "$1"
+}
+cluster_wide() {
+    local began
+    uninstall chart
+    as bob create clusterrole unrelated --verb get --resource pods
+    fails_with 3 '^LEFT: clusterroles.rbac.authorization.k8s.io/chart: deleted by "helm"' -n chart --since "$began" --yes
+    refuse "another user's object" unrelated "$out"
+    finishes 1
+    must -n chart get serviceaccount,clusterrole,clusterrolebinding chart
+    undoes -n chart --since "$began"
+
+    uninstall second
+    as helm create configmap elsewhere
+    fails_with 3 '^LEFT: clusterrolebindings' -n second --since "$began" --yes
+    finishes 2
+    must -n second get serviceaccount,clusterrole,clusterrolebinding second
+    stays configmap elsewhere
+
+    as helm -n second delete serviceaccount,clusterrole second
+    fails_with 3 '^LEFT: clusterroles.*/second' -n second --since "$began" --yes
+}
+# As in Argo CD, the status is no subresource, and the managed objects have no owner.
+application() { # name
+    crd applications Application
+    must create configmap "$1" --from-literal v=old
+    must create -f - <<<"---
+{apiVersion: example.com/v1, kind: Application, metadata: {name: $1, finalizers: [example.com/cascade]},
+ spec: {path: good}, status: {syncs: 0}}"
+}
+prune() { # user who asks for it, name
+    merge "$1" '{"operation": {"prune": true}}' application "$2"
+    as argo delete configmap "$2"
+    merge argo '{"operation": null, "status": {"syncs": 1}}' application "$2"
+}
+requested_sync() {
+    local began
+    application synced
+    began=$(now)
+    prune ann synced
+    undoes --user argo --since "$began" --force
+    has old .data.v configmap synced
+    has "" .operation application synced
+}
+wrong_path() {
+    application moved
+    merge ann '{"spec": {"path": "bad"}}' application moved
+    merge argo '{"operation": {"prune": true}, "status": {"syncs": 2}}' application moved
+    prune argo moved
+    fails_with 3 '^LEFT: configmaps/moved -n default: deleted by "argo"' application/moved --yes
+    finishes 1
+    has 'good ' '.spec.path} {.operation' application moved
+    has old .data.v configmap moved
+}
+finalizer() {
+    application cascade
+    as ann delete application cascade --wait=false
+    as argo delete configmap cascade
+    as argo -n kube-public create configmap unrelated
+    merge argo '{"metadata": {"finalizers": null}}' application cascade
+    as argo create configmap later
+    fails_with 3 '^LEFT: configmaps/cascade -n default: deleted by "argo"' application/cascade --yes
+    finishes 1
+    has old .data.v configmap cascade
+    stays configmap later
+    stays -n kube-public configmap unrelated
+    undoes application/cascade
+}
+# The policy has the rule of KEDA's webhook: no autoscaler without this owner may exist.
+refused_owner() {
+    local scaler='{"apiVersion": "example.com/v1", "kind": "Scaler", "metadata": {"name": "web"}}'
+    crd scalers Scaler
+    must create -f - <<<"$scaler"
+    must create -f - <<END
+---
+{apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: web, ownerReferences: [
+  {apiVersion: example.com/v1, kind: Scaler, name: web, uid: $(field .metadata.uid scaler web), controller: true}]},
+ spec: {maxReplicas: 7, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: absent}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: keda}, spec: {
+  paramKind: {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler}, validations: [{expression: "false"}],
+  matchConstraints: {resourceRules: [
+    {apiGroups: [example.com], apiVersions: [v1], operations: [CREATE], resources: [scalers]}]}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: keda},
+ spec: {policyName: keda, validationActions: [Deny], paramRef: {name: web, parameterNotFoundAction: Allow}}}
+END
+    until_output 30 "the policy refuses" keda try_create "$scaler"
+    must delete scaler web
+    until_true 30 "the garbage collector" is_gone hpa web
+
+    undoes scaler/web
+    has "7 $(field .metadata.uid scaler web)" '.spec.maxReplicas} {.metadata.ownerReferences[0].uid' hpa web
+}
+try_create() { kubectl create --dry-run=server -f - <<<"$1" 2>&1 || true; }
+used_volume() {
+    local volume
+    database used
+    volume=$(field .spec.volumeName -n used pvc data-db-0)
+    must delete pv "$volume" --wait=false
+    fails_with 1 'its deletion waits for persistentvolumeclaims/data-db-0' "pv/$volume" --yes
+    refuse "the undo" '^waiting' "$out"
+    finishes 2
+
+    stays pv "$volume"
+    until_output 30 "the claim is bound" Bound field .status.phase -n used pvc data-db-0
+    has 'Bound Delete' '.status.phase} {.spec.persistentVolumeReclaimPolicy' pv "$volume"
+    has "$first_pod" .metadata.uid -n used pod db-0
+    must -n used delete pod db-0
+    has_rows used
+}
+stuck_namespace() {
+    must create namespace held
+    must -n held create configmap kept --from-literal v=old
+    merge ann '{"metadata": {"finalizers": ["example.com/gone"]}}' -n held configmap kept
+    must delete namespace held --wait=false
+    until_output 30 "the teardown" . field .metadata.deletionTimestamp -n held configmap kept
+    fails_with 1 '^LEFT: configmaps/kept -n held: its deletion waits for the finalizer example.com/gone$' \
+        namespace/held --yes --wait 0s
+    finishes 2
+    has 'old example.com/gone' '.data.v} {.metadata.finalizers[0]' -n held configmap kept
+}
+is_archived() { # name of a ConfigMap
+    "$bin/rsctl" get -k cm "$1" --archive "$work/1/backups/archive" --backup-key "$work/1/backup.key" | grep "$1"
+}
+new_host() {
+    succeeds 1 snapshot save "$work/saved"
+    must create configmap lost --from-literal v=old
+    must delete configmap lost
+    must create configmap last
+    until_true 60 "the archive has the changes" is_archived last
+    succeeds 1 down
+    mv "$work/1/backups" "$work/copies" || fail "the copies"
+
+    succeeds 1 snapshot restore "$work/saved" --key "$work/1/backup.key" --host h1 --take-over \
+        --archive "$work/copies/archive" --at latest
+    undoes configmap/lost
+    has old .data.v configmap lost
+}
+
+echo '{archive: {every: 1s}}' >"$work/config"
+succeeds 1 init --host h1 --pods --config "$work/config"
+use 1
+all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
+for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
+    step "$scenario"
+    "$scenario"
+done
