@@ -48,14 +48,14 @@ cat >"$work/policy.yaml" <<'END'
  spec: {policyName: refuse, validationActions: [Deny]}}
 END
 refuse_guard
-fails_with 1 "open .*may open a guarded path without the undo of .*private" namespace/shop --yes
+fails_with 1 "open .*may open a guarded path unless .*private" namespace/shop --yes
 is_gone -n shop ingress open || fail "the open Ingress has returned: $out"
 
 must delete validatingadmissionpolicybinding refuse
 undoes namespace/shop
 must -n shop get ingress open private
 
-step "a guard that a dry run refuses holds the plan, before any deletion"
+step "a guard that a dry run refuses holds its namespace, before any deletion"
 since=$(kubectl -n shop create configmap new -o 'jsonpath={.metadata.resourceVersion}')
 must -n shop delete ingress private
 refuse_guard

@@ -8,12 +8,14 @@
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/graph.c"
 #include "tools/keelson/undo/guards.c"
+#include "tools/keelson/undo/hosts.c"
 #include "tools/keelson/undo/mistake.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
 #include "tools/keelson/undo/plan_kinds.c"
 #include "tools/keelson/undo/relations.c"
 #include "tools/keelson/undo/report.c"
+#include "tools/keelson/undo/rules.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NOON_MS 1772366400000
@@ -1091,30 +1093,6 @@ static void assert_fates(const struct rule_change *changes, size_t count)
             fail_msg("%s has another fate", c->key);
 }
 
-static void no_path_is_served_without_its_guard(UNUSED void **state)
-{
-    static const struct rule_change changes[] = {
-        {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
-        {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(ALL_SOURCES, "a", "/a"), IS_WRITTEN},
-        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
-        {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
-        {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
-        {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
-        {"services/n/service", "deleted", "{}", NULL, NEEDS_FORCE},
-        {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
-        {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
-        {ROUTES "/o/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_HELD},
-        {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
-        {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
-        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, IS_HELD},
-        {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
-        {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
-        {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
-    };
-    plan.overwrites = true; /* two guards move */
-    assert_fates(changes, ARRAY_LEN(changes));
-}
-
 static void the_fields_of_a_guard_a_volume_or_a_scale_down_count_as_one(UNUSED void **state)
 {
     edit_twice(INGRESSES "/n/i", RULE("", "a", "/"), RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/admin"));
@@ -1124,13 +1102,37 @@ static void the_fields_of_a_guard_a_volume_or_a_scale_down_count_as_one(UNUSED v
         assert_non_null(strstr(o->step.reason, "changed again by \"bob\""));
 }
 
+static void no_path_is_served_without_its_guard(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {INGRESSES "/n/private", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/opened", "changed", RULE(GUARD, "a", "/a"), RULE("", "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/widened", "changed", RULE(GUARD, "a", "/a"), RULE(ALL_SOURCES, "a", "/a"), IS_WRITTEN},
+        {INGRESSES "/n/exact", "changed", RULE(GUARD, "a", "/"), RULE(GUARD, "a", "/','pathType':'Exact"), IS_HELD},
+        {INGRESSES "/n/moved", "changed", RULE(GUARD, "c", "/metrics"), RULE(GUARD, "a", "/admin"), IS_HELD},
+        {INGRESSES "/n/all", "deleted", RULE(GUARD, "a", "/(.*)"), NULL, IS_HELD},
+        {"services/n/service", "deleted", "{}", NULL, NEEDS_FORCE},
+        {INGRESSES "/n/maintenance", "created", NULL, RULE("", "a", "/admin"), IS_HELD},
+        {ROUTES "/n/any", "deleted", "{'spec':{'rules':[{}]}}", NULL, IS_HELD},
+        {ROUTES "/o/elsewhere", "deleted", "{'spec':{'hostnames':['b']}}", NULL, IS_WRITTEN},
+        {INGRESSES "/m/open", "deleted", RULE("", "a", "/"), NULL, IS_HELD},
+        {INGRESSES "/n/backend", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
+        {INGRESSES "/n/other", "deleted", RULE("", "b", "/"), NULL, NEEDS_FORCE},
+        {INGRESSES "/n/rewrite", "changed", RULE("", "a", "/"), RULE(NGINX("rewrite-target"), "a", "/"), IS_HELD},
+        {INGRESSES "/n/login", "changed", RULE(GUARD, "a", "/"), RULE(GUARD "," NGINX("auth-url"), "a", "/"), IS_HELD},
+        {INGRESSES "/n/successor", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
+    };
+    plan.overwrites = true; /* two guards move */
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
 static void a_guard_stays_with_the_rule_that_came_with_it(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {INGRESSES "/n/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_REFUSED},
+        {INGRESSES "/o/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_WRITTEN},
         {INGRESSES "/n/admin", "created", NULL, RULE(GUARD, "a", "/admin"), IS_HELD},
-        {INGRESSES "/o/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_HELD},
-        {INGRESSES "/o/wide", "created", NULL, RULE(GUARD, "b", "/"), IS_HELD},
+        {INGRESSES "/o/other", "created", NULL, RULE(GUARD, "b", "/admin"), IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -1159,17 +1161,17 @@ static void an_intact_guard_holds_nothing(UNUSED void **state)
 #define WEBHOOKS "validatingwebhookconfigurations.admissionregistration.k8s.io"
 #define SERVER(namespace) "{'service':{'namespace':'" namespace "'}}"
 
-static void a_held_guard_holds_the_plan(UNUSED void **state)
+static void a_held_guard_holds_the_backends_of_its_host(UNUSED void **state)
 {
     static const struct rule_change changes[] = {
         {"secrets/m/new", "created", NULL, "{}", NEEDS_FORCE},
         {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
         {"deployments.apps/n/admin", "deleted", "{}", NULL, NEEDS_FORCE},
-        {"deployments.apps/o/other", "deleted", "{}", NULL, NEEDS_FORCE},
+        {"deployments.apps/o/other", "deleted", "{}", NULL, IS_WRITTEN},
         {INGRESSES "/m/web", "changed", RULE("", "a", "/"), RULE("", "a", "/" OTHER_BACKEND), IS_HELD},
         {"apiservices.apiregistration.k8s.io//api", "deleted", "{'spec':" SERVER("n") "}", NULL, NEEDS_FORCE},
         {WEBHOOKS "//held", "deleted", "{'webhooks':[{'clientConfig':" SERVER("n") "}]}", NULL, NEEDS_FORCE},
-        {WEBHOOKS "//other", "deleted", "{'webhooks':[{'clientConfig':" SERVER("o") "}]}", NULL, NEEDS_FORCE},
+        {WEBHOOKS "//other", "deleted", "{'webhooks':[{'clientConfig':" SERVER("o") "}]}", NULL, IS_WRITTEN},
     };
     assert_fates(changes, ARRAY_LEN(changes));
 }
@@ -1189,22 +1191,45 @@ static void a_failed_guard_holds_the_next_ingress_with_its_backend(UNUSED void *
     assert_false(undo_is_still_due(&plan, web, admin));
 }
 
-static void two_guards_need_force_only_if_they_differ_and_are_served(UNUSED void **state)
+static void a_deleted_namespace_returns_without_its_guard_unless_it_is_served(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {NAMESPACES "//m", "deleted", "{}", NULL, IS_WRITTEN},
+        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/m/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "b", "/admin"), NULL, IS_REFUSED},
+        {"services/m/web", "deleted", "{}", NULL, IS_WRITTEN},
+        {"services/n/web", "deleted", "{}", NULL, NEEDS_FORCE},
+        {INGRESSES "/n/web", "deleted", RULE("", "c", "/"), NULL, NEEDS_FORCE},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_chain_of_held_rules_lets_a_deleted_namespace_return(UNUSED void **state)
+{
+    static const struct rule_change changes[] = {
+        {NAMESPACES "//n", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/admin", "deleted", RULE(GUARD, "a", "/admin"), NULL, IS_REFUSED},
+        {INGRESSES "/n/wide", "deleted", RULE(GUARD, "*.c", "/x"), NULL, IS_HELD},
+        {"services/n/web", "deleted", "{}", NULL, IS_WRITTEN},
+        {INGRESSES "/n/web", "deleted", RULE("", "b", "/"), NULL, IS_HELD},
+    };
+    assert_fates(changes, ARRAY_LEN(changes));
+}
+
+static void a_pattern_or_a_client_certificate_may_guard_a_longer_path(UNUSED void **state)
 {
     static const struct {
-        const char *other;
-        bool lacks_namespace, is_due;
+        const char *later;
+        bool is_due;
     } rows[] = {
-        {RULE(GUARD, "a", "/"), false, true},
-        {RULE(NGINX("auth-url"), "a", "/"), true, true},
-        {RULE(NGINX("auth-url"), "a", "/"), false, false},
-        {RULE(NGINX("auth-url"), "b", "/"), false, false},
+        {RULE(NGINX("auth-url"), "a", "/"), true},
+        {RULE(NGINX("auth-url"), "a", "/(api|ui)/admin"), false},
+        {RULE(NGINX("auth-tls-secret"), "a", "/"), false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        if (rows[i].lacks_namespace)
-            happens("ann", "deleted", NAMESPACES "//n", "{}", NULL);
         happens("ann", "deleted", INGRESSES "/n/api", RULE(GUARD, "a", "/api"), NULL);
-        happens("ann", "deleted", INGRESSES "/n/other", rows[i].other, NULL);
+        happens("ann", "deleted", INGRESSES "/n/later", rows[i].later, NULL);
         choose_user("ann");
         make_plan(NOON_MS);
         assert_int_equal(undo_is_due(&plan, at(INGRESSES "/n/api")), rows[i].is_due);
@@ -1321,7 +1346,7 @@ static bool random_undo_opens(uint64_t seed, bool is_forced, size_t *written)
             plan.has_failed = true;
         } else if (undo_is(o, INGRESSES)) {
             mix.ingresses[o->name[0] - '0'] = former.ingresses[o->name[0] - '0'];
-            undo_graph_set_live(&graph, o, o->step.target);
+            undo_graph_set_live(&graph, o, undo_state_after(o));
             ++*written;
         } else {
             for (size_t n = 0; n < HOST_INGRESSES; n++)
@@ -1344,7 +1369,7 @@ static void only_force_opens_a_path_between_two_writes(UNUSED void **state)
     }
     print_message("%zu writes; with --force %zu, and %zu seeds open a path\n", written, forced, opened);
     assert_true(opened > 0);
-    assert_true(written > forced / 5); /* holding everything would be safe too */
+    assert_true(written > forced / 3); /* holding everything would be safe too */
 }
 
 static void a_client_certificate_guards_its_whole_host(UNUSED void **state)
@@ -1422,9 +1447,11 @@ int main(void)
         CASE(a_guard_stays_with_the_rule_that_came_with_it),
         CASE(a_held_guard_does_not_go_with_its_namespace),
         CASE(an_intact_guard_holds_nothing),
-        CASE(a_held_guard_holds_the_plan),
+        CASE(a_held_guard_holds_the_backends_of_its_host),
+        CASE(a_chain_of_held_rules_lets_a_deleted_namespace_return),
         CASE(a_failed_guard_holds_the_next_ingress_with_its_backend),
-        CASE(two_guards_need_force_only_if_they_differ_and_are_served),
+        CASE(a_deleted_namespace_returns_without_its_guard_unless_it_is_served),
+        CASE(a_pattern_or_a_client_certificate_may_guard_a_longer_path),
         CASE(only_force_opens_a_path_between_two_writes),
         CASE(a_client_certificate_guards_its_whole_host),
     };

@@ -1,131 +1,170 @@
-/* Keeps an undo from opening a guarded path. It compares neither hosts nor paths: guards come first and go last, and
- * any other mix of former and present rules needs --force; see plan.h. */
+/* Keeps an undo from opening a guarded path. A mix of a host's former and present rules can serve a path that neither
+ * of them served. So the steps of a host with a guard are taken or held together. */
 #include "common/base.h"
-#include "tools/keelson/undo/plan.h"
+#include "tools/keelson/undo/guards.h"
 
-#include "common/kube/ingress_nginx.h"
-#include "tools/keelson/settings/settings.h"
+static bool changes_guard(const struct undo_object *o) { return o->step.adds_guard || o->step.drops_guard; }
 
-#define GATEWAY_API ".gateway.networking.k8s.io"
-#define RULES INGRESSES " httproutes" GATEWAY_API " grpcroutes" GATEWAY_API " tlsroutes" GATEWAY_API
-
-struct extra {
-    bool guards, guards_host, configures;
+/* Two steps can affect each other only if one of them changes a guard. */
+struct rule_steps {
+    struct undo_hosts guards, open;
 };
 
-/* The annotations of `a` that an ingress controller reads, and that `b` lacks or has with another value. */
-static struct extra extra_annotations(const struct json *a, const struct json *b)
+static void add_rule_step(struct rule_steps *r, struct undo_object *o)
 {
-    struct extra extra = {0};
-    for (struct json_iterator i = json_iterate(json_at(a, "metadata.annotations")); json_next(&i);) {
-        const struct json *other = json_get_slice(json_at(b, "metadata.annotations"), i.key);
-        if (json_same(i.value, other))
+    undo_hosts_add(changes_guard(o) ? &r->guards : &r->open, o);
+}
+
+static struct undo_object *find_rule_step(const struct rule_steps *r, const struct undo_object *o, undo_pick *pick)
+{
+    return undo_stronger(undo_hosts_find(&r->guards, o, pick),
+                         changes_guard(o) ? undo_hosts_find(&r->open, o, pick) : NULL);
+}
+
+static void release_rule_steps(struct rule_steps *r)
+{
+    undo_hosts_release(&r->guards);
+    undo_hosts_release(&r->open);
+}
+
+/* --- steps that need a held one --- */
+
+static struct undo_object *pick_strongest(const struct undo_group *g, const struct undo_object *o)
+{
+    (void)o;
+    return g->strongest;
+}
+
+static bool require_guards(struct undo_plan *p)
+{
+    struct rule_steps held = {0};
+    UNDO_EACH (o, p->graph)
+        if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.may_open))
+            add_rule_step(&held, o);
+
+    bool has_held = false;
+    UNDO_EACH (o, p->graph) {
+        if (!o->step.may_open || o->attempt.result != ATTEMPT_NONE)
             continue;
 
-        const enum ingress_annotation class = ingress_annotation_guess(i.key, json_string(i.value));
-        const bool is_switched_off =
-            ingress_annotation_guess(i.key, json_string(other)) >= INGRESS_ANNOTATION_GUARDS_PATHS;
-        extra.guards_host |= class == INGRESS_ANNOTATION_GUARDS_HOSTS;
-        if (class >= INGRESS_ANNOTATION_GUARDS_PATHS)
-            extra.guards = true;
-        else if (!is_switched_off && !slice_has_suffix(i.key, SLICE("/auth-realm")))
-            extra.configures |= class != INGRESS_ANNOTATION_UNRELATED ||
-                                slice_is(i.key, "kubernetes.io/ingress.class") ||
-                                slice_has_prefix(i.key, SLICE("keelson.io/"));
+        const struct undo_object *needed = find_rule_step(&held, o, pick_strongest);
+        if (needed == NULL)
+            continue;
+
+        o->step.awaits_guard = true;
+        has_held |= o->step.hold < UNDO_PASSED_HOLD(needed);
+        if (o->step.hold < UNDO_PASSED_HOLD(needed))
+            undo_hold(
+                o, UNDO_PASSED_HOLD(needed),
+                UNDO_TEXT(p,
+                          "it stays as the mistake left it, because it may open a guarded path unless %s is undone too",
+                          undo_title(p->graph, needed)));
     }
-    return extra;
+
+    release_rule_steps(&held);
+    return has_held;
 }
 
-bool undo_has_guard(const struct undo_object *o, const struct json *version)
+/* The plan knows all Ingresses and routes only for a namespace that was deleted. */
+static bool may_be_served(const struct undo_plan *p, const struct undo_object *o, const struct map *with_rules)
 {
-    return list_has(RULES, slice_str(o->resource)) && extra_annotations(version, NULL).guards;
+    return undo_action_of(undo_graph_namespace(p->graph, o)) != UNDO_CREATE ||
+           map_get(with_rules, slice_str(o->namespace)) != NULL;
 }
 
-enum undo_routing undo_routing_of(const struct undo_object *o)
+/* Adds namespace → struct undo_object. */
+static void find_held_namespaces(struct undo_plan *p, struct map *held)
 {
-    const struct json *from = undo_is_present(o) ? o->live : NULL, *to = o->step.target;
-    if (!list_has(RULES, slice_str(o->resource)))
-        return ROUTING_NONE;
-    if (o->step.action <= UNDO_REPAIR) /* one that cannot be read may have any guard */
-        return !o->step.is_planned && o->step.hold == HOLD_BLOCKED ? ROUTING_MOVES : ROUTING_NONE;
+    struct map with_rules = {0};
+    UNDO_EACH (o, p->graph)
+        if (undo_has_rules(o) && (undo_is_present(o) || undo_is_due(p, o)))
+            (void)map_put(&with_rules, slice_str(o->namespace), o);
 
-    const struct extra added = extra_annotations(to, from), removed = extra_annotations(from, to);
-    const bool reroutes =
-        added.configures || removed.configures || !json_same(json_get(from, "spec"), json_get(to, "spec"));
-    if (!undo_has_guard(o, from) && !undo_has_guard(o, to))
-        return reroutes ? ROUTING_OPEN : ROUTING_NONE;
-    if (from == NULL || to == NULL)
-        return from == NULL ? ROUTING_CREATES : ROUTING_DELETES;
-    if (reroutes || removed.guards_host)
-        return undo_has_guard(o, to) ? ROUTING_MOVES : ROUTING_OPENS;
-    if (removed.guards)
-        return added.guards ? ROUTING_SWAPS : ROUTING_LOOSENS;
-    return added.guards ? ROUTING_TIGHTENS : ROUTING_NONE;
+    UNDO_EACH (o, p->graph)
+        if (o->step.hold != HOLD_NONE && (changes_guard(o) || o->step.awaits_guard) && may_be_served(p, o, &with_rules))
+            (void)map_put(held, slice_str(o->namespace), o);
+    map_release(&with_rules);
 }
 
-/* Of two guards that both come or both go, the weaker one may get the other's paths meanwhile. */
-static bool differ_in_guards(const struct undo_object *a, const struct undo_object *b)
+/* A webhook or an APIService waits with its server, because it would fail requests without it. */
+static const struct undo_object *find_held_rule(const struct map *held, const struct undo_object *o)
 {
-    const bool come = a->step.routing == ROUTING_CREATES;
-    const struct json *x = come ? a->step.target : a->live, *y = come ? b->step.target : b->live;
-    return (come || a->step.routing == ROUTING_DELETES) &&
-           (extra_annotations(x, y).guards || extra_annotations(y, x).guards);
+    const struct json *target = undo_state_after(o);
+    struct undo_object *rule = map_get(held, slice_str(o->namespace));
+    if (!resource_admits(o->resource))
+        return rule;
+
+    for (struct json_iterator i = json_iterate(json_get(target, "webhooks")); json_next(&i);)
+        rule = undo_stronger(rule, map_get(held, json_string_at(i.value, "clientConfig.service.namespace")));
+    return undo_stronger(rule, map_get(held, json_string_at(target, "spec.service.namespace")));
 }
 
-/* A namespace that returns or goes has no Services meanwhile. */
+static bool can_wait(const struct undo_object *o)
+{
+    const struct undo_step *s = &o->step;
+    const bool has_begun = o->attempt.result != ATTEMPT_NONE || (s->action == UNDO_REPLACE && !undo_is_present(o));
+    return s->action > UNDO_REPAIR && !has_begun && !s->is_stranded && (s->may_open || !s->adds_guard);
+}
+
+/* Any object may be a part of a backend, which must neither return without its guard nor go before its rule. */
+static void hold_backends(struct undo_plan *p)
+{
+    struct map held = {0};
+    find_held_namespaces(p, &held);
+    UNDO_EACH (o, p->graph) {
+        const struct undo_object *rule = find_held_rule(&held, o);
+        if (rule != NULL && can_wait(o))
+            undo_hold_for(p, o, HOLD_CONFLICT, "it may change a backend of", rule);
+    }
+    map_release(&held);
+}
+
+/* --- steps that need a later one --- */
+
+static struct undo_object *pick_too_late(const struct undo_group *g, const struct undo_object *o)
+{
+    for (size_t i = 0; i < g->count; i++)
+        if (g->items[i] != o && undo_is_too_early(o, g->items[i]))
+            return g->items[i];
+    return NULL;
+}
+
+static void hold_if_too_early(struct undo_plan *p, const struct rule_steps *later, struct undo_object *o)
+{
+    const bool has_no_services = undo_action_of(undo_graph_namespace(p->graph, o)) == UNDO_CREATE;
+    if (!o->step.may_open || o->step.hold != HOLD_NONE || has_no_services)
+        return;
+
+    const struct undo_object *needed = find_rule_step(later, o, pick_too_late);
+    if (needed != NULL)
+        undo_hold_for(p, o, HOLD_CONFLICT, "it may open a guarded path until the later write of", needed);
+}
+
+/* The API has no transaction, and no order is safe for two guards that have swapped their paths. */
 static void check_order(struct undo_plan *p)
 {
-    const struct undo_object *last[ROUTING_DELETES + 1] = {0}; /* of each routing */
-    struct undo_list rules = {0};
-    bool has_guard = false, has_early = false, all_return = true, all_go = true;
-    UNDO_EACH (o, p->graph) {
-        if (o->step.routing == ROUTING_NONE || o->attempt.result != ATTEMPT_NONE)
+    struct rule_steps later = {0};
+    for (size_t i = p->steps.count; i-- > 0;) {
+        struct undo_object *o = p->steps.items[i];
+        p->changes_guards |= changes_guard(o);
+        if (o->step.action <= UNDO_REPAIR || o->attempt.result != ATTEMPT_NONE)
             continue;
 
-        const enum undo_action fate = undo_action_of(undo_graph_namespace(p->graph, o));
-        undo_list_add(p->graph, &rules, o);
-        last[o->step.routing] = o;
-        has_guard |= o->step.routing > ROUTING_OPEN;
-        has_early |= o->step.is_early;
-        all_return &= fate == UNDO_CREATE;
-        all_go &= fate == UNDO_DELETE && strcmp(o->namespace, rules.items[0]->namespace) == 0;
-    }
+        hold_if_too_early(p, &later, o);
+        for (size_t n = 0; n < o->step.takes.count; n++)
+            hold_if_too_early(p, &later, o->step.takes.items[n]);
 
-    for (size_t i = 0; has_guard && rules.count > 1 && !all_return && !all_go && i < rules.count; i++) {
-        struct undo_object *o = rules.items[i];
-        const enum undo_routing r = o->step.routing;
-        if (r == ROUTING_MOVES || r == ROUTING_OPENS || (has_early && r != ROUTING_TIGHTENS) ||
-            differ_in_guards(o, last[r]))
-            undo_hold(o, HOLD_CONFLICT, "it may open a guarded path until the other Ingresses and routes are undone");
+        const bool has_no_services = undo_action_of(undo_graph_namespace(p->graph, o)) == UNDO_DELETE;
+        if ((o->step.may_open || o->step.adds_guard) && !has_no_services)
+            add_rule_step(&later, o);
     }
+    release_rule_steps(&later);
 }
 
-/* The step with the strongest hold among those with at least that routing, or NULL. */
-static const struct undo_object *find_held(const struct undo_graph *g, enum undo_routing least)
-{
-    const struct undo_object *held = NULL;
-    UNDO_EACH (o, g)
-        if (o->step.routing >= least && o->step.hold > (held != NULL ? held->step.hold : HOLD_NONE))
-            held = o;
-    return held;
-}
-
-/* Any object may be a part of a backend, which must neither return without its guard nor go before its rule. A further
- * guard opens nothing, so it waits for no step. */
 void undo_check_guards(struct undo_plan *p)
 {
     check_order(p);
-    const struct undo_object *rule = find_held(p->graph, ROUTING_OPEN), *guard = find_held(p->graph, ROUTING_TIGHTENS);
-    UNDO_EACH (o, p->graph) {
-        const struct undo_step *s = &o->step;
-        const struct undo_object *held = s->routing >= ROUTING_MOVES ? rule : guard;
-        if (held == NULL || s->action <= UNDO_REPAIR || s->routing == ROUTING_TIGHTENS ||
-            o->attempt.result != ATTEMPT_NONE)
-            continue;
-
-        if (s->routing != ROUTING_NONE)
-            undo_hold_for(p, o, UNDO_PASSED_HOLD(held), "it may open a guarded path without the undo of", held);
-        else if (!s->is_stranded && (s->action != UNDO_REPLACE || undo_is_present(o)))
-            undo_hold_for(p, o, HOLD_CONFLICT, "it may change a backend of", held);
-    }
+    while (require_guards(p)) /* the backends depend on which rules are left */
+        continue;
+    hold_backends(p);
 }

@@ -398,21 +398,18 @@ static void hold_doomed(struct undo_plan *p, struct undo_object *o)
 /* First come the updates that lift a restriction or save an object from another's deletion. Deletions follow, in
  * the opposite order of creations, because they may free an address or a port. A guard goes last, when its successor
  * exists. */
-static bool is_urgent(const struct undo_object *o)
-{
-    const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
-    const bool helps = o->step.is_lost ? o->step.is_stranded : resource_rank(o->resource) == RANK_LAST || drops_owner;
-    return o->step.action == UNDO_UPDATE && (helps || undo_saves_volume(o));
-}
-
 static int step_rank(const struct undo_object *o)
 {
     const int rank = resource_rank(o->resource);
-    if (o->step.is_early)
+    const bool drops_owner = json_size(object_owners(o->step.target)) < json_size(object_owners(o->live));
+    const bool is_urgent = o->step.is_lost ? o->step.is_stranded : rank == RANK_LAST || drops_owner;
+    if (o->step.action == UNDO_UPDATE && (is_urgent || undo_saves_volume(o)))
         return -2 - RANK_LAST;
-    if (o->step.routing > ROUTING_OPEN)
-        return o->step.routing < ROUTING_LOOSENS ? RANK_GUARDS : RANK_LAST;
-    if (o->step.routing == ROUTING_OPEN && o->step.action == UNDO_DELETE) /* a wider rule gets its paths */
+    if (o->step.adds_guard)
+        return RANK_GUARDS;
+    if (o->step.drops_guard)
+        return RANK_LAST;
+    if (o->step.may_open && o->step.action == UNDO_DELETE) /* a wider rule gets its paths */
         return RANK_GUARDS + 1;
     return o->step.action == UNDO_DELETE ? -1 - rank : rank;
 }
@@ -421,7 +418,7 @@ static int by_rank(const void *left, const void *right)
 {
     const struct undo_object *a = *(struct undo_object *const *)left, *b = *(struct undo_object *const *)right;
     const int orders[] = {step_rank(a) - step_rank(b), strcmp(a->resource, b->resource),
-                          (int)a->step.routing - (int)b->step.routing, strcmp(a->namespace, b->namespace)};
+                          b->step.precedence - a->step.precedence, strcmp(a->namespace, b->namespace)};
     for (size_t i = 0; i < ARRAY_LEN(orders); i++)
         if (orders[i] != 0)
             return orders[i];
@@ -458,10 +455,7 @@ void undo_plan_make(struct undo_plan *p)
 
     UNDO_EACH (o, p->graph) {
         compare_managers(o);
-        o->step.routing = undo_routing_of(o);
-        o->step.is_early = is_urgent(o);
-        if (o->doubt != NULL && o->step.action > UNDO_REPAIR)
-            undo_hold(o, HOLD_CONFLICT, o->doubt);
+        undo_compare_guards(o);
         find_conflict(p, o);
         hold_doomed(p, o);
         if (o->attempt.result >= ATTEMPT_OVERTAKEN && o->step.action != UNDO_NOTHING)

@@ -21,6 +21,7 @@ struct undo_plan {
 
     struct undo_list steps; /* the result, in the order of writing */
     bool has_failed;        /* a step, since the relations were checked */
+    bool changes_guards;    /* some step does */
     int64_t began;          /* the revision of the first undone change */
 };
 
@@ -57,11 +58,11 @@ bool undo_has_reverted_template(const struct undo_object *set);
 /* A pod of such a set that has the undone template, and that its controller does not replace. */
 bool undo_is_stale_pod(const struct undo_object *set, const struct undo_object *pod);
 
-/* --- guards.c --- */
+/* --- rules.c and guards.c --- */
 
 bool undo_has_guard(const struct undo_object *o, const struct json *version);
-enum undo_routing undo_routing_of(const struct undo_object *o); /* once its action is known */
-void undo_check_guards(struct undo_plan *p);                    /* holds the steps that may open a guarded path */
+void undo_compare_guards(struct undo_object *o); /* once its action is known */
+void undo_check_guards(struct undo_plan *p);     /* holds the steps that may open a guarded path */
 
 /* --- relations.c --- */
 

@@ -182,14 +182,13 @@ static void check_policy(struct undo_plan *p, struct undo_object *o, const struc
                       o);
 }
 
-static void check_taken(struct undo_plan *p, struct undo_object *o, struct undo_object *taken)
+static void check_taken(struct undo_plan *p, struct undo_object *o, const struct undo_object *taken)
 {
-    taken->step.is_early = true;
     check_earlier_undo(p, o, taken);
     check_consent(p, o, taken);
     if (undo_is(taken, CLAIMS))
         check_policy(p, o, taken);
-    if (taken->step.routing > ROUTING_CREATES && taken->step.hold >= HOLD_DEPENDENT)
+    if (taken->step.drops_guard && taken->step.hold >= HOLD_DEPENDENT)
         undo_hold_for(p, o, HOLD_DEPENDENT, "this would also delete", taken);
 
     if (o->step.action == UNDO_DELETE && !may_go(p->graph, taken))
@@ -359,7 +358,8 @@ void undo_check_relations(struct undo_plan *p)
 /* A step that has failed may hold those of other resources, and an Ingress may hold other Ingresses. */
 bool undo_is_still_due(struct undo_plan *p, const struct undo_object *o, const struct undo_object *previous)
 {
-    const bool is_independent = previous != NULL && undo_is(o, previous->resource) && o->step.routing == ROUTING_NONE;
+    const bool is_independent =
+        previous != NULL && undo_is(o, previous->resource) && !(o->step.may_open && p->changes_guards);
     if (p->has_failed && !is_independent)
         undo_check_relations(p);
     return undo_is_due(p, o);

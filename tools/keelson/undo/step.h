@@ -22,21 +22,8 @@ enum undo_hold {
     HOLD_NONE,
     HOLD_CONFLICT,  /* --force lifts it */
     HOLD_DEPENDENT, /* on a step that --force does not help */
-    HOLD_REFUSED,   /* it would override an earlier undo, or restore a value that came after the mistake */
+    HOLD_REFUSED,   /* it would override an earlier undo */
     HOLD_BLOCKED,   /* it cannot succeed */
-};
-
-/* What a step does to an Ingress or a route. Steps with a guard are written in this order. */
-enum undo_routing {
-    ROUTING_NONE,
-    ROUTING_OPEN,     /* it changes rules that have no guard */
-    ROUTING_TIGHTENS, /* it only adds a guard to existing rules */
-    ROUTING_CREATES,
-    ROUTING_SWAPS,   /* the same rules get another guard */
-    ROUTING_MOVES,   /* it changes rules that end with a guard */
-    ROUTING_LOOSENS, /* it only removes a guard. This and the next two come after all other steps */
-    ROUTING_OPENS,   /* it changes rules, and removes their guard */
-    ROUTING_DELETES,
 };
 
 struct undo_list {
@@ -66,11 +53,14 @@ struct undo_step {
     struct undo_list dependents; /* the live objects that would go directly with this one */
     struct undo_list takes;      /* all that the step deletes besides its object */
 
-    enum undo_routing routing;
-    bool is_early; /* it is written, or deleted with another object, before the place of its kind */
+    bool may_open;                 /* it changes how an Ingress or a route is served, other than by a further guard */
+    bool adds_guard, drops_guard;  /* possibly, and for some paths */
+    bool gains_paths, loses_paths; /* possibly */
+    int precedence;                /* among such steps; a higher one comes first */
+    bool awaits_guard;             /* it is held together with a guard of its host */
 
     enum undo_hold hold;
-    bool has_later_value;                  /* that is why it is refused */
+    bool has_later_value;
     const char *reason;                    /* why it is held */
     const struct undo_object *unconsented; /* a namespace, CRD or claim that it may not delete */
     const char *note;

@@ -506,8 +506,8 @@ static void try_step(struct writing *w, struct undo_object *o, bool is_certain)
     const char *doubt = UNDO_TEXT(&w->s->plan, "it is refused unless an earlier step helps: %s", w->last.why.message);
     if (is_certain) {
         (void)succeeds(w, o, status);
-    } else if (o->step.routing > ROUTING_OPEN && o->step.routing < ROUTING_LOOSENS) {
-        o->doubt = doubt; /* it would fail after the deletions */
+    } else if (o->step.adds_guard) { /* its failure would hold the namespace after the deletions */
+        o->doubt = doubt;
         undo_hold(o, HOLD_CONFLICT, doubt);
     } else if (o->step.note == NULL) {
         o->step.note = doubt;
