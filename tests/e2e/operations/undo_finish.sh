@@ -52,17 +52,15 @@ conflict() {
 }
 later_value() {
     local began
-    must create configmap first
+    must create configmap older --from-literal v=old
     must create configmap newer --from-literal v=old
     began=$(now)
-    as dan delete configmap first
-    merge bob '{"data": {"v": "bob"}}' configmap newer
-    merge dan '{"data": {"v": "dan"}}' configmap newer
-    fails_with 3 'REFUSED: its former value is newer than the mistake, set by "bob"' \
-        --user dan --since "$began" --yes --force
+    as dan label configmap newer first=yes
+    merge bob '{"data": {"v": "bob"}}' configmap older newer
+    merge dan '{"data": {"v": "dan"}}' configmap older newer
+    fails_with 3 '^CONFLICT: configmaps/newer .* by "bob"' --user dan --since "$began" --yes
     has dan .data.v configmap newer
-    undoes --user dan --since "$(sed -n 's/^REFUSED.*--since //p' <<<"$out")"
-    has bob .data.v configmap newer
+    has bob .data.v configmap older
 }
 stuck_pod() {
     database stuck

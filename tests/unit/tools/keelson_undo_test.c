@@ -234,24 +234,20 @@ static void a_node_that_has_registered_again_gets_its_labels(UNUSED void **state
     assert_int_equal(at("nodes//h")->step.hold, HOLD_CONFLICT);
 }
 
+/* The mistake begins for each object with its own first undone change. */
 static void a_value_that_came_after_the_mistake_is_not_restored(UNUSED void **state)
 {
+    happens("ann", "changed", "configmaps/n/later", "{}", "{'b':1}");
+    happens("bob", "changed", "configmaps/n/later", "{'b':1}", "{'a':1,'b':1}");
+    happens("ann", "changed", "configmaps/n/later", "{'a':1,'b':1}", "{'b':1}");
     happens("bob", "changed", "configmaps/n/earlier", "{}", "{'a':1}");
     happens("ann", "changed", "configmaps/n/earlier", "{'a':1}", "{}");
-    happens("bob", "changed", "configmaps/n/later", "{}", "{'a':1}");
-    happens("ann", "changed", "configmaps/n/later", "{'a':1}", "{}");
     is_now("configmaps/n/earlier", "{}");
-    is_now("configmaps/n/later", "{}");
+    is_now("configmaps/n/later", "{'b':1}");
     choose_user("ann");
-    plan.overwrites = true;
-    make_plan(NOON_MS);
-    assert_true(undo_is_due(&plan, at("configmaps/n/earlier")));
-    assert_false(undo_is_due(&plan, at("configmaps/n/later")));
-    assert_non_null(strstr(at("configmaps/n/later")->step.reason, "--since 13"));
-
-    plan.scope.after = 13;
-    make_plan(NOON_MS);
-    assert_true(undo_is_due(&plan, at("configmaps/n/later")));
+    assert_plan(NOON_MS, "~ configmaps/earlier -n n\n    a: (none) → 1\n"
+                         "~ configmaps/later -n n\n    b: 1 → (none)\n    a: (none) → 1\n"
+                         "    CONFLICT: it was changed again by \"bob\"" AT_NOON "12)\n");
 }
 
 static void a_request_that_a_controller_has_removed_does_not_return(UNUSED void **state)

@@ -2,7 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #include "common/kube/fields.h"
@@ -321,33 +320,14 @@ static bool collides(const struct undo_object *o, const struct json *from, const
     return does;
 }
 
-/* A mix of two users' fields can delete data or open a path, so such an object counts as one field. */
+/* A mix of two users' fields can delete data or open a path, so such an object counts as one field. The
+ * reversed change finds a step that would restore the very value that the other user has set. */
 static bool overwrites(const struct undo_object *o, const struct json *from, const struct json *to)
 {
     const struct json *target = o->step.target;
     return o->step.action != UNDO_UPDATE || undo_is(o, VOLUMES) || undo_is(o, CLAIMS) ||
            statefulset_drops_claims(o->live, target) || undo_has_guard(o, from) || undo_has_guard(o, o->live) ||
-           undo_has_guard(o, target) || collides(o, from, to);
-}
-
-/* Finds another user's value that is newer than the mistake, and that a later undone change has replaced. */
-static void refuse_later_value(struct undo_plan *p, struct undo_object *o)
-{
-    const struct undo_change *start = NULL, *foreign = NULL, *setter = NULL;
-    UNDO_EACH_CHANGE (c, o) {
-        start = start == NULL && c->revision >= p->began ? c : start;
-        if (start != NULL && c->event == EVENT_CHANGED && is_foreign(p->graph, o, c) &&
-            collides(o, c->object, c->previous))
-            foreign = c;
-        setter = c->cause != 0 ? foreign : setter;
-    }
-    if (setter == NULL || !collides(o, o->step.target, start->previous))
-        return;
-
-    o->step.has_later_value = true;
-    undo_hold(o, HOLD_REFUSED,
-              UNDO_TEXT(p, "its former value is newer than the mistake, %s. To restore it, use --since %" PRId64,
-                        undo_describe(p->graph, setter, "set"), setter->revision));
+           undo_has_guard(o, target) || collides(o, from, to) || (from != NULL && collides(o, to, from));
 }
 
 static void find_conflict(struct undo_plan *p, struct undo_object *o)
@@ -370,8 +350,6 @@ static void find_conflict(struct undo_plan *p, struct undo_object *o)
     if (s->action == UNDO_REPLACE && (s->creation == NULL || s->creation->cause == 0))
         undo_hold(o, HOLD_CONFLICT, "the present object has to be deleted first");
 
-    if (s->action == UNDO_UPDATE && !s->is_lost)
-        refuse_later_value(p, o);
     if (undo_scope_is_by_time(&p->scope) && s->undo != NULL && (ends_an_undo(s->undo) || s->action == UNDO_DELETE))
         undo_hold(o, HOLD_REFUSED, "an earlier undo wrote it");
 }
@@ -438,11 +416,8 @@ static void collect_steps(struct undo_plan *p)
 
 void undo_plan_make(struct undo_plan *p)
 {
-    p->began = INT64_MAX;
-    UNDO_EACH (o, p->graph) {
+    UNDO_EACH (o, p->graph)
         want(p, o);
-        p->began = MIN(p->began, o->step.first != NULL ? o->step.first->cause : INT64_MAX);
-    }
     undo_limit_wanted(p);
 
     UNDO_EACH (o, p->graph) {

@@ -22,7 +22,6 @@ struct undo_plan {
     struct undo_list steps; /* the result, in the order of writing */
     bool has_failed;        /* a step, since the relations were checked */
     bool changes_guards;    /* some step does */
-    int64_t began;          /* the revision of the first undone change */
 };
 
 void undo_plan_make(struct undo_plan *p);

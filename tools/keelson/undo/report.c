@@ -185,7 +185,7 @@ struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out)
 
         t.due += undo_is_due(p, o);
         count_hold(p, o, &t);
-        t.refusals += o->step.hold == HOLD_REFUSED && !o->step.has_later_value;
+        t.refusals += o->step.hold == HOLD_REFUSED;
         t.failures += o->step.hold == HOLD_BLOCKED;
         t.differences += undo_is_held(p, o) || o->step.shortfall != NULL;
     }

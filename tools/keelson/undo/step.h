@@ -60,7 +60,6 @@ struct undo_step {
     bool awaits_guard;             /* it is held together with a guard of its host */
 
     enum undo_hold hold;
-    bool has_later_value;
     const char *reason;                    /* why it is held */
     const struct undo_object *unconsented; /* a namespace, CRD or claim that it may not delete */
     const char *note;
