@@ -97,7 +97,8 @@ cluster_wide() {
     local began
     uninstall chart
     as bob create clusterrole unrelated --verb get --resource pods
-    fails_with 3 '^LEFT: clusterroles.rbac.authorization.k8s.io/chart: deleted by "helm"' -n chart --since "$began" --yes
+    fails_with 3 '^LEFT: clusterroles.rbac.authorization.k8s.io/chart: deleted by "helm"' \
+        -n chart --since "$began" --yes
     refuse "another user's object" unrelated "$out"
     finishes 1
     must -n chart get serviceaccount,clusterrole,clusterrolebinding chart

@@ -44,6 +44,13 @@ static bool follows_selector(const struct json *endpoints)
     return json_get(json_at(endpoints, "metadata.labels"), "endpoints.kubernetes.io/managed-by") != NULL;
 }
 
+/* Its controller replaces it, even if it has lost its owner. */
+static bool mirrors_endpoints(const struct json *slice)
+{
+    return slice_is(json_string(json_get(json_at(slice, "metadata.labels"), "endpointslice.kubernetes.io/managed-by")),
+                    "endpointslicemirroring-controller.k8s.io");
+}
+
 static bool has_a_controller(const struct json *pod) { return controller_of(pod) != NULL; }
 static bool is_ephemeral(const struct json *claim) { return !claim_is_condemned(claim); }
 
@@ -62,6 +69,7 @@ static const struct role_row {
     {CLAIMS, ROLE_REBUILT, "Pod", is_ephemeral},
     {"resourceclaims.resource.k8s.io", ROLE_REBUILT, "Pod", NULL},
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
+    {"endpointslices.discovery.k8s.io", ROLE_REBUILT, NULL, mirrors_endpoints},
     {"endpoints", ROLE_REBUILT, NULL, follows_selector},
     {"configmaps", ROLE_REBUILT, NULL, is_generated},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},

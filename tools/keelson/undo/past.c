@@ -220,7 +220,7 @@ int undo_find_predecessor(struct undo_session *s, const struct undo_object *o, i
 struct last_change {
     const struct undo_object *object;
     const struct undo_change *change;   /* NULL: none */
-    const struct undo_change *deletion; /* of the predecessor, if the change has created the object again */
+    const struct undo_change *deletion; /* the predecessor's, if the change has created the object again */
 };
 
 /* The scope may name an object in any namespace, if its CRD is gone. */

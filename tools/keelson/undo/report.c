@@ -7,7 +7,7 @@
 #include "common/kube/fields.h"
 
 #define NAMES_MAX 5   /* rebuilt objects that are named for one resource */
-#define CHANGES_MAX 5 /* of one object */
+#define CHANGES_MAX 5 /* changes that are named for one object */
 
 static const char *const hold_words[] = {[HOLD_CONFLICT] = "CONFLICT",
                                          [HOLD_DEPENDENT] = "CONFLICT",
