@@ -114,6 +114,55 @@ cluster_wide() {
     as helm -n second delete serviceaccount,clusterrole second
     fails_with 3 '^LEFT: clusterroles.*/second' -n second --since "$began" --yes
 }
+other_work() {
+    local began
+    must create namespace busy
+    must -n busy create serviceaccount busy
+    must create clusterrolebinding busy --clusterrole view --serviceaccount busy:busy
+    began=$(now)
+    as eve create priorityclass wanted --value 7
+    as eve delete clusterrolebinding busy
+    sleep 11 # longer than the pauses within one command
+    as eve -n busy delete serviceaccount busy
+    fails_with 3 '^LEFT: clusterrolebindings.*/busy' -n busy --since "$began" --yes
+    finishes 1
+    must get clusterrolebinding busy
+    stays priorityclass wanted
+
+    undoes -n busy --since "$began"
+    expect "the other work" '^not undone, outside the namespace: priorityclasses.*/wanted: created by "eve"' "$out"
+}
+unconsented_claim() {
+    local began
+    must create namespace filled
+    began=$(now)
+    as fay create clusterrole filled --verb get --resource pods
+    as fay -n filled create -f - <<<'---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
+ spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}'
+    fails_with 3 '^to override: .* --delete-data$' -n filled --since "$began" --yes
+    finishes 1
+    is_gone clusterrole filled || fail "the command has no effect: $out"
+    stays -n filled pvc data
+}
+spare_claim() {
+    database spare
+    merge ann '{"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain"}}}' -n spare statefulset db
+    must -n spare get statefulset db -o yaml
+    printf '%s\n' "$out" >"$work/set"
+    must -n spare delete statefulset db --cascade=orphan
+    must -n spare delete pod db-0
+    sleep 1 # a creation's time has whole seconds
+
+    local began
+    began=$(now)
+    sed 's/^  replicas: 1$/  replicas: 2/' "$work/set" | must create -f - || fail "the second set"
+    until_true 60 "the new claim" kubectl -n spare get pvc data-db-1
+    fails_with 3 '^LEFT: persistentvolumeclaims/data-db-1 -n spare' -n spare --since "$began" --yes
+    finishes 1 override
+    is_gone -n spare pvc data-db-1 || fail "the command has no effect: $out"
+    stays -n spare pvc data-db-0
+}
 # As in Argo CD, the status is no subresource, and the managed objects have no owner.
 application() { # name
     crd applications Application
@@ -236,6 +285,7 @@ echo '{archive: {every: 1s}}' >"$work/config"
 succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
+all+=" other_work unconsented_claim spare_claim"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"
     "$scenario"

@@ -8,6 +8,8 @@
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/state/unfinished.h"
 
+#define SAME_COMMAND_MS 10000 /* the writes of one kubectl or Helm command are at most so far apart */
+
 #define FINISH "to finish: "
 #define OVERRIDE "to override: " /* it overwrites or deletes what the undo has spared */
 #define DROP_FINALIZERS " --type merge -p '{\"metadata\":{\"finalizers\":null}}'"
@@ -106,18 +108,72 @@ static bool is_cluster_wide(const struct undo_object *o) { return o->namespace[0
 /* A controller need not name an owner in the objects that it deletes for a finalizer or on request. */
 static bool is_deleted(const struct undo_object *o) { return undo_loss(o) != NULL; }
 
+static bool names_namespace(const struct undo_session *s, const struct json *version)
+{
+    struct buf text = {0};
+    char *quoted = mem_printf("\"%s\"", s->plan.scope.name);
+    if (version != NULL)
+        json_print(version, &text);
+
+    const bool does = text.size > 0 && strstr(text.data, quoted) != NULL;
+    mem_free(quoted);
+    buf_release(&text);
+    return does;
+}
+
+static bool accompanies(const struct undo_change *c, const struct undo_object *planned)
+{
+    UNDO_EACH_CHANGE (other, planned)
+        if (other->cause == other->revision && strcmp(other->user, c->user) == 0 &&
+            imaxabs(other->time_ms - c->time_ms) <= SAME_COMMAND_MS)
+            return true;
+    return false;
+}
+
+/* One identity often does all the work of a cluster, so its other work must not fail the undo of a namespace. */
+static bool is_tied_to_namespace(const struct undo_session *s, const struct undo_object *o)
+{
+    UNDO_EACH_CHANGE (c, o) {
+        if (c->cause != c->revision)
+            continue;
+        if (names_namespace(s, c->previous) || names_namespace(s, c->object))
+            return true;
+        UNDO_EACH (planned, &s->graph)
+            if (accompanies(c, planned) ||
+                (undo_is(o, CRDS) && undo_is(planned, o->name) && undo_first_undone(planned) != NULL))
+                return true;
+    }
+    return false;
+}
+
+/* A command with --user alone reaches the plan's objects too, and needs no --delete-data for that user's claims. */
+static bool holds_a_step(const struct undo_plan *p)
+{
+    UNDO_EACH (o, p->graph)
+        if (undo_is_held(p, o))
+            return true;
+    return false;
+}
+
 /* One command will do if it reaches nothing else. Otherwise there is one for each cluster-wide object, and then one
  * for each namespace, which restores its objects in their order. */
 static void name_related(struct undo_session *s, const struct undo_session *user,
                          bool (*belongs)(const struct undo_object *o), bool is_only_user)
 {
     struct buf narrow[2] = {0};
-    bool is_exact = is_only_user;
+    bool is_exact = is_only_user && !holds_a_step(&s->plan);
     UNDO_EACH (o, &user->graph) {
         const bool is_left = is_outstanding(&s->graph, o);
         is_exact &= !is_left || belongs(o);
         if (!is_left || !belongs(o))
             continue;
+
+        const char *change = undo_describe(&s->graph, undo_first_undone(o), NULL);
+        if (belongs == is_cluster_wide && !is_tied_to_namespace(s, o)) {
+            buf_printf(&s->left, "not undone, outside the namespace: %s: %s\n", undo_title(&s->graph, o), change);
+            is_exact = false;
+            continue;
+        }
 
         struct undo_scope one = user->plan.scope;
         one.resource = o->namespace[0] != '\0' ? NAMESPACES : o->resource;
@@ -125,7 +181,7 @@ static void name_related(struct undo_session *s, const struct undo_session *user
         const char *line = UNDO_TEXT(&s->plan, FINISH "%s\n", undo_command(s, one));
         struct buf *lines = &narrow[!is_cluster_wide(o)];
         buf_append_str(lines, lines->size == 0 || strstr(lines->data, line) == NULL ? line : "");
-        leave(s, o, undo_describe(&s->graph, undo_first_undone(o), NULL));
+        leave(s, o, change);
     }
 
     if (is_exact && narrow[0].size + narrow[1].size > 0)
@@ -200,7 +256,23 @@ int undo_find_related(struct undo_session *s, struct err *reterr)
     return rv;
 }
 
-/* --- pods --- */
+/* --- claims and pods of sets --- */
+
+/* Under the default policy a claim outlives its StatefulSet, and the next one of that name would start with its data. */
+void undo_find_spare_claims(struct undo_session *s)
+{
+    UNDO_EACH (claim, &s->graph) {
+        const struct undo_object *set = undo_graph_statefulset(&s->graph, claim);
+        const struct undo_change *first = undo_first_undone(set);
+        if (first == NULL || first->event != EVENT_CREATED || undo_is_present(set) || !undo_is_present(claim) ||
+            claim->step.is_planned || object_owners(claim->live) != NULL ||
+            object_is_older_than(claim->live, first->time_ms))
+            continue;
+
+        leave(s, claim, "the undone StatefulSet has made it, and it may hold data");
+        buf_printf(&s->sequels, OVERRIDE "%s\n", kubectl(s, "delete", claim));
+    }
+}
 
 int undo_find_stale_pods(struct undo_session *s, struct err *reterr)
 {

@@ -119,6 +119,7 @@ const char *undo_command(struct undo_session *s, struct undo_scope scope); /* it
 /* These add to `left`, `remedies` and `sequels`: after the plan, and after the controllers have seen the writes. */
 int undo_find_related(struct undo_session *s, struct err *reterr);
 int undo_find_stale_pods(struct undo_session *s, struct err *reterr);
+void undo_find_spare_claims(struct undo_session *s);
 void undo_print_commands(struct undo_session *s, struct undo_tally t);
 
 /* --- write.c --- */

@@ -295,6 +295,7 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
     if (rv != 0)
         return err_wrap(reterr, rv, "the result is not verified, so run this again");
 
+    undo_find_spare_claims(s);
     const struct undo_tally t = print(s, true);
     if (has_written && s->gaps.size > 0)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
