@@ -26,7 +26,7 @@ UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, clus
          cluster_settings_fetch, cluster_settings_are_newer, cluster_settings_take_newer, complain, complain_usage,
          dns_service_print, documents_is_crd, host_output, identities_obtain, ingress_objects_publish,
          install_publish_ca, install_start, member_end, member_start, members_fetch, controller_of, object_comparable,
-         object_essence, object_is_managed_by_undo, object_is_same, object_is_unfinished, object_merge_patch,
+         object_desired_state, object_is_managed_by_undo, object_is_same, object_is_unfinished, object_merge_patch,
          object_reborn, object_role, object_set_owners, object_set_unfinished, resource_admits, resource_is_custom,
          permissions_publish, pki_read, plan_domain, plan_find, plan_processes, plan_ranges, plan_release,
          plan_routes_only, process_is_old, process_state, reconfigure_host_serves, rotation_ca, rotation_follow,

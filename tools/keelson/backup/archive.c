@@ -236,7 +236,7 @@ static void fill_gaps(struct archiver *a)
 int64_t archive_due_s(const struct cluster *c)
 {
     const struct archive_settings s = archive_settings_of(c);
-    return c->masters == 0 || s.keep_s == 0 ? 0 : time(NULL) + s.every_s;
+    return !cluster_has_master(c) || s.keep_s == 0 ? 0 : time(NULL) + s.every_s;
 }
 
 int archive_run(const struct cluster *c, struct err *reterr)

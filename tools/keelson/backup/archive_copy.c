@@ -19,7 +19,7 @@
 
 bool archive_is_copied(const struct cluster *c)
 {
-    return c->masters > 0 && c->archive_copy && c->backup_command[0] != '\0' && !c->trial;
+    return cluster_has_master(c) && c->archive_copy && c->backup_command[0] != '\0' && !c->trial;
 }
 
 static char *marker_path(const struct cluster *c, const struct archive_entry *e)

@@ -25,7 +25,7 @@ size_t archive_describe(const struct cluster *c, const char *indent, struct buf 
 {
     struct archive_index x;
     struct err why;
-    if (c->masters == 0 || (!c->installed && !c->kept))
+    if (!cluster_has_master(c) || (!c->installed && !c->kept))
         return 0;
     char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
     const int rv = archive_index_read(directory, c->id, &x, &why);

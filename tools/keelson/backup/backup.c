@@ -378,7 +378,7 @@ bool backup_is_due_at_start(const struct cluster *c)
 int backup_run(const struct cluster *c, struct err *reterr)
 {
     struct tls *tls = NULL;
-    if (c->masters == 0 || c->backup_s == 0)
+    if (!cluster_has_master(c) || c->backup_s == 0)
         return 0;
     struct api *a = cluster_admin(c, &tls, reterr);
     struct record r = {.d = json_doc_new()};

@@ -92,10 +92,10 @@ static struct undo_change change_of(const char *resource, const struct json *ite
     return c;
 }
 
-static bool changes_essence(const struct undo_change *c)
+static bool changes_desired_state(const struct undo_change *c)
 {
     struct json_doc *d = json_doc_new();
-    const bool does = !object_is_equal(object_essence(d, c->object), object_essence(d, c->previous));
+    const bool does = !object_is_equal(object_desired_state(d, c->object), object_desired_state(d, c->previous));
     json_doc_free(d);
     return does;
 }
@@ -117,7 +117,7 @@ static bool matters(const struct undo_graph *g, const struct undo_change *c)
         return true;
     if ((c->event != EVENT_CREATED && c->previous == NULL) || (c->event <= EVENT_CHANGED && c->object == NULL))
         return false;
-    return c->event != EVENT_CHANGED || changes_essence(c);
+    return c->event != EVENT_CHANGED || changes_desired_state(c);
 }
 
 static const struct json *keep_version(struct undo_graph *g, struct undo_object *o, const struct undo_change *c,
@@ -141,7 +141,7 @@ void undo_graph_add_change(struct undo_graph *g, const struct json *item)
     struct undo_change c = change_of(resource, item);
     c.is_report = is_report(resource, &c);
     const bool finalizes = c.event >= EVENT_GONE && json_at(c.previous, "metadata.finalizers") != NULL;
-    const bool follows = !c.is_automatic && (finalizes || (c.is_report && changes_essence(&c)));
+    const bool follows = !c.is_automatic && (finalizes || (c.is_report && changes_desired_state(&c)));
 
     if (matters(g, &c)) {
         struct undo_object *o = undo_graph_object(g, resource, namespace, name);

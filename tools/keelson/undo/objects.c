@@ -367,7 +367,7 @@ static void prune_metadata(struct json *object)
             json_iterator_remove(&i);
 }
 
-struct json *object_essence(struct json_doc *d, const struct json *object)
+struct json *object_desired_state(struct json_doc *d, const struct json *object)
 {
     struct json *copy = json_copy(d, object);
     object_remove(copy, "apiVersion kind status");
@@ -379,7 +379,7 @@ struct json *object_essence(struct json_doc *d, const struct json *object)
 
 struct json *object_reborn(struct json_doc *d, const char *resource, const struct json *object)
 {
-    struct json *copy = object_essence(d, object);
+    struct json *copy = object_desired_state(d, object);
     for (struct json_iterator i = json_iterate(json_at(copy, "metadata.finalizers")); json_next(&i);)
         if (list_has("foregroundDeletion orphan customresourcecleanup.apiextensions.k8s.io", json_string(i.value)))
             json_iterator_remove(&i);
@@ -396,7 +396,7 @@ struct json *object_reborn(struct json_doc *d, const char *resource, const struc
 
 struct json *object_comparable(struct json_doc *d, const struct json *object)
 {
-    struct json *copy = object_essence(d, object);
+    struct json *copy = object_desired_state(d, object);
     (void)json_remove_all(json_at(copy, "metadata.finalizers"), NULL, SLICE(BALANCER_FINALIZER));
     object_remove(
         json_at(copy, "metadata.annotations"),

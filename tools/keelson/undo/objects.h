@@ -74,10 +74,10 @@ bool claim_is_condemned(const struct json *claim); /* a scale-down has left it t
 /* --- copies; NULL gives NULL --- */
 
 /* Without the type, the status, and what the server writes into the metadata. */
-struct json *object_essence(struct json_doc *d, const struct json *object);
-/* The essence, without what belonged only to the deleted object, such as its binding to a node. It keeps the owners. */
+struct json *object_desired_state(struct json_doc *d, const struct json *object);
+/* The desired state, without what belonged only to the deleted object, such as its binding to a node. It keeps the owners. */
 struct json *object_reborn(struct json_doc *d, const char *resource, const struct json *object);
-/* The essence, without the notes that controllers keep up to date by themselves. */
+/* The desired state, without the notes that controllers keep up to date by themselves. */
 struct json *object_comparable(struct json_doc *d, const struct json *object);
 /* Only what relates it to other objects. */
 struct json *object_outline(struct json_doc *d, const struct json *object);

@@ -99,13 +99,13 @@ static void revert_change(struct json_doc *d, struct json *object, const struct 
 }
 
 /* The live object, without the interim writes of an interrupted undo. */
-static struct json *settled_essence(struct json_doc *d, const struct undo_object *o)
+static struct json *settled_state(struct json_doc *d, const struct undo_object *o)
 {
-    struct json *essence = object_essence(d, o->live);
-    for (size_t i = o->count; i-- > 0 && object_is_unfinished(essence);)
+    struct json *desired = object_desired_state(d, o->live);
+    for (size_t i = o->count; i-- > 0 && object_is_unfinished(desired);)
         if (o->changes[i].is_undo && object_is_same(o->changes[i].object, o->live))
-            revert_change(d, essence, &o->changes[i]);
-    return essence;
+            revert_change(d, desired, &o->changes[i]);
+    return desired;
 }
 
 /* A deleted object is wanted as it was just before the mistake. Of an edited one only the mistake's fields go back,
@@ -117,7 +117,7 @@ static void walk_back(struct undo_graph *g, struct undo_object *o)
 
     struct undo_step *s = &o->step;
     int64_t before = INT64_MAX;
-    s->wanted = o->live != NULL ? settled_essence(g->doc, o) : object_reborn(g->doc, o->resource, undo_last_version(o));
+    s->wanted = o->live != NULL ? settled_state(g->doc, o) : object_reborn(g->doc, o->resource, undo_last_version(o));
 
     for (const struct undo_change *c = o->changes + o->count; c-- > s->first;) {
         if (c->cause == 0 || undo_is_rebuilt(g, c) || (c->event == EVENT_CHANGED && c->revision > before))
@@ -177,7 +177,7 @@ static void want(struct undo_plan *p, struct undo_object *o)
         walk_back(g, o);
         s->is_planned = s->wanted != NULL || s->first->event == EVENT_CREATED;
     } else if (o->is_whole) {
-        s->wanted = settled_essence(g->doc, o);
+        s->wanted = settled_state(g->doc, o);
     }
     object_set_unfinished(g->doc, s->wanted, false);
 
@@ -229,7 +229,7 @@ static const struct json *as_written(struct json_doc *d, const struct undo_objec
 
 struct json *undo_overlay(struct undo_graph *g, const struct undo_object *o, const struct json *now)
 {
-    struct json *target = object_essence(g->doc, o->live);
+    struct json *target = object_desired_state(g->doc, o->live);
     struct json *have = object_comparable(g->doc, object_reborn(g->doc, o->resource, now));
     const struct json *wanted = o->step.wanted;
 
@@ -261,8 +261,8 @@ static void compare(struct undo_graph *g, struct undo_object *o)
     } else {
         s->target = s->is_lost ? undo_overlay(g, o, as_written(g->doc, o)) : s->wanted;
         s->is_stranded = undo_is_stranded(g, o);
-        s->action =
-            json_equal(s->target, object_essence(g->doc, o->live)) && !s->is_stranded ? UNDO_NOTHING : UNDO_UPDATE;
+        s->action = json_equal(s->target, object_desired_state(g->doc, o->live)) && !s->is_stranded ? UNDO_NOTHING
+                                                                                                    : UNDO_UPDATE;
     }
 
     if (s->action != UNDO_UPDATE || !o->is_immutable)

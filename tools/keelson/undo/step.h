@@ -35,7 +35,7 @@ struct undo_step {
     bool is_planned;             /* the object should become `wanted` */
     bool is_left_out;            /* the mistake has touched it, but the cluster rebuilds it */
     bool is_lost;                /* the mistake has deleted it */
-    struct json *wanted;         /* an essence; NULL: it should not exist */
+    struct json *wanted;         /* a desired state; NULL: it should not exist */
     const struct json *original; /* the stored version that this comes from, with its status and managers */
     struct undo_object *claim;   /* for a volume: the lost claim that it served */
 

@@ -46,9 +46,9 @@ static int refresh(struct writing *w, struct undo_object *o)
 
 /* --- bodies --- */
 
-static struct json *body_of(struct writing *w, const struct undo_object *o, const struct json *essence, bool is_interim)
+static struct json *body_of(struct writing *w, const struct undo_object *o, const struct json *desired, bool is_interim)
 {
-    struct json *body = json_copy(w->d, essence);
+    struct json *body = json_copy(w->d, desired);
     w->missing_owner = NULL;
     for (struct json_iterator i = json_iterate(object_owners(body)); json_next(&i);) {
         const struct undo_object *owner = undo_graph_owner(w->g, i.value);
@@ -105,7 +105,7 @@ static int send_patch(struct writing *w, struct undo_object *o, struct json *pat
 static int update(struct writing *w, struct undo_object *o, const struct json *body)
 {
     const struct json *judged = o->live;
-    struct json *patch = object_merge_patch(w->d, object_essence(w->d, judged), body);
+    struct json *patch = object_merge_patch(w->d, object_desired_state(w->d, judged), body);
     for (int i = 1;; i++) {
         int status = send_patch(w, o, patch, w->is_dry_run ? "uid" : "resourceVersion");
         if ((status != 409 && status != 404) || w->is_dry_run || i == RACES_MAX)
@@ -193,7 +193,7 @@ static int retain_volume(struct writing *w, const struct undo_object *claim, str
     if (status != 200 || volume_is_retained(volume->live))
         return status;
 
-    struct json *body = object_essence(w->d, volume->live);
+    struct json *body = object_desired_state(w->d, volume->live);
     json_set_str(w->d, json_get(body, "spec"), "persistentVolumeReclaimPolicy", "Retain");
     object_set_unfinished(w->d, body, volume->step.claim == claim);
     return update(w, volume, body);
@@ -234,7 +234,7 @@ static int begin_removal(struct writing *w, struct undo_object *o)
     if (!undo_is_present(o))
         return 200;
 
-    struct json *body = object_essence(w->d, o->live);
+    struct json *body = object_desired_state(w->d, o->live);
     object_set_unfinished(w->d, body, true);
     const int status = update(w, o, body);
     if (status == OVERTAKEN && o->live == NULL)
