@@ -171,6 +171,20 @@ class Cluster {
     if (type === 'DELETED') scene.objects.get(kind).delete(name);
     else scene.objects.get(kind).set(name, object);
     if (type !== 'DELETED') this.react(scene, kind, object);
+    if (kind === 'Pod' || kind === 'PersistentVolumeClaim' || kind === 'Node') this.reportVolumes(scene);
+  }
+
+  // As a kubelet does. Kubernetes detaches a volume at once if its node has not reported it, also from a deleted Node.
+  reportVolumes(scene) {
+    const isBound = claim => scene.objects.get('PersistentVolumeClaim').get(claim)?.spec.volumeName;
+    for (const [name, { metadata, status }] of scene.objects.get('Node')) {
+      const pods = [...scene.objects.get('Pod').values()].filter(pod => pod.spec.nodeName === name && !hasEnded(pod));
+      const claims = pods.flatMap(pod => (pod.spec.volumes ?? []).map(volume => volume.persistentVolumeClaim?.claimName));
+      const used = [...new Set(claims.filter(isBound))].sort().map(claim => `kubernetes.io/csi/${PROVISIONER}^${scene.id}-${claim}`);
+      const key = `${metadata.uid} ${metadata.resourceVersion} ${used}`;
+      if (!scene.silent.has(name) && `${used}` !== `${status.volumesInUse ?? []}` && !scene.done.has(key) && scene.done.add(key))
+        this.ask('MERGE', `${pathOf('Node', '', name)}/status`, { status: { volumesInUse: used.length > 0 ? used : null } });
+    }
   }
 
   react(scene, kind, object) {

@@ -127,8 +127,9 @@ const scenarios = {
 
   'statefulset: a new disk': [
     create(s.storageClass(), workload('StatefulSet', { volumeClaimTemplates: s.volumeClaimTemplates })),
-    remove('PersistentVolumeClaim', 'data-w-0'),
-    remove('Pod', 'w-0'),
+    together(hold('PersistentVolumeClaim', 'data-w-0'), remove('PersistentVolumeClaim', 'data-w-0')),
+    remove('Pod', 'w-0'), // without the finalizer, a race decides whether the set sees the terminating claim
+    release,
   ],
   'statefulset: claims with other owners': [
     create(s.storageClass(), map('other')),
