@@ -5,7 +5,7 @@
 #include "apiserver/request/request.h"
 
 struct openapi_key {
-    struct slice group, version; /* of OpenAPI 3; an empty version: OpenAPI 2, which has all groups */
+    struct slice group, version; /* an empty version means OpenAPI 2, which has all groups */
     bool protobuf;
 };
 

@@ -23,7 +23,7 @@
 #define LIFE_S 3
 #define RESIGN_MS 3000
 #define RESIGN_ATTEMPTS 8
-#define HEAD_START_MS (2 * RETRY_MS) /* of the other masters after a resignation */
+#define HEAD_START_MS (2 * RETRY_MS) /* the other masters get it after a resignation */
 _Static_assert(RENEW_MS + OVERTIME_MS < LEASE_MS, "two masters could hold the address at the same time");
 
 struct holder {

@@ -28,7 +28,7 @@ struct restart {
     struct turn turn;
     bool stays;
     int lock;
-    unsigned ready_count; /* of API servers, in the current wait */
+    unsigned ready_count; /* the API servers that the current wait has passed */
 };
 
 static unsigned facts(const struct procedure *p)
