@@ -277,6 +277,9 @@ new_host() {
 
     succeeds 1 snapshot restore "$work/saved" --key "$work/1/backup.key" --host h1 --take-over \
         --archive "$work/copies/archive" --at latest
+    # Readers follow a timeline to its parent only once it has a file of its own.
+    until_true 60 "the supervisor has begun the new timeline" \
+        compgen -G "$work/1/backups/archive/*-$(jq -r .id "$work/1/cluster.json").base"
     undoes configmap/lost
     has old .data.v configmap lost
 }
