@@ -175,16 +175,18 @@ class Cluster {
   }
 
   // As a kubelet does. Kubernetes detaches a volume at once if its node has not reported it, also from a deleted Node.
-  reportVolumes(scene) {
+  reportVolumes(scene, stopped) {
+    const writes = [];
     const isBound = claim => scene.objects.get('PersistentVolumeClaim').get(claim)?.spec.volumeName;
     for (const [name, { metadata, status }] of scene.objects.get('Node')) {
-      const pods = [...scene.objects.get('Pod').values()].filter(pod => pod.spec.nodeName === name && !hasEnded(pod));
+      const pods = [...scene.objects.get('Pod').values()].filter(pod => pod.spec.nodeName === name && !hasEnded(pod) && pod.metadata.uid !== stopped);
       const claims = pods.flatMap(pod => (pod.spec.volumes ?? []).map(volume => volume.persistentVolumeClaim?.claimName));
       const used = [...new Set(claims.filter(isBound))].sort().map(claim => `kubernetes.io/csi/${PROVISIONER}^${scene.id}-${claim}`);
       const key = `${metadata.uid} ${metadata.resourceVersion} ${used}`;
-      if (!scene.silent.has(name) && `${used}` !== `${status.volumesInUse ?? []}` && !scene.done.has(key) && scene.done.add(key))
-        this.ask('MERGE', `${pathOf('Node', '', name)}/status`, { status: { volumesInUse: used.length > 0 ? used : null } });
+      if (!scene.silent.has(name) && `${used}` !== `${status.volumesInUse ?? []}` && (stopped || !scene.done.has(key)) && scene.done.add(key))
+        writes.push(this.ask('MERGE', `${pathOf('Node', '', name)}/status`, { status: { volumesInUse: used.length > 0 ? used : null } }));
     }
+    return Promise.all(writes);
   }
 
   react(scene, kind, object) {
@@ -194,7 +196,7 @@ class Cluster {
     };
     const { name, annotations = {}, deletionTimestamp } = object.metadata;
     if (kind === 'Pod' && scene.objects.get('Node').has(object.spec.nodeName) && !scene.silent.has(object.spec.nodeName)) {
-      if (deletionTimestamp && !annotations.lingers) once('stop', () => this.stopPod(object));
+      if (deletionTimestamp && !annotations.lingers) once('stop', () => this.stopPod(scene, object));
       else if (!deletionTimestamp && object.status.phase === 'Pending') once('start', () => this.startPod(object));
     } else if (kind === 'PersistentVolumeClaim' && annotations['volume.kubernetes.io/storage-provisioner'] === PROVISIONER) {
       if (!object.spec.volumeName) once('provision', () => this.provision(scene, object));
@@ -227,9 +229,10 @@ class Cluster {
     });
   }
 
-  async stopPod(pod) {
+  async stopPod(scene, pod) {
     const { namespace, name, uid } = pod.metadata;
     if (!hasEnded(pod)) await this.report(pod, exited(pod, 143));
+    await this.reportVolumes(scene, uid); // a kubelet unmounts before it deletes the pod
     await this.ask('DELETE', pathOf('Pod', namespace, name), { gracePeriodSeconds: 0, preconditions: { uid } });
   }
 

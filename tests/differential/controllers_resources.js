@@ -71,7 +71,7 @@ const resourceScenarios = {
     create(claim('c', named)),
     together(mute('a'), create(pod('p', { ...on('a'), ...mounts('c') }))),
     remove('Pod', 'p'),
-    { text: 'stop the pod', run: ({ cluster, scene }) => cluster.stopPod(all(scene, 'Pod')[0]) },
+    { text: 'stop the pod', run: ({ cluster, scene }) => cluster.stopPod(scene, all(scene, 'Pod')[0]) },
   ],
 
   'node: deprecated labels': [
