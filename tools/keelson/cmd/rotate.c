@@ -482,15 +482,15 @@ static unsigned facts(const struct procedure *p)
     return (data != NULL ? ROTATE_HAS_RECORD : 0u) | (json_get(data, "since") != NULL ? ROTATE_HAS_TIME : 0u);
 }
 
-/* Retries, because a busy master may miss a request. */
+/* Retries, because a busy master may miss a request, and a new one has yet to publish the name that steps go to. */
 static int find_masters(struct rotation *e, struct err *reterr)
 {
     for (unsigned left = LOOKS;; left--) {
         const char *silent = NULL;
         int rv = members_fetch(e->c, &e->masters, reterr);
-        for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
-            if (!e->masters.list[i].responds)
-                silent = e->masters.list[i].name;
+        for (const struct member_state *m = e->masters.list; rv == 0 && m < e->masters.list + e->masters.count; m++)
+            if (!m->responds || m->name[0] == '\0')
+                silent = m->name[0] != '\0' ? m->name : m->address;
         if (rv != 0)
             return rv;
         if (silent == NULL)
