@@ -210,16 +210,6 @@ static int64_t terminating_ms(const struct view *v, const struct object *o, cons
     return (v->wall_us - view_since_us(v, o, since)) / 1000;
 }
 
-/* `kubectl delete -f` deletes a manifest's Namespace first, and fails if one of the following objects is gone already.
- * Kubernetes leaves it time in every namespace. A bare one, as of `kubectl create namespace`, is spared that wait here:
- * it has only the label with its name, and not the annotation of `kubectl apply`. */
-static int64_t head_start_left_ms(const struct view *v, const struct object *o, const struct json *namespace)
-{
-    const bool is_bare = json_size(json_at(namespace, "metadata.labels")) <= 1 &&
-                         json_size(json_at(namespace, "metadata.annotations")) == 0;
-    return is_bare ? 0 : HEAD_START_MS - terminating_ms(v, o, namespace);
-}
-
 /* Objects of a resource that is not discovered yet would outlive the namespace. */
 static bool waits_for_discovery(const struct view *v, const struct object *o)
 {
@@ -229,7 +219,7 @@ static bool waits_for_discovery(const struct view *v, const struct object *o)
 
 static uint64_t next_look_ms(const struct view *v, const struct object *o, const struct json *namespace)
 {
-    int64_t quarter = terminating_ms(v, o, namespace) / 4;
+    int64_t quarter = (terminating_ms(v, o, namespace) - HEAD_START_MS) / 4;
     return (uint64_t)MAX(MIN(quarter, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
 }
 
@@ -291,7 +281,8 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     const struct json *namespace = object_tree(o, plan->doc);
     if (!json_has(json_at(namespace, "spec.finalizers"), HOLD))
         return;
-    const int64_t wait_ms = head_start_left_ms(v, o, namespace);
+    /* `kubectl delete -f` deletes a manifest's Namespace first, and fails if one of the following objects is gone. */
+    const int64_t wait_ms = HEAD_START_MS - terminating_ms(v, o, namespace);
     if (wait_ms > 0) {
         plan->again_ms = (uint64_t)wait_ms;
         return;

@@ -173,7 +173,7 @@ cat >"$work/manifest.yaml" <<YAML
 {apiVersion: v1, kind: Namespace, metadata: {name: kinds-manifest}}
 $(for i in {1..20}; do printf -- '---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: m%d}}\n' "$i"; done)
 YAML
-kubectl apply -n kinds-manifest -f "$work/manifest.yaml" >/dev/null || fail "kubectl apply -f"
+kubectl create -n kinds-manifest -f "$work/manifest.yaml" >/dev/null || fail "kubectl create -f"
 out=$(kubectl delete -n kinds-manifest -f "$work/manifest.yaml" --wait=false 2>&1) || fail "kubectl delete -f: $out"
 until_true 20 "the namespace is gone" is_gone namespace kinds-manifest
 

@@ -458,16 +458,15 @@ static void a_namespace_tells_what_remains(void **state)
     plan_free(p);
 }
 
-static void a_namespace_of_a_manifest_leaves_kubectl_time(void **state)
+static void a_deleted_namespace_leaves_kubectl_time(void **state)
 {
     static const char bare[] = "\"labels\":{\"kubernetes.io/metadata.name\":\"x\"}",
-                      labeled[] = "\"labels\":{\"kubernetes.io/metadata.name\":\"x\",\"app\":\"a\"}",
                       applied[] = "\"annotations\":{\"kubectl.kubernetes.io/last-applied-configuration\":\"{}\"}";
     static const struct {
         const char *metadata;
         int second; /* of the deletion; it is 22:13:20 */
         uint64_t wait_ms;
-    } cases[] = {{bare, 20, 0}, {labeled, 20, 6000}, {applied, 20, 6000}, {labeled, 15, 1000}, {labeled, 14, 0}};
+    } cases[] = {{bare, 20, 6000}, {applied, 20, 6000}, {bare, 15, 1000}, {bare, 14, 0}};
     struct fake_view *v = *state;
     fake_view_add(v, "configmaps", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"x\",\"uid\":\"c\"}}");
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
@@ -492,7 +491,7 @@ static void a_namespace_that_is_held_is_left_alone(void **state)
     static const struct {
         const char *since;
         uint64_t again_ms;
-    } cases[] = {{"2023-11-14T22:13:20Z", 500}, {"2023-11-14T22:13:00Z", 5000}, {"2023-11-14T20:00:00Z", 60000}}; /* it is 22:13:20 */
+    } cases[] = {{"2023-11-14T22:13:14Z", 500}, {"2023-11-14T22:12:54Z", 5000}, {"2023-11-14T20:00:00Z", 60000}}; /* it is 22:13:20 */
     struct fake_view *v = *state;
     fake_view_add(v, "configmaps", "{\"metadata\":{\"name\":\"c\",\"namespace\":\"x\",\"uid\":\"c\",\"deletionTimestamp\":\"2023-11-14T20:00:00Z\","
                                    "\"finalizers\":[\"example.com/nobody\"]}}");
@@ -1153,7 +1152,7 @@ int main(void)
         CASE(namespace_is_emptied_before_it_goes),
         CASE(a_namespace_tells_what_remains),
         CASE(a_namespace_that_is_held_is_left_alone),
-        CASE(a_namespace_of_a_manifest_leaves_kubectl_time),
+        CASE(a_deleted_namespace_leaves_kubectl_time),
         CASE(endpoints_resolve_ports_by_name),
         CASE(endpointslices_show_who_is_going),
         CASE(endpointslices_show_zones),
