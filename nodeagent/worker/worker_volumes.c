@@ -58,7 +58,7 @@ static bool claim_is_marked(const struct pod_worker *w, const char *namespace, c
 void worker_volumes_written(struct pod_worker *w, int status, const struct err *why)
 {
     struct err err;
-    if (status == 0 && claims_mark(w, &err) < 0) {
+    if (status == 0 && w->observed.sandbox != POD_SANDBOX_READY && claims_mark(w, &err) < 0) {
         status = err.code;
         why = &err;
     }
@@ -280,10 +280,8 @@ void worker_volumes_fetched(struct pod_worker *w)
     struct err err;
     const bool runs = w->observed.sandbox == POD_SANDBOX_READY;
 
-    if (runs) /* an older agent may have started it, and its refresh may keep failing */
-        (void)claims_mark(w, NULL);
-
-    if (!runs && claims_check(w, &err) < 0) {
+    /* A running pod is marked before its refresh, which may keep failing: an older agent may have started it. */
+    if ((runs ? claims_mark(w, &err) : claims_check(w, &err)) < 0) {
         worker_move(w, WORKER_IDLE);
         worker_volumes_written(w, err.code, &err);
         worker_step(w);
