@@ -199,16 +199,42 @@ const struct field *schema_field(const struct type *t, struct slice name)
     return f == NULL ? t->rest : f;
 }
 
-/* The members of an object in the order of the table, what is inlined counted. `members` begins all NULL. */
-static void members_find(const struct type *t, const struct json *v, struct json *members[FIELDS_MAX])
+/* The members of an object in the order of the table, what is inlined counted. Most objects are small, so zeroing all
+ * values would cost more than the work on them: only `present` is initialized. */
+struct members {
+    uint64_t present[FIELDS_MAX / 64];
+    struct json *values[FIELDS_MAX];
+};
+
+static void members_init(struct members *m) { memset(m->present, 0, sizeof m->present); }
+
+static bool members_have(const struct members *m, size_t slot)
 {
+    ASSERT(slot < FIELDS_MAX);
+    return m->present[slot / 64] >> slot % 64 & 1;
+}
+
+static struct json *members_get(const struct members *m, size_t slot)
+{
+    return members_have(m, slot) ? m->values[slot] : NULL;
+}
+
+static void members_set(struct members *m, size_t slot, struct json *value)
+{
+    m->present[slot / 64] |= (uint64_t)1 << slot % 64;
+    m->values[slot] = value;
+}
+
+static void members_find(const struct type *t, const struct json *v, struct members *ret)
+{
+    members_init(ret);
     struct finder w = {.type = t};
     size_t slot;
     struct json_iterator i = json_iterate(v);
     const bool is_object = json_type(v) == JSON_OBJECT;
     while (is_object && json_next(&i))
         if (finder_find(&w, i.key, &slot) != NULL)
-            members[slot] = i.value;
+            members_set(ret, slot, i.value);
 }
 
 static const struct field free_fields[] = {{.name = NULL}};
@@ -538,11 +564,11 @@ static int decode_shape(struct decoder *x, const struct place *at, const struct 
 
 /* In the order of the document, in which Go too meets what is wrong. */
 static int decode_members(struct decoder *x, const struct place *at, const struct type *t, const struct json *in,
-                          struct json **made)
+                          struct members *members)
 {
     struct finder w = {.type = t};
     struct json_iterator i = json_iterate(in);
-    bool seen[FIELDS_MAX] = {false};
+    struct json **made = members->values;
     const struct json *before = x->before;
     x->before = NULL;
     while (json_next(&i)) {
@@ -560,13 +586,15 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
                 return code;
             continue;
         }
+        const bool seen = members_have(members, slot);
+        if (!seen)
+            members_set(members, slot, NULL);
         if (x->takes && (f->flags & FIELD_KEEPS_NULL) && json_type(i.value) == JSON_NULL)
             made[slot] = json_new_null(x->d);
-        if (seen[slot])
+        if (seen)
             note_duplicate(x, &p, made[slot], i.value);
-        if (seen[slot] && json_type(i.value) == JSON_NULL && (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER)))
+        if (seen && json_type(i.value) == JSON_NULL && (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER)))
             made[slot] = NULL; /* what Go sets to nil; all else a null leaves as it was */
-        seen[slot] = true;
         const struct json *old = before == NULL ? NULL : json_get_slice(before, i.key);
         const bool has_managed = !x->takes && at->outer == NULL && slice_is(i.key, "metadata"); /* see FIELD_UNEDITED */
         if (old != NULL && json_type(old) != JSON_NULL && !has_managed && json_same(i.value, old)) {
@@ -589,16 +617,15 @@ static struct json *zero_always(struct json_doc *d, const struct field *f)
 }
 
 /* What was made, in the order of the table. */
-static int emit(struct decoder *x, const struct place *at, const struct type *t, struct json **made, size_t *slot,
-                struct json *out)
+static int emit(struct decoder *x, const struct place *at, const struct type *t, const struct members *made,
+                size_t *slot, struct json *out)
 {
     for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         int code = 0;
         if (f->flags & FIELD_INLINE) {
             code = emit(x, at, f->object, made, slot, out);
         } else {
-            ASSERT(*slot < FIELDS_MAX);
-            struct json *v = made[(*slot)++];
+            struct json *v = members_get(made, (*slot)++);
             if (v == NULL && !(f->flags & FIELD_ALWAYS))
                 continue;
             if (v == NULL && f->type == FIELD_OBJECT && f->shape == FIELD_ONE)
@@ -617,14 +644,15 @@ static int emit(struct decoder *x, const struct place *at, const struct type *t,
 static int decode_object(struct decoder *x, const struct place *at, const struct type *t, const struct json *in,
                          struct json **ret)
 {
-    struct json *made[FIELDS_MAX] = {NULL};
+    struct members made __attribute__((uninitialized));
+    members_init(&made);
     size_t slot = 0;
     if (json_type(in) != JSON_OBJECT)
         return wrong_type(x, at, &(struct field){.name = "", .type = FIELD_OBJECT, .object = t}, in, "");
-    int code = decode_members(x, at, t, in, made);
+    int code = decode_members(x, at, t, in, &made);
     struct json *out = json_new_object(x->d);
     if (code == 0)
-        code = emit(x, at, t, made, &slot, out);
+        code = emit(x, at, t, &made, &slot, out);
     if (code == 0)
         *ret = out;
     return code;
@@ -714,14 +742,14 @@ static struct json *default_missing(struct json_doc *d, const struct field *f, s
     return made;
 }
 
-static void default_members(struct json_doc *d, const struct type *t, struct json *const *members, size_t *slot, struct json *v)
+static void default_members(struct json_doc *d, const struct type *t, const struct members *members, size_t *slot, struct json *v)
 {
     for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (f->flags & FIELD_INLINE) {
             default_members(d, f->object, members, slot, v);
             continue;
         }
-        struct json *value = members[(*slot)++];
+        struct json *value = members_get(members, (*slot)++);
         if (f->fallback != NULL || (f->flags & FIELD_ALWAYS))
             value = default_missing(d, f, v, value);
         if (value != NULL && f->type == FIELD_OBJECT && json_type(value) != JSON_NULL)
@@ -745,11 +773,11 @@ void schema_default(struct json_doc *d, const struct type *t, struct json *v)
         t->rules->fill(t, d, v);
         return;
     }
-    struct json *members[FIELDS_MAX] = {NULL};
+    struct members members __attribute__((uninitialized));
     size_t slot = 0;
-    members_find(t, v, members);
+    members_find(t, v, &members);
     if (json_type(v) == JSON_OBJECT)
-        default_members(d, t, members, &slot, v);
+        default_members(d, t, &members, &slot, v);
     fill(d, t, v);
 }
 
@@ -880,12 +908,12 @@ static void check_field(struct check *c, const struct field *f, const struct jso
     check_leave(c, mark);
 }
 
-static void check_all(struct check *c, const struct type *t, struct json *const *members, size_t *slot,
+static void check_all(struct check *c, const struct type *t, const struct members *members, size_t *slot,
                       const struct json *v)
 {
     for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (!(f->flags & FIELD_INLINE)) {
-            const struct json *member = members[(*slot)++];
+            const struct json *member = members_get(members, (*slot)++);
             if (!is_unjudged(f, member))
                 check_field(c, f, member);
             continue;
@@ -903,12 +931,12 @@ void schema_check(struct check *c, const struct type *t, const struct json *v)
         t->rules->check(t, c, v, NULL);
         return;
     }
-    struct json *members[FIELDS_MAX] = {NULL};
+    struct members members __attribute__((uninitialized));
     size_t slot = 0;
-    members_find(t, v, members);
+    members_find(t, v, &members);
     if (t->begin != NULL)
         t->begin(c, v);
-    check_all(c, t, members, &slot, v);
+    check_all(c, t, &members, &slot, v);
     if (t->check != NULL)
         t->check(c, v);
 }

@@ -147,6 +147,11 @@ func (o *subject) create(s *side) float64 {
 	})
 }
 
+func (o *subject) createFromJSON(s *side) float64 {
+	o.fill(s, created)
+	return s.costOfWrite(func(serial int) { s.post(o.path(created), o.body(serial, 0)) })
+}
+
 func (o *subject) applyChanged(s *side) float64 {
 	o.fill(s, applied)
 	return s.costOfWrite(func(serial int) { o.apply(s, serial%appliedCount, serial+1) })
@@ -181,7 +186,7 @@ func allRequests() (all []request) {
 	add(pod.listRequests("list-table", pod.download(acceptTable, false))...)
 	add(pod.listRequests("kubectl", pod.kubectlGet)...)
 	add(pod.listRequests("informer", startInformer)...)
-	add(request{"get", pod.get}, request{"post", pod.create})
+	add(request{"get", pod.get}, request{"post", pod.create}, request{"post-json", pod.createFromJSON})
 	add(request{"apply-unchanged", pod.applyUnchanged}, request{"apply", pod.applyChanged})
 	add(request{"patch-status", pod.patchStatus})
 
