@@ -10,20 +10,25 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 5
     outputs:
-      parts: ${{ steps.list.outputs.parts }}
+      groups: ${{ steps.list.outputs.groups }}
     steps:
       - uses: actions/checkout@v4
-      # These parts run programs of other projects, which a runner does not have.
+      # Each group has a job, because a whole part can exceed a job's time limit.
+      # The omitted groups run programs of other projects, which a runner does not have.
       - id: list
-        run: echo "parts=$(tests/check-all list | jq -Rnc '[inputs] - ["addons", "conformance", "suite", "verdicts"]')" >>"$GITHUB_OUTPUT"
-  part:
+        shell: bash
+        run: |
+          groups=$(tests/check-all list |
+            jq -Rnc '[inputs | split(" ")[1:][]] - ["addons", "conformance", "gateway", "suite", "verdicts"]')
+          echo "groups=$groups" >>"$GITHUB_OUTPUT"
+  group:
     needs: list
     strategy:
       fail-fast: false
       matrix:
-        part: ${{ fromJSON(needs.list.outputs.parts) }}
+        group: ${{ fromJSON(needs.list.outputs.groups) }}
     uses: ./.github/workflows/make.yml
     with:
-      name: ${{ matrix.part }}
-      arguments: check-all PART=${{ matrix.part }}
+      name: ${{ matrix.group }}
+      arguments: check-all PART=${{ matrix.group }}
       minutes: 360

@@ -84,7 +84,7 @@ def report(coverage):
     print()
     for name, (aim, pattern) in AIMS.items():
         print(f"{row(name, pattern)}   aim: {aim} %")
-    print("from the parts", ", ".join(sorted(part.name for part in BUILD.glob("profiles/*"))))
+    print("from the groups", ", ".join(sorted(group.name for group in BUILD.glob("profiles/*"))))
 
 
 def missed(coverage, paths):

@@ -1,4 +1,5 @@
-# The parts of `make check-all`. A part is a function part_NAME, and the end-to-end tests with a line "# check-all: NAME [VARIABLE=VALUE…]".
+# The parts of `make check-all`, and their groups of steps. Results are recorded by group.
+# A group is a function group_NAME, and the end-to-end tests with a line "# check-all: NAME [VARIABLE=VALUE…]".
 #   step KIND MINUTES NAME COMMAND…     a command with its timeout; steps.bash describes the kinds
 #   tested KIND MINUTES NAME COMMAND…   the same, with KEELSON_BIN set to the build with sanitizers and coverage
 #   e2e MINUTES TEST VARIABLE=VALUE…    the same for an end-to-end test
@@ -7,13 +8,28 @@
 #   builds ARGUMENT…                    runs make before any step
 #   skips PATTERN REASON                allows a skip
 #   repeats PATTERN                     later steps that match draw new seeds, like all with "new seeds" in their names:
-#                                       they run again when the part is continued
+#                                       they run again when the group is continued
 
-# A release needs a pass of each of these on its version. All other parts belong to the search.
-release_parts=(test sanitizers conformance jepsen api controllers kubelet network security operations package machines
-    image)
+declare -A parts=(
+    [administration]="operations lifecycle operators interruptions migration"
+    [consistency]="sim store jepsen replicas verdicts"
+    [control_plane]="api controllers security"
+    [ecosystem]="clients etcd addons"
+    [failover]="faults availability"
+    [kubernetes_suites]="conformance suite"
+    [memory_safety]="sanitizers threads fuzz"
+    [networking]="network ingress gateway"
+    [platforms]="package image debian arm64 machines hosts"
+    [pods]="node kubelet cgroup2"
+    [resource_use]="cost soak"
+    [test_suite]="test tooling mutants"
+)
 
-# These parts ignore TEST_CONFIG.
+# A release needs a pass of each of these on its version. All other groups belong to the search.
+release_groups=(test sanitizers conformance sim store jepsen api controllers security node kubelet network ingress
+    gateway operations migration package machines image)
+
+# These groups ignore TEST_CONFIG.
 declare -A own_config=([test]=release [sanitizers]=cov [availability]=release)
 
 # With any of these variables set, a pass is not recorded.
@@ -24,22 +40,22 @@ several_processes=KEELSON_APISERVER_PROCESSES=2 # as on a master with four cores
 
 skips_of_make_test() {
     skips 'unit/(public_tests|cel_public)_test|e2e/released:' "their files are not in the repository"
-    skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the part machines has"
+    skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the group machines has"
     skips 'unit/host_tree_test.*automounts' "a kernel may lack the automount point in debugfs"
 }
 
-part_test() {
+group_test() {
     skips_of_make_test
     step alone 90 "make test" env -u E2E_KEEP -u TEST_CONFIG tests/run
 }
 
-part_sanitizers() {
+group_sanitizers() {
     skips_of_make_test
     step alone 180 "the tests of make test" env -u E2E_KEEP "$several_processes" TEST_CONFIG=cov \
         "TEST_PROFILES=$(profiles_of sanitizers)" tests/run
 }
 
-part_sim() {
+group_sim() {
     local seconds=${SIM_SECONDS:-300}
     builds build/release/{sim,explore,cluster-sim}
     builds "CONFIG=$config" "build/$config/sim"
@@ -55,7 +71,7 @@ part_sim() {
     shown step busy 180 "planted faults of masters are found" tests/sim/planted cluster
 }
 
-part_store() {
+group_store() {
     builds build/release/{model,unit/archive_sim_test}
     step busy 60 "10000 seeds of the archive" env SEEDS=10000 build/release/unit/archive_sim_test
     e2e 30 disk_loops ROUNDS=60
@@ -63,21 +79,21 @@ part_store() {
     step busy 90 "10 million random requests against the reference" build/release/model --seed 1001 --operations 10000000
 }
 
-part_jepsen() {
+group_jepsen() {
     shown tested waits 60 "every workload under several faults" "$several_processes" \
         tests/isolated jepsen/campaign selection
 }
 
-part_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
+group_faults() { e2e 45 store_lost KEELSON_APISERVER_PROCESSES=4; }
 
-part_availability() {
+group_availability() {
     local layout
     for layout in 3-follower 5-leader 5-follower 5-two; do e2e 45 sick_masters "LAYOUT=$layout"; done
 }
 
-part_interruptions() { repeats power_cuts; }
+group_interruptions() { repeats power_cuts; }
 
-part_etcd() {
+group_etcd() {
     tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh
     tested waits 30 "the data of a real kube-apiserver moves here" tests/isolated tests/machines/kubernetes_move.sh
     tested waits 60 "a real cluster is rehearsed, moved in and back" tests/machines/kubernetes_round_trip.sh
@@ -85,7 +101,7 @@ part_etcd() {
     tested waits 30 "etcdctl 3.5: watches, TLS, users and roles" tests/checks/commands newer_etcdctl
 }
 
-part_cost() {
+group_cost() {
     builds CONFIG=cost build/cost/cost
     builds "CONFIG=$config" "build/$config/unit/mutator_sim_test"
     step busy 90 "ten times the elements cost at most twenty times the steps" build/cost/cost
@@ -94,7 +110,7 @@ part_cost() {
     shown step alone 15 "the memory and CPU time of idle masters" tests/bench/idle
 }
 
-part_threads() {
+group_threads() {
     local test
     builds CONFIG=tsan unit build/tsan/bin/apiserver
     builds "CONFIG=$config" unit
@@ -105,7 +121,7 @@ part_threads() {
     step busy 60 "the API server's unit tests with all work in jobs" tests/checks/commands units_with_jobs "$config"
 }
 
-part_fuzz() {
+group_fuzz() {
     local target seconds=${FUZZ_SECONDS:-45}
     builds CONFIG=fuzz CC=clang fuzz-build
     repeats .
@@ -114,14 +130,14 @@ part_fuzz() {
     done
 }
 
-part_api() {
+group_api() {
     skips guides "it needs clones of other projects in KEELSON_GUIDES"
     tested waits 30 "the same responses as kube-apiserver" tests/isolated tests/differential/run
     tested waits 30 "the same versions of custom resources as kube-apiserver" tests/isolated tests/differential/versions
     step waits 15 "http_edges, with its limits on memory" bash tests/e2e/api/http_edges.sh
 }
 
-part_replicas() {
+group_replicas() {
     tested waits 45 "the same responses while one replica lags" LAGGING=1 tests/isolated tests/differential/run
     single tested waits 45 "the same authorization while one replica lags" LAGGING=1 tests/differential/rights
     # Above, two of three requests reach a current replica. Only the written cases depend on earlier writes.
@@ -130,14 +146,14 @@ part_replicas() {
     step alone 60 "several API servers behave like one under faults" jepsen/campaign replicas
 }
 
-part_controllers() {
+group_controllers() {
     builds build/release/unit/controllers_sim_test
     tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
     e2e 45 many_objects OBJECTS=100001 STAGES=deletions
     step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
 }
 
-part_security() {
+group_security() {
     local file
     single tested waits 30 "the same authorization as kube-apiserver" tests/differential/rights
     step waits 20 "every guard holds" tests/guards/run
@@ -145,9 +161,9 @@ part_security() {
     for file in authentication authorization admission audit encryption flags; do e2e 10 "config_$file" E2E_APISERVER=real; done
 }
 
-part_clients() { skips stack "its last checks need programs and charts of other projects in KEELSON_STACK"; }
+group_clients() { skips stack "its last checks need programs and charts of other projects in KEELSON_STACK"; }
 
-part_node() {
+group_node() {
     local test
     e2e 30 agent_killed PODS=250
     e2e 15 credential_providers E2E_AGENT=kubelet
@@ -157,7 +173,7 @@ part_node() {
     done
 }
 
-part_kubelet() {
+group_kubelet() {
     local test
     tested waits 60 "the same pods as under a kubelet" tests/differential/node
     tested waits 30 "the same scenarios with a restart of the agent" SIDES=restarted tests/differential/node '^time-'
@@ -168,12 +184,12 @@ part_kubelet() {
     e2e 15 eviction_order E2E_AGENT=kubelet
 }
 
-part_network() {
+group_network() {
     repeats ingress_differential
     single tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns
 }
 
-part_operations() {
+group_operations() {
     e2e 45 released_history RELEASE=15142c97
     e2e 45 released_history RELEASE=b5602b47
     e2e 45 released_history RELEASE=7aa37fe2
@@ -183,7 +199,7 @@ part_operations() {
     e2e 45 upgrade_all RELEASE=7dbbd076
 }
 
-part_migration() {
+group_migration() {
     local test=tests/e2e/operations/migrate.sh
     step busy 60 "one master, with all stages" env MASTERS=1 bash "$test" refusals trip kills failures confirm power
     step busy 60 "the manual's procedures after a move" bash tests/e2e/operations/migrated.sh
@@ -191,14 +207,14 @@ part_migration() {
     shown step alone 45 "the outage with 10000 objects" env OBJECTS=10000 OUTAGE_SECONDS=15 bash "$test" trip
 }
 
-part_package() {
+group_package() {
     e2e 45 installed_cluster RELEASE=7aa37fe2
     step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
     step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \
         env FILE_SYSTEM=btrfs KUBECTL_FROM=bookworm bash tests/e2e/operations/tutorial.sh
 }
 
-part_operators() {
+group_operators() {
     local seed
     for seed in {1..3}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
     e2e 45 operator_model SEED=9 "ACTIONS=join down down join" # a former node joins as a master
@@ -207,25 +223,30 @@ part_operators() {
     for seed in {4..30}; do config=release e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
 }
 
-part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
+group_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
 
-part_mutants() {
+group_mutants() {
     local minutes=${MUTANT_MINUTES:-30}
     step alone 120 "each planted fault is found" tests/mutants/run
     shown step alone $((minutes + 10)) "generated faults" tests/mutants/search.py "$minutes"
 }
 
-part_conformance() {
+group_conformance() {
     skips KEELSON_SUITE "the suite is not in the repository"
     step waits 120 "on the built-in runtime" tests/checks/commands suite conformance
     step waits 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
 }
 
-part_ingress() {
-    repeats nginx
+# It is a group of its own, so that no other step's pass is recorded while the suite is skipped.
+group_gateway() {
     skips KEELSON_GATEWAY_SUITE "the suite is not in the repository"
+    tested waits 60 "the conformance suite of the Gateway API" \
+        tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance
+}
+
+group_ingress() {
+    repeats nginx
     skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
-    tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance
     tested waits 15 "public Ingresses" tests/checks/commands given KEELSON_INGRESSES tests/ingress/public
 
     local share
@@ -239,7 +260,7 @@ part_ingress() {
     tested waits 15 "namespaces with new seeds" env "$newer" SEEDS=30 bash tests/e2e/network/ingress_traffic.sh
 }
 
-part_suite() {
+group_suite() {
     local share
     skips KEELSON_SUITE "the suite is not in the repository"
     skips 'outside Conformance' "the suite skips the features that a storage driver lacks, and what needs ssh or a cloud"
@@ -251,30 +272,30 @@ part_suite() {
     step alone 90 "benchmarks outside Conformance" env SHARE=benchmarks PROCESSES=1 tests/checks/commands suite others
 }
 
-part_addons() {
+group_addons() {
     skips KEELSON_ADDONS "the add-ons are not in the repository"
     step alone 60 "on the built-in runtime" tests/checks/commands addons
     step alone 60 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands addons
 }
 
-part_verdicts() {
+group_verdicts() {
     skips 'is missing' "the checkers are not in the repository"
     step alone 120 "Porcupine agrees with our checker" jepsen/porcupine "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
     step alone 120 "etcd's robustness suite" tests/robustness/run "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
 }
 
-part_debian() {
+group_debian() {
     skips_of_make_test
     step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
     step alone 120 "make up and make test on bare Debian 13" tests/machines/bare.sh trixie
 }
 
-part_image() {
+group_image() {
     skips /dev/net/tun "rootless Podman needs that device for a network of its own"
     shown step alone 120 "Docker, Compose, Podman, and make on another system" tests/machines/image.sh
 }
 
-part_arm64() {
+group_arm64() {
     builds deps-arm64-machine build/release/sim
     builds ARCH=arm64 build unit build/arm64/sim
     step waits 90 "unit tests" tests/machines/arm64.sh units
@@ -283,13 +304,13 @@ part_arm64() {
     step alone 30 "the package and the archive" tests/machines/arm64.sh packages
 }
 
-# The remaining parts boot a virtual machine.
-part_machines() {
+# The remaining groups boot a virtual machine.
+group_machines() {
     builds CONFIG=san build/san/unit/netproxy_listing_test
     step alone 30 "an NFS volume" tests/machines/nfs.sh
     step alone 30 "containers with cgroup v2, swap and AppArmor" tests/machines/node.sh
     step alone 30 "a host with systemd and cgroup v2 runs pods" tests/machines/boot.sh
-    # Its timeout includes the time in which it yields to the other parts.
+    # Its timeout includes the time in which it yields to the other groups.
     step busy 180 "the tutorial with systemd and cgroup v2" env MACHINE=1 bash tests/e2e/operations/tutorial.sh
     step alone 30 "OOM scores" env MEMORY=2G VIRTUAL_TIME=1 tests/machines/kernel.sh \
         env E2E_PATIENCE=20 bash tests/machines/oom_scores.sh
@@ -301,9 +322,9 @@ part_machines() {
         env KEELSON_PROXY_MODE=ipvs E2E_PATIENCE=20 bash tests/e2e/network/services.sh
 }
 
-part_hosts() { step alone 180 "three machines follow the manual" tests/machines/separate_machines.sh; }
+group_hosts() { step alone 180 "three machines follow the manual" tests/machines/separate_machines.sh; }
 
-part_cgroup2() {
+group_cgroup2() {
     local shard
     for shard in 1 2 3 4; do step alone 60 "pods as under a kubelet, $shard of 4" env "SHARD=$shard/4" tests/machines/node.sh pods; done
     step alone 45 "evictions" tests/machines/node.sh pressure

@@ -1,10 +1,10 @@
 #!/usr/bin/python3 -B
-"""Keeps results.txt, which has the last run of each part. tiers.bash calls it from the repository's root.
+"""Keeps results.txt, which has the last run of each group. tiers.bash calls it from the repository's root.
 
-results.py record PART COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU [failed:STEP | skipped:STEP]...
-results.py due PART...             those that have not passed on this version
-results.py oldest_first PART...    sorts them by their last runs, which include this clone's unrecorded ones
-results.py status PART...          prints all results; fails if one is no pass, or one of these parts is due
+results.py record GROUP COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU [failed:STEP | skipped:STEP]...
+results.py due GROUP...             those that have not passed on this version
+results.py oldest_first GROUP...    sorts them by their last runs, which include this clone's unrecorded ones
+results.py status GROUP...          prints all results; fails if one is no pass, or one of these groups is due
 
 A row ends with STEP@CONFIG@COMMIT for each failure that is not fixed. STEP/TEST is a test of `make test` in that step.
 """
@@ -31,7 +31,7 @@ CHECKS_DOCS = r"(.*/e2e_)?(docs|manual|samples|config_command|newer_rules)|.*tut
 
 def read_results() -> dict[str, Result]:
     rows = (line.split(maxsplit=len(COLUMNS)) for line in RESULTS.read_text().splitlines()[1:])
-    return {part: Result(*values) for part, *values in rows}
+    return {group: Result(*values) for group, *values in rows}
 
 
 def version() -> str:
@@ -71,20 +71,20 @@ def verdict_of(before: Result | None, commit: str, config: str, outcomes: tuple[
     return (verdict if left else "fixed"), left
 
 
-def record(part: str, commit: str, config: str, *rest: str) -> None:
+def record(group: str, commit: str, config: str, *rest: str) -> None:
     figures, outcomes = rest[:6], rest[6:]
     results = read_results()
-    verdict, failures = verdict_of(results.get(part), commit, config, outcomes)
+    verdict, failures = verdict_of(results.get(group), commit, config, outcomes)
     assert verdict == "failed" or figures[1] == "0", "a failure needs the name of its step"
 
     now = time.strftime(TIME, time.gmtime())
     unfixed = " ".join("@".join((*key, its_commit)) for key, its_commit in failures.items())
-    results.pop(part, None)  # the newest run is the last line
-    results[part] = Result(verdict, version(), now, commit, config, *figures, unfixed)
+    results.pop(group, None)  # the newest run is the last line
+    results[group] = Result(verdict, version(), now, commit, config, *figures, unfixed)
 
-    rows = [("part", COLUMNS), *results.items()]
+    rows = [("group", COLUMNS), *results.items()]
     RESULTS.write_text("".join(ROW.format(name, *values).rstrip() + "\n" for name, values in rows))
-    print(f"{verdict}: {obstacle(results[part], False)}" if failures else verdict)
+    print(f"{verdict}: {obstacle(results[group], False)}" if failures else verdict)
 
 
 def obstacle(result: Result | None, is_required: bool) -> str | None:
@@ -96,33 +96,33 @@ def obstacle(result: Result | None, is_required: bool) -> str | None:
     return None
 
 
-def due(*parts: str) -> None:
+def due(*groups: str) -> None:
     results = read_results()
-    print(*(part for part in parts if obstacle(results.get(part), True)))
+    print(*(group for group in groups if obstacle(results.get(group), True)))
 
 
-def last_run(part: str, result: Result | None) -> float:
-    times = [path.stat().st_mtime for path in PROGRESS.glob(part)]
+def last_run(group: str, result: Result | None) -> float:
+    times = [path.stat().st_mtime for path in PROGRESS.glob(group)]
     if result:
         times.append(0 if result.time == "-" else calendar.timegm(time.strptime(result.time, TIME)))
     return max(times, default=-1)
 
 
-def oldest_first(*parts: str) -> None:
+def oldest_first(*groups: str) -> None:
     results = read_results()
-    lines = {part: line for line, part in enumerate(results)}
-    print(*sorted(parts, key=lambda part: (last_run(part, results.get(part)), lines.get(part, 0))))
+    lines = {group: line for line, group in enumerate(results)}
+    print(*sorted(groups, key=lambda group: (last_run(group, results.get(group)), lines.get(group, 0))))
 
 
 def status(*required: str) -> None:
     results = read_results()
     print(RESULTS.read_text())
 
-    parts = sorted({*results, *required})
-    blocking = {part: why for part in parts if (why := obstacle(results.get(part), part in required))}
-    for part, why in blocking.items():
-        print(f"{part} blocks a release: {why}")
-    print(f"{len(blocking)} parts block the release of {version()}")
+    groups = sorted({*results, *required})
+    blocking = {group: why for group in groups if (why := obstacle(results.get(group), group in required))}
+    for group, why in blocking.items():
+        print(f"{group} blocks a release: {why}")
+    print(f"{len(blocking)} groups block the release of {version()}")
     sys.exit(bool(blocking))
 
 

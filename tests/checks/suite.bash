@@ -116,7 +116,7 @@ add_programs() {
     add_program model "model: 300000 random requests against the reference" model "$build/model" --operations 300000
 }
 
-# The longest come first, so that the others fill the time beside them. A test with a line "# check-all: PART" runs here
+# The longest come first, so that the others fill the time beside them. A test with a line "# check-all: GROUP" runs here
 # only when it is asked for by its full name.
 list_end_to_end() {
     local name
@@ -253,12 +253,12 @@ default_base() {
     for branch in '@{upstream}' origin/HEAD main HEAD; do git merge-base HEAD "$branch" 2>/dev/null && return; done
 }
 
-print_affected_parts() {
-    local name parts
-    parts=$(for name in "${!affected[@]}"; do
+print_affected_groups() {
+    local name groups
+    groups=$(for name in "${!affected[@]}"; do
         [[ $name != e2e/* ]] || sed -nE 's/^# check-all: ([^ ]+).*/\1/p' "$(script_of "$name")"
     done | sort -u | xargs)
-    [ -z "$parts" ] || echo "longer tests of this change were not run: make check-all PART='$parts'"
+    [ -z "$groups" ] || echo "longer tests of this change were not run: make check-all PART='$groups'"
 }
 
 run_affected() {
@@ -274,5 +274,5 @@ run_affected() {
     tests/checks/affected.py tests "build/$config" "${changed[@]}" >"$log/affected" || exit
     for name in lint $(<"$log/affected"); do affected[$name]=1; done
     run_suite ""
-    print_affected_parts
+    print_affected_groups
 }

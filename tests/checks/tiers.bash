@@ -1,14 +1,14 @@
-# Runs the parts of parts.bash for tests/run, and records their results.
+# Runs the parts and groups of parts.bash for tests/run, and records their results.
 . tests/checks/parts.bash
-mapfile -t parts < <({
-    compgen -A function part_ | cut -d_ -f2
+mapfile -t groups < <({
+    compgen -A function group_ | cut -d_ -f2
     sed -nE 's/^# check-all: ([^ ]+).*/\1/p' tests/e2e/*/*.sh
 } | sort -u)
 config=${TEST_CONFIG:-cov}
 # Linux shares the CPU among sessions, and every process of a cluster has one. In a common session, the scripts starve.
 launcher=setsid
-declare -A counted=() took=() used=() left=() may_skip=() # by part
-declare -A outcomes=() repeated=()                        # by part
+declare -A counted=() took=() used=() left=() may_skip=() # by group
+declare -A outcomes=() repeated=()                        # by group
 declare -A is_shown=() is_single=()                       # by step
 builds_left=(demo-images "CONFIG=$config build")
 resumes="" # set if the steps that have passed in an unfinished run are left out
@@ -17,12 +17,12 @@ resumes="" # set if the steps that have passed in an unfinished run are left out
 
 step() { # kind, minutes, name, command…
     [[ $3 =~ ${STEP:-.} ]] || return 0
-    ! count_earlier_pass "$part: $3" || return 0
+    ! count_earlier_pass "$group: $3" || return 0
 
-    add_step "$1" $((60 * $2)) "$part: $3" "${@:4}"
-    profiles["$part: $3"]=$(profiles_of "$part")
-    load["$part: $3"]=${load["$part: $3"]:-$part_load}
-    left[$part]=$((${left[$part]} + 1))
+    add_step "$1" $((60 * $2)) "$group: $3" "${@:4}"
+    profiles["$group: $3"]=$(profiles_of "$group")
+    load["$group: $3"]=${load["$group: $3"]:-$group_load}
+    left[$group]=$((${left[$group]} + 1))
 }
 tested() { # kind, minutes, name, VARIABLE=VALUE…, command…
     choose_programs "$config" "${*: -1}"
@@ -31,38 +31,38 @@ tested() { # kind, minutes, name, VARIABLE=VALUE…, command…
 e2e() { # minutes, test, VARIABLE=VALUE…
     tested waits "$1" "${*:2}" "${@:3}" bash tests/e2e/*/"$2.sh"
 }
-shown() { is_shown["$part: $4"]=1 && "$@"; }
-single() { is_single["$part: $4"]=1 && "$@"; }
+shown() { is_shown["$group: $4"]=1 && "$@"; }
+single() { is_single["$group: $4"]=1 && "$@"; }
 builds() { builds_left+=("$*"); }
-skips() { may_skip[$part]+="|$1"; }
-repeats() { repeated[$part]+="|$1"; }
+skips() { may_skip[$group]+="|$1"; }
+repeats() { repeated[$group]+="|$1"; }
 profiles_of() { echo "$PWD/build/cov/profiles/$1"; }
 
-declare_part() {
-    local test variables part_load
-    part_load=$(recorded_load "$part")
-    counted[$part]="0 0 0 0" took[$part]=0 used[$part]=0 left[$part]=0 may_skip[$part]='^$'
-    outcomes[$part]="" repeated[$part]='new seeds'
-    begin_progress "$part"
-    [ "$config" != cov ] || [ -n "${STEP:-}" ] || [ -s "$progress/$part" ] || rm -rf "$(profiles_of "$part")"
+declare_group() {
+    local test variables group_load
+    group_load=$(recorded_load "$group")
+    counted[$group]="0 0 0 0" took[$group]=0 used[$group]=0 left[$group]=0 may_skip[$group]='^$'
+    outcomes[$group]="" repeated[$group]='new seeds'
+    begin_progress "$group"
+    [ "$config" != cov ] || [ -n "${STEP:-}" ] || [ -s "$progress/$group" ] || rm -rf "$(profiles_of "$group")"
 
-    ! declare -F "part_$part" >/dev/null || "part_$part"
+    ! declare -F "group_$group" >/dev/null || "group_$group"
     while read -r test; do
         read -ra variables < <(grep '^# check-all: ' "$test")
         e2e 45 "$(basename "$test" .sh)" "${variables[@]:3}"
-    done < <(grep -lxE "# check-all: $part( .*)?" tests/e2e/*/*.sh)
-    [ "${left[$part]}" != 0 ] || [ -n "${STEP:-}" ] || end_part "$part"
+    done < <(grep -lxE "# check-all: $group( .*)?" tests/e2e/*/*.sh)
+    [ "${left[$group]}" != 0 ] || [ -n "${STEP:-}" ] || end_group "$group"
 }
 
-# --- unfinished parts ---
+# --- unfinished groups ---
 
-# A part's file has a line for each step that has passed, until the part ends or fails. Each run updates its time.
+# A group's file has a line for each step that has passed, until the group ends or fails. Each run updates its time.
 progress=build/progress
 setting="$(<VERSION) $config"
 
-forget_progress() { : >"$progress/$1"; } # part
+forget_progress() { : >"$progress/$1"; } # group
 
-begin_progress() { # part
+begin_progress() { # group
     mkdir -p "$progress" && touch "$progress/$1" || exit
     [ -n "$resumes" ] || is_shortened || forget_progress "$1"
 }
@@ -72,23 +72,23 @@ keep_pass() { # step, count, seconds, CPU time
     printf '%s\t%s\t%s\t%s\t%s\n' "$setting" "$@" >>"$progress/${1%%:*}"
 }
 
-recorded_name() { file_of "${1#*: }"; }                                                  # step
-is_unfixed() { grep -q "^$part .* $(recorded_name "$1")[/@]" tests/checks/results.txt; } # step
+recorded_name() { file_of "${1#*: }"; }                                                   # step
+is_unfixed() { grep -q "^$group .* $(recorded_name "$1")[/@]" tests/checks/results.txt; } # step
 
 # The pass of a step that has failed may be older than the fix.
 count_earlier_pass() { # step; fails if there is none, or if the step must run again
     local fields
-    [ -n "$resumes" ] && [[ ! ${1#*: } =~ ${repeated[$part]} ]] && ! is_unfixed "$1" || return
-    IFS=$'\t' read -ra fields < <(grep -F "$setting"$'\t'"$1"$'\t' "$progress/$part") || return
+    [ -n "$resumes" ] && [[ ! ${1#*: } =~ ${repeated[$group]} ]] && ! is_unfixed "$1" || return
+    IFS=$'\t' read -ra fields < <(grep -F "$setting"$'\t'"$1"$'\t' "$progress/$group") || return
 
-    add_to_part "$part" "${fields[@]:2}"
+    add_to_group "$group" "${fields[@]:2}"
     echo "ok     $1, in an earlier run"
 }
 
 # It has the seconds of each run that a search has stopped since the step's last verdict.
 stops_of() { echo "$progress/$(file_of "$1").stops"; } # step
 
-# A step that is longer than the search never reaches its own timeout. That fails the search, but not the part.
+# A step that is longer than the search never reaches its own timeout. That fails the search, but not the group.
 step_stopped() { # name, seconds
     local stops
     echo "$2" >>"$(stops_of "$1")"
@@ -97,14 +97,14 @@ step_stopped() { # name, seconds
 
     total=$(counts_add "$total" "$(counts_of_status 1)")
     echo "FAILED $1 was stopped in ${#stops[@]} searches in a row, after at most ${stops[0]} s." \
-        "It hangs or needs more time: raise MINUTES, or run make check-all PART=${1%%:*}" >>"$log/parts"
+        "It hangs or needs more time: raise MINUTES, or run make check-all PART=${1%%:*}" >>"$log/groups"
 }
 
 # --- results ---
 
-# A part's average stands in for the load of a step that has not run in this clone.
-recorded_load() { # part
-    awk -v part="$1" '$1 == part && $11 >= 10 && $12 != "-" { print int(100 * $12 / $11) + 1 }' tests/checks/results.txt
+# A group's average stands in for the load of a step that has not run in this clone.
+recorded_load() { # group
+    awk -v name="$1" '$1 == name && $11 >= 10 && $12 != "-" { print int(100 * $12 / $11) + 1 }' tests/checks/results.txt
 }
 
 clean_commit() {
@@ -118,7 +118,7 @@ is_on_commit() { # the results may be committed meanwhile
 is_shortened() { [ -n "${STEP:-}$(printenv "${shorteners[@]}")" ]; }
 
 # A failure counts also in a shortened run.
-record() { # part; prints the outcome
+record() { # group; prints the outcome
     if ! is_on_commit; then
         echo "not recorded: the files differ from a commit"
     elif [[ ${counted[$1]} == "0 0 "* ]]; then
@@ -133,16 +133,16 @@ record() { # part; prints the outcome
     fi
 }
 
-end_part() { # part
+end_group() { # group
     local outcome
     if ! outcome=$(record "$1") || [[ $outcome =~ ^"recorded as "(failed|flaky) ]]; then
         has_failures "${counted[$1]}" || total=$(counts_add "$total" "$(counts_of_status 1)")
     fi
-    echo "part $1: $(counts_text "${counted[$1]}") in ${took[$1]} s; $outcome" >>"$log/parts"
+    echo "group $1: $(counts_text "${counted[$1]}") in ${took[$1]} s; $outcome" >>"$log/groups"
     is_shortened || forget_progress "$1"
 }
 
-add_to_part() { # part, count, seconds, CPU time
+add_to_group() { # group, count, seconds, CPU time
     total=$(counts_add "$total" "$2") counted[$1]=$(counts_add "${counted[$1]}" "$2")
     took[$1]=$((${took[$1]} + $3)) used[$1]=$((${used[$1]} + $4))
 }
@@ -165,18 +165,18 @@ outcomes_of() { # step, count
 }
 
 count_step() { # step, count, seconds, CPU time
-    local part=${1%%:*}
-    outcomes[$part]+=" $(outcomes_of "$1" "$2")"
+    local group=${1%%:*}
+    outcomes[$group]+=" $(outcomes_of "$1" "$2")"
     rm -f "$(stops_of "$1")"
-    add_to_part "$part" "${@:2}"
-    left[$part]=$((${left[$part]} - 1))
+    add_to_group "$group" "${@:2}"
+    left[$group]=$((${left[$group]} - 1))
     [[ $2 == "0 "* ]] || keep_pass "$@"
-    ! has_failures "${counted[$part]}" || forget_progress "$part"
+    ! has_failures "${counted[$group]}" || forget_progress "$group"
 
-    if [ "${left[$part]}" = 0 ]; then
-        end_part "$part"
+    if [ "${left[$group]}" = 0 ]; then
+        end_group "$group"
     elif has_failures "$2"; then
-        record "$part" >/dev/null # at once, so that an interruption cannot hide it
+        record "$group" >/dev/null # at once, so that an interruption cannot hide it
     fi
 }
 
@@ -188,8 +188,8 @@ unlisted_skips() { # step
 }
 
 step_counts() { # name, status
-    local part=${1%%:*} status=$2 count output unlisted
-    if [ "$part" = build ]; then
+    local group=${1%%:*} status=$2 count output unlisted
+    if [ "$group" = build ]; then
         [ "$status" = 0 ] || build_failed=1 alone_left=()
         return $((status != 0))
     fi
@@ -198,7 +198,7 @@ step_counts() { # name, status
     count=$(counts_of_summary "$status" "$output")
     [ -z "${is_single[$1]:-}" ] || count=$(counts_of_status "$status")
     if [ "${count##* }" != 0 ] && unlisted=$(unlisted_skips "$1"); then
-        echo "FAILED: the part $part does not list this skip: $unlisted" >>"$output"
+        echo "FAILED: the group $group does not list this skip: $unlisted" >>"$output"
         status=1 count=$(counts_of_status 1)
     fi
     [ "$status" != 0 ] || [ -z "${is_shown[$1]:-}" ] || sed 's/^/       /' "$output"
@@ -227,11 +227,11 @@ build() {
     return "$build_failed"
 }
 
-run_parts() { # names…
-    local part
-    for part in $(printf '%s\n' "$@" | awk '!seen[$0]++'); do
-        [[ " ${parts[*]} " == *" $part "* ]] || die "there is no part $part; the parts are: ${parts[*]}"
-        declare_part
+run_groups() { # names of parts or groups…
+    local group
+    for group in $(groups_of "$@" | awk '!seen[$0]++'); do
+        [[ " ${groups[*]} " == *" $group "* ]] || die "there is no part or group $group: PART=list names them"
+        declare_group
     done
     [ -z "${STEP:-}" ] || [ -n "${waits_left[*]}${busy_left[*]}${alone_left[*]}" ] || die "no step matches STEP=$STEP"
 
@@ -244,21 +244,21 @@ run_parts() { # names…
 
 run_release() {
     local due
-    due=$(tests/checks/results.py due "${release_parts[@]}") || exit
+    due=$(tests/checks/results.py due "${release_groups[@]}") || exit
     [ -n "$due" ] || {
-        tests/checks/results.py status "${release_parts[@]}"
+        tests/checks/results.py status "${release_groups[@]}"
         exit
     }
-    # shellcheck disable=SC2086 # one word for each part
-    run_parts $due
+    # shellcheck disable=SC2086 # one word for each group
+    run_groups $due
 }
 
 without() { printf '%s\n' "${@:2}" | grep -vxF -- "${1// /$'\n'}"; } # names to omit, names…
 
-skip_rest() { # part
+skip_rest() { # group
     [ "${left[$1]}" != 0 ] || return 0
-    add_to_part "$1" "0 0 0 ${left[$1]}" 0 0
-    echo "part $1: $(counts_text "${counted[$1]}"); the time is up, and a later search continues it" >>"$log/parts"
+    add_to_group "$1" "0 0 0 ${left[$1]}" 0 0
+    echo "group $1: $(counts_text "${counted[$1]}"); the time is up, and a later search continues it" >>"$log/groups"
 }
 
 run_search() {
@@ -267,30 +267,43 @@ run_search() {
     unset MINUTES # the soak tests have such a variable too
     deadline=$(awk -v minutes="$minutes" 'BEGIN { print int(60 * minutes) }')
 
-    mapfile -t others < <(without "${release_parts[*]}" "${parts[@]}")
+    mapfile -t others < <(without "${release_groups[*]}" "${groups[@]}")
     order=$(tests/checks/results.py oldest_first "${others[@]}") || exit
     for next in $order; do
-        run_parts "$next" || return
+        run_groups "$next" || return
         skip_rest "$next"
         ! is_time_up || return 0
     done
 }
 
-# A skipped part, a run that was not recorded and a failure of the search block a release too.
+# A skipped group, a run that was not recorded and a failure of the search block a release too.
 check_release() {
-    tests/checks/results.py status "${release_parts[@]}" | sed '1,/^$/d' && return
+    tests/checks/results.py status "${release_groups[@]}" | sed '1,/^$/d' && return
     counts_text "$total"
     exit 1
 }
 
-run_tier() { # a tier, or the names of parts
+groups_of() { # names of parts or groups…
+    local name
+    for name; do tr ' ' '\n' <<<"${parts[$name]:-$name}"; done
+}
+
+# The workflows run what this prints, so it must omit no group.
+list_parts() {
+    local part odd
+    odd=$(comm -3 <(groups_of "${!parts[@]}" | sort) <(printf '%s\n' "${groups[@]}") | xargs)
+    [ -z "$odd" ] || die "each group must exist, and be in one part of tests/checks/parts.bash: $odd"
+    for part in "${!parts[@]}"; do echo "$part: ${parts[$part]}"; done | sort
+}
+
+run_tier() { # a tier, or the names of parts and groups
     case $* in
     list)
-        printf '%s\n' "${parts[@]}"
+        list_parts
         exit
         ;;
     status)
-        tests/checks/results.py status "${release_parts[@]}"
+        tests/checks/results.py status "${release_groups[@]}"
         exit
         ;;
     esac
@@ -301,10 +314,10 @@ run_tier() { # a tier, or the names of parts
     case $* in
     release) resumes=1 run_release ;;
     search) resumes=1 run_search ;;
-    '') run_parts "${parts[@]}" ;;
-    *) run_parts "$@" ;;
+    '') run_groups "${groups[@]}" ;;
+    *) run_groups "$@" ;;
     esac
     print_slowest
-    [ ! -e "$log/parts" ] || cat "$log/parts"
+    [ ! -e "$log/groups" ] || cat "$log/groups"
     [ "$*" != release ] || check_release
 }

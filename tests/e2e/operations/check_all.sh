@@ -33,17 +33,17 @@ cat >tests/e2e/any/good.sh <<'SCRIPT'
 SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
 shorteners=(SHORT)
-release_parts=(good listed)
-declare -A own_config=()
-part_good() { e2e 1 good; }
-part_listed() {
+release_groups=(good listed)
+declare -A own_config=() parts=([sound]="good listed" [other]="orphan bad")
+group_good() { e2e 1 good; }
+group_listed() {
     skips absent reason
     step busy 1 absent sh -c 'exit 77'
     step alone 1 many echo "5 passed, 43 failed"
 }
 # The orphan uses two seconds of CPU time, and the step waits until it is reaped.
-part_orphan() { step waits 1 orphan sh -c 'p=$(sh -c "ulimit -t 2; yes >/dev/null & echo \$!"); tail -f --pid $p /dev/null'; }
-part_bad() {
+group_orphan() { step waits 1 orphan sh -c 'p=$(sh -c "ulimit -t 2; yes >/dev/null & echo \$!"); tail -f --pid $p /dev/null'; }
+group_bad() {
     step waits 1/60 hangs sleep 600
     step waits 1 skips sh -c 'exit 77'
     step waits 1 "skips inside" echo "5 passed, 0 failed, 1 skipped"
@@ -52,7 +52,7 @@ part_bad() {
 PARTS
 commit() { git add -A && git -c user.name=test -c user.email=test@example.com commit -qm change || fail "git commit"; }
 blocking() { tests/check-all status | awk '/ blocks a release/ {print $1}' | xargs; }
-ran() { tests/check-all "$@" | sed -nE 's/^part ([a-z]+):.*/\1/p' | sort | xargs; }
+ran() { tests/check-all "$@" | sed -nE 's/^group ([a-z]+):.*/\1/p' | sort | xargs; }
 git init -q && commit
 
 step "a timeout, a skip and a report of any process fail their steps"
@@ -73,13 +73,20 @@ refuse_output "a branch before the kill" 'main.c:8:' tests/checks/coverage.py mi
 step "a failure blocks a release, and age does not"
 expect "after the run" '^bad$' "$(blocking)"
 tests/check-all status >/dev/null && fail "the status passes"
-echo 'part_bad() { step busy 1 fixed true; }; part_orphan() { part_bad; }' >>tests/checks/parts.bash
+echo 'group_bad() { step busy 1 fixed true; }; group_orphan() { group_bad; }' >>tests/checks/parts.bash
 expect "local changes" 'not recorded' "$(tests/check-all bad)"
 commit
 expect "a shorter run" 'not recorded' "$(SHORT=1 tests/check-all bad)"
 expect "some steps" 'not recorded' "$(STEP=fixed tests/check-all bad)"
 expect "after these" '^bad$' "$(blocking)"
 tests/check-all bad >/dev/null && tests/check-all status >/dev/null || fail "after a pass: $(blocking)"
+
+step "a part runs its groups, and the list omits none"
+expect "a part, a group of it and another" '^bad good listed$' "$(ran sound good bad)"
+expect "the list" '^other: orphan bad sound: good listed$' "$(tests/check-all list | xargs)"
+echo '# check-all: stray' >tests/e2e/any/stray.sh
+expect "a group without a part" 'in one part.*: stray$' "$(tests/check-all list 2>&1)"
+rm tests/e2e/any/stray.sh
 
 step "a second run does not hide a failure"
 BREAK=1 tests/check-all good >/dev/null && fail "a broken test passes"
@@ -90,23 +97,23 @@ for _ in 1 2; do
 done
 expect "after it" '^good$' "$(blocking)"
 
-step "the release tier resumes, and the search takes the oldest part"
+step "the release tier resumes, and the search takes the oldest group"
 echo 1.0.1 >VERSION && commit
 expect "a new version" '^good listed$' "$(blocking)"
 tests/check-all listed >/dev/null
 expect "the rest of the tier" '^good$' "$(ran release)"
 tests/check-all release >/dev/null || fail "after the tier: $(blocking)"
-for part in orphan bad; do expect "the search" "^$part$" "$(MINUTES=0 ran search)"; done
+for group in orphan bad; do expect "the search" "^$group$" "$(MINUTES=0 ran search)"; done
 expect "a longer search" '^bad orphan$' "$(ran search)"
 
 step "only a pass of the failed step, in its configuration and on other code, clears a failure"
 cat >>tests/checks/parts.bash <<'PARTS'
-part_steps() {
+group_steps() {
     skips 'some one|e2e/' reason
     step alone 1 "some one" sh -c "${ONE:-true}"
     step alone 1 manual sh -c "${MANUAL:-true}" "$$"
 }
-release_parts+=(steps)
+release_groups+=(steps)
 PARTS
 commit
 change() { echo more >>"$1" && commit; }
@@ -129,7 +136,7 @@ ONE='exit 77' recorded "a skip" failed 1
 expect "after these" '^steps$' "$(blocking)"
 recorded "a pass after the fix" fixed 0
 
-step "a part with a configuration of its own is fixed under any other"
+step "a group with a configuration of its own is fixed under any other"
 echo 'own_config[steps]=cov' >>tests/checks/parts.bash && commit
 ONE=false TEST_CONFIG=release recorded "its failure" 'failed.*=cov$' 1
 change code
@@ -157,9 +164,9 @@ recorded "a change of prose" flaky 1
 change code
 recorded "a fix" fixed 0
 
-step "the search stops at its time, and a later one continues the part"
+step "the search stops at its time, and a later one continues the group"
 cat >>tests/checks/parts.bash <<'PARTS'
-part_long() {
+group_long() {
     step alone 1 first sh -c 'echo "3 passed, ${BREAK:-0} failed"; exit "${BREAK:-0}"'
     single step alone 1 second sh -c "${SECOND:-echo 9000 passed, 0 failed}" "$$"
 }
@@ -170,11 +177,11 @@ expect "the long step" '^stopped long: second' "$out"
 expect "the counts" '^3 passed, 0 failed, 1 skipped$' "$out"
 out=$(tests/check-all search)
 expect "the first step" 'long: first, in an earlier run' "$out"
-expect "the other parts come first" '^part long: 4 passed.* recorded as passed' "$(tail -n 2 <<<"$out")"
+expect "the other groups come first" '^group long: 4 passed.* recorded as passed' "$(tail -n 2 <<<"$out")"
 
 step "each search draws new seeds, and reports a step that never ends"
 cat >>tests/checks/parts.bash <<'PARTS'
-part_endless() {
+group_endless() {
     repeats random
     for name in "new seeds" random constant; do step alone 1 "$name" true; done
     step alone 10 last sleep "${LAST:-600}"
@@ -187,11 +194,11 @@ out=$(search_endless) && fail "the second stop passes: $out"
 expect "the report" '^FAILED endless: last was stopped in 2 searches' "$out"
 for name in "new seeds" random; do expect "$name" "^ok +endless: $name \(" "$out"; done
 expect "another step" 'endless: constant, in an earlier run' "$out"
-expect "its end" '^part endless: 4 passed.* recorded as passed' "$(LAST=0 tests/check-all search)"
+expect "its end" '^group endless: 4 passed.* recorded as passed' "$(LAST=0 tests/check-all search)"
 refuse_output "the stops after a verdict" stops ls build/progress
 
 step "an interrupted release tier keeps its passes and its failures"
-echo 'release_parts+=(long)' >>tests/checks/parts.bash
+echo 'release_groups+=(long)' >>tests/checks/parts.bash
 sed -i '/^long /d' tests/checks/results.txt && commit
 interrupted() { SECOND='kill $0; sleep 600' tests/check-all "$@" >/dev/null; }
 interrupted release
@@ -200,17 +207,17 @@ BREAK=2 interrupted long
 expect "after a failure" '^long +failed .* cov +3 +2 ' "$(<tests/checks/results.txt)"
 
 step "the release tier fails while a release is blocked"
-echo 'release_parts+=(absent)' >>tests/checks/parts.bash
-echo 'part_absent() { skips a reason; step busy 1 a sh -c "exit 77"; }' >>tests/checks/parts.bash
+echo 'release_groups+=(absent)' >>tests/checks/parts.bash
+echo 'group_absent() { skips a reason; step busy 1 a sh -c "exit 77"; }' >>tests/checks/parts.bash
 commit
-out=$(tests/check-all release) && fail "it passes without a part: $out"
+out=$(tests/check-all release) && fail "it passes without a group: $out"
 expect "the reason" '^absent blocks a release' "$out"
 
 step "steps that are known to wait run beyond the number of jobs"
 steps=$(($(nproc) + 3))
 mkdir build/met
 echo "touch build/met/\$1; until [ \$(ls build/met | wc -l) = $steps ]; do sleep 0.1; done" >build/meet
-echo "part_idle() { for n in {1..$steps}; do step waits 1/6 \$n sh build/meet \$n; done; }" >>tests/checks/parts.bash
+echo "group_idle() { for n in {1..$steps}; do step waits 1/6 \$n sh build/meet \$n; done; }" >>tests/checks/parts.bash
 seq "$steps" | sed 's/^/60\t60\tidle: /' >>build/step-times
 out=$(tests/check-all idle) || fail "they do not meet: $out"
 rm build/step-times build/met/*
