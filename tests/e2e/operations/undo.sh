@@ -106,7 +106,7 @@ expect "a text that is no time" "is not a revision, or a time such as" "$(laptop
 if grep -rqaE 'first-password|settings' "$work/laptop"; then fail "the archive's files are not encrypted"; fi
 
 fails_with 3 "REFUSED: an earlier undo wrote it" -n shop --since 10m --dry-run
-fails_with 3 '^LEFT: customresourcedefinitions.*/widgets.example.com: created' -n shop --dry-run \
+fails_with 0 '^not undone: customresourcedefinitions.*/widgets.example.com: created' -n shop --dry-run \
     --since "$(sed -n 's/.*give a revision: --since //p' <<<"$out")"
 refuse "the plan of a whole namespace" 'REFUSED|CONFLICT|NO CONSENT|DIFFERS' "$out"
 expect "the plan of a whole namespace" "^- configmaps/settings -n shop" "$out"

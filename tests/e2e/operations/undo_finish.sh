@@ -122,7 +122,6 @@ other_work() {
     began=$(now)
     as eve create priorityclass wanted --value 7
     as eve delete clusterrolebinding busy
-    sleep 11 # longer than the pauses within one command
     as eve -n busy delete serviceaccount busy
     fails_with 3 '^LEFT: clusterrolebindings.*/busy' -n busy --since "$began" --yes
     finishes 1
@@ -130,7 +129,58 @@ other_work() {
     stays priorityclass wanted
 
     undoes -n busy --since "$began"
-    expect "the other work" '^not undone, outside the namespace: priorityclasses.*/wanted: created by "eve"' "$out"
+    expect "the other work" '^not undone: priorityclasses.*/wanted: created by "eve"' "$out"
+    finishes 1 "undo more"
+    is_gone priorityclass wanted || fail "the command has no effect: $out"
+}
+# Only the binding names the namespace, and only the binding names the role.
+deleted_file() {
+    must create namespace filed
+    must create clusterrole reader --verb get --resource pods
+    must create clusterrolebinding readers --clusterrole reader --serviceaccount filed:default
+    as gil delete namespace/filed clusterrole/reader clusterrolebinding/readers
+    fails_with 3 '^LEFT: clusterroles.*/reader: deleted by "gil"' namespace/filed --yes
+    finishes 1
+    must get clusterrole/reader clusterrolebinding/readers
+}
+one_of_several() {
+    as hal create configmap options --from-literal v=old
+    as hal create deployment front --image keelson/demo:1 --replicas 0
+    as hal set env deployment/front --from configmap/options
+    as hal create service clusterip front --tcp 80
+    merge hal '{"data": {"v": "new"}}' configmap options
+    as hal create configmap between
+    as hal delete deployment,service front
+    undoes deployment/front
+    expect "an earlier change" '^not undone: configmaps/options -n default: changed by "hal"' "$out"
+    finishes 2 "undo more"
+    has old .data.v configmap options
+    stays service front
+    stays configmap between
+
+    as hal scale deployment front --replicas 1
+    undoes deployment/front
+    expect "a change without others" '^verified' "$out"
+}
+drained_node() {
+    local pod
+    must create namespace drained
+    for pod in bare spare; do
+        must -n drained run "$pod" --image keelson/demo:1 --overrides '{"spec": {"terminationGracePeriodSeconds": 1}}'
+    done
+    must -n drained wait --for=condition=Ready pod/bare pod/spare --timeout "$((60 * patience))s"
+    as joe label node h1 rack=wrong
+    as joe -n drained delete pod spare
+    undoes node/h1
+
+    as ida drain h1 --force --pod-selector run=bare
+    as ida -n drained create configmap later
+    fails_with 3 '^LEFT: pods/bare -n drained: deleted by "ida"' node/h1 --yes
+    finishes 1
+    has "" .spec.unschedulable node h1
+    stays -n drained pod bare
+    stays -n drained configmap later
+    undoes node/h1
 }
 unconsented_claim() {
     local began
@@ -141,7 +191,7 @@ unconsented_claim() {
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}'
     fails_with 3 '^to override: .* --delete-data$' -n filled --since "$began" --yes
-    finishes 1
+    finishes 1 "undo more"
     is_gone clusterrole filled || fail "the command has no effect: $out"
     stays -n filled pvc data
 }
@@ -184,6 +234,18 @@ requested_sync() {
     undoes --user argo --since "$began" --force
     has old .data.v configmap synced
     has "" .operation application synced
+}
+unreported_request() {
+    local began
+    application quiet
+    merge ann '{"metadata": {"annotations": {"older": "1"}}}' application quiet
+    began=$(now)
+    merge ann '{"operation": {"prune": true}, "metadata": {"annotations": {"restart": "1"}}}' application quiet
+    as flux delete configmap quiet
+    merge flux '{"operation": null, "metadata": {"annotations": null}}' application quiet
+    undoes --user flux --since "$began"
+    has old .data.v configmap quiet
+    has '{"older":"1"}' '.operation}{.metadata.annotations' application quiet
 }
 wrong_path() {
     application moved
@@ -288,7 +350,7 @@ echo '{archive: {every: 1s}}' >"$work/config"
 succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
-all+=" other_work unconsented_claim spare_claim"
+all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"
     "$scenario"

@@ -267,6 +267,23 @@ static void a_request_that_a_controller_has_removed_does_not_return(UNUSED void 
     assert_plan(NOON_MS, "~ apps.example.com/a -n n\n    spec: 2 → 1\n");
 }
 
+static void a_request_from_within_the_span_does_not_return(UNUSED void **state)
+{
+    static const char key[] = "apps.example.com/n/a";
+    happens("operator", "changed", key, "{'spec':1,'older':1,'request':1}", "{'spec':1}");
+    is_now(key, "{'spec':1}");
+    at(key)->at_start = object("{'spec':1,'older':1}");
+    choose_user("operator");
+    make_plan(NOON_MS);
+    assert_true(json_equal(at(key)->step.target, object("{'spec':1,'older':1}")));
+    assert_non_null(at(key)->step.note);
+
+    happens("ann", "changed", key, "{'spec':2,'request':1}", "{'spec':1}");
+    choose_user("ann");
+    make_plan(NOON_MS);
+    assert_true(json_equal(at(key)->step.target, object("{'spec':2,'request':1}")));
+}
+
 static void a_controllers_other_fields_count_as_any_users(UNUSED void **state)
 {
     const struct undo_object *o = edit_twice("apps.example.com/n/edited", "{'spec':1,'status':1,'a':1}",
@@ -1400,6 +1417,7 @@ int main(void)
         CASE(a_node_that_has_registered_again_gets_its_labels),
         CASE(a_value_that_came_after_the_mistake_is_not_restored),
         CASE(a_request_that_a_controller_has_removed_does_not_return),
+        CASE(a_request_from_within_the_span_does_not_return),
         CASE(a_controllers_other_fields_count_as_any_users),
         CASE(an_autoscaler_returns_after_its_owner),
         CASE(only_a_pod_that_no_controller_replaces_is_stale),

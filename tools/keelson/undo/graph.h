@@ -31,6 +31,7 @@ struct undo_object {
     const char *resource, *namespace, *name;
     struct undo_change *changes;
     size_t count, capacity;
+    const struct json *at_start;      /* its first version in the span, if that can decide what is restored */
     const struct json *former_owners; /* if the garbage collector has removed one from the live object */
 
     const struct json *live;     /* NULL: it does not exist */

@@ -3,14 +3,16 @@
 #include "tools/keelson/undo/session.h"
 
 #include <inttypes.h>
+#include <strings.h>
 
 #include "common/kube/fields.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/state/unfinished.h"
 
-#define SAME_COMMAND_MS 10000 /* the writes of one kubectl or Helm command are at most so far apart */
+#define LOOK_BACK_MS 60000 /* the command that made one change may have begun with other objects */
 
 #define FINISH "to finish: "
+#define EXTEND "to undo more: "
 #define OVERRIDE "to override: " /* it overwrites or deletes what the undo has spared */
 #define DROP_FINALIZERS " --type merge -p '{\"metadata\":{\"finalizers\":null}}'"
 #define RETAIN " --type merge -p '{\"spec\":{\"persistentVolumeReclaimPolicy\":\"Retain\"}}'"
@@ -90,106 +92,212 @@ static void find_stuck(struct undo_session *s, const struct undo_object *o)
 
 /* --- related changes --- */
 
-/* `o` is of another graph. False if the plan has it, if an undo has written it last, or if it is as before. */
-static bool is_outstanding(struct undo_graph *g, const struct undo_object *o)
-{
-    const struct undo_change *first = undo_first_undone(o);
-    if (first == NULL || undo_first_undone(undo_graph_find(g, o->resource, o->namespace, slice_str(o->name))) != NULL)
-        return false;
+/* One identity often does all the work of a cluster, so a change that may be other work does not fail the undo. */
+enum verdict { UNRELATED, OFFERED, MISSING };
 
-    const struct undo_change *last = &o->changes[o->count - 1];
-    const struct json *now = last->event >= EVENT_DELETED ? NULL : object_comparable(g->doc, last->object);
-    return !last->is_undo && first->role == ROLE_ORDINARY && first->cause == first->revision &&
-           !object_is_equal(object_comparable(g->doc, first->previous), now);
+/* The changes of one user, in a graph of their own. */
+struct search {
+    struct undo_session user;
+    bool is_follower;         /* a controller, which need not name an owner in what it deletes on request */
+    bool is_around;           /* the span surrounds one change, and so has earlier and later work too */
+    struct map undone, named; /* keys: of the plan's objects, and of those that they or related ones name */
+    struct finding {
+        const struct undo_change *first; /* NULL: nothing is left */
+        enum verdict verdict;
+    } *findings; /* for each object of that graph */
+};
+
+/* The user's first change of `o` that the undo leaves. NULL if the plan has the object, if an undo has written it
+ * last, or if it is as before. The undo of one change never offers to delete another object. */
+static const struct undo_change *first_left(struct undo_session *s, const struct search *x, const struct undo_object *o)
+{
+    const struct undo_change *c = undo_first_undone(o), *end = o->changes + o->count;
+    if (c == NULL ||
+        undo_first_undone(undo_graph_find(&s->graph, o->resource, o->namespace, slice_str(o->name))) != NULL)
+        return NULL;
+
+    if (x->is_around && c->event == EVENT_CREATED && c->revision < s->mistake.first_revision)
+        while (++c < end && c->cause == 0)
+            continue;
+    if (c == end || (x->is_around && c->event == EVENT_CREATED))
+        return NULL;
+    if (end[-1].is_undo || c->role != ROLE_ORDINARY || c->cause != c->revision ||
+        object_has_finished(o->resource, c->previous))
+        return NULL;
+
+    const struct json *now = end[-1].event >= EVENT_DELETED ? NULL : object_comparable(s->graph.doc, end[-1].object);
+    return object_is_equal(object_comparable(s->graph.doc, c->previous), now) ? NULL : c;
 }
 
-static bool is_cluster_wide(const struct undo_object *o) { return o->namespace[0] == '\0' && !undo_is(o, NAMESPACES); }
-
-/* A controller need not name an owner in the objects that it deletes for a finalizer or on request. */
-static bool is_deleted(const struct undo_object *o) { return undo_loss(o) != NULL; }
-
-static bool names_namespace(const struct undo_session *s, const struct json *version)
+static struct slice key_of(struct undo_plan *p, const char *resource, const char *namespace, const char *name)
 {
-    struct buf text = {0};
-    char *quoted = mem_printf("\"%s\"", s->plan.scope.name);
-    if (version != NULL)
-        json_print(version, &text);
+    return slice_str(UNDO_TEXT(p, "%s/%s", strcmp(resource, NAMESPACES) == 0 ? "*" : namespace, name));
+}
 
-    const bool does = text.size > 0 && strstr(text.data, quoted) != NULL;
-    mem_free(quoted);
-    buf_release(&text);
+static bool ends_in(struct slice text, const char *word)
+{
+    return text.size >= strlen(word) && strncasecmp(text.data + text.size - strlen(word), word, strlen(word)) == 0;
+}
+
+/* A field such as nodeName or subjects[].namespace names an object. Returns whether `v` names one of `known`, and adds
+ * all that it names to `out`. Each of those may be NULL. The depth is bounded by the parser's. */
+static bool names(const struct undo_object *o, const struct json *v, const struct map *known, struct map *out)
+{
+    bool does = false;
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        const struct slice field = json_type(v) == JSON_OBJECT ? i.key : SLICE("");
+        if (json_type(i.value) >= JSON_ARRAY && !slice_is(field, "labels"))
+            does |= names(o, i.value, known, out);
+        if (json_type(i.value) != JSON_STRING || !(ends_in(field, "name") || ends_in(field, "namespace")))
+            continue;
+
+        for (int n = 0; n < 2; n++) {
+            const char *place = n == 0 ? o->namespace : "";
+            char *key = mem_printf("%s/%s", ends_in(field, "name") ? place : "*", json_string(i.value).data);
+            does |= known != NULL && map_get(known, slice_str(key)) != NULL;
+            if (out != NULL)
+                (void)map_put(out, slice_str(key), out);
+            mem_free(key);
+        }
+    }
     return does;
 }
 
-static bool accompanies(const struct undo_change *c, const struct undo_object *planned)
+static bool change_names(const struct undo_object *o, const struct undo_change *c, const struct map *known,
+                         struct map *out)
 {
-    UNDO_EACH_CHANGE (other, planned)
-        if (other->cause == other->revision && strcmp(other->user, c->user) == 0 &&
-            imaxabs(other->time_ms - c->time_ms) <= SAME_COMMAND_MS)
-            return true;
-    return false;
+    const bool did = names(o, c->previous, known, out);
+    return names(o, c->object, known, out) || did;
 }
 
-/* One identity often does all the work of a cluster, so its other work must not fail the undo of a namespace. */
-static bool is_tied_to_namespace(const struct undo_session *s, const struct undo_object *o)
+/* Returns whether the plan undoes a namespace or a drain, which is meant for the objects in that place too. */
+static bool note_plan(struct undo_session *s, struct search *x)
 {
-    UNDO_EACH_CHANGE (c, o) {
-        if (c->cause != c->revision)
+    struct undo_plan *p = &s->plan;
+    bool is_place = p->scope.has_contents;
+    (void)map_put(&x->undone, key_of(p, p->scope.resource, p->scope.namespace, p->scope.name), x);
+    UNDO_EACH (o, &s->graph) {
+        const struct undo_change *c = undo_first_undone(o);
+        if (c == NULL || c->role != ROLE_ORDINARY)
             continue;
-        if (names_namespace(s, c->previous) || names_namespace(s, c->object))
-            return true;
-        UNDO_EACH (planned, &s->graph)
-            if (accompanies(c, planned) ||
-                (undo_is(o, CRDS) && undo_is(planned, o->name) && undo_first_undone(planned) != NULL))
-                return true;
+
+        (void)map_put(&x->undone, key_of(p, o->resource, o->namespace, o->name), x);
+        (void)map_put(&x->named, key_of(p, CRDS, "", o->resource), x);
+        (void)change_names(o, c, NULL, &x->named);
+        is_place |= (undo_is(o, NAMESPACES) && c->event >= EVENT_DELETED) ||
+                    (undo_is(o, "nodes") && json_bool_at(c->object, "spec.unschedulable", false) &&
+                     !json_bool_at(c->previous, "spec.unschedulable", false));
     }
-    return false;
+    return is_place;
+}
+
+/* An object is related if it names an undone one, or if an undone or a related one names it. */
+static void judge(struct undo_session *s, struct search *x)
+{
+    const bool is_place = note_plan(s, x);
+    for (size_t known = SIZE_MAX; known != x->named.size;) {
+        known = x->named.size;
+        UNDO_EACH (o, &x->user.graph) {
+            struct finding *f = &x->findings[at_o];
+            if (f->first == NULL)
+                continue;
+
+            const bool is_beside = s->plan.scope.has_contents && o->namespace[0] == '\0' && !undo_is(o, NAMESPACES);
+            const bool names_plan = change_names(o, f->first, &x->undone, NULL);
+            f->verdict = is_beside ? OFFERED : UNRELATED;
+            if (!names_plan && map_get(&x->named, key_of(&s->plan, o->resource, o->namespace, o->name)) == NULL)
+                continue;
+
+            const bool is_lost = undo_loss(o) != NULL && (!x->is_around || f->first->cause > s->mistake.first_revision);
+            f->verdict = (is_place && is_lost) || (is_beside && names_plan) ? MISSING : OFFERED;
+            (void)change_names(o, f->first, NULL, &x->named);
+        }
+    }
+}
+
+/* Widens `span` to the left changes of `o`, unless the search has a span of the user's choice. */
+static void cover(const struct search *x, const struct undo_object *o, const struct finding *f, struct undo_scope *span)
+{
+    for (const struct undo_change *c = f->first; x->is_around && c < o->changes + o->count; c++) {
+        span->after = MIN(span->after, c->revision - 1);
+        span->until = MAX(span->until, c->cause);
+    }
 }
 
 /* A command with --user alone reaches the plan's objects too, and needs no --delete-data for that user's claims. */
-static bool holds_a_step(const struct undo_plan *p)
+static bool reaches_more(struct undo_session *s, const struct search *x, enum verdict v, struct undo_scope span)
 {
-    UNDO_EACH (o, p->graph)
-        if (undo_is_held(p, o))
-            return true;
-    return false;
+    bool does = false;
+    UNDO_EACH (o, &s->graph)
+        does |= undo_is_held(&s->plan, o);
+
+    UNDO_EACH (o, &x->user.graph) {
+        const struct finding *f = &x->findings[at_o];
+        does |= !x->is_around && f->first != NULL && f->verdict != v;
+        UNDO_EACH_CHANGE (c, o)
+            does |= x->is_around && c->revision > span.after && c->revision <= span.until &&
+                    c->revision != s->mistake.first_revision && strcmp(c->user, span.user) == 0 &&
+                    c->role == ROLE_ORDINARY && (f->verdict != v || c < f->first);
+    }
+    return does;
 }
 
-/* One command will do if it reaches nothing else. Otherwise there is one for each cluster-wide object, and then one
- * for each namespace, which restores its objects in their order. */
-static void name_related(struct undo_session *s, const struct undo_session *user,
-                         bool (*belongs)(const struct undo_object *o), bool is_only_user)
+/* One command will do if it reaches nothing else. Otherwise there is one for each object, the cluster-wide ones first.
+ * A controller's deletions get one for each namespace, which restores its objects in their order. */
+static void name_related(struct undo_session *s, const struct search *x, enum verdict v, bool is_only_user)
 {
-    struct buf narrow[2] = {0};
-    bool is_exact = is_only_user && !holds_a_step(&s->plan);
-    UNDO_EACH (o, &user->graph) {
-        const bool is_left = is_outstanding(&s->graph, o);
-        is_exact &= !is_left || belongs(o);
-        if (!is_left || !belongs(o))
+    const struct undo_scope empty = {"", "", "", x->user.plan.scope.user, .after = INT64_MAX, .until_ms = INT64_MAX};
+    const struct undo_scope base = x->is_around ? empty : x->user.plan.scope;
+    const char *label = v == MISSING ? FINISH : EXTEND;
+    struct undo_scope all = base;
+    struct buf each[2] = {0}, *out = v == MISSING ? &s->sequels : &s->offers;
+    UNDO_EACH (o, &x->user.graph) {
+        const struct finding *f = &x->findings[at_o];
+        if (f->verdict != v)
             continue;
 
-        const char *change = undo_describe(&s->graph, undo_first_undone(o), NULL);
-        if (belongs == is_cluster_wide && !is_tied_to_namespace(s, o)) {
-            buf_printf(&s->left, "not undone, outside the namespace: %s: %s\n", undo_title(&s->graph, o), change);
-            is_exact = false;
-            continue;
-        }
+        const char *change = undo_describe(&s->graph, f->first, NULL);
+        if (v == MISSING)
+            leave(s, o, change);
+        else
+            buf_printf(&s->left, "not undone: %s: %s\n", undo_title(&s->graph, o), change);
 
-        struct undo_scope one = user->plan.scope;
-        one.resource = o->namespace[0] != '\0' ? NAMESPACES : o->resource;
-        one.name = o->namespace[0] != '\0' ? o->namespace : o->name;
-        const char *line = UNDO_TEXT(&s->plan, FINISH "%s\n", undo_command(s, one));
-        struct buf *lines = &narrow[!is_cluster_wide(o)];
-        buf_append_str(lines, lines->size == 0 || strstr(lines->data, line) == NULL ? line : "");
-        leave(s, o, change);
+        const bool is_whole = x->is_follower && o->namespace[0] != '\0';
+        struct undo_scope one = base;
+        one.resource = is_whole ? NAMESPACES : o->resource;
+        one.namespace = is_whole ? "" : o->namespace;
+        one.name = is_whole ? o->namespace : o->name;
+        cover(x, o, f, &one);
+        cover(x, o, f, &all);
+
+        const char *line = UNDO_TEXT(&s->plan, "%s%s\n", label, undo_command(s, one));
+        struct buf *lines = &each[o->namespace[0] != '\0'];
+        buf_append_str(lines, is_whole && lines->size > 0 && strstr(lines->data, line) != NULL ? "" : line);
     }
 
-    if (is_exact && narrow[0].size + narrow[1].size > 0)
-        buf_printf(&s->sequels, FINISH "%s\n", undo_command(s, user->plan.scope));
+    if (each[0].size + each[1].size > 0 && is_only_user && !reaches_more(s, x, v, all))
+        buf_printf(out, "%s%s\n", label, undo_command(s, all));
     else
-        buf_printf(&s->sequels, "%.*s%.*s", SLICE_ARGS(buf_slice(&narrow[0])), SLICE_ARGS(buf_slice(&narrow[1])));
-    buf_release(&narrow[0]);
-    buf_release(&narrow[1]);
+        buf_printf(out, "%.*s%.*s", SLICE_ARGS(buf_slice(&each[0])), SLICE_ARGS(buf_slice(&each[1])));
+    buf_release(&each[0]);
+    buf_release(&each[1]);
+}
+
+static void examine(struct undo_session *s, struct search *x, bool is_only_user)
+{
+    x->findings = arena_alloc(&x->user.graph.memory, (x->user.graph.count + 1) * sizeof *x->findings);
+    UNDO_EACH (o, &x->user.graph) {
+        const struct undo_change *first = first_left(s, x, o);
+        const bool is_missing = x->is_follower && first != NULL && undo_loss(o) != NULL;
+        x->findings[at_o] = (struct finding){first, is_missing ? MISSING : UNRELATED};
+    }
+    if (!x->is_follower)
+        judge(s, x);
+
+    name_related(s, x, MISSING, is_only_user);
+    name_related(s, x, OFFERED, is_only_user);
+    map_release(&x->undone);
+    map_release(&x->named);
 }
 
 /* `spans` has a struct undo_scope for each user. */
@@ -207,26 +315,28 @@ static void add_span(struct undo_graph *g, struct map *spans, const char *user, 
     known->until = MAX(known->until, span.until);
 }
 
-static int search(struct undo_session *s, const struct map *spans, bool (*belongs)(const struct undo_object *o),
-                  struct err *reterr)
+/* The look back may reach a time that the archive refuses, which is no reason to refuse the undo. */
+static int search(struct undo_session *s, const struct map *spans, bool is_follower, struct err *reterr)
 {
     int rv = 0;
     const struct map_entry *e;
     for (size_t at = 0; rv == 0 && (e = map_next(spans, &at)) != NULL;) {
-        struct undo_session user;
-        undo_session_init(&user, s->api, s->options);
-        user.patient_until_ms = s->patient_until_ms;
-        user.plan.scope = *(struct undo_scope *)e->value;
-        rv = undo_survey(&user, reterr);
-        if (rv == 0 && user.places.size > 0)
-            rv = undo_read_past(&user, reterr);
+        struct search x = {.is_follower = is_follower, .is_around = !is_follower && s->options->since == NULL};
+        undo_session_init(&x.user, s->api, s->options);
+        x.user.patient_until_ms = s->patient_until_ms;
+        x.user.plan.scope = *(struct undo_scope *)e->value;
+        rv = undo_survey(&x.user, reterr);
+        if (rv == 0 && x.user.places.size > 0)
+            rv = undo_read_past(&x.user, reterr);
 
-        if (rv == 0)
-            name_related(s, &user, belongs, spans->size == 1);
-        if (rv == ERR_TOO_LARGE)
-            undo_say(s, "not checked: the other changes of%s, which are too many", argument(&s->plan, "", e->key));
-        rv = rv == ERR_TOO_LARGE ? 0 : rv;
-        undo_session_release(&user);
+        if (rv == 0) {
+            examine(s, &x, spans->size == 1);
+        } else if (rv == ERR_TOO_LARGE || (rv == ERR_UNAVAILABLE && x.is_around)) {
+            undo_say(s, "not checked: the other changes of%s, %s", argument(&s->plan, "", e->key),
+                     rv == ERR_TOO_LARGE ? "which are too many" : "which the archive does not show");
+            rv = 0;
+        }
+        undo_session_release(&x.user);
     }
     return rv;
 }
@@ -234,6 +344,7 @@ static int search(struct undo_session *s, const struct map *spans, bool (*belong
 int undo_find_related(struct undo_session *s, struct err *reterr)
 {
     struct undo_graph *g = &s->graph;
+    const bool is_one_change = s->options->since == NULL;
     struct map followers = {0}, authors = {0};
     UNDO_EACH (o, g) {
         find_stuck(s, o);
@@ -243,14 +354,18 @@ int undo_find_related(struct undo_session *s, struct err *reterr)
             if (c->follower != NULL && last->cause != 0)
                 add_span(g, &followers, c->follower,
                          (struct undo_scope){.after = first->cause, .until = c->followed, .until_ms = INT64_MAX});
-            if (s->plan.scope.has_contents && c->cause == c->revision && !c->is_automatic)
-                add_span(g, &authors, c->user, s->plan.scope);
+
+            const struct undo_scope around = {
+                .since_ms = c->time_ms - LOOK_BACK_MS, .until = INT64_MAX, .until_ms = INT64_MAX};
+            if (c->cause == c->revision && !c->is_automatic && c->user[0] != '\0' &&
+                (is_one_change ? around.since_ms > 0 : s->plan.scope.name[0] != '\0'))
+                add_span(g, &authors, c->user, is_one_change ? around : s->plan.scope);
         }
     }
 
-    int rv = search(s, &followers, is_deleted, reterr);
+    int rv = search(s, &followers, true, reterr);
     if (rv == 0)
-        rv = search(s, &authors, is_cluster_wide, reterr);
+        rv = search(s, &authors, false, reterr);
     map_release(&followers);
     map_release(&authors);
     return rv;
@@ -306,5 +421,5 @@ void undo_print_commands(struct undo_session *s, struct undo_tally t)
         undo_say(s, "%s%s%s%s", t.conflicts + t.unconsented > 0 ? OVERRIDE : FINISH, undo_command(s, s->plan.scope),
                  o->force || t.conflicts > 0 ? " --force" : "",
                  o->delete_data || t.unconsented > 0 ? " --delete-data" : "");
-    (void)fprintf(o->out, "%.*s", SLICE_ARGS(buf_slice(&s->sequels)));
+    (void)fprintf(o->out, "%.*s%.*s", SLICE_ARGS(buf_slice(&s->sequels)), SLICE_ARGS(buf_slice(&s->offers)));
 }

@@ -427,6 +427,22 @@ struct json *object_outline(struct json_doc *d, const struct json *object)
 
 /* --- edits --- */
 
+bool object_drop_requests(struct json *before, const struct json *after, const struct json *start)
+{
+    struct json *maps[] = {before, json_at(before, "metadata.annotations")};
+    const struct json *kept[][2] = {{after, start},
+                                    {json_at(after, "metadata.annotations"), json_at(start, "metadata.annotations")}};
+    bool has_dropped = false;
+    for (size_t n = 0; n < ARRAY_LEN(maps) && object_is_equal(json_get(before, "spec"), json_get(after, "spec")); n++)
+        for (struct json_iterator i = json_iterate(maps[n]); json_next(&i);)
+            if (json_get_slice(kept[n][0], i.key) == NULL && json_get_slice(kept[n][1], i.key) == NULL) {
+                json_iterator_remove(&i);
+                has_dropped = true;
+            }
+    prune_metadata(before);
+    return has_dropped;
+}
+
 void object_set_unfinished(struct json_doc *d, struct json *object, bool is_unfinished)
 {
     object_remove(json_at(object, "metadata.labels"), UNFINISHED_LABEL);

@@ -84,6 +84,9 @@ struct json *object_outline(struct json_doc *d, const struct json *object);
 
 /* --- edits --- */
 
+/* Removes the top-level fields and annotations of a custom resource that both `after` and `start` lack: its controller
+ * may have taken them as requests. Returns whether there was one. */
+bool object_drop_requests(struct json *before, const struct json *after, const struct json *start);
 void object_remove(struct json *object, const char *names); /* separated by spaces; anything may be absent */
 void object_set_unfinished(struct json_doc *d, struct json *object, bool is_unfinished);
 void object_set_owners(struct json_doc *d, struct json *object, const struct json *owners); /* copies them */

@@ -104,6 +104,8 @@ struct query {
     bool asks_predecessor, has_predecessor, lacks_response;
 };
 
+static int64_t start_of(const struct undo_scope *scope) { return undo_scope_is_by_time(scope) ? -1 : scope->after; }
+
 /* Only its resource is known, so the owner counts as its controller. */
 static enum object_role role_of_dependent(struct json_doc *d, const char *resource, const struct json *owner)
 {
@@ -191,7 +193,7 @@ static int read_scope(struct undo_session *s, struct query *q, bool has_contents
 int undo_survey(struct undo_session *s, struct err *reterr)
 {
     struct undo_scope *scope = &s->plan.scope;
-    struct query q = {.after = undo_scope_is_by_time(scope) ? -1 : scope->after, .since_ms = scope->since_ms};
+    struct query q = {.after = start_of(scope), .since_ms = scope->since_ms};
     struct undo_graph survey = {0};
     const int rv = read_scope(s, &q, scope->has_contents, &survey, reterr);
     scope->until = MIN(scope->until, q.after); /* what is changed from now on is a conflict */
@@ -339,6 +341,31 @@ static int read_state(struct undo_session *s, const struct undo_object *o, int64
     return 0;
 }
 
+/* Only a span of one user leaves out the write that has made a request. The graph begins later than the span. */
+static int read_start(struct undo_session *s, struct undo_object *o, const struct undo_change *c, struct err *reterr)
+{
+    const struct undo_scope *scope = &s->plan.scope;
+    if (o->at_start != NULL || scope->user[0] == '\0' || c->event != EVENT_CHANGED || c->is_unreadable ||
+        !resource_is_custom(o->resource) ||
+        !object_drop_requests(object_comparable(s->graph.doc, c->previous), c->object, NULL))
+        return 0;
+
+    struct undo_graph past;
+    undo_graph_init(&past);
+    struct query q = {selector(&past, o->resource, o->namespace, o->name),
+                      "",
+                      start_of(scope),
+                      c->revision,
+                      scope->since_ms,
+                      .ignores_gaps = true};
+    const int rv = read_changes(s, &q, &past, reterr);
+    const struct undo_object *known = undo_graph_find(&past, o->resource, o->namespace, slice_str(o->name));
+    const struct undo_change *first = known != NULL && known->count > 0 ? known->changes : c;
+    o->at_start = json_copy(s->graph.doc, first->previous != NULL ? first->previous : first->object);
+    undo_graph_release(&past);
+    return rv;
+}
+
 /* A user's deletion has the version before it. What followed from it may have been changed by the teardown. */
 int undo_read_past(struct undo_session *s, struct err *reterr)
 {
@@ -349,8 +376,8 @@ int undo_read_past(struct undo_session *s, struct err *reterr)
 
     UNDO_EACH (o, &s->graph)
         UNDO_EACH_CHANGE (c, o)
-            if (rv == 0 && c->cause != 0 && c->cause != c->revision && c->role == ROLE_ORDINARY)
-                rv = read_state(s, o, c->cause - 1, reterr);
+            if (rv == 0 && c->cause != 0 && c->role == ROLE_ORDINARY)
+                rv = c->cause == c->revision ? read_start(s, o, c, reterr) : read_state(s, o, c->cause - 1, reterr);
     return rv;
 }
 

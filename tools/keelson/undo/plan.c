@@ -92,19 +92,25 @@ static void find_later(const struct undo_graph *g, struct undo_object *o)
 /* --- the wanted state --- */
 
 /* A field that a controller removes with a report was a request, which it would carry out again. */
-static void revert_change(struct json_doc *d, struct json *object, const struct undo_change *c)
+static void revert_change(struct json_doc *d, struct undo_object *o, struct json *object, const struct undo_change *c)
 {
-    if (object != NULL && c->event == EVENT_CHANGED && !(c->is_report && json_size(c->object) < json_size(c->previous)))
-        object_revert(d, object, object_comparable(d, c->previous), object_comparable(d, c->object));
+    if (object == NULL || c->event != EVENT_CHANGED || (c->is_report && json_size(c->object) < json_size(c->previous)))
+        return;
+
+    struct json *before = object_comparable(d, c->previous);
+    if (o->at_start != NULL && !c->is_undo && object_drop_requests(before, c->object, o->at_start))
+        o->step.note = "a removed field or annotation is newer than the span's beginning, and may be a request to a "
+                       "controller. --revision restores it";
+    object_revert(d, object, before, object_comparable(d, c->object));
 }
 
 /* The live object, without the interim writes of an interrupted undo. */
-static struct json *settled_state(struct json_doc *d, const struct undo_object *o)
+static struct json *settled_state(struct json_doc *d, struct undo_object *o)
 {
     struct json *desired = object_desired_state(d, o->live);
     for (size_t i = o->count; i-- > 0 && object_is_unfinished(desired);)
         if (o->changes[i].is_undo && object_is_same(o->changes[i].object, o->live))
-            revert_change(d, desired, &o->changes[i]);
+            revert_change(d, o, desired, &o->changes[i]);
     return desired;
 }
 
@@ -124,7 +130,7 @@ static void walk_back(struct undo_graph *g, struct undo_object *o)
             continue;
 
         s->original = c->event >= EVENT_DELETED ? undo_version_before(g, o, c) : c->previous;
-        revert_change(g->doc, s->wanted, c);
+        revert_change(g->doc, o, s->wanted, c);
         if (c->event == EVENT_CHANGED)
             continue;
 

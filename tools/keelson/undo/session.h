@@ -32,6 +32,7 @@ struct undo_session {
     struct buf left; /* a line for each object that belongs to the mistake, but not to the plan */
     size_t left_count;
     struct buf remedies, sequels; /* the commands that must precede the next run, and those that follow it */
+    struct buf offers;            /* those for related changes that may be intended */
 };
 
 /* --- requests.c --- */

@@ -279,7 +279,9 @@ static int conclude(struct undo_session *s, struct undo_tally t)
 
 static void print_success(const struct undo_session *s, bool has_written)
 {
-    if (has_written)
+    if (has_written && s->offers.size > 0)
+        undo_say(s, "only the plan's objects are as before revision %" PRId64, s->mistake.first_revision);
+    else if (has_written)
         undo_say(s, "verified: the objects%s are as before revision %" PRId64,
                  s->is_limited ? " that you may list" : "", s->mistake.first_revision);
     else
