@@ -21,12 +21,15 @@ RUN tools/deps_apt.sh && tools/images.sh images && tools/images_postgres.sh imag
 CMD ["tar", "-C", "images", "-c", "oci-layout", "index.json", "blobs"]
 
 FROM toolchain AS build
+# A release's image has `optimized`, which takes several times as long to build.
+ARG CONFIG=release
+RUN if [ "$CONFIG" = optimized ]; then tools/deps.sh optimized; fi
 COPY . .
 RUN --mount=type=cache,id=keelson-ccache,target=/root/.cache/ccache make -j"$(nproc)" EXTRA_CFLAGS=-g0 runnable manual
 # Not empty: add the image that `keelson up --static-masters` runs.
 ARG STATIC=
-RUN if [ -n "$STATIC" ]; then tools/images_master.sh build/bin build/images; fi && \
-    STRIP=1 tools/install.sh build/release/bin build/images /usr/local /installed
+RUN if [ -n "$STATIC" ]; then tools/images_master.sh "build/$CONFIG/bin" build/images; fi && \
+    STRIP=1 tools/install.sh "build/$CONFIG/bin" build/images /usr/local /installed
 
 FROM $BASE
 RUN apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-install-recommends install \

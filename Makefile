@@ -1,4 +1,4 @@
-# keelson: one Makefile. CONFIG=release|san|tsan|cov picks the compiler flags and build/<config>/; `make help` lists the targets.
+# keelson: one Makefile. CONFIG=release|optimized|san|tsan|cov picks the compiler flags and build/<config>/; `make help` lists the targets.
 
 # On other systems than Debian 12 and 13, these targets use a container. macOS has make 3.81, which must skip the rest.
 IN_CONTAINER := up down images test
@@ -21,6 +21,7 @@ export KEELSON_CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architect
 ifeq ($(KEELSON_CROSS),arm64)
 CC := aarch64-linux-gnu-gcc
 SYSROOT := --sysroot=$(shell tools/deps_sysroot.sh arm64)
+$(if $(filter optimized,$(CONFIG)),$(error CONFIG=optimized cannot be used with ARCH=arm64: the training must run on that architecture))
 $(foreach goal,$(filter-out all build unit deb dist build/%,$(MAKECMDGOALS)),$(error make $(goal) cannot be used with ARCH=arm64))
 else ifneq ($(KEELSON_CROSS),)
 $(error ARCH=$(ARCH): the only other architecture that can be built here is arm64)
@@ -28,7 +29,7 @@ endif
 # The one C++ file, common/cel/regex.cc, is built by the same family of compilers.
 CXX_OF_CC = $(subst clang,clang++,$(subst gcc,g++,$(CC)))
 # Objects of another clone or branch are taken from its cache, where it is installed. That they name the folder of their first build is nothing to us.
-CCACHE := $(if $(findstring ccache,$(CC)),,$(shell command -v ccache))
+CCACHE := $(if $(findstring ccache,$(CC))$(filter training optimized,$(CONFIG)),,$(shell command -v ccache))
 export CCACHE_NOHASHDIR = 1
 T ?=
 SEED ?= 1
@@ -38,7 +39,7 @@ VERSION ?= $(file <VERSION)
 B := build/$(or $(KEELSON_CROSS),$(CONFIG))
 WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
 # A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
-WERROR ?= $(filter-out release,$(CONFIG))
+WERROR ?= $(filter-out release training optimized,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
 # Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture, and clang has zeroed locals from 16 on.
 if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
@@ -47,6 +48,14 @@ HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack
 # `make up` keeps only line numbers, which gives the same code sooner.
 DEBUG_FLAGS := -g
 CFLAGS_release := -O2 $(DEBUG_FLAGS) $(HARDEN)
+# What a release ships: the same flags, link-time optimization, and a profile of the build `training` (tools/train.sh).
+# Code that the training has not reached is optimized as usual. After inlining across files, gcc warns of impossible paths.
+CFLAGS_training := $(CFLAGS_release) -g0 -fprofile-generate
+CFLAGS_optimized := $(CFLAGS_release) -flto=auto -fprofile-use -fprofile-partial-training \
+    -Wno-missing-profile -Wno-maybe-uninitialized -Wno-error
+# gcc identifies a static function in a profile by this name, so it must be equal in both builds.
+PROFILE_NAME = $(if $(filter training optimized,$(CONFIG)),-dumpbase build/profile/$<)
+PROFILED := $(if $(filter optimized,$(CONFIG)),build/profile/complete)
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
@@ -78,6 +87,7 @@ RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 LINKER_release := -Wl,-z,relro,-z,now
+LINKER_optimized := $(LINKER_release)
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 
 BINARIES := $(addprefix $(B)/bin/,$(COMPONENTS))
@@ -116,7 +126,7 @@ deps-arm64-machine: deps-arm64 # what its tests need
 
 all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
-	@$(if $(KEELSON_CROSS),,ln -sfn release/bin build/bin)
+	@$(if $(KEELSON_CROSS)$(filter optimized,$(CONFIG)),,ln -sfn release/bin build/bin)
 
 build: $(RUNNABLE) $(TOOLS) $(MANUAL) $(ENVTEST) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(B)/bench_nodes
 
@@ -181,11 +191,11 @@ bench-store: all ## raftstore beside etcd in one run; SECTIONS="speed watch size
 install: all demo-images ## PREFIX=/usr/local DESTDIR=: programs, images, systemd units, manual pages
 	@tools/install.sh $(B)/bin build/images $(PREFIX) $(DESTDIR)
 
-deb: all ## ARCH=arm64: a package for Debian 12 and 13, in build
+deb: all ## ARCH=arm64 or CONFIG=optimized: a package for Debian 12 and 13, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/deb.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-dist: all ## ARCH=arm64: an archive for any Linux with systemd and glibc, in build
+dist: all ## ARCH=arm64 or CONFIG=optimized: an archive for any Linux with systemd and glibc, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
@@ -219,13 +229,27 @@ $(B)/tests/unit/%.o: CFLAGS += $(if $(findstring san,$(CONFIG)),-O0 -Wno-format-
 $(B)/tests/unit/%.o: CFLAGS += $(if $(filter cov,$(CONFIG)),-O0 -Wno-string-concatenation -Wno-string-plus-int)
 
 # The Makefile holds the flags: an object from before a change of them would lack the hardening.
-$(B)/%.o: %.c Makefile
+$(B)/%.o: %.c Makefile $(PROFILED)
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  CC $<";) $(CCACHE) $(CC) $(CFLAGS) -MMD -MP -c -o $@ $<
+	$(if $(V),,@echo "  CC $<";) $(CCACHE) $(CC) $(CFLAGS) $(PROFILE_NAME) -MMD -MP -c -o $@ $<
 
-$(B)/%.o: %.cc Makefile
+$(B)/%.o: %.cc Makefile $(PROFILED)
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  CXX $<";) $(CCACHE) $(CXX_OF_CC) $(CXXFLAGS) -MMD -MP -c -o $@ $<
+	$(if $(V),,@echo "  CXX $<";) $(CCACHE) $(CXX_OF_CC) $(CXXFLAGS) $(PROFILE_NAME) -MMD -MP -c -o $@ $<
+
+# PROFILE=FILE takes a release's profile instead, to reproduce its programs.
+PROFILE :=
+.PHONY: new-profile
+ifeq ($(CONFIG),training)
+build/profile/complete: tools/train.sh $(B)/cluster-sim $(B)/sim $(B)/unit/encodings_test
+	@rm -rf $(@D) && tools/train.sh $(B) && touch $@
+else ifneq ($(PROFILE),)
+build/profile/complete: $(PROFILE)
+	@rm -rf $(@D) && mkdir -p $(@D) && tar -C $(@D) -xzf $< && touch $@
+else
+build/profile/complete: new-profile
+	@$(MAKE) --no-print-directory CONFIG=training $@
+endif
 
 $(B)/common/process/version.o: VERSION
 $(B)/common/process/version.o: CFLAGS += -DKEELSON_VERSION='"$(file <VERSION)"'
@@ -235,7 +259,7 @@ $(B)/commit-$(COMMIT).c:
 	@mkdir -p $(@D) && rm -f $(B)/commit-*.c && echo 'const char keelson_commit[] = "$(COMMIT)";' >$@
 .PHONY: new-commit
 $(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),,new-commit)
-	@$(CC) $(CFLAGS) -c -o $@ $<
+	@$(CC) $(CFLAGS) -fno-lto -c -o $@ $<
 
 # These files become part of the objects.
 $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
@@ -260,7 +284,7 @@ $(B)/bin/rsctl: $(call objects,$(wildcard tools/rsctl/*.c)) $(B)/libapiserver.a 
 $(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 # Requests come and go between objects that stay, which costs libc's allocator a seventh of a write. Sanitizers bring their own.
-$(B)/bin/apiserver: private LDLIBS += $(if $(filter release,$(CONFIG)),-ljemalloc)
+$(B)/bin/apiserver: private LDLIBS += $(if $(filter release optimized,$(CONFIG)),-ljemalloc)
 $(BINARIES) $(TOOLS): $(B)/commit.o
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK)

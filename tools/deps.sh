@@ -4,6 +4,7 @@
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh packages only Debian's packages of those; tests/run gets the rest while its first tests run
 #   deps.sh run      the build and the product: `make up`
+#   deps.sh optimized    as run, with what the training of `make CONFIG=optimized` needs
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
 #   deps.sh long     all, and what only `make check-all` uses
 #   deps.sh arm64    as run, with a cross compiler, qemu-user and a sysroot (deps_sysroot.sh): `make ARCH=arm64`
@@ -23,8 +24,9 @@ case "${ID:-} ${VERSION_ID:-}" in
 esac
 
 what=${1:-tests}
-case "$what" in run | packages | tests | bench | long | arm64 | arm64-machine) ;; *) die "deps.sh $what: the argument must be run, packages, tests, bench, long, arm64 or arm64-machine" ;; esac
-cross="" machine=""
+case "$what" in run | optimized | packages | tests | bench | long | arm64 | arm64-machine) ;; *) die "deps.sh $what: the argument must be run, optimized, packages, tests, bench, long, arm64 or arm64-machine" ;; esac
+cross="" machine="" training=""
+[ "$what" != optimized ] || training=libcmocka-dev what=run
 [ "$what" != arm64-machine ] || machine=$what what=arm64
 [ "$what" != arm64 ] || cross=$what what=run
 
@@ -44,7 +46,7 @@ case "${VERSION_ID:-}" in
 13) libraries="$libraries libmsgpack-c-dev" ;;
 esac
 peer="iperf3 wrk"
-want="$build $libraries $run"
+want="$build $libraries $run $training"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ -z "$machine" ] || want="$want qemu-system-arm cpio"
 [ "$what" = run ] || want="$want $tests"

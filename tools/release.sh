@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
 # Builds the packages and archives of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
 # It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
+# This machine's architecture is optimized with a profile, which varies. It is part of the release: PROFILE=FILE takes it again.
 # A checked release also has the container image, which is not reproducible.
 #   tools/release.sh             for amd64 and arm64; refuses local changes, a failed part, and an unfinished release tier
 #   tools/release.sh --unchecked ARCHITECTURE…     into build/keelson-VERSION-unchecked, to reproduce a release
 set -euo pipefail
+profile=${PROFILE:+$(realpath -e "$PROFILE")}
 cd "$(dirname "$0")/.."
 die() { echo "release: $*" >&2 && exit 1; }
 version=$(git show HEAD:VERSION) architectures=(amd64 arm64)
@@ -25,10 +27,16 @@ export SOURCE_DATE_EPOCH LC_ALL=C.UTF-8 TZ=UTC
 mkdir "$work/source" "$work/out"
 git -c tar.umask=022 archive HEAD | tar -x -C "$work/source"
 for architecture in "${architectures[@]}"; do
-    tools/deps.sh "$([ "$architecture" = "$(dpkg --print-architecture)" ] && echo run || echo "$architecture")"
-    MAKEFLAGS='' make -C "$work/source" -j"$(nproc)" --no-print-directory ARCH="$architecture" EXTRA_CFLAGS="-fdebug-prefix-map=$work/source=." deb dist
+    needs=$architecture options=()
+    if [ "$architecture" = "$(dpkg --print-architecture)" ]; then
+        needs=optimized options=(CONFIG=optimized "PROFILE=$profile")
+    fi
+    tools/deps.sh "$needs"
+    MAKEFLAGS='' make -C "$work/source" -j"$(nproc)" --no-print-directory ARCH="$architecture" "${options[@]}" EXTRA_CFLAGS="-fdebug-prefix-map=$work/source=." deb dist
     name=keelson-$version-linux-$architecture
     mv "$work/source/build/$name.tar.gz" "$work/source/build"/keelson_*_"$architecture.deb" "$work/out"
+    [ "$needs" != optimized ] || tar -C "$work/source/build/profile" --sort=name --mtime="@$SOURCE_DATE_EPOCH" \
+        --owner=0 --group=0 --numeric-owner -c . | gzip -n >"$work/out/keelson-$version-profile-$architecture.tar.gz"
     mkdir -p "$work/unpacked" && tar -C "$work/unpacked" -xzf "$work/out/$name.tar.gz" "$name/share/doc/keelson"
     (cd "$work/unpacked/$name/share/doc/keelson" && find CARRIED carried -type f | LC_ALL=C sort | xargs tail -n +1) >"$work/out/BUNDLED-$architecture.txt"
 done

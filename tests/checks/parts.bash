@@ -22,15 +22,15 @@ declare -A parts=(
     [platforms]="package image debian arm64 machines hosts"
     [pods]="node kubelet cgroup2"
     [resource_use]="cost soak"
-    [test_suite]="test tooling mutants"
+    [test_suite]="test optimized tooling mutants"
 )
 
 # A release needs a pass of each of these on its version. All other groups belong to the search.
-release_groups=(test sanitizers conformance sim store jepsen api controllers security node kubelet network ingress
-    gateway operations migration package machines image)
+release_groups=(test optimized sanitizers conformance sim store jepsen api controllers security node kubelet network
+    ingress gateway operations migration package machines image)
 
 # These groups ignore TEST_CONFIG.
-declare -A own_config=([test]=release [sanitizers]=cov [availability]=release)
+declare -A own_config=([test]=release [optimized]=optimized [sanitizers]=cov [availability]=release)
 
 # With any of these variables set, a pass is not recorded.
 shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTANT_MINUTES MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT
@@ -47,6 +47,11 @@ skips_of_make_test() {
 group_test() {
     skips_of_make_test
     step alone 90 "make test" env -u E2E_KEEP -u TEST_CONFIG tests/run
+}
+
+group_optimized() {
+    skips_of_make_test
+    step alone 90 "the end-to-end tests of make test" env -u E2E_KEEP TEST_CONFIG=optimized tests/run
 }
 
 group_sanitizers() {

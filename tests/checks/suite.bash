@@ -228,14 +228,14 @@ run_suite() { # filter
     if [ "${#end_to_end[@]}" -gt 0 ] || wanted lint; then
         begin_downloads
         [ -n "$filter" ] || echo "building the product"
-        build_first all && { [ "$e2e_config" = release ] || build_first CONFIG=cov build; } || return
+        build_first all && { [ "$e2e_config" = release ] || build_first "CONFIG=$e2e_config" build; } || return
     fi
     add_end_to_end "${end_to_end[@]}"
     [ "$config" != san ] || ! wanted lint || add_test busy lint tools/lint.sh "${changed[@]}"
     [ "$config" != san ] || ! wanted budgets || add_test busy budgets tests/budgets/run
     hold_for_downloads waits
     hold_for_downloads busy
-    add_programs
+    [ "$config" = optimized ] || add_programs # they replace functions at link time
 
     if [ "${#targets[@]}" -gt 0 ]; then
         programs_left=("${busy_left[@]}") busy_left=() gate="build of units and simulation"

@@ -13,6 +13,6 @@ fi
 
 # shellcheck disable=SC2016 # the inner shell expands them
 git -c tar.umask=022 archive HEAD |
-    "${on[@]}" sh -c 'http_proxy=${MIRROR_RELAY:-${http_proxy:-}} "$1" build --build-arg http_proxy -t "$2" - >&2 &&
-        "$1" save "$2"' sh "$engine" "keelson:$version" |
+    "${on[@]}" sh -c 'http_proxy=${MIRROR_RELAY:-${http_proxy:-}} "$1" build --build-arg http_proxy \
+        --build-arg CONFIG=optimized -t "$2" - >&2 && "$1" save "$2"' sh "$engine" "keelson:$version" |
     gzip -n >"$out/keelson-$version-image-$(dpkg --print-architecture).tar.gz"
