@@ -8,9 +8,8 @@
 #include "common/encoding/json_member.h"
 
 /* `{"kind":"PartialObjectMetadata",…,"metadata":{…}}` */
-static void format_partial(struct slice json, struct buf *out)
+static void format_partial(struct slice metadata, struct buf *out)
 {
-    const struct slice metadata = json_member(json, "metadata");
     ASSERT(metadata.size > 0);
     buf_append_str(out, "{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":");
     buf_append_slice(out, metadata);
@@ -29,7 +28,8 @@ static void row_conditions(const struct kind *k, const struct json *tree, struct
 void format_row(const struct kind *k, enum event_format format, struct slice json, int64_t wall_ms, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
-    const struct json *tree = row_fields_parse(k, json, d);
+    struct slice metadata;
+    const struct json *tree = row_fields_parse(k, json, d, &metadata);
     buf_append_str(out, "{\"cells\":");
     columns_row(k, tree, &(struct column_now){wall_ms}, out);
     row_conditions(k, tree, out);
@@ -38,7 +38,7 @@ void format_row(const struct kind *k, enum event_format format, struct slice jso
         buf_append_slice(out, json);
     } else if (format == EVENT_TABLE) {
         buf_append_str(out, ",\"object\":");
-        format_partial(json, out);
+        format_partial(metadata, out);
     } else {
         buf_append_str(out, ",\"object\":null");
     }
@@ -70,7 +70,7 @@ void format_object(const struct kind *k, enum event_format format, struct slice 
     } else if (format == EVENT_POD_NETWORK) {
         pod_network_print(json, out);
     } else if (format == EVENT_PARTIAL) {
-        format_partial(json, out);
+        format_partial(json_member(json, "metadata"), out);
     } else {
         table_of_one(k, format, json, wall_ms, columns, out);
     }

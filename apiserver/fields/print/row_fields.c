@@ -4,6 +4,7 @@
 
 #include "apiserver/fields/print/row_fields.h"
 
+#include "common/encoding/json_member.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/object.h"
@@ -23,6 +24,7 @@ static const struct reduce_field init_container_fields[] = {{.path = "name"}, {.
 static const struct reduction init_container = {REDUCE_FIELDS(init_container_fields)};
 
 static const struct reduce_field pod_fields[] = {
+    {.path = "metadata", .when = REDUCE_NEVER}, /* first, for row_fields_parse */
     {.path = "metadata.name"},
     {.path = "metadata.creationTimestamp"},
     {.path = "metadata.deletionTimestamp"},
@@ -51,16 +53,20 @@ static bool may_show_managers(const struct kind *k)
     return false;
 }
 
-const struct json *row_fields_parse(const struct kind *k, struct slice json, struct json_doc *d)
+const struct json *row_fields_parse(const struct kind *k, struct slice json, struct json_doc *d,
+                                    struct slice *ret_metadata)
 {
+    struct slice picked[ARRAY_LEN(pod_fields)] = {0};
     struct buf reduced = {0};
     buf_reserve(&reduced, json.size);
     if (*k->group == '\0' && strcmp(k->name, "Pod") == 0)
-        (void)reduce_write(&pod, json, &reduced); /* it is an object */
+        (void)reduce_write_picking(&pod, json, picked, &reduced); /* it is an object */
     else if (may_show_managers(k))
         buf_append_slice(&reduced, json);
     else
         object_without_managers(json, &reduced);
+
+    *ret_metadata = picked[0].size > 0 ? picked[0] : json_member(json, "metadata");
 
     struct json *tree = NULL;
     const int code = json_parse(d, buf_slice(&reduced), &tree, NULL);

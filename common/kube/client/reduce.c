@@ -148,11 +148,10 @@ static _Thread_local const struct reduction *last_applied;
 
 #define IS_ROOT (1u << 28)
 
-static bool put_object(const struct reduction *d, struct slice json, unsigned traits, struct buf *out)
+static bool put_picked(const struct reduction *d, struct slice json, unsigned traits, struct slice *values,
+                       struct buf *out)
 {
     const char *paths[JSON_PICK_MAX] __attribute__((uninitialized));
-    struct slice values[JSON_PICK_MAX]
-        __attribute__((uninitialized)); /* clearing them costs as much as a small element */
     const struct reduce_source s = {d, values, traits};
     ASSERT(d->count > 0 && d->count <= JSON_PICK_MAX);
     for (size_t i = 0; i < d->count; i++)
@@ -180,6 +179,18 @@ static bool put_object(const struct reduction *d, struct slice json, unsigned tr
     if (JSON_KEPT_CHECKS)
         last_applied = d; /* the root's is the last */
     return true;
+}
+
+static bool put_object(const struct reduction *d, struct slice json, unsigned traits, struct buf *out)
+{
+    struct slice values[JSON_PICK_MAX]
+        __attribute__((uninitialized)); /* clearing them costs as much as a small element */
+    return put_picked(d, json, traits, values, out);
+}
+
+bool reduce_write_picking(const struct reduction *d, struct slice json, struct slice *ret_values, struct buf *out)
+{
+    return put_picked(d, json, IS_ROOT, ret_values, out);
 }
 
 bool reduce_write(const struct reduction *d, struct slice json, struct buf *out)

@@ -41,6 +41,8 @@ struct reduction {
 
 /* False: the text is no object. It is then appended as it is, so that its reader reports the error. */
 bool reduce_write(const struct reduction *d, struct slice json, struct buf *out);
+/* Also returns the JSON text of each of the table's fields. False: the text is no object, and nothing is appended. */
+bool reduce_write_picking(const struct reduction *d, struct slice json, struct slice *ret_values, struct buf *out);
 /* The JSON text of a field in the source's table; empty: absent. */
 struct slice reduce_value(const struct reduce_source *s, const char *path);
 bool reduce_contains(const struct reduce_source *s, const char *path, const char *text);
