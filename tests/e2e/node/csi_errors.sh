@@ -53,22 +53,45 @@ done
 until_true 20 "nothing is left" is_forgotten
 expect "the calls" "^Stage Publish Unstage$" "$(story refused)"
 
-step "nor by the next agent"
-volume inherited
-user inherited inherited
-until_true 20 "the Event" told "FailedMount +pod/inherited .*the shelf is empty"
+records() { grep -rls --include vol_data.json "$1" "$CLUSTER_DIR/data/node-1/kubelet/pods"; }
 stopped_at_refusal() { # during a retry, the result is uncertain
-    kill -STOP "$agent" && grep -rqs --include vol_data.json Refused "$CLUSTER_DIR/data/node-1/kubelet/pods" && return
+    kill -STOP "$agent" && records Refused && return
     kill -CONT "$agent" && false
 }
-read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
-until_true 20 "the agent is between two attempts" stopped_at_refusal
-kubectl delete pod inherited --wait=false >/dev/null || fail "delete"
-kill_agent
-until_true 30 "the pod is gone" is_gone pod inherited
-until_true 20 "nothing is left" is_forgotten
+stop_agent_at_refusal() { # name of a new volume and its pod
+    volume "$1"
+    user "$1" "$1"
+    until_true 20 "the Event" told "FailedMount +pod/$1 .*the shelf is empty"
+    read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+    until_true 20 "the agent is between two attempts" stopped_at_refusal
+}
+next_agent_removes() { # pod
+    kubectl delete pod "$1" --wait=false >/dev/null || fail "delete"
+    kill_agent
+    until_true 30 "the pod is gone" is_gone pod "$1"
+    until_true 20 "nothing is left" is_forgotten
+}
+
+step "nor by the next agent"
+stop_agent_at_refusal inherited
+next_agent_removes inherited
 expect "the calls" "^Stage Publish Unstage$" "$(story inherited)"
 works NodeUnpublishVolume
+
+step "unless an older agent has published it meanwhile, and has left the note of the refusal"
+stop_agent_at_refusal stale
+mkdir -p "$(dirname "$(records Refused)")/mount"
+next_agent_removes stale
+expect "the calls" "^Stage Publish Unpublish Unstage$" "$(story stale)"
+
+step "a refused volume is unstaged, although the next agent's staging fails for good"
+stop_agent_at_refusal restaged
+fails NodeStageVolume "$final"
+kill_agent
+until_true 20 "the second staging" grep -q "^NodeStageVolume handle-restaged" "$work/data/refused"
+remove restaged
+until_output 20 "the calls" "Unstage$" story restaged
+works NodeStageVolume
 
 step "after a transient error it is"
 fails NodePublishVolume "$transient"
@@ -78,6 +101,30 @@ until_true 20 "the Event" told "FailedMount +pod/uncertain .*DeadlineExceeded"
 remove uncertain
 until_output 20 "the calls" "^Stage Publish Unpublish Unstage$" story uncertain
 works NodePublishVolume
+
+step "a pod that was deleted by force gives up its claim when it has stopped, although another volume stays published"
+writer() { # name, source of the other volume, further members of the spec
+    echo "---
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {terminationGracePeriodSeconds: 0, ${3:-}
+ volumes: [{name: data, persistentVolumeClaim: {claimName: single}}, {name: other, $2}],
+ containers: [{name: main, image: 'keelson/demo:1', command: [sleep, '1000'],
+  volumeMounts: [{name: data, mountPath: /data}, {name: other, mountPath: /other}]}]}}"
+}
+kubectl create -f <(writer orphan "csi: {driver: $driver}") -f - >/dev/null <<YAML || fail "create"
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: single},
+ spec: {accessModes: [ReadWriteOncePod], resources: {requests: {storage: 1Mi}}}}
+YAML
+until_true 30 "the pod runs" phase_is pod/orphan Running
+fails NodeUnpublishVolume "$transient"
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent" && kill -STOP "$agent" || fail "no agent"
+kubectl delete pod orphan --force &>/dev/null || fail "delete"
+writer heir 'emptyDir: {}' 'nodeName: node-1,' | kubectl create -f - >/dev/null || fail "create"
+kill_agent
+until_true 60 "its successor runs" phase_is pod/heir Running
+! is_forgotten || fail "the other volume was released"
+works NodeUnpublishVolume
+until_true 30 "nothing is left" is_forgotten
 
 step "NodeExpandVolume fails"
 volume grown
