@@ -87,10 +87,12 @@ static void collect_store(const struct cluster *c, struct health_probe *f)
 {
     struct err why;
     bool led = false;
+    const uint64_t began_ms = monotonic_ms();
     if (fetch_settled_members(c, &f->masters, &why) != 0) {
         f->store = why;
         return;
     }
+    f->masters_timing = (struct timing){began_ms, monotonic_ms()};
     struct tls *tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", NULL);
     for (size_t i = 0; i < f->masters.count; i++) {
         const struct member_state *m = &f->masters.list[i];

@@ -19,6 +19,7 @@
 #define LATE_PINGS 4
 #define PAUSE_MS 500
 #define BURST_MS 250
+#define TIMINGS_MAX 4 /* of one store: two, and one more for each late store of a minority */
 #define DNS_METRICS "/api/v1/namespaces/kube-system/services/kube-dns:metrics/proxy/metrics"
 #define LATE_MS 200 /* TCP's shortest wait before it repeats a packet */
 
@@ -44,29 +45,52 @@ static bool is_unsteady(struct api *a)
     return late == LATE_PINGS;
 }
 
-static bool store_is_late(struct api *a)
+/* A store that runs in bursts may respond at once by chance, and it keeps no record of its pauses. So it is steady only
+ * after two responses that are too far apart for one burst, and too close for a pause between them. Its status is the
+ * first of them, so the other checks use up the time between the two. */
+enum store_pace { PACE_STEADY, PACE_LATE, PACE_UNKNOWN };
+
+static unsigned pause_before_next_ms(struct timing last, uint64_t now_ms)
 {
-    struct err why;
-    const uint64_t began_ms = clock_monotonic_ms(api_clock(a));
-    (void)api_text(a, "/metrics?component=store", NULL, &why); /* only its duration counts */
-    return clock_monotonic_ms(api_clock(a)) - began_ms >= PAUSE_MS;
+    return BURST_MS - (unsigned)MIN(now_ms - last.ended_ms, (uint64_t)BURST_MS);
 }
 
-/* A store that runs in bursts may respond at once by chance, so each is timed again when a burst would be over. */
+static enum store_pace pace_of(struct timing last, struct timing next)
+{
+    if (next.ended_ms - next.began_ms >= PAUSE_MS)
+        return PACE_LATE;
+    return next.ended_ms - last.began_ms < BURST_MS + PAUSE_MS ? PACE_STEADY : PACE_UNKNOWN;
+}
+
+static enum store_pace time_store(struct api *a, struct timing *last)
+{
+    const struct timing before = *last;
+    sleep_ms(pause_before_next_ms(before, monotonic_ms()));
+
+    const uint64_t began_ms = monotonic_ms();
+    (void)api_text(a, "/metrics?component=store", NULL, &(struct err){0}); /* only its duration counts */
+    *last = (struct timing){began_ms, monotonic_ms()};
+    return pace_of(before, *last);
+}
+
 static void time_stores(struct api *const *apis, struct health_probe *f)
 {
-    for (unsigned round = 0; round < 2; round++) {
-        sleep_ms(round * BURST_MS);
-        for (size_t at = 0; at < f->masters.count; at++) {
-            struct master_check *check = &f->checks[at];
-            if (apis[at] == NULL || check->api.code != 0 || check->is_unsteady || allowance_ms(f, at) != 0)
-                continue;
-
-            check->is_unsteady = store_is_late(apis[at]);
-            if (check->is_unsteady) /* another store's burst may begin at the same time */
-                sleep_ms(BURST_MS);
-        }
+    enum store_pace paces[STORE_MEMBERS_MAX];
+    struct timing last[STORE_MEMBERS_MAX];
+    for (size_t at = 0; at < f->masters.count; at++) {
+        const struct master_check *check = &f->checks[at];
+        const bool is_timed =
+            apis[at] != NULL && check->api.code == 0 && !check->is_unsteady && allowance_ms(f, at) == 0;
+        paces[at] = is_timed ? PACE_UNKNOWN : PACE_STEADY;
+        last[at] = f->masters_timing;
     }
+
+    for (unsigned round = 0; round < TIMINGS_MAX; round++)
+        for (size_t at = 0; at < f->masters.count; at++) {
+            if (paces[at] == PACE_UNKNOWN)
+                paces[at] = time_store(apis[at], &last[at]);
+            f->checks[at].is_unsteady |= paces[at] == PACE_LATE;
+        }
 }
 
 /* The API server relays their metrics. That of an older release knows fewer of them, and responds with 404. */

@@ -25,6 +25,10 @@ struct master_check {          /* master_checks.h; all zero if it was not asked 
     int64_t ahead_s;           /* its clock, compared with this host's */
 };
 
+struct timing { /* of a request, by the monotonic clock */
+    uint64_t began_ms, ended_ms;
+};
+
 struct health_probe {
     const char *host;         /* this one */
     int64_t now_s, created_s; /* created_s: when the cluster was created; 0: unknown */
@@ -33,6 +37,7 @@ struct health_probe {
     bool disk_is_full; /* that of this host's store */
     bool link_is_slow; /* that of this host */
     struct members_state masters;
+    struct timing masters_timing;                   /* when they responded */
     struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
     struct store_delays delays[STORE_MEMBERS_MAX];  /* likewise */
     struct master_check checks[STORE_MEMBERS_MAX];  /* likewise */
