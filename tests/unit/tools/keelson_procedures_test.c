@@ -47,6 +47,21 @@ static void progress_extends_a_wait_and_the_first_failure_counts(UNUSED void **s
     assert_string_equal(p.later_failure.message, "action 4");
 }
 
+static int advance_slowly(UNUSED struct procedure *p, UNUSED const struct phase_step *step, UNUSED struct err *reterr)
+{
+    static unsigned calls;
+    return ++calls <= 20 ? STEP_ADVANCES | STEP_WAITS : 0;
+}
+
+static void a_step_that_advances_may_ask_for_a_pause(UNUSED void **state)
+{
+    static const struct procedure_phase phases[] = {[1] = {.steps = {{1, .wait_s = 10}}}};
+    const uint64_t began_ms = now_ms;
+
+    assert_ok(procedure_run(&(struct procedure){.phases = phases, .act = advance_slowly, .facts = no_facts}, 1, NULL));
+    assert_int_equal(now_ms - began_ms, 20 * PAUSE_MS_MAX);
+}
+
 /* --- a member's upgrade --- */
 
 enum run { OLD, STOPPED, NEW };
@@ -236,6 +251,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(progress_extends_a_wait_and_the_first_failure_counts),
+        cmocka_unit_test(a_step_that_advances_may_ask_for_a_pause),
         cmocka_unit_test(every_history_of_an_upgrade),
         cmocka_unit_test(every_history_of_a_rotation),
     };

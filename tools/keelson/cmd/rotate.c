@@ -322,10 +322,8 @@ static int advance_nodes(struct rotation *e, enum rotation_step step, struct err
     if (rv == 0 && now.done > e->nodes_done) {
         (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
         e->nodes_done = now.done;
-        if (now.behind > 0) {
-            sleep_ms(1000); /* the list of all Nodes may be large */
-            return STEP_ADVANCES;
-        }
+        if (now.behind > 0)
+            return STEP_ADVANCES | STEP_WAITS; /* the list of all Nodes may be large */
     }
     if (rv == 0 && now.behind > 0) {
         (void)err_set(reterr, ERR_TIMEOUT,

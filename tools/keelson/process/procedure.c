@@ -37,7 +37,10 @@ static int step_run(struct procedure *p, const struct phase_step *step, struct e
             return rv;
 
         ASSERT(IMPLIES(rv == STEP_WAITS, reterr->code < 0));
-        if (rv == STEP_ADVANCES)
+        if (rv == (STEP_WAITS | STEP_ADVANCES))
+            sleep_ms(PAUSE_MS_MAX);
+
+        if ((rv & STEP_ADVANCES) != 0)
             since_ms = monotonic_ms();
         else if (monotonic_ms() - since_ms >= step->wait_s * 1000ULL)
             return reterr->code;

@@ -33,10 +33,10 @@ struct procedure_place {
 const struct phase_step *procedure_next(const struct procedure_phase *phases, struct procedure_place *at,
                                         unsigned facts);
 
-/* An action returns 0, an error, or one of these to be called again. */
+/* An action returns 0, an error, or one of these to be called again. With both, the pause is the longest. */
 enum {
-    STEP_WAITS = 1, /* after a pause. It has set the error that applies if the time is over */
-    STEP_ADVANCES,  /* at once, and its time begins anew */
+    STEP_WAITS = 1 << 0,    /* after a pause. It has set the error that applies if the time is over */
+    STEP_ADVANCES = 1 << 1, /* its time begins anew */
 };
 
 /* A command embeds it in its state. */
