@@ -2,57 +2,57 @@
 #include "common/base.h"
 #include "tools/keelson/migrate/phases.h"
 
-#define STEPS_MAX 7
+#include "tools/keelson/process/procedure.h"
 
-enum { ON_FIRST = 1, ON_OTHERS = (1 << MOVE_MASTERS_MAX) - 2, ON_EACH = ON_FIRST | ON_OTHERS };
+enum { IS_FIRST = 1 << 0 }; /* a master's only fact */
 
-static const struct {
-    enum move_phase after_success;
-    enum move_phase after_failure; /* the same phase: the other masters continue */
-    struct {
-        enum move_action action;
-        unsigned masters; /* 0 after the last step */
-    } steps[STEPS_MAX];
-} phases[PHASES] = {
-    [PHASE_ENTER] = {PHASE_JOIN,
-                     PHASE_RETREAT,
-                     {{MOVE_PREPARE, ON_EACH},
-                      {MOVE_STOP_KUBE_API, ON_EACH},
-                      {MOVE_SAVE_ETCD, ON_FIRST},
-                      {MOVE_STOP_ETCD, ON_EACH},
-                      {MOVE_IMPORT, ON_FIRST},
-                      {MOVE_START_STORE, ON_FIRST}}},
-    [PHASE_RETREAT] = {PHASE_KUBEADM,
-                       PHASE_RETREAT,
-                       {{MOVE_STOP_STORE, ON_EACH},
-                        {MOVE_START_OLD_ETCD, ON_EACH},
-                        {MOVE_START_KUBE_API, ON_EACH},
-                        {MOVE_UNINSTALL, ON_EACH}}},
-    [PHASE_JOIN] = {PHASE_KEELSON,
-                    PHASE_LEAVE,
-                    {{MOVE_START_KEELSON, ON_FIRST}, {MOVE_START_STORE, ON_OTHERS}, {MOVE_START_KEELSON, ON_OTHERS}}},
+/* Where a failure leads to the same phase, the other masters continue. */
+static const struct procedure_phase phases[PHASES] = {
+    [PHASE_ENTER] = {.after_success = PHASE_JOIN,
+                     .after_failure = PHASE_RETREAT,
+                     .steps = {{.action = MOVE_PREPARE},
+                               {.action = MOVE_STOP_KUBE_API},
+                               {MOVE_SAVE_ETCD, .when = IS_FIRST},
+                               {.action = MOVE_STOP_ETCD},
+                               {MOVE_IMPORT, .when = IS_FIRST},
+                               {MOVE_START_STORE, .when = IS_FIRST}}},
+    [PHASE_RETREAT] = {.after_success = PHASE_KUBEADM,
+                       .after_failure = PHASE_RETREAT,
+                       .steps = {{.action = MOVE_STOP_STORE},
+                                 {.action = MOVE_START_OLD_ETCD},
+                                 {.action = MOVE_START_KUBE_API},
+                                 {.action = MOVE_UNINSTALL}}},
+    [PHASE_JOIN] = {.after_success = PHASE_KEELSON,
+                    .after_failure = PHASE_LEAVE,
+                    .steps = {{MOVE_START_KEELSON, .when = IS_FIRST},
+                              {MOVE_START_STORE, .unless = IS_FIRST},
+                              {MOVE_START_KEELSON, .unless = IS_FIRST}}},
     /* An earlier attempt may have left its etcd running. */
-    [PHASE_LEAVE] = {PHASE_RETURN,
-                     PHASE_STAY,
-                     {{MOVE_STOP_ETCD, ON_EACH},
-                      {MOVE_STOP_KEELSON, ON_EACH},
-                      {MOVE_EXPORT, ON_FIRST},
-                      {MOVE_RESTORE_ETCD, ON_EACH},
-                      {MOVE_STOP_STORE, ON_EACH},
-                      {MOVE_START_NEW_ETCD, ON_EACH}}},
-    [PHASE_STAY] = {PHASE_KEELSON,
-                    PHASE_STAY,
-                    {{MOVE_STOP_ETCD, ON_EACH}, {MOVE_START_STORE, ON_EACH}, {MOVE_START_KEELSON, ON_EACH}}},
-    [PHASE_RETURN] = {PHASE_KUBEADM,
-                      PHASE_RETURN,
-                      {{MOVE_START_KUBE_API, ON_EACH}, {MOVE_TIDY, ON_FIRST}, {MOVE_UNINSTALL, ON_EACH}}},
+    [PHASE_LEAVE] = {.after_success = PHASE_RETURN,
+                     .after_failure = PHASE_STAY,
+                     .steps = {{.action = MOVE_STOP_ETCD},
+                               {.action = MOVE_STOP_KEELSON},
+                               {MOVE_EXPORT, .when = IS_FIRST},
+                               {.action = MOVE_RESTORE_ETCD},
+                               {.action = MOVE_STOP_STORE},
+                               {.action = MOVE_START_NEW_ETCD}}},
+    [PHASE_STAY] = {.after_success = PHASE_KEELSON,
+                    .after_failure = PHASE_STAY,
+                    .steps = {{.action = MOVE_STOP_ETCD},
+                              {.action = MOVE_START_STORE},
+                              {.action = MOVE_START_KEELSON}}},
+    [PHASE_RETURN] = {.after_success = PHASE_KUBEADM,
+                      .after_failure = PHASE_RETURN,
+                      .steps = {{.action = MOVE_START_KUBE_API},
+                                {MOVE_TIDY, .when = IS_FIRST},
+                                {.action = MOVE_UNINSTALL}}},
 };
 
 unsigned move_phase_length(enum move_phase c)
 {
     ASSERT(c < PHASES);
     unsigned length = 0;
-    while (phases[c].steps[length].masters != 0)
+    while (phases[c].steps[length].action != PROCEDURE_END)
         length++;
     return length;
 }
@@ -101,7 +101,7 @@ enum move_admission move_phase_admit(const struct move_record *own, const struct
 /* Each has one bit for a master. */
 struct sets {
     unsigned lost, failed, with_kube_api;
-    unsigned owing[STEPS_MAX]; /* by step */
+    unsigned owing[PHASE_STEPS_MAX]; /* by step */
 };
 
 static struct sets sort_masters(const struct move_view *masters, size_t count)
@@ -116,8 +116,9 @@ static struct sets sort_masters(const struct move_view *masters, size_t count)
         s.with_kube_api |= (unsigned)(!m->is_lost && m->has_kube_api) << i;
 
         for (step.done = 1; step.done <= move_phase_length(step.phase); step.done++)
-            if (m->is_lost || move_phase_admit(&m->record, &step) != STEP_IS_DONE)
-                s.owing[step.done - 1] |= phases[step.phase].steps[step.done - 1].masters & 1u << i;
+            if (phase_step_applies(&phases[step.phase].steps[step.done - 1], i == 0 ? IS_FIRST : 0) &&
+                (m->is_lost || move_phase_admit(&m->record, &step) != STEP_IS_DONE))
+                s.owing[step.done - 1] |= 1u << i;
     }
     return s;
 }

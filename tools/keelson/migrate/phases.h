@@ -5,8 +5,9 @@
  *      └─ RETREAT ◀┘       │          └─ STAY ◀─┘ │        downwards: after a failure
  *                          └──────────────────────┘
  *
- * A phase is a list of steps, each of which can be repeated. Only the first master, on which the move began, changes
- * the phase: it writes its own record with a higher turn. A master refuses the steps of earlier turns.
+ * The table is that of process/procedure.h, but each master records its place in it. Only the first master, on which
+ * the move began, changes the phase: it writes its own record with a higher turn. A master refuses the steps of earlier
+ * turns.
  *
  * Invariants:
  * - ENTER and LEAVE start no API server, so they can be abandoned without copying data.
@@ -32,7 +33,7 @@ enum move_phase {
 };
 
 enum move_action {
-    MOVE_PREPARE,
+    MOVE_PREPARE = 1,
     MOVE_STOP_KUBE_API,
     MOVE_SAVE_ETCD,
     MOVE_STOP_ETCD,

@@ -9,20 +9,18 @@
 #define PAUSE_MS_MIN 250
 #define PAUSE_MS_MAX 1000
 
-static bool hold(unsigned wanted, unsigned facts) { return (facts & wanted) == wanted; }
-
 const struct phase_step *procedure_next(const struct procedure_phase *phases, struct procedure_place *at,
                                         unsigned facts)
 {
     while (at->phase != PROCEDURE_END) {
         const struct procedure_phase *phase = &phases[at->phase];
-        const bool is_skipped = at->done == 0 && !hold(phase->when, facts);
+        const bool is_skipped = at->done == 0 && (facts & phase->when) != phase->when;
         ASSERT(at->done < PHASE_STEPS_MAX);
 
         const struct phase_step *step = &phase->steps[at->done++];
         if (is_skipped || step->action == PROCEDURE_END)
             *at = (struct procedure_place){.phase = phase->after_success};
-        else if (hold(step->when, facts) && (step->unless & facts) == 0)
+        else if (phase_step_applies(step, facts))
             return step;
     }
     return NULL;

@@ -19,6 +19,11 @@ struct phase_step {
     unsigned wait_s; /* for which the action may return STEP_WAITS in a row */
 };
 
+static inline bool phase_step_applies(const struct phase_step *step, unsigned facts)
+{
+    return (facts & step->when) == step->when && (facts & step->unless) == 0;
+}
+
 struct procedure_phase {
     unsigned when; /* otherwise it counts as a success. Checked only at its beginning */
     unsigned after_success, after_failure;
