@@ -48,19 +48,12 @@ int kubeconfig_make(const struct cluster *c, struct err *reterr)
     return 0;
 }
 
-struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *file, struct err *reterr)
+struct api *cluster_api(UNUSED const struct cluster *c, UNUSED const char *identity, UNUSED const char *address,
+                        UNUSED unsigned timeout_ms, UNUSED struct err *reterr)
 {
-    (void)c, (void)reterr;
-    return pki_fixture_tls(&host.pki, ca, file, false);
+    return (struct api *)&host; /* it is only passed on */
 }
 
-void plan_endpoint(const struct cluster *c, char *ret, size_t size)
-{
-    (void)c;
-    memset(ret, 0, size);
-}
-
-struct api *api_open(const struct api_options *o) { return (void)o, NULL; }
 void api_close(struct api *a) { (void)a; }
 bool leaf_is_current(const struct cluster *c, const struct leaf *l) { return (void)c, (void)l, true; }
 bool pair_is_interrupted(const struct cluster *c, const char *file) { return (void)c, (void)file, false; }

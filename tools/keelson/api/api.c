@@ -40,6 +40,7 @@ struct api *api_open(const struct api_options *o)
 {
     struct api *a = NEW(struct api);
     a->options = *o;
+    a->options.tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     if (o->loop == NULL) {
         a->uv = uv_env_new("keelson", LOG_ERROR + 1);
         uv_env_add_http(a->uv);
@@ -65,6 +66,7 @@ void api_close(struct api *a)
         return;
     if (a->uv != NULL)
         uv_env_free(a->uv);
+    tls_unref(a->options.tls);
     mem_free(a->authorization);
     mem_free(a);
 }
@@ -335,18 +337,22 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
     struct clock *clock = api_clock(a);
     const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
     struct err last = {0};
-    for (;;) {
-        int status = api_request(a, "GET", path, NULL, d, ret, &last);
-        if (status == ERR_CANCELED) {
-            *why = last;
-            return status;
-        }
-        if (status == 200 && is(*ret))
+    for (;; api_sleep(a, AGAIN_MS)) {
+        struct json_doc *own = d == NULL ? json_doc_new() : NULL;
+        struct json *response;
+        const int status = api_request(a, "GET", path, NULL, d != NULL ? d : own, &response, &last);
+        const bool is_accepted = status == 200 && (is == NULL || is(response));
+        json_doc_free(own);
+        if (d != NULL)
+            *ret = response;
+
+        if (status == ERR_CANCELED)
+            return err_set(why, status, "%s", last.message);
+        if (is_accepted)
             return 0;
         if (clock_monotonic_ms(clock) >= end)
             return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
-        api_sleep(a, AGAIN_MS);
     }
 }
 

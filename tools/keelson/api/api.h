@@ -29,7 +29,7 @@ struct api_loop {
 
 struct api_options {
     const char *address; /* HOST:PORT; copied, like the token */
-    struct tls *tls;     /* borrowed; NULL: the server is verified against `ca`, or not at all */
+    struct tls *tls;     /* gets a reference; NULL: the server is verified against `ca`, or not at all */
     const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
     const char *token;   /* a join token; NULL: none */
     bool plain;          /* HTTP without TLS, for health checks */
@@ -84,7 +84,8 @@ int api_ensure(struct api *a, const char *path, const struct json *object, struc
 /* Sets a label with an empty value, or removes it. */
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
 
-/* Polls `path` every 250 ms until `is` accepts the response. ERR_TIMEOUT includes the last failure. */
+/* Polls `path` every 250 ms until `is` accepts the response, or without `is` until it is 200. `d` and `ret` may both
+ * be NULL. ERR_TIMEOUT includes the last failure. */
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why);
 

@@ -377,17 +377,15 @@ bool backup_is_due_at_start(const struct cluster *c)
 
 int backup_run(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
     if (!cluster_has_master(c) || c->backup_s == 0)
         return 0;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct record r = {.d = json_doc_new()};
     int rv = a == NULL ? ERR_TLS : record_read(a, &r, reterr);
     if (rv == 0)
         rv = backup(c, a, &r, reterr);
     json_doc_free(r.d);
     api_close(a);
-    tls_unref(tls);
     return rv >= 0 ? rv : err_wrap(reterr, rv, "backup");
 }
 

@@ -149,25 +149,11 @@ int static_write(const struct cluster *c, const struct member *m, struct err *re
 
 int static_label(const struct cluster *c, struct err *reterr)
 {
-    char address[80];
-    struct tls *tls = cluster_identity(c, "ca", "admin", reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
-    json_set_str(d, json_ensure_object(d, patch, "metadata.labels"), KEELSON_MASTER_ROLE, "");
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < c->masters; i++) {
-        char *path = kube_path("/api/v1/nodes/%s", c->members[i].name);
-        const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
-        rv = api_result(status, reterr);
-        mem_free(path);
-    }
-    json_doc_free(d);
+    struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
+    int rv = a == NULL ? ERR_TLS : 0;
+    for (size_t i = 0; rv == 0 && i < c->masters; i++)
+        rv = node_label_set(a, c->members[i].name, KEELSON_MASTER_ROLE, true, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

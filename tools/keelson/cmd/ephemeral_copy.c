@@ -62,8 +62,7 @@ int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)
 
 int copy_list_nodes(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct buf names = {0}, next = {0};
     int rv = a == NULL ? ERR_TLS : 0;
     for (bool more = true; rv == 0 && more;) {
@@ -84,7 +83,6 @@ int copy_list_nodes(const struct cluster *c, struct err *reterr)
     buf_release(&names);
     buf_release(&next);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -92,17 +90,12 @@ int copy_list_nodes(const struct cluster *c, struct err *reterr)
 int simulated_nodes_await(const struct cluster *c, struct err *reterr)
 {
     char room[DECIMAL_TEXT_SIZE];
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
-    struct json_doc *d = json_doc_new();
-    struct json *node;
+    struct api *a = cluster_admin(c, reterr);
     char *name = mem_printf(KEELSON_SIMULATED_PREFIX "-%s", decimal_text(c->simulated - 1, room).data),
          *path = kube_path("/api/v1/nodes/%s", name);
-    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_is_ready, NODE_READY_MS, d, &node, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_is_ready, NODE_READY_MS, NULL, NULL, reterr);
     mem_free(name);
     mem_free(path);
-    json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }

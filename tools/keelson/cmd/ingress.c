@@ -30,12 +30,11 @@ static const char *user_prefix(const struct cluster *c) { return c->own_identiti
 /* Does nothing on a host that is not a master, which lacks the permission. */
 static int bind_role(const struct cluster *c, bool on, struct err *reterr)
 {
-    char address[80];
-    struct tls *tls = !cluster_has_master(c) ? NULL : cluster_identity(c, "ca", "admin", reterr);
-    if (tls == NULL)
-        return !cluster_has_master(c) ? 0 : ERR_TLS;
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    if (!cluster_has_master(c))
+        return 0;
+    struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
+    if (a == NULL)
+        return ERR_TLS;
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = 0;
@@ -57,7 +56,6 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
     }
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -82,19 +80,9 @@ static int await_ready(const struct member *m, struct err *reterr)
 /* The HTTP status of a list of Ingresses by the user of the ingress, or an error. */
 static int try_list(const struct cluster *c, struct err *reterr)
 {
-    char address[80];
-    struct tls *tls = cluster_identity(c, "ca", c->own_identities ? "ingress" : "node", reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int status =
-        api_request(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &response, reterr);
-    json_doc_free(d);
+    struct api *a = cluster_api(c, c->own_identities ? "ingress" : "node", NULL, 0, reterr);
+    const int status = a == NULL ? ERR_TLS : api_text(a, "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, reterr);
     api_close(a);
-    tls_unref(tls);
     return status;
 }
 
@@ -159,7 +147,6 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
 static int turn(const char *what, const char *directory)
 {
     struct cluster c = {0};
-    char address[80];
     struct err err;
     if (cluster_load(directory, &c, &err) < 0)
         return complain(&err);
@@ -174,14 +161,11 @@ static int turn(const char *what, const char *directory)
                 : "keelson: this command is for installed hosts: create a local cluster with keelson up --ingress\n");
         return 1;
     }
-    struct tls *tls = cluster_identity(&c, "ca", "node", &err);
-    if (tls == NULL)
+    struct api *api = cluster_api(&c, "node", NULL, 0, &err);
+    if (api == NULL)
         return complain(&err);
-    plan_endpoint(&c, address, sizeof address);
-    struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
     const int rv = on ? turn_on(&c, m, api, &err) : turn_off(&c, m, api, &err);
     api_close(api);
-    tls_unref(tls);
     return rv == 0 ? 0 : complain(&err);
 }
 

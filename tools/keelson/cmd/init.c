@@ -106,8 +106,7 @@ int keelson_token(struct keelson_args a)
     if (rv >= 0)
         return rv;
     clocks_warn(&c);
-    struct tls *tls = NULL;
-    struct api *api = c.installed && cluster_has_master(&c) ? cluster_admin(&c, &tls, NULL) : NULL;
+    struct api *api = c.installed && cluster_has_master(&c) ? cluster_admin(&c, NULL) : NULL;
     rv = api == NULL ? err_set(&err, ERR_BAD_REQUEST,
                                "run keelson token on a master that was installed with keelson init or join --master")
                      : install_print_join(api, &c, master,
@@ -116,6 +115,5 @@ int keelson_token(struct keelson_args a)
                                                                                    : TOKEN_NODE_S,
                                           &err);
     api_close(api);
-    tls_unref(tls);
     return rv == 0 ? 0 : complain(&err);
 }

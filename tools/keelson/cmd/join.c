@@ -144,22 +144,20 @@ static int join_node(struct joining *j, struct err *reterr)
         rv = clocks_check(since_s, reterr);
     api_close(a);
     buf_release(&text);
-    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;
-    if (tls == NULL)
+    a = rv == 0 ? cluster_api(j->c, "node", j->address, 0, reterr) : NULL;
+    if (a == NULL)
         return rv != 0 ? rv : ERR_TLS;
-    a = api_open(&(struct api_options){.address = j->address, .tls = tls});
     rv = names_check_node(a, j->c, reterr);
     if (rv == 0)
         rv = install_learn_masters(a, j->c, reterr);
     if (rv == 0)
         rv = rejoin_pod_range(a, j->c, reterr);
     if (rv == 0)
-        rv = rejoin_serving_certificate(j->c, tls, a, reterr);
+        rv = rejoin_serving_certificate(j->c, a, reterr);
     if (rv == 0)
         identities_join(a, j->c);
     j->c->stores[0] = '\0';
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -238,8 +236,7 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     int rv = take_cas(j, reterr);
     if (rv == 0 && c->witness)
         rv = leaf_issue(c, &admin, reterr);
-    struct tls *tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
-    struct api *a = tls == NULL ? NULL : api_open(&(struct api_options){.address = j->address, .tls = tls});
+    struct api *a = rv == 0 ? cluster_api(c, "admin", j->address, 0, reterr) : NULL;
     if (rv == 0)
         rv = a == NULL ? ERR_TLS : check_with_masters(j, a, reterr);
     if (rv == 0 && !is_retired)
@@ -254,20 +251,17 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
         remove_pki(c, "admin", "key");
     }
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 /* Only once cluster.json exists, because a reserved address keeps the host from joining as a node. */
 static int publish_master(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -109,23 +109,19 @@ int keelson_node(struct keelson_args a)
                resumes = a.argc > 1 && strcmp(a.argv[1], "resume") == 0;
     struct cluster c = {0};
     const char *name = NULL;
-    char address[80];
     struct err err;
     if (!drains && !resumes && a.description == NULL)
         return complain_usage(KEELSON_NODE_USAGE);
     int rv = cluster_args((struct keelson_args){a.argc - 1, a.argv + 1, a.description}, KEELSON_NODE_USAGE, &c, &name);
     if (rv >= 0)
         return rv;
-    struct tls *tls = cluster_identity(&c, "ca", "admin", NULL);
-    if (tls == NULL) {
+    struct api *api = cluster_api(&c, "admin", NULL, 0, NULL);
+    if (api == NULL) {
         (void)fprintf(stderr, "keelson: this needs an administrator's certificate: run it on a master\n");
         return 1;
     }
-    plan_endpoint(&c, address, sizeof address);
-    struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
     rv = drains ? drain(api, name, &err) : cordon(api, name, false, &err);
     api_close(api);
-    tls_unref(tls);
     if (rv != 0)
         return complain(&err);
     (void)printf(drains ? "%s is drained: keelson node resume %s makes it schedulable again\n"

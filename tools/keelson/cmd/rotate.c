@@ -504,10 +504,9 @@ static int find_masters(struct rotation *e, struct err *reterr)
 
 static int rotate(const struct cluster *c, bool finishes, bool force, struct err *reterr)
 {
-    struct tls *tls = NULL;
     struct rotation e = {.procedure = {.phases = rotation_phases, .act = act, .facts = facts},
                          .c = c,
-                         .api = cluster_admin(c, &tls, reterr),
+                         .api = cluster_admin(c, reterr),
                          .force = force,
                          .judged = json_doc_new()};
     int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
@@ -527,7 +526,6 @@ static int rotate(const struct cluster *c, bool finishes, bool force, struct err
     json_doc_free(e.judged);
     json_doc_free(e.d);
     api_close(e.api);
-    tls_unref(tls);
     return rv;
 }
 

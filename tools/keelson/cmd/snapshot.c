@@ -296,8 +296,7 @@ static void print_backups(const char *host, const struct json *backups)
 
 static void print_other_masters(const struct cluster *c)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, NULL);
+    struct api *a = cluster_admin(c, NULL);
     struct health_probe f;
     health_probe_collect(c, a, &f);
     for (size_t i = 0; f.api.code == 0 && i < f.masters.count; i++) {
@@ -309,7 +308,6 @@ static void print_other_masters(const struct cluster *c)
         (void)fprintf(stderr, "keelson: the backups of other masters are unknown: %s\n", f.api.message);
     health_probe_release(&f);
     api_close(a);
-    tls_unref(tls);
 }
 
 /* Needs no cluster.json, because `keelson down` keeps the backups. */

@@ -61,7 +61,6 @@ static size_t look(const struct cluster *c, struct row *rows)
 
 /* What is known of the cluster beyond this machine's processes. */
 struct responses {
-    struct tls *tls;
     struct api *api; /* NULL: the API does not respond (see `facts`), or this host is not a master */
     struct health_probe facts;
     struct json *problems; /* objects with "problem" and "remedy" */
@@ -99,11 +98,7 @@ static void add_died(struct responses *all, const struct row *r)
 static void ask_cluster(const struct cluster *c, struct responses *all)
 {
     const struct verdict v = {add_problem, all};
-    char address[80];
-    *all = (struct responses){.tls = cluster_has_master(c) ? cluster_identity(c, "ca", "admin", NULL) : NULL};
-    plan_endpoint(c, address, sizeof address);
-    if (all->tls != NULL)
-        all->api = api_open(&(struct api_options){.address = address, .tls = all->tls, .timeout_ms = REQUEST_MS});
+    *all = (struct responses){.api = cluster_has_master(c) ? cluster_api(c, "admin", NULL, REQUEST_MS, NULL) : NULL};
     health_probe_collect(c, all->api, &all->facts);
     if (all->facts.api.code != 0) {
         api_close(all->api);
@@ -127,7 +122,6 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
 static void responses_release(struct responses *all)
 {
     api_close(all->api);
-    tls_unref(all->tls);
     health_probe_release(&all->facts);
 }
 

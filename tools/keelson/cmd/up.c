@@ -145,11 +145,9 @@ static bool anything_runs(const struct cluster *c)
 
 static int add_ingress_objects(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : ingress_objects_publish(a, c, false, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

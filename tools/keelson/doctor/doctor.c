@@ -517,15 +517,9 @@ static const struct {
 
 unsigned doctor_run(const struct cluster *c)
 {
-    char address[80];
     /* A node's own certificate cannot list Nodes. */
     const char *identity = !c->installed || cluster_has_master(c) ? "admin" : c->own_identities ? "netproxy" : "node";
-    struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
-    plan_endpoint(c, address, sizeof address);
-    struct doctor d = {
-        .c = c,
-        .api = tls == NULL ? NULL
-                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+    struct doctor d = {.c = c, .api = c->witness ? NULL : cluster_api(c, identity, NULL, REQUEST_MS, NULL)};
     trial_print(c);
     kubelets_warn_of_expiry(c);
     const enum doctor_scope scope = doctor_host_state(&d);
@@ -533,6 +527,5 @@ unsigned doctor_run(const struct cluster *c)
         if (checks[i].scope <= scope)
             checks[i].run(&d);
     api_close(d.api);
-    tls_unref(tls);
     return d.found;
 }

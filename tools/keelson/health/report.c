@@ -124,32 +124,26 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
 
 static int publish(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct json *map = json_new_object(d);
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", REPORTS_NAME);
     json_set_string(d, json_ensure_object(d, map, "data"), c->members[0].store_id, report);
     const int rv = a == NULL ? ERR_TLS : api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 static int publish_node(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
 {
-    char endpoint[80];
-    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
-    if (tls == NULL)
+    struct api *a = cluster_api(c, "node", NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    plan_endpoint(c, endpoint, sizeof endpoint);
-    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
     struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", c->host);
     json_set_string(d, json_ensure_object(d, patch, "metadata.annotations"), REPORT_ANNOTATION, report);
     const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
     mem_free(path);
     api_close(a);
-    tls_unref(tls);
     return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
 }
 

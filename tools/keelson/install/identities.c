@@ -19,14 +19,6 @@
 #define DONE_FILE "pids/identities" /* exists while the label is set, and has the time of that */
 #define LABEL_AGAIN_S 3600          /* a Node that was deleted registers again without the label */
 
-static struct api *open_as_node(const struct cluster *c, struct tls **ret_tls, struct err *reterr)
-{
-    char endpoint[80];
-    plan_endpoint(c, endpoint, sizeof endpoint);
-    *ret_tls = cluster_identity(c, "ca", "node", reterr);
-    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = endpoint, .tls = *ret_tls});
-}
-
 /* --- certificates --- */
 
 /* Under older masters every attempt would leave a pending request. */
@@ -63,11 +55,9 @@ int identities_obtain(struct cluster *c, struct err *reterr)
 {
     int rv = 0;
     if (!cluster_has_master(c) && !c->own_identities) {
-        struct tls *tls;
-        struct api *a = open_as_node(c, &tls, reterr);
+        struct api *a = cluster_api(c, "node", NULL, 0, reterr);
         rv = a == NULL ? ERR_TLS : check_issuers(a, reterr);
         api_close(a);
-        tls_unref(tls);
     }
     if (rv != 0)
         return rv;
@@ -150,8 +140,7 @@ int64_t identities_due_s(const struct cluster *c)
 
 static int declare(const struct cluster *c, bool on, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = c->nodes == 0 ? NULL : open_as_node(c, &tls, reterr);
+    struct api *a = c->nodes == 0 ? NULL : cluster_api(c, "node", NULL, 0, reterr);
     char room[DECIMAL_TEXT_SIZE];
     int rv = c->nodes == 0 ? 0 : a == NULL ? ERR_TLS : node_label_set(a, c->host, IDENTITIES_LABEL, on, reterr);
     if (rv == 0 && on)
@@ -159,7 +148,6 @@ static int declare(const struct cluster *c, bool on, struct err *reterr)
     else if (rv == 0)
         state_remove(c, DONE_FILE);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

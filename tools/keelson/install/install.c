@@ -410,22 +410,6 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
 
 /* --- start --- */
 
-static int await(const struct cluster *c, const char *ca, const char *identity, const char *address, const char *path,
-                 bool (*is)(const struct json *response), unsigned ms, struct err *reterr)
-{
-    struct tls *tls = cluster_identity(c, ca, identity, reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    int rv = api_await(a, path, is, ms, d, &response, reterr);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return rv;
-}
-
 void install_clear_rsctl_env(void)
 {
     static const char *const others[] = {"RSCTL_ENDPOINTS", "RSCTL_CACERT", "RSCTL_CERT", "RSCTL_KEY"};
@@ -444,10 +428,7 @@ static bool names_any_master(const struct json *endpoints) { return master_count
 
 int install_await_masters(struct api *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *endpoints;
-    int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, d, &endpoints, reterr);
-    json_doc_free(d);
+    const int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, NULL, NULL, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
 }
 
@@ -467,8 +448,7 @@ static int await_only_master(struct api *a, const struct cluster *c, struct json
 
 static int forget_masters(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
@@ -487,7 +467,6 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         rv = await_only_master(a, c, d, reterr);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -610,8 +589,9 @@ static int await_node(const struct cluster *c, struct err *reterr)
     (void)printf("waiting for the node to %s\n",
                  strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
     (void)fflush(stdout);
-    const int rv = await(c, "ca", cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", path, node_has_started,
-                         READY_MS, reterr);
+    struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", 0, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_has_started, READY_MS, NULL, NULL, reterr);
+    api_close(a);
     mem_free(path);
     return rv == 0
                ? 0

@@ -250,11 +250,9 @@ int64_t permissions_due_s(const struct cluster *c) { return cluster_has_master(c
 
 static int run(const struct cluster *c, bool all, struct err *reterr)
 {
-    struct tls *tls;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : all ? permissions_publish(a, c, reterr) : follow(a, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

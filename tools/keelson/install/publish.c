@@ -157,10 +157,10 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
     return rv;
 }
 
-static int probe_api(const char *address, struct tls *tls, struct err *reterr)
+static int probe_api(const struct cluster *c, const char *address, struct err *reterr)
 {
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = PROBE_MS});
-    const int status = api_text(a, "/livez", NULL, reterr);
+    struct api *a = cluster_api(c, "admin", address, PROBE_MS, reterr);
+    const int status = a == NULL ? ERR_TLS : api_text(a, "/livez", NULL, reterr);
 
     api_close(a);
     return MIN(status, 0);
@@ -168,7 +168,7 @@ static int probe_api(const char *address, struct tls *tls, struct err *reterr)
 
 /* The join commands name the virtual address. After a restore or a recovery, this master takes it only when the Lease
  * of a lost one has expired. The cluster works without it, so a timeout is only a warning. */
-static int await_virtual_address(const struct cluster *c, struct tls *tls, struct err *reterr)
+static int await_virtual_address(const struct cluster *c, struct err *reterr)
 {
     const uint64_t deadline_ms = monotonic_ms() + VIRTUAL_ADDRESS_WAIT_MS;
     char address[80];
@@ -179,7 +179,7 @@ static int await_virtual_address(const struct cluster *c, struct tls *tls, struc
     (void)fflush(stdout);
 
     do {
-        const int rv = probe_api(address, tls, &why);
+        const int rv = probe_api(c, address, &why);
         if (rv == 0)
             return 0;
         if (rv == ERR_CANCELED)
@@ -211,8 +211,7 @@ int install_finish(struct cluster *c, struct err *reterr)
 {
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
-    struct tls *tls;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     int rv = a == NULL ? ERR_TLS : publish_all_permissions(a, c, reterr);
     if (rv == 0)
         rv = install_publish_ca(a, c, reterr);
@@ -226,7 +225,7 @@ int install_finish(struct cluster *c, struct err *reterr)
             rv = install_start_node(c, reterr);
     }
     if (rv == 0 && c->virtual_address[0] != '\0' && !c->trial)
-        rv = await_virtual_address(c, tls, reterr);
+        rv = await_virtual_address(c, reterr);
     if (rv == 0)
         rv = backup_key_make(c, key, reterr);
     if (rv == 0) {
@@ -253,6 +252,5 @@ int install_finish(struct cluster *c, struct err *reterr)
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }

@@ -41,18 +41,9 @@ static int record_move(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-static bool responds(const struct json *response)
-{
-    (void)response;
-    return true;
-}
-
 static int await_api(struct api *a, unsigned timeout_ms, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int rv = api_await(a, "/readyz", responds, timeout_ms, d, &response, reterr);
-    json_doc_free(d);
+    const int rv = api_await(a, "/readyz", NULL, timeout_ms, NULL, NULL, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the API (keelson doctor shows why it does not respond)");
 }
 
@@ -73,16 +64,14 @@ int rejoin_pod_range(struct api *a, struct cluster *c, struct err *reterr)
 
 /* The approver compares the address with the request's source, which a load balancer such as the virtual address
  * would replace. */
-int rejoin_serving_certificate(const struct cluster *c, struct tls *tls, struct api *balancer, struct err *reterr)
+int rejoin_serving_certificate(const struct cluster *c, struct api *balancer, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *health;
     struct api *direct = NULL;
     int64_t since_s;
     for (struct slice rest = slice_str(c->apiservers); direct == NULL && rest.size > 0;) {
         char *address = mem_slice_dup(slice_cut(&rest, ','));
-        direct = api_open(&(struct api_options){.address = address, .tls = tls});
-        if (api_request(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
+        direct = cluster_api(c, "node", address, 0, reterr);
+        if (direct != NULL && api_text(direct, "/readyz", NULL, reterr) != 200) {
             api_close(direct);
             direct = NULL;
         }
@@ -90,66 +79,56 @@ int rejoin_serving_certificate(const struct cluster *c, struct tls *tls, struct 
     }
     const int rv = node_certificate(direct != NULL ? direct : balancer, c, "kubelet-node", true, &since_s, reterr);
     api_close(direct);
-    json_doc_free(d);
     return rv;
 }
 
 /* The agent stops first, so that only another host can renew the Node's Lease. */
-static int move_node(struct cluster *c, struct tls *tls, struct api *a, struct err *reterr)
+static int move_node(struct cluster *c, struct api *a, struct err *reterr)
 {
     int rv = member_end(c, &c->members[0], SIGTERM, false, reterr);
     if (rv == 0)
         rv = names_check_node(a, c, reterr);
     if (rv == 0)
         rv = record_move(c, reterr);
-    return rv == 0 ? rejoin_serving_certificate(c, tls, a, reterr) : rv;
+    return rv == 0 ? rejoin_serving_certificate(c, a, reterr) : rv;
 }
 
 /* The load balancer finds new masters by itself as long as it reaches one. */
-static bool balancer_is_lost(const struct cluster *c, struct tls *tls, uint64_t epoch)
+static bool balancer_is_lost(const struct cluster *c, uint64_t epoch)
 {
-    char balancer[80];
-    struct json_doc *d = json_doc_new();
-    struct json *health;
-    struct err why;
-    plan_endpoint(c, balancer, sizeof balancer);
-    struct api *a = api_open(&(struct api_options){.address = balancer, .tls = tls, .timeout_ms = PROBE_MS});
-    const bool is_lost = epoch > epoch_seen(c) || epoch_corrects(epoch, epoch_seen(c)) ||
-                         api_request(a, "GET", "/readyz", NULL, d, &health, &why) != 200;
+    if (epoch > epoch_seen(c) || epoch_corrects(epoch, epoch_seen(c)))
+        return true;
+
+    struct api *a = cluster_api(c, "node", NULL, PROBE_MS, NULL);
+    const bool is_lost = a == NULL || api_text(a, "/readyz", NULL, &(struct err){0}) != 200;
     api_close(a);
-    json_doc_free(d);
     return is_lost;
 }
 
-static int update_node(struct cluster *c, const struct rejoin_options *o, struct tls *tls, struct api *a,
-                       struct err *reterr)
+static int update_node(struct cluster *c, const struct rejoin_options *o, struct api *a, struct err *reterr)
 {
     int rv = await_api(a, BALANCER_MS, reterr);
     if (rv == 0)
         rv = install_learn_masters(a, c, reterr);
     c->stores[0] = '\0';
     if (rv == 0 && o->from != NULL)
-        rv = move_node(c, tls, a, reterr);
+        rv = move_node(c, a, reterr);
     if (rv == 0)
         rv = rejoin_pod_range(a, c, reterr);
-    if (rv == 0 && o->master != NULL && balancer_is_lost(c, tls, o->epoch))
+    if (rv == 0 && o->master != NULL && balancer_is_lost(c, o->epoch))
         rv = install_reset_balancer(c, o->epoch, reterr);
     return rv == 0 ? cluster_save(c, reterr) : rv;
 }
 
 static int rejoin_node(struct cluster *c, const struct rejoin_options *o, struct err *reterr)
 {
-    char balancer[80];
-    plan_endpoint(c, balancer, sizeof balancer);
-    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
-    if (tls == NULL)
+    struct api *a = cluster_api(c, "node", o->master, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = o->master != NULL ? o->master : balancer, .tls = tls});
     int rv = o->master != NULL ? 0 : member_start(c, plan_find(c, "balance"), reterr);
     if (rv == 0)
-        rv = update_node(c, o, tls, a, reterr);
+        rv = update_node(c, o, a, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -192,8 +171,7 @@ static int move_store(struct cluster *c, struct err *reterr)
 
 static int update_master(struct cluster *c, const char *from, bool has_moved, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     int rv = a == NULL ? ERR_TLS : await_api(a, MASTER_MS, reterr);
     if (rv == 0 && from != NULL) /* after an interruption, a supervisor does this */
         rv = membership_forget_tunnel(a, slice_str(from), reterr);
@@ -204,7 +182,6 @@ static int update_master(struct cluster *c, const char *from, bool has_moved, st
     if (rv == 0 && c->pod_cidr[0] != '\0')
         rv = rejoin_pod_range(a, c, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv == 0 ? cluster_save(c, reterr) : rv;
 }
 

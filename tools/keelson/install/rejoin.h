@@ -23,6 +23,6 @@ int rejoin_stop(const struct cluster *c, struct err *reterr); /* all processes; 
 /* install_claim_pods. If the host has used another range, its containers and their network are removed. */
 int rejoin_pod_range(struct api *a, struct cluster *c, struct err *reterr);
 /* Requests a node's serving certificate. `balancer` is used only if no apiserver is directly reachable. */
-int rejoin_serving_certificate(const struct cluster *c, struct tls *tls, struct api *balancer, struct err *reterr);
+int rejoin_serving_certificate(const struct cluster *c, struct api *balancer, struct err *reterr);
 
 #endif

@@ -606,20 +606,18 @@ static int run_if_due(struct pass *p, const struct json *files, struct err *rete
 {
     const int64_t retry_s = json_int_at(p->state, "retry", 0);
     char listing[ID_SIZE] = "";
-    struct tls *tls = NULL;
     if (files != NULL)
         hash_json(p, files, listing);
     p->is_full = json_size(files) > 0 && !time_is_recent(json_int_at(p->state, "full", 0), p->now_s, FULL_S);
     if (!p->is_full && !p->has_confirmation && slice_is(json_string_at(p->state, "files"), listing) &&
         (retry_s == 0 || time_is_recent(retry_s, p->now_s, RETRY_S)))
         return 0;
-    p->objects = (struct objects){cluster_admin(p->c, &tls, reterr), p->d, json_new_object(p->d), false};
+    p->objects = (struct objects){cluster_admin(p->c, reterr), p->d, json_new_object(p->d), false};
     int rv = p->objects.api == NULL ? ERR_TLS : converge(p, files, reterr);
     json_set_str(p->d, p->state, "files", listing);
     if (rv == 0)
         rv = save(p, reterr);
     api_close(p->objects.api);
-    tls_unref(tls);
     return rv;
 }
 

@@ -175,8 +175,7 @@ int membership_move(const struct cluster *c, struct err *reterr)
 /* --- the API --- */
 
 /* Uses another master's apiserver if this host's is stopped. */
-static struct api *open_admin(const struct cluster *c, const struct members_state *s, uint64_t gone,
-                              struct tls **ret_tls, struct err *reterr)
+static struct api *open_admin(const struct cluster *c, const struct members_state *s, uint64_t gone, struct err *reterr)
 {
     const struct member_state *through = other_than(s, gone);
     const bool serves = process_state(c, &c->members[0], "apiserver", NULL) == PROCESS_RUNNING;
@@ -184,8 +183,7 @@ static struct api *open_admin(const struct cluster *c, const struct members_stat
     ip_host_port(serves || through == NULL ? slice_str(c->members[0].address)
                                            : membership_host(slice_str(through->address)),
                  6443, address, sizeof address);
-    *ret_tls = cluster_identity(c, "ca", "admin", reterr);
-    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
+    return cluster_api(c, "admin", address, 0, reterr);
 }
 
 static int remove_key(struct api *a, const char *map, struct slice key, struct err *reterr)
@@ -228,8 +226,7 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
         namesake = strcmp(m->name, gone->name) == 0 ? m : namesake;
     }
     (void)snprintf(id, sizeof id, "%016" PRIx64, gone->id);
-    struct tls *tls;
-    struct api *a = open_admin(c, s, gone->id, &tls, reterr);
+    struct api *a = open_admin(c, s, gone->id, reterr);
     int rv = a == NULL ? ERR_TLS : 0;
     if (rv == 0 && !has_address)
         rv = membership_forget_tunnel(a, membership_host(slice_str(gone->address)), reterr);
@@ -240,7 +237,6 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
     else if (rv == 0 && namesake->witness)
         rv = follow_witness(a, namesake, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "remove the entries of %s from ConfigMaps in kube-system", gone->name);
 }
 

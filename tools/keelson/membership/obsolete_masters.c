@@ -134,9 +134,8 @@ bool obsolete_masters_are_replaced(const struct cluster *c)
     if (has_old_master(c, &former))
         return true;
     struct buf text = {0};
-    struct tls *tls = NULL;
     struct err why;
-    struct api *a = cluster_admin(c, &tls, &why);
+    struct api *a = cluster_admin(c, &why);
     struct json_doc *d = json_doc_new();
     struct json *list = NULL, *nodes = NULL;
     bool has = false;
@@ -150,7 +149,6 @@ bool obsolete_masters_are_replaced(const struct cluster *c)
     buf_release(&text);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return has;
 }
 

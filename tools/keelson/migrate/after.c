@@ -104,10 +104,9 @@ static void list_changed_settings(const struct move_host *h, struct buf *out)
 /* A broken API may be the reason for going back, so it is no obstacle. */
 static void list_own_nodes(const struct move_host *h, struct buf *out)
 {
-    struct tls *tls = NULL;
     struct json *nodes = NULL;
     struct err why;
-    struct api *a = cluster_admin(&h->cluster, &tls, &why);
+    struct api *a = cluster_admin(&h->cluster, &why);
 
     if (a == NULL || api_list_metadata(a, "/api/v1/nodes?labelSelector=" IDENTITIES_LABEL, h->doc, &nodes, &why) != 200)
         (void)fprintf(stderr, "keelson: warning: cannot look for nodes that run keelson: %s\n", why.message);
@@ -116,7 +115,6 @@ static void list_own_nodes(const struct move_host *h, struct buf *out)
                    SLICE_ARGS(json_string_at(i.value, "metadata.name")));
 
     api_close(a);
-    tls_unref(tls);
 }
 
 static int check_losses(const struct migration *m, struct err *reterr)

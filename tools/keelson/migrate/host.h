@@ -70,7 +70,7 @@ const char *kubeadm_checksum(struct move_host *h, struct slice manifest);
 int kubeadm_process(struct move_host *h, enum component which, struct err *reterr); /* its ID, or 0 */
 const char *kubeadm_address(const struct move_host *h);
 /* A client of this master's kube-apiserver or etcd. NULL: the credentials cannot be read. */
-struct api *kubeadm_connect(struct move_host *h, enum component which, struct tls **ret_tls, struct err *reterr);
+struct api *kubeadm_connect(struct move_host *h, enum component which, struct err *reterr);
 int kubeadm_await(struct move_host *h, enum component which, unsigned timeout_ms, struct err *reterr);
 void kubeadm_await_etcd_turn(struct move_host *h); /* until the previous master's etcd listens, for a limited time */
 int kubeadm_start(struct move_host *h, enum component which, struct slice manifest, struct err *reterr);

@@ -174,7 +174,7 @@ static const char *address_of(struct move_host *h, enum component which)
     return arena_strdup(&h->memory, slice_str(address));
 }
 
-struct api *kubeadm_connect(struct move_host *h, enum component which, struct tls **ret_tls, struct err *reterr)
+struct api *kubeadm_connect(struct move_host *h, enum component which, struct err *reterr)
 {
     static const char *const flags[COMPONENTS][3] = {
         [KUBE_APISERVER] = {"client-ca-file", "kubelet-client-certificate", "kubelet-client-key"},
@@ -186,19 +186,22 @@ struct api *kubeadm_connect(struct move_host *h, enum component which, struct tl
                                   .certificate_file = static_pod_file(api, flags[which][1]),
                                   .key_file = static_pod_file(api, flags[which][2]),
                                   .verify = TLS_VERIFY_PEER};
-    if (tls_new(&o, ret_tls, reterr) != 0)
+    struct tls *tls;
+    if (tls_new(&o, &tls, reterr) != 0)
         return NULL;
-    return api_open(&(struct api_options){.address = address_of(h, which), .tls = *ret_tls, .timeout_ms = REQUEST_MS});
+
+    struct api *a =
+        api_open(&(struct api_options){.address = address_of(h, which), .tls = tls, .timeout_ms = REQUEST_MS});
+    tls_unref(tls);
+    return a;
 }
 
 int kubeadm_await(struct move_host *h, enum component which, unsigned timeout_ms, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = kubeadm_connect(h, which, &tls, reterr);
+    struct api *a = kubeadm_connect(h, which, reterr);
     const char *path = which == KUBE_ETCD ? "/health?serializable=false" : "/readyz";
 
     const int rv = a == NULL ? ERR_TLS : move_await(a, path, timeout_ms, reterr);
-    tls_unref(tls);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "%s", component_names[which]);
 }
 

@@ -161,12 +161,10 @@ int master_start_store(struct move_host *h, struct err *reterr)
 /* cluster-info stays as it is, because it has the address of the operator's load balancer. */
 static int publish(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : install_publish_permissions(a, c, reterr);
 
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -171,13 +171,11 @@ static int check_way_back(struct survey *s, struct err *reterr)
 
 static int read_version(struct survey *s, struct err *reterr)
 {
-    struct tls *tls = NULL;
     struct json *version = NULL;
-    struct api *a = kubeadm_connect(s->h, KUBE_APISERVER, &tls, reterr);
+    struct api *a = kubeadm_connect(s->h, KUBE_APISERVER, reterr);
     const int rv =
         a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/version", NULL, s->h->doc, &version, reterr), reterr);
     api_close(a);
-    tls_unref(tls);
 
     struct slice minor = json_string_at(version, "emulationMinor");
     if (minor.size == 0)

@@ -46,12 +46,10 @@ static int record(struct move_host *h, struct api *a, const char *field, const c
 
 int move_record_version(struct move_host *h, const char *version, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(&h->cluster, &tls, reterr);
+    struct api *a = cluster_admin(&h->cluster, reterr);
     const int rv = a == NULL ? ERR_TLS : record(h, a, "kubernetesVersion", version, reterr);
 
     api_close(a);
-    tls_unref(tls);
     if (rv == 0 || rv == ERR_NOT_FOUND) /* a cluster that no longer uses kubeadm may have deleted it */
         return 0;
     return err_wrap(reterr, rv, "record the version in kubeadm-config");
@@ -124,13 +122,11 @@ int move_tidy(struct move_host *h, struct err *reterr)
     if (rv != 0)
         return rv;
 
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(&h->cluster, &tls, reterr);
+    struct api *a = cluster_admin(&h->cluster, reterr);
     rv = a == NULL ? ERR_TLS : record_return(h, a, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(collections); i++)
         rv = delete_own(h, a, &collections[i], reterr);
 
     api_close(a);
-    tls_unref(tls);
     return rv;
 }

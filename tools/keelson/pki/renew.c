@@ -69,10 +69,8 @@ int64_t renewal_due_s(const struct cluster *c)
 
 static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr)
 {
-    char endpoint[64];
     struct validity validity;
     int64_t since_s;
-    plan_endpoint(c, endpoint, sizeof endpoint);
     if (certificate_validity(c, "node", &validity, reterr) != 0 || validity.until_s <= time(NULL))
         return err_set(reterr, ERR_UNAUTHORIZED,
                        "this node's certificate has expired by this host's clock. If that is right, run keelson token "
@@ -81,13 +79,9 @@ static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr
         return err_set(reterr, ERR_UNAUTHORIZED,
                        "this node's certificate is not valid yet by this host's clock. If that is right, run keelson "
                        "token on a master, and join again with the command that it prints");
-    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
-    int rv = node_certificate(a, c, l->file, l->server, &since_s, reterr);
+    struct api *a = cluster_api(c, "node", NULL, 0, reterr);
+    const int rv = a == NULL ? ERR_TLS : node_certificate(a, c, l->file, l->server, &since_s, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -341,12 +341,9 @@ static void remove_mark(const struct cluster *c)
 
 static int follow_api(const struct cluster *c, struct err *reterr)
 {
-    char endpoint[64];
-    plan_endpoint(c, endpoint, sizeof endpoint);
-    struct tls *tls = cluster_identity(c, "ca", cluster_has_master(c) ? "admin" : "node", reterr);
-    if (tls == NULL)
+    struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
     struct json_doc *d = json_doc_new();
     struct json *map;
     int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
@@ -357,7 +354,6 @@ static int follow_api(const struct cluster *c, struct err *reterr)
         remove_mark(c);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -238,8 +238,7 @@ static int compare(struct rehearsal *r, const struct source *s, const struct clu
 int rehearsal_run(const struct source *s, const struct cluster *c, struct err *reterr)
 {
     ASSERT(s->foreign);
-    struct tls *tls = NULL;
-    struct rehearsal r = {.api = cluster_admin(c, &tls, reterr), .doc = json_doc_new()};
+    struct rehearsal r = {.api = cluster_admin(c, reterr), .doc = json_doc_new()};
     findings_init(&r.findings, r.doc, s->survey);
 
     int rv = r.api == NULL ? ERR_TLS : compare(&r, s, c, reterr);
@@ -248,6 +247,5 @@ int rehearsal_run(const struct source *s, const struct cluster *c, struct err *r
 
     json_doc_free(r.doc);
     api_close(r.api);
-    tls_unref(tls);
     return rv;
 }

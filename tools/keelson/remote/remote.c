@@ -38,11 +38,10 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
 {
     struct members_state masters;
     struct json *nodes = NULL;
-    struct tls *tls = NULL;
     int rv = members_fetch(c, &masters, reterr);
     if (rv != 0)
         return rv;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &nodes, reterr), reterr);
     if (rv != 0 && masters_suffice) {
         (void)fprintf(stderr,
@@ -52,7 +51,6 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
     if (rv == 0)
         rv = inventory_of_hosts(c, &masters, json_get(nodes, "items"), d, ret, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -319,12 +319,26 @@ struct tls *cluster_identity(const struct cluster *c, const char *ca, const char
     return NULL;
 }
 
-struct api *cluster_admin(const struct cluster *c, struct tls **ret_tls, struct err *reterr)
+struct api *cluster_api(const struct cluster *c, const char *identity, const char *address, unsigned timeout_ms,
+                        struct err *reterr)
+{
+    struct tls *tls = cluster_identity(c, "ca", identity, reterr);
+    if (tls == NULL)
+        return NULL;
+
+    char endpoint[80];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    struct api *a = api_open(
+        &(struct api_options){.address = address != NULL ? address : endpoint, .tls = tls, .timeout_ms = timeout_ms});
+    tls_unref(tls);
+    return a;
+}
+
+struct api *cluster_admin(const struct cluster *c, struct err *reterr)
 {
     char address[80];
-    *ret_tls = cluster_identity(c, "ca", "admin", reterr);
     plan_api_address(&c->members[0], address, sizeof address);
-    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
+    return cluster_api(c, "admin", address, 0, reterr);
 }
 
 /* --- files of the release --- */

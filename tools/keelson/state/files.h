@@ -49,8 +49,11 @@ int pki_read(const struct cluster *c, const char *file, struct buf *out, struct 
 bool cluster_has_identities(const struct cluster *c); /* derives `own_identities` from the files that exist */
 /* Loads the client certificate `name`, trusting the CA `ca`. NULL: the files cannot be read. */
 struct tls *cluster_identity(const struct cluster *c, const char *ca, const char *name, struct err *reterr);
-/* An administrator's connection to the master on this host. NULL: the certificate cannot be read. */
-struct api *cluster_admin(const struct cluster *c, struct tls **ret_tls, struct err *reterr);
+/* A client with the certificate `identity`, or NULL if that cannot be read. Without an address, it uses this host's
+ * load balancer. The timeout is that of struct api_options. */
+struct api *cluster_api(const struct cluster *c, const char *identity, const char *address, unsigned timeout_ms,
+                        struct err *reterr);
+struct api *cluster_admin(const struct cluster *c, struct err *reterr); /* the same, of the master on this host */
 
 /* --- files of the release --- */
 

@@ -191,22 +191,17 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
     const bool moves = names_differ(from, to) || from->trial != to->trial;
     if (!marks && !moves)
         return 0;
-    char address[80];
-    struct tls *tls = cluster_identity(to, "ca", cluster_has_master(to) ? "admin" : "node", reterr);
-    if (tls == NULL)
+    char own[80]; /* in a trial, the load balancer may just have started */
+    plan_api_address(&to->members[0], own, sizeof own);
+    struct api *a = cluster_api(to, cluster_has_master(to) ? "admin" : "node", from->trial ? own : NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    if (from->trial) /* the load balancer may just have started */
-        plan_api_address(&to->members[0], address, sizeof address);
-    else
-        plan_endpoint(to, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     int rv = marks ? node_labels_update(a, from, to, reterr) : 0;
     if (rv == 0 && names_differ(from, to))
         rv = reserved_publish(a, to, reterr);
     if (rv == 0 && moves)
         rv = install_publish_ca(a, to, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

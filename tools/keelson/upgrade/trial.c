@@ -133,18 +133,15 @@ static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct
 
 static int reveal_nodes(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 static int detach(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct json_doc *d = json_doc_new();
     int rv = a == NULL ? ERR_TLS : withdraw_load_balancers(a, c, d, reterr);
     if (rv == 0)
@@ -155,7 +152,6 @@ static int detach(const struct cluster *c, struct err *reterr)
         rv = member_start(c, plan_find(c, "balance"), reterr);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

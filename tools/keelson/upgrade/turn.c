@@ -25,15 +25,11 @@ int turn_open(struct turn *t, const struct cluster *c, struct err *reterr)
 {
     *t = (struct turn){.c = c};
     if (cluster_has_master(c))
-        t->api = cluster_admin(c, &t->tls, reterr);
+        t->api = cluster_admin(c, reterr);
     return cluster_has_master(c) && t->api == NULL ? ERR_TLS : 0;
 }
 
-void turn_close(struct turn *t)
-{
-    api_close(t->api);
-    tls_unref(t->tls);
-}
+void turn_close(struct turn *t) { api_close(t->api); }
 
 static struct json *new_lease(struct json_doc *d, const char *holder, struct slice version)
 {

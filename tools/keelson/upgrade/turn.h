@@ -9,7 +9,6 @@
 
 struct turn {
     const struct cluster *c;
-    struct tls *tls;
     struct api *api; /* an administrator on this master; NULL: the host is none */
     bool is_held;    /* or may be, after an interruption */
     bool has_failed; /* the last turn_take */
