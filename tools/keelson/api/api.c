@@ -7,6 +7,7 @@
 
 #include "common/env/clock.h"
 #include "common/env/http_client.h"
+#include "common/ip.h"
 #include "common/kube/client/deletion.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
@@ -52,6 +53,13 @@ struct api *api_open(const struct api_options *o)
     if (o->token != NULL)
         a->authorization = mem_printf("Bearer %s", o->token);
     return a;
+}
+
+struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms)
+{
+    char address[80];
+    ip_host_port(slice_str(host), port, address, sizeof address);
+    return api_open(&(struct api_options){.address = address, .plain = true, .timeout_ms = timeout_ms});
 }
 
 void api_lengthen_timeout(struct api *a, unsigned timeout_ms)
@@ -273,6 +281,13 @@ int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
     const int status = api_request(a, "GET", path, NULL, d, &unused, why);
     a->text = NULL;
     json_doc_free(d);
+    return status;
+}
+
+int api_probe(struct api *a, const char *path, struct buf *out, struct err *why)
+{
+    const int status = a == NULL ? ERR_TLS : api_text(a, path, out, why);
+    api_close(a);
     return status;
 }
 

@@ -40,8 +40,9 @@ struct api_options {
 };
 
 struct api *api_open(const struct api_options *o);
-void api_lengthen_timeout(struct api *a, unsigned timeout_ms); /* to at least this */
-void api_close(struct api *a);                                 /* NULL is fine */
+struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms); /* of a health port */
+void api_lengthen_timeout(struct api *a, unsigned timeout_ms);                    /* to at least this */
+void api_close(struct api *a);                                                    /* NULL is fine */
 struct clock *api_clock(struct api *a);
 void api_sleep(struct api *a, unsigned ms);
 
@@ -71,6 +72,8 @@ int api_delete(struct api *a, const char *path, struct api_deletion evidence, st
 
 /* A GET whose response is plain text, which is appended to `out` unless that is NULL. */
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why);
+/* The same with a new client, which it closes. ERR_TLS: `a` is NULL, because its certificate cannot be read. */
+int api_probe(struct api *a, const char *path, struct buf *out, struct err *why);
 /* Turns the result of api_request into 0 for 2xx, or an error. */
 static inline int api_result(int status, const struct err *why)
 {

@@ -61,18 +61,10 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
 
 static int await_ready(const struct member *m, struct err *reterr)
 {
-    char address[80];
     int status = 0;
-    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
-    for (int i = 0; status != 200 && i < READY_TRIES; i++) {
-        struct json_doc *d = json_doc_new();
-        struct json *response;
-        struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
-        if (i > 0)
-            sleep_ms(READY_TRY_MS);
-        status = api_request(a, "GET", "/readyz", NULL, d, &response, reterr);
-        api_close(a);
-        json_doc_free(d);
+    for (int i = 0; status != 200 && status != ERR_CANCELED && i < READY_TRIES; i++) {
+        sleep_ms(i == 0 ? 0 : READY_TRY_MS);
+        status = api_probe(api_open_plain(m->address, 10254, 0), "/readyz", NULL, reterr);
     }
     return status == 200 ? 0 : err_wrap(reterr, ERR_TIMEOUT, "ingress is not ready (keelson logs ingress)");
 }
@@ -81,9 +73,7 @@ static int await_ready(const struct member *m, struct err *reterr)
 static int try_list(const struct cluster *c, struct err *reterr)
 {
     struct api *a = cluster_api(c, c->own_identities ? "ingress" : "node", NULL, 0, reterr);
-    const int status = a == NULL ? ERR_TLS : api_text(a, "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, reterr);
-    api_close(a);
-    return status;
+    return api_probe(a, "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, reterr);
 }
 
 static void warn_of_old_haproxy(void)

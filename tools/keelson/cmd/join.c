@@ -323,7 +323,7 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
 {
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = ca.data});
     struct buf id = {0};
-    const int status = api_text(a, "/readyz?store-id", &id, reterr);
+    const int status = api_probe(a, "/readyz?store-id", &id, reterr);
     const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
     const uint64_t own = cluster_has_store(j->c) ? epoch_of(slice_str(j->c->id)) : 0;
     int rv = MIN(status, 0);
@@ -335,7 +335,6 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
                      "the command that keelson token prints on a current master",
                      j->address);
     buf_release(&id);
-    api_close(a);
     return rv;
 }
 

@@ -253,19 +253,17 @@ static void proxy_readiness(struct doctor *d, const struct member *m, const char
 {
     const bool is_ingress = strcmp(name, "ingress") == 0;
     struct err err;
-    char address[80];
     if (!is_ingress && strcmp(name, "netproxy") != 0)
         return;
-    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
-    struct api *a = is_ingress ? api_open(&(struct api_options){.address = address, .plain = true}) : NULL;
-    if ((is_ingress ? api_text(a, "/readyz", NULL, &err) : netproxy_probe(m->address, 0, &err)) != 200)
+    const int status = is_ingress ? api_probe(api_open_plain(m->address, 10254, 0), "/readyz", NULL, &err)
+                                  : netproxy_probe(m->address, 0, &err);
+    if (status != 200)
         doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
                       "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
                       is_ingress               ? "requests for Ingresses may fail there"
                       : plan_has_node(d->c, m) ? "Services and DNS may not work there"
                                                : UNREACHED,
                       err.message);
-    api_close(a);
 }
 
 /* The state is read once, so a process that exits meanwhile is still reported. */

@@ -119,15 +119,7 @@ int network_parts_publish(struct api *a, const struct cluster *c, struct err *re
 
 static int probe_port(const char *host, unsigned port, unsigned timeout_ms, struct err *why)
 {
-    char address[80];
-    struct json *response;
-    ip_host_port(slice_str(host), port, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .plain = true, .timeout_ms = timeout_ms});
-    struct json_doc *d = json_doc_new();
-    const int status = api_request(a, "GET", "/readyz", NULL, d, &response, why);
-    json_doc_free(d);
-    api_close(a);
-    return status;
+    return api_probe(api_open_plain(host, port, timeout_ms), "/readyz", NULL, why);
 }
 
 /* kube-proxy has no /readyz, and its response must not count as netproxy's. */

@@ -157,15 +157,6 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
     return rv;
 }
 
-static int probe_api(const struct cluster *c, const char *address, struct err *reterr)
-{
-    struct api *a = cluster_api(c, "admin", address, PROBE_MS, reterr);
-    const int status = a == NULL ? ERR_TLS : api_text(a, "/livez", NULL, reterr);
-
-    api_close(a);
-    return MIN(status, 0);
-}
-
 /* The join commands name the virtual address. After a restore or a recovery, this master takes it only when the Lease
  * of a lost one has expired. The cluster works without it, so a timeout is only a warning. */
 static int await_virtual_address(const struct cluster *c, struct err *reterr)
@@ -179,8 +170,8 @@ static int await_virtual_address(const struct cluster *c, struct err *reterr)
     (void)fflush(stdout);
 
     do {
-        const int rv = probe_api(c, address, &why);
-        if (rv == 0)
+        const int rv = api_probe(cluster_api(c, "admin", address, PROBE_MS, &why), "/livez", NULL, &why);
+        if (rv >= 0)
             return 0;
         if (rv == ERR_CANCELED)
             return err_set(reterr, rv, "%s", why.message);

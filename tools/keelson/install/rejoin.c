@@ -96,13 +96,9 @@ static int move_node(struct cluster *c, struct api *a, struct err *reterr)
 /* The load balancer finds new masters by itself as long as it reaches one. */
 static bool balancer_is_lost(const struct cluster *c, uint64_t epoch)
 {
-    if (epoch > epoch_seen(c) || epoch_corrects(epoch, epoch_seen(c)))
-        return true;
-
-    struct api *a = cluster_api(c, "node", NULL, PROBE_MS, NULL);
-    const bool is_lost = a == NULL || api_text(a, "/readyz", NULL, &(struct err){0}) != 200;
-    api_close(a);
-    return is_lost;
+    struct err why;
+    return epoch > epoch_seen(c) || epoch_corrects(epoch, epoch_seen(c)) ||
+           api_probe(cluster_api(c, "node", NULL, PROBE_MS, &why), "/readyz", NULL, &why) != 200;
 }
 
 static int update_node(struct cluster *c, const struct rejoin_options *o, struct api *a, struct err *reterr)

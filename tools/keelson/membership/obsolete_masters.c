@@ -176,13 +176,12 @@ int obsolete_masters_probe(const struct cluster *c, const struct store_addresses
             continue;
         ip_host_port(host, 6443, address, sizeof address);
         struct api *a = api_open(&(struct api_options){.address = address, .ca = ca.data, .timeout_ms = SEND_MS});
-        const int status = api_text(a, "/readyz?store-id", &id, &why);
+        const int status = api_probe(a, "/readyz?store-id", &id, &why);
         if (status == ERR_CANCELED)
             rv = err_set(reterr, status, "%s", why.message);
         else if ((needs_quorum ? status == 200 : status > 0) && !slice_is(buf_slice(&id), c->id))
             rv = err_set(reterr, ERR_CONFLICT, "a master of the original cluster responds at %s", address);
         buf_release(&id);
-        api_close(a);
     }
     buf_release(&ca);
     return rv;

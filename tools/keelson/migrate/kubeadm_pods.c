@@ -210,10 +210,7 @@ int kubeadm_await(struct move_host *h, enum component which, unsigned timeout_ms
 static bool port_is_closed(const char *address)
 {
     struct api *a = api_open(&(struct api_options){.address = address, .timeout_ms = PROBE_MS});
-    const int status = api_text(a, "/version", NULL, &(struct err){0});
-
-    api_close(a);
-    return status == ERR_CONNECT;
+    return api_probe(a, "/version", NULL, &(struct err){0}) == ERR_CONNECT;
 }
 
 /* The closed port shows that the kubelet is stopping the pod, and will not restart it. Without SIGKILL, the API server

@@ -24,8 +24,7 @@ struct store_delays store_delays_fetch(const struct members_state *s, const char
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = timeout_ms});
     struct buf metrics = {0};
     struct err why;
-    (void)api_text(a, "/metrics", &metrics, &why); /* the request for its status reports a silent member */
-    api_close(a);
+    (void)api_probe(a, "/metrics", &metrics, &why); /* the request for its status reports a silent member */
 
     struct store_delays found = {.sync_ms = number_after(&metrics, "\nraftstore_disk_sync_milliseconds ")};
     for (size_t i = 0; i < s->count; i++) {

@@ -73,32 +73,17 @@ int formats_check(const struct cluster *c, const char *programs, struct err *ret
     return rv;
 }
 
-static int check_ready(const struct cluster *c, const struct member *m, struct err *reterr)
-{
-    char address[80];
-    struct tls *tls = cluster_identity(c, "ca", "admin", reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-
-    plan_api_address(m, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int rv = api_result(api_request(a, "GET", "/readyz", NULL, d, &response, reterr), reterr);
-
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "%s is not ready", m->name);
-}
-
 static int wait_unless(int rv) { return rv == 0 || rv == ERR_CANCELED ? rv : STEP_WAITS; }
 
 static int await_apis(struct restart *r, struct err *reterr)
 {
-    const int rv = check_ready(r->c, &r->c->members[r->ready_count], reterr);
+    const struct member *m = &r->c->members[r->ready_count];
+    char address[80];
+    plan_api_address(m, address, sizeof address);
+    const int rv =
+        api_result(api_probe(cluster_api(r->c, "admin", address, 0, reterr), "/readyz", NULL, reterr), reterr);
     if (rv != 0)
-        return wait_unless(rv);
+        return wait_unless(err_wrap(reterr, rv, "%s is not ready", m->name));
 
     r->ready_count = (r->ready_count + 1) % r->c->masters;
     return r->ready_count == 0 ? 0 : STEP_ADVANCES;

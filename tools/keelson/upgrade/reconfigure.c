@@ -92,22 +92,15 @@ void reconfigure_processes(const struct cluster *c, const struct cluster *wanted
 /* Returns the HTTP status of its /readyz, or an error. */
 static int probe(const struct cluster *c, const struct process *p, struct err *why)
 {
-    char address[80];
+    const char *host = p->on_loopback ? "127.0.0.1" : c->members[0].address;
     if (strcmp(p->name, "netproxy") == 0)
-        return netproxy_probe(c->members[0].address, PROBE_MS, why);
-    struct tls *tls = p->identity == NULL ? NULL : cluster_identity(c, "ca", p->identity, why);
-    if (p->identity != NULL && tls == NULL)
-        return ERR_TLS;
-    ip_host_port(slice_str(p->on_loopback ? "127.0.0.1" : c->members[0].address), p->port, address, sizeof address);
-    struct api *a =
-        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = PROBE_MS});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int status = api_request(a, "GET", "/readyz", NULL, d, &response, why);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return status;
+        return netproxy_probe(host, PROBE_MS, why);
+    if (p->identity == NULL)
+        return api_probe(api_open_plain(host, p->port, PROBE_MS), "/readyz", NULL, why);
+
+    char address[80];
+    ip_host_port(slice_str(host), p->port, address, sizeof address);
+    return api_probe(cluster_api(c, p->identity, address, PROBE_MS, why), "/readyz", NULL, why);
 }
 
 bool reconfigure_host_serves(const struct cluster *c)
