@@ -22,23 +22,19 @@
 #include "tools/keelson/upgrade/turn.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
-UNLINKED(undo_is_stray, balancer_replace, ca_make_successor, cluster_admin, cluster_open, cluster_try_lock,
-         cluster_settings_fetch, cluster_settings_are_newer, cluster_settings_take_newer, complain, complain_usage,
-         dns_service_print, documents_is_crd, host_output, identities_obtain, ingress_objects_publish,
-         install_publish_ca, install_start, member_end, member_start, members_fetch, controller_of, object_comparable,
+UNLINKED(ca_make_successor, cluster_admin, cluster_load, cluster_open, cluster_settings_fetch,
+         cluster_settings_take_newer, complain, complain_usage, controller_of, dns_service_print, documents_is_crd,
+         ingress_objects_publish, install_publish_ca, kubeadm_await, kubeadm_read, object_comparable,
          object_desired_state, object_is_managed_by_undo, object_is_same, object_is_unfinished, object_merge_patch,
-         object_reborn, object_role, object_set_owners, object_set_unfinished, resource_admits, resource_is_custom,
-         permissions_publish, pki_read, plan_domain, plan_find, plan_processes, plan_ranges, plan_release,
-         plan_routes_only, process_is_old, process_state, reconfigure_host_serves, rotation_ca, rotation_follow,
+         object_reborn, object_remove, object_role, object_set_owners, object_set_unfinished, path_replace, pki_read,
+         plan_domain, plan_ranges, procedure_run, resource_admits, resource_is_custom, rotation_ca, rotation_follow,
          rotation_open, rotation_seal, rotation_step_name, rotation_step_of, rotation_witness_clear,
-         rotation_witness_get, rotation_witness_put, state_exists, state_read, state_remove, state_write,
-         members_fetch_confirmed, undo_is_still_due, undo_check_relations, undo_graph_crd, undo_graph_namespace,
-         undo_graph_object, undo_graph_owner, undo_graph_set_live, undo_has_original_status, undo_hold, undo_is_due,
-         undo_is_present, undo_list_pods, undo_overlay, undo_plan_make, undo_title, undo_uses_claim, undo_graph_volume,
-         undo_retain_meanwhile, unit_stop, volume_is_released, volume_is_retained, undo_confirm_claim,
-         workload_is_observed, object_remove, undo_graph_init, undo_graph_release);
-UNLINKED(procedure_run);
-UNLINKED(cluster_load, kubeadm_await, kubeadm_read, path_replace, static_pod_file);
+         rotation_witness_get, rotation_witness_put, state_read, state_write, static_pod_file, undo_check_relations,
+         undo_confirm_claim, undo_graph_crd, undo_graph_init, undo_graph_namespace, undo_graph_object, undo_graph_owner,
+         undo_graph_release, undo_graph_set_live, undo_graph_volume, undo_has_original_status, undo_hold, undo_is_due,
+         undo_is_present, undo_is_still_due, undo_is_stray, undo_list_pods, undo_overlay, undo_plan_make,
+         undo_retain_meanwhile, undo_title, undo_uses_claim, volume_is_released, volume_is_retained,
+         workload_is_observed);
 
 #define MAP "/api/v1/namespaces/default/configmaps/m"
 #define MAP_KEY "/registry/configmaps/default/m"
@@ -131,6 +127,37 @@ static void only_one_master_gets_the_upgrade_lease(void **state)
     assert_stored(*state, key, "h2");
 }
 
+/* --- a store that has just started --- */
+
+static unsigned nameless_fetches;
+
+int members_fetch(UNUSED const struct cluster *c, struct members_state *ret, UNUSED struct err *reterr)
+{
+    *ret = (struct members_state){.list = {{.name = "h1", .address = "10.0.0.1:2379", .responds = true}}, .count = 1};
+    if (nameless_fetches > 0) {
+        nameless_fetches--;
+        ret->list[0].name[0] = '\0';
+    }
+    return 0;
+}
+
+int members_fetch_confirmed(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    return members_fetch(c, ret, reterr);
+}
+
+static void a_rotation_waits_for_the_name_of_a_new_master(UNUSED void **state)
+{
+    struct rotation rotation = {0};
+    nameless_fetches = 2;
+    assert_ok(find_masters(&rotation, &world.why));
+    assert_string_equal(rotation.masters.list[0].name, "h1");
+
+    nameless_fetches = LOOKS + 1;
+    assert_int_equal(find_masters(&rotation, &world.why), ERR_UNAVAILABLE);
+    assert_non_null(strstr(world.why.message, "10.0.0.1:2379"));
+}
+
 /* --- replaced objects --- */
 
 static struct json *map_that_will_be_replaced(void)
@@ -192,6 +219,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_dns_service_that_another_dns_has_adopted_stays, make_world, free_world),
         cmocka_unit_test_setup_teardown(a_node_keeps_a_new_taint, make_world, free_world),
         cmocka_unit_test_setup_teardown(only_one_master_gets_the_upgrade_lease, make_world, free_world),
+        cmocka_unit_test_setup_teardown(a_rotation_waits_for_the_name_of_a_new_master, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_objects_of_a_later_rotation_stay, make_world, free_world),
         cmocka_unit_test_setup_teardown(the_way_back_to_kubeadm_deletes_only_what_it_has_listed, make_world,
                                         free_world),
