@@ -275,12 +275,9 @@ int api_delete(struct api *a, const char *path, struct api_deletion evidence, st
 
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *unused;
     a->text = out;
-    const int status = api_request(a, "GET", path, NULL, d, &unused, why);
+    const int status = api_send(a, "GET", path, NULL, why);
     a->text = NULL;
-    json_doc_free(d);
     return status;
 }
 
@@ -289,6 +286,66 @@ int api_probe(struct api *a, const char *path, struct buf *out, struct err *why)
     const int status = a == NULL ? ERR_TLS : api_text(a, path, out, why);
     api_close(a);
     return status;
+}
+
+int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
+{
+    return api_result(api_request(a, "GET", path, NULL, d, ret, why), why);
+}
+
+int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *unused;
+    const int status = api_request(a, method, path, body, d, &unused, why);
+    json_doc_free(d);
+    return status;
+}
+
+int api_patch_key(struct api *a, const char *path, const char *map, const char *key, struct slice value,
+                  struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d);
+    json_set(d, json_ensure_object(d, patch, map), key,
+             value.data == NULL ? json_new_null(d) : json_new_string(d, value));
+    const int status = api_send(a, "PATCH", path, patch, why);
+    json_doc_free(d);
+    return status;
+}
+
+int api_ensure_key(struct api *a, const char *name, const char *key, struct slice value, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", name);
+    json_set_string(d, json_ensure_object(d, map, "data"), key, value);
+    const int rv = api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, why);
+    json_doc_free(d);
+    return rv;
+}
+
+int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
+             void *arg, struct err *why)
+{
+    struct buf target = {0};
+    int rv = 0;
+    buf_append_str(&target, path);
+    for (bool has_more = true; rv == 0 && has_more;) {
+        struct json_doc *d = json_doc_new();
+        struct json *page;
+        rv = api_get(a, target.data, d, &page, why);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); rv == 0 && json_next(&i);)
+            rv = see(arg, i.value, why);
+
+        has_more = json_string_at(page, "metadata.continue").size > 0;
+        buf_reset(&target);
+        buf_printf(&target, "%s&continue=", path);
+        http_percent_encode(json_string_at(page, "metadata.continue"), &target);
+        json_doc_free(d);
+    }
+    buf_release(&target);
+    return rv;
 }
 
 static bool exists(struct api *a, const char *collection, const struct json *object)
@@ -310,7 +367,7 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     if (status >= 400 && status != 409 && exists(a, path, object)) /* admission precedes the conflict */
         status = 409;
     json_doc_free(d);
-    return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
+    return status == 409 ? 0 : api_result(status, why);
 }
 
 char *api_object_path(const char *collection, const struct json *object)
@@ -323,26 +380,19 @@ char *api_object_path(const char *collection, const struct json *object)
 
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *response;
     char *own = api_object_path(path, object);
-    int status = api_request(a, "POST", path, object, d, &response, why);
+    int status = api_send(a, "POST", path, object, why);
     if (status == 409)
-        status = api_request(a, "PATCH", own, object, d, &response, why);
+        status = api_send(a, "PATCH", own, object, why);
     mem_free(own);
-    json_doc_free(d);
     return api_result(status, why);
 }
 
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", node);
-    json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
-    const int status = api_request(a, "PATCH", path, patch, d, &response, why);
+    const int status = api_patch_key(a, path, "metadata.labels", label, on ? SLICE("") : (struct slice){0}, why);
     mem_free(path);
-    json_doc_free(d);
     return api_result(status, why);
 }
 

@@ -79,6 +79,18 @@ static inline int api_result(int status, const struct err *why)
 {
     return status < 0 ? status : status < 300 ? 0 : why->code;
 }
+/* api_result of a GET. */
+int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
+/* api_request for a caller that does not read the response. */
+int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why);
+/* Patches one key of a map such as "data". A value without data removes it. Returns what api_request does. */
+int api_patch_key(struct api *a, const char *path, const char *map, const char *key, struct slice value,
+                  struct err *why);
+/* Sets one key of a ConfigMap in kube-system, which it creates if necessary: 0, or an error. */
+int api_ensure_key(struct api *a, const char *name, const char *key, struct slice value, struct err *why);
+/* Calls `see` for the items of all pages, until it returns an error. `path` ends with a query that has a limit. */
+int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
+             void *arg, struct err *why);
 /* Creates an object. Returns 0 if it was created or already exists. */
 int api_make(struct api *a, const char *path, const char *body, struct err *why);
 char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */

@@ -154,7 +154,7 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
 {
     int status = api_request(a, "GET", BACKUPS_PATH, NULL, r->d, &r->map, reterr);
     if (status != 200 && status != 404)
-        return status < 0 ? status : reterr->code;
+        return api_result(status, reterr);
     r->exists = status == 200;
     if (!r->exists) {
         r->map = json_new_object(r->d);
@@ -173,7 +173,7 @@ static int record_write(struct api *a, struct record *r, struct err *reterr)
     if (status == 409)
         return 1;
     if (status < 0 || status >= 300)
-        return status < 0 ? status : reterr->code;
+        return api_result(status, reterr);
     r->map = now;
     r->data = json_ensure_object(r->d, now, "data");
     r->exists = true;

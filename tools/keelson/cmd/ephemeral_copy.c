@@ -60,28 +60,20 @@ int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+static int list_name(void *names, const struct json *node, UNUSED struct err *why)
+{
+    buf_printf(names, "%.*s\n", SLICE_ARGS(json_string_at(node, "metadata.name")));
+    return 0;
+}
+
 int copy_list_nodes(const struct cluster *c, struct err *reterr)
 {
     struct api *a = cluster_admin(c, reterr);
-    struct buf names = {0}, next = {0};
-    int rv = a == NULL ? ERR_TLS : 0;
-    for (bool more = true; rv == 0 && more;) {
-        struct json_doc *d = json_doc_new();
-        struct json *page = NULL;
-        char *path = kube_path("/api/v1/nodes?limit=500&continue=%.*s", SLICE_ARGS(buf_slice(&next)));
-        rv = api_result(api_request(a, "GET", path, NULL, d, &page, reterr), reterr);
-        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
-            buf_printf(&names, "%.*s\n", SLICE_ARGS(json_string_at(i.value, "metadata.name")));
-        buf_reset(&next);
-        buf_append_slice(&next, json_string_at(page, "metadata.continue"));
-        more = next.size > 0;
-        mem_free(path);
-        json_doc_free(d);
-    }
+    struct buf names = {0};
+    int rv = a == NULL ? ERR_TLS : api_each(a, "/api/v1/nodes?limit=500", list_name, &names, reterr);
     if (rv == 0)
         rv = state_write(c, KEELSON_ADOPTED_FILE, buf_slice(&names), reterr);
     buf_release(&names);
-    buf_release(&next);
     api_close(a);
     return rv;
 }

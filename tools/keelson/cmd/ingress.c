@@ -51,7 +51,7 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         const struct api_deletion evidence = {.exception =
                                                   "the command revokes this host's binding, whatever it holds"};
         const int status = api_delete(a, path, evidence, d, &response, reterr);
-        rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
+        rv = status == 404 ? 0 : api_result(status, reterr);
         mem_free(path);
     }
     json_doc_free(d);

@@ -214,7 +214,7 @@ static int check_list(struct user_api *u, bool of_config_maps, struct tally *t, 
         const char *next = is_first ? "" : token.data;
         char *path = of_config_maps ? kube_path("/api/v1/configmaps?limit=20&continue=%s", next)
                                     : kube_path("/apis/networking.k8s.io/v1/ingresses?limit=200&continue=%s", next);
-        rv = api_result(api_request(u->api, "GET", path, NULL, d, &page, reterr), reterr);
+        rv = api_get(u->api, path, d, &page, reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
             if (of_config_maps)
                 judge_config_map(i.value, NULL, t);

@@ -74,8 +74,7 @@ static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *map, *config = NULL;
     struct buf text = {0};
-    int rv = api_result(
-        api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr), reterr);
+    int rv = api_get(a, "/api/v1/namespaces/kube-public/configmaps/cluster-info", d, &map, reterr);
     if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
     const struct json *cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");

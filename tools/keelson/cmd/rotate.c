@@ -68,12 +68,8 @@ static int read_data(struct rotation *e, struct err *reterr)
 
 static int set_data(const struct rotation *e, const char *key, const char *value, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
-    json_set_str(d, json_ensure_object(d, patch, "data"), key, value);
-    int status = api_request(e->api, "PATCH", ROTATION_MAPS "/" ROTATION_NAME, patch, d, &response, reterr);
-    json_doc_free(d);
-    return api_result(status, reterr);
+    return api_result(api_patch_key(e->api, ROTATION_MAPS "/" ROTATION_NAME, "data", key, slice_str(value), reterr),
+                      reterr);
 }
 
 static bool is_master(const struct rotation *e, struct slice host)
@@ -153,12 +149,9 @@ static int create_secret(struct rotation *e, struct err *reterr)
 static int create_record(struct rotation *e, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
+    struct json *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
     char hash[PKI_HASH_TEXT];
-    int rv =
-        api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr), reterr);
-    if (rv == 0)
-        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    int rv = rotation_fetch(e->api, e->c, d, &all, reterr);
     if (rv == 0)
         rv = pki_key_hash(json_string_at(json_get(all, "ca"), "new"), hash, reterr);
     if (rv == 0) {
@@ -200,12 +193,9 @@ static int ask_witness(struct rotation *e, const char *host, enum rotation_step 
 {
     static const char *const parts[] = {"old", "new", "cross", "sealed"};
     struct json_doc *d = json_doc_new();
-    struct json *secret, *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
+    struct json *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
     struct buf text = {0};
-    int rv =
-        api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr), reterr);
-    if (rv == 0)
-        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    int rv = rotation_fetch(e->api, e->c, d, &all, reterr);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         json_set_string(d, store, parts[i], json_string(json_get(json_get(all, "store-ca"), parts[i])));
     for (size_t i = 0; i < 2; i++)

@@ -399,11 +399,9 @@ static void kubelet_certificates(struct doctor *d)
         if (!node_is_ready(i.value) || !node_has_kubelet(i.value))
             continue;
 
-        struct json *response = NULL;
         struct err why;
         char *path = kube_path("/api/v1/nodes/%.*s/proxy/healthz", SLICE_ARGS(name));
-        if (api_request(d->api, "GET", path, NULL, doc, &response, &why) >= 500 &&
-            strstr(why.message, "self-signed certificate") != NULL)
+        if (api_text(d->api, path, NULL, &why) >= 500 && strstr(why.message, "self-signed certificate") != NULL)
             doctor_report(d,
                           "set its serverTLSBootstrap and approve the request, or add --kubelet-insecure-tls to "
                           "arguments.apiserver",

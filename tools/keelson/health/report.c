@@ -122,26 +122,21 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
     return m.report;
 }
 
-static int publish(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+static int publish(const struct cluster *c, struct slice report, struct err *reterr)
 {
     struct api *a = cluster_admin(c, reterr);
-    struct json *map = json_new_object(d);
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", REPORTS_NAME);
-    json_set_string(d, json_ensure_object(d, map, "data"), c->members[0].store_id, report);
-    const int rv = a == NULL ? ERR_TLS : api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_ensure_key(a, REPORTS_NAME, c->members[0].store_id, report, reterr);
     api_close(a);
     return rv;
 }
 
-static int publish_node(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+static int publish_node(const struct cluster *c, struct slice report, struct err *reterr)
 {
     struct api *a = cluster_api(c, "node", NULL, 0, reterr);
     if (a == NULL)
         return ERR_TLS;
-    struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", c->host);
-    json_set_string(d, json_ensure_object(d, patch, "metadata.annotations"), REPORT_ANNOTATION, report);
-    const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
+    const int status = api_patch_key(a, path, "metadata.annotations", REPORT_ANNOTATION, report, reterr);
     mem_free(path);
     api_close(a);
     return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
@@ -181,7 +176,7 @@ int report_run(const struct cluster *c, struct err *reterr)
     buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
                (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
     if (!is_published(path, buf_slice(&text))) {
-        rv = (cluster_has_master(c) ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
+        rv = (cluster_has_master(c) ? publish : publish_node)(c, slice_of(text.data, size), reterr);
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0644, reterr);
     }

@@ -15,15 +15,8 @@
  * first. */
 static int put_entry(struct api *a, const char *key, struct slice value, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d), *response;
-    struct err why;
-    (void)api_request(a, "GET", "/readyz", NULL, d, &response, &why); /* the write reports an error */
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", CLUSTER_SETTINGS_NAME);
-    json_set_string(d, json_ensure_object(d, map, "data"), key, value);
-    const int rv = api_ensure(a, SYSTEM_MAPS, map, reterr);
-    json_doc_free(d);
-    return rv;
+    (void)api_text(a, "/readyz", NULL, &(struct err){0}); /* the write reports an error */
+    return api_ensure_key(a, CLUSTER_SETTINGS_NAME, key, value, reterr);
 }
 
 static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,

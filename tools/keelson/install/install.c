@@ -364,7 +364,7 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
         buf_printf(&apis, "%s%s", apis.size > 0 ? "," : "", api);
         buf_printf(&stores, "%s%s", stores.size > 0 ? "," : "", store);
     }
-    int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
+    int rv = api_result(status, reterr);
     if (rv == 0 && apis.size > 0 && (apis.data[0] == '[') != c->ipv6)
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "the masters use IPv%c (%s), but this host's address is %s: choose another one with --address",
@@ -457,7 +457,7 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     const struct api_deletion evidence = {.exception = "every version describes the former masters"};
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stale); i++) {
         int status = api_delete(a, stale[i], evidence, d, &response, reterr);
-        rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
+        rv = status == 404 ? 0 : api_result(status, reterr);
     }
     if (rv == 0)
         rv = obsolete_masters_remember(a, c, reterr);

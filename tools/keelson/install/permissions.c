@@ -91,27 +91,16 @@ static bool has_subjects(const struct json *binding, const struct json *subjects
     return json_size(has) == json_size(subjects) && (json_size(has) == 0 || json_equal(has, subjects));
 }
 
-/* Sets a member of `ret` for each Node without the label, in the order of their names. */
-static int list_older_nodes(struct api *a, struct json_doc *d, struct json *ret, struct err *reterr)
+struct older_nodes {
+    struct json_doc *d;
+    struct json *names; /* a member for each Node without the label, in the order of their names */
+};
+
+static int add_older_node(void *arg, const struct json *node, UNUSED struct err *why)
 {
-    struct buf path = {0}, token = {0};
-    int status;
-    do {
-        struct json_doc *page_doc = json_doc_new();
-        struct json *page;
-        buf_reset(&path);
-        kube_path_append(&path, "/api/v1/nodes?limit=200&labelSelector=%s&continue=%s", "!" IDENTITIES_LABEL,
-                         token.size > 0 ? token.data : "");
-        status = api_request(a, "GET", path.data, NULL, page_doc, &page, reterr);
-        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
-            json_set_bool(d, ret, json_string_at(i.value, "metadata.name").data, true);
-        buf_reset(&token);
-        buf_append_slice(&token, json_string_at(page, "metadata.continue"));
-        json_doc_free(page_doc);
-    } while (status == 200 && token.size > 0);
-    buf_release(&path);
-    buf_release(&token);
-    return status < 0 ? status : status == 200 ? 0 : reterr->code;
+    const struct older_nodes *older = arg;
+    json_set_slice(older->d, older->names, json_string_at(node, "metadata.name"), json_new_bool(older->d, true));
+    return 0;
 }
 
 /* Writes `binding` only if the stored one has other subjects. */
@@ -121,7 +110,7 @@ static int keep_subjects(struct api *a, const char *collection, const struct jso
     struct json *stored;
     char *path = api_object_path(collection, binding);
     const int status = api_request(a, "GET", path, NULL, d, &stored, reterr);
-    int rv = status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
+    int rv = status == 404 ? 0 : api_result(status, reterr);
     if (rv == 0 && !has_subjects(status == 200 ? stored : NULL, json_get(binding, "subjects")))
         rv = api_ensure(a, collection, binding, reterr);
     mem_free(path);
@@ -188,20 +177,19 @@ static int follow_ingress(struct api *a, struct json_doc *d, struct json *bindin
     int rv = json_size(hosts) == 0 ? 0 : keep_subjects(a, BINDINGS, rollback, reterr);
     if (rv != 0 || has_subjects(binding, subjects))
         return rv;
-    struct json *response;
     char *path = api_object_path(BINDINGS, binding);
     json_set(d, binding, "subjects", subjects);
-    const int status = api_request(a, "PUT", path, binding, d, &response, reterr);
+    const int status = api_send(a, "PUT", path, binding, reterr);
     mem_free(path);
     /* A conflict: another master or an administrator has changed it. The next run sees that version. */
-    return status < 0 ? status : status < 300 || status == 404 || status == 409 ? 0 : reterr->code;
+    return status == 404 || status == 409 ? 0 : api_result(status, reterr);
 }
 
 static int follow_ingresses(struct api *a, struct json_doc *d, const struct json *older, struct err *reterr)
 {
     struct json *list;
     const int status = api_request(a, "GET", BINDINGS, NULL, d, &list, reterr);
-    int rv = status < 0 ? status : status == 200 ? 0 : reterr->code;
+    int rv = api_result(status, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); status == 200 && json_next(&i);)
         if (slice_is(json_string_at(i.value, "roleRef.name"), HOST_INGRESS) &&
             json_get(json_at(i.value, "metadata.annotations"), HOST_OLDER_RELEASES_ANNOTATION) == NULL) {
@@ -217,7 +205,9 @@ static int follow(struct api *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *older = json_new_object(d);
-    int rv = list_older_nodes(a, d, older, reterr);
+    char *path = kube_path("/api/v1/nodes?limit=200&labelSelector=%s", "!" IDENTITIES_LABEL);
+    int rv = api_each(a, path, add_older_node, &(struct older_nodes){d, older}, reterr);
+    mem_free(path);
     if (rv == 0)
         rv = follow_netproxies(a, d, older, reterr);
     if (rv == 0)

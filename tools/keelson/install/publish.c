@@ -67,7 +67,7 @@ static const struct permission discovery[] = {
 int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d), *response;
+    struct json *map = json_new_object(d);
     struct buf ca = {0}, kubeconfig = {0}, text = {0};
     char address[320];
     plan_public_endpoint(c, address, sizeof address);
@@ -84,11 +84,9 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     json_print(map, &text);
     if (rv == 0)
         rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
-    if (rv == 0) { /* an existing one may have an old CA or address */
-        int status = api_request(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d,
-                                 &response, reterr);
-        rv = api_result(status, reterr);
-    }
+    if (rv == 0) /* an existing one may have an old CA or address */
+        rv = api_result(api_send(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, reterr),
+                        reterr);
     buf_release(&ca);
     buf_release(&kubeconfig);
     buf_release(&text);

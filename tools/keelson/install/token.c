@@ -157,10 +157,8 @@ int token_create(struct api *a, const struct cluster *c, bool master, unsigned v
     json_set_str(d, texts, "description", master ? "for one more master" : "for nodes");
     if (master)
         rv = put_sealed(c, ret, d, secret, reterr);
-    if (rv == 0) {
-        int status = api_request(a, "POST", SECRETS, secret, d, &made, reterr);
-        rv = api_result(status, reterr);
-    }
+    if (rv == 0)
+        rv = api_result(api_request(a, "POST", SECRETS, secret, d, &made, reterr), reterr);
     if (rv == 0 && master)
         rv = let_read(a, ret, json_string_at(made, "metadata.uid"), reterr);
     json_doc_free(d);
@@ -189,8 +187,7 @@ int token_take_cas(struct api *a, const struct join_token *t, struct cluster *c,
     struct json *secret, *all;
     struct buf text = {0};
     char *path = mem_printf(SECRETS "/bootstrap-token-%s", t->id);
-    int status = api_request(a, "GET", path, NULL, d, &secret, reterr);
-    int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
+    int rv = api_get(a, path, d, &secret, reterr);
     if (rv == 0)
         rv = unseal(t, json_string(json_get(json_get(secret, "data"), SEALED)), &text, reterr);
     if (rv == 0)

@@ -186,13 +186,9 @@ static struct api *open_admin(const struct cluster *c, const struct members_stat
     return cluster_api(c, "admin", address, 0, reterr);
 }
 
-static int remove_key(struct api *a, const char *map, struct slice key, struct err *reterr)
+static int remove_key(struct api *a, const char *map, const char *key, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
-    json_set_slice(d, json_ensure_object(d, patch, "data"), key, json_new_null(d));
-    const int status = api_request(a, "PATCH", map, patch, d, &response, reterr);
-    json_doc_free(d);
+    const int status = api_patch_key(a, map, "data", key, (struct slice){0}, reterr);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
@@ -200,7 +196,7 @@ int membership_forget_tunnel(struct api *a, struct slice host, struct err *reter
 {
     char key[IP_TEXT_MAX];
     host_key_convert(host, ':', '-', key, sizeof key);
-    return remove_key(a, TUNNELS_PATH, slice_str(key), reterr);
+    return remove_key(a, TUNNELS_PATH, key, reterr);
 }
 
 /* A witness has no credentials to publish its new address. */
@@ -231,7 +227,7 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
     if (rv == 0 && !has_address)
         rv = membership_forget_tunnel(a, membership_host(slice_str(gone->address)), reterr);
     if (rv == 0 && !has_id)
-        rv = remove_key(a, REPORTS_PATH, slice_str(id), reterr);
+        rv = remove_key(a, REPORTS_PATH, id, reterr);
     if (rv == 0 && namesake == NULL) /* otherwise the host could not join again as a node */
         rv = reserved_remove(a, gone->name, reterr);
     else if (rv == 0 && namesake->witness)

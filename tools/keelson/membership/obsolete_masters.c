@@ -84,7 +84,7 @@ int obsolete_masters_remember(struct api *a, const struct cluster *c, struct err
     struct store_addresses all = {0};
     struct json_doc *d = json_doc_new();
     struct json *leases;
-    int rv = api_result(api_request(a, "GET", LEASES, NULL, d, &leases, reterr), reterr);
+    int rv = api_get(a, LEASES, d, &leases, reterr);
     if (rv == 0)
         rv = reserved_addresses(a, &all, reterr);
     if (rv == 0 && unfinished_is(c, "snapshot"))

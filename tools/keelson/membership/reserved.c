@@ -11,14 +11,9 @@
 
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d);
     char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
-    json_set_string(d, json_ensure_object(d, map, "data"), key, names);
-    const int rv = api_ensure(a, MAPS, map, reterr);
+    const int rv = api_ensure_key(a, HOST_RESERVED_NAMES, key, names, reterr);
     mem_free(key);
-    json_doc_free(d);
     return rv;
 }
 
@@ -70,5 +65,5 @@ int reserved_remove(struct api *a, const char *host, struct err *reterr)
     if (json_size(data) > 0)
         status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
     json_doc_free(d);
-    return status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
+    return status == 404 ? 0 : api_result(status, reterr);
 }

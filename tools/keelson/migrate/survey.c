@@ -173,8 +173,7 @@ static int read_version(struct survey *s, struct err *reterr)
 {
     struct json *version = NULL;
     struct api *a = kubeadm_connect(s->h, KUBE_APISERVER, reterr);
-    const int rv =
-        a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/version", NULL, s->h->doc, &version, reterr), reterr);
+    const int rv = a == NULL ? ERR_TLS : api_get(a, "/version", s->h->doc, &version, reterr);
     api_close(a);
 
     struct slice minor = json_string_at(version, "emulationMinor");

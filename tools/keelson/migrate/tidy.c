@@ -25,7 +25,7 @@ static bool is_same_minor(const char *one, const char *other)
 static int record(struct move_host *h, struct api *a, const char *field, const char *value, struct err *reterr)
 {
     struct json *map, *configuration;
-    int rv = api_result(api_request(a, "GET", KUBEADM_CONFIG, NULL, h->doc, &map, reterr), reterr);
+    int rv = api_get(a, KUBEADM_CONFIG, h->doc, &map, reterr);
     if (rv == 0)
         rv = config_file_parse(h->doc, json_string_at(map, "data.ClusterConfiguration"), &configuration, reterr);
     if (rv != 0)
@@ -59,7 +59,7 @@ int move_record_version(struct move_host *h, const char *version, struct err *re
 static int record_return(struct move_host *h, struct api *a, struct err *reterr)
 {
     struct json *served;
-    int rv = api_result(api_request(a, "GET", "/version", NULL, h->doc, &served, reterr), reterr);
+    int rv = api_get(a, "/version", h->doc, &served, reterr);
     if (rv == 0 && json_string_at(served, "gitVersion").size > 0)
         rv = record(h, a, "kubernetesVersion", json_string_at(served, "gitVersion").data, reterr);
     return rv == 0 ? record(h, a, "etcd.local.dataDir", static_pod_file(&h->pods[KUBE_ETCD], "data-dir"), reterr) : rv;
@@ -98,7 +98,7 @@ static bool is_own(const struct move_host *h, const struct collection *c, const 
 static int delete_own(struct move_host *h, struct api *a, const struct collection *c, struct err *reterr)
 {
     struct json *list = NULL, *response;
-    int rv = api_result(api_request(a, "GET", c->path, NULL, h->doc, &list, reterr), reterr);
+    int rv = api_get(a, c->path, h->doc, &list, reterr);
 
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         if (!is_own(h, c, i.value))

@@ -109,13 +109,16 @@ int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all,
     return rv;
 }
 
-int rotation_open(const struct cluster *c, struct slice base64, struct json_doc *d, struct json **ret,
-                  struct err *reterr)
+int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, struct json **ret, struct err *reterr)
 {
+    struct json *secret;
     struct buf text = {0};
     uint8_t key[SEALED_KEY_SIZE];
-    int rv = backup_key_bytes(c, key, reterr);
-    if (rv == 0 && !rotation_decrypt(slice_of((const char *)key, sizeof key), base64, &text))
+    int rv = api_get(a, ROTATION_SECRETS "/" ROTATION_NAME, d, &secret, reterr);
+    if (rv == 0)
+        rv = backup_key_bytes(c, key, reterr);
+    if (rv == 0 &&
+        !rotation_decrypt(slice_of((const char *)key, sizeof key), json_string_at(secret, "data.sealed"), &text))
         rv = err_set(reterr, ERR_CORRUPT,
                      "cannot decrypt the new CAs with %s/backup.key: copy that file from another master", c->directory);
     if (rv == 0)
@@ -180,12 +183,9 @@ static int take_ca(const struct cluster *c, const char *file, const struct json 
 static int take_all(const struct cluster *c, struct api *a, enum rotation_step step, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *secret, *all = NULL;
+    struct json *all = NULL;
     const char *file;
-    int status = api_request(a, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr);
-    int rv = status < 0      ? status
-             : status != 200 ? reterr->code
-                             : rotation_open(c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    int rv = rotation_fetch(a, c, d, &all, reterr);
     for (size_t i = 0; rv == 0 && (file = rotation_ca(i, NULL)) != NULL; i++)
         rv = take_ca(c, file, json_get(all, file), step, reterr);
     json_doc_free(d);
@@ -265,19 +265,13 @@ static int report(const struct cluster *c, struct api *a, const char *mark, enum
 {
     if (c->witness)
         return rotation_witness_put(c, c->host, slice_str(mark), reterr);
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
     char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
-    if (cluster_has_master(c))
-        json_set_str(d, json_ensure_object(d, patch, "data"), done, rotation_step_name(step));
-    else
-        json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"),
-                     ROTATION_ANNOTATION, mark);
-    int status = api_request(a, "PATCH", cluster_has_master(c) ? ROTATION_MAPS "/" ROTATION_NAME : node, patch, d,
-                             &response, reterr);
+    const int status = cluster_has_master(c) ? api_patch_key(a, ROTATION_MAPS "/" ROTATION_NAME, "data", done,
+                                                             slice_str(rotation_step_name(step)), reterr)
+                                             : api_patch_key(a, node, "metadata.annotations", ROTATION_ANNOTATION,
+                                                             slice_str(mark), reterr);
     mem_free(node);
     mem_free(done);
-    json_doc_free(d);
     return api_result(status, reterr);
 }
 

@@ -41,12 +41,12 @@ const char *rotation_ca(size_t at, const char **ret_name);
 int rotation_encrypt(struct slice key, struct slice text, struct buf *ret, struct err *reterr);
 bool rotation_decrypt(struct slice key, struct slice base64, struct buf *ret);
 
-/* Encrypt and decrypt the Secret's JSON, which has old, new, key and cross for each CA. rotation_seal adds "sealed"
- * to the store's CA: its key, encrypted for a witness. */
+/* Encrypts the Secret's JSON, which has old, new, key and cross for each CA. It adds "sealed" to the store's CA: its
+ * key, encrypted for a witness. */
 int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr);
 
-int rotation_open(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
-                  struct err *reterr);
+/* Reads the Secret, and decrypts that JSON. */
+int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, struct json **ret, struct err *reterr);
 
 /* Write and read a witness's key in the store. *ret stays empty if the key does not exist. */
 int rotation_witness_put(const struct cluster *c, const char *host, struct slice message, struct err *reterr);

@@ -28,7 +28,7 @@ struct rehearsal {
 
 static int get(struct rehearsal *r, const char *path, struct json **ret, struct err *reterr)
 {
-    const int rv = api_result(api_request(r->api, "GET", path, NULL, r->doc, ret, reterr), reterr);
+    const int rv = api_get(r->api, path, r->doc, ret, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "read %.150s of the copy", path);
 }
 

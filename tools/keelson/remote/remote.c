@@ -42,7 +42,7 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
     if (rv != 0)
         return rv;
     struct api *a = cluster_admin(c, reterr);
-    rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &nodes, reterr), reterr);
+    rv = a == NULL ? ERR_TLS : api_get(a, "/api/v1/nodes", d, &nodes, reterr);
     if (rv != 0 && masters_suffice) {
         (void)fprintf(stderr,
                       "keelson: cannot list the nodes, so only masters are healed; run this again afterwards\n");

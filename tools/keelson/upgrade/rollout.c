@@ -238,35 +238,19 @@ static int report_refusal(struct rollout *r, struct err *reterr)
 /* --- Secrets that were stored before the encryption --- */
 
 /* The apiserver stores an unchanged object again if another provider has written it. */
-static int rewrite_page(struct api *a, struct buf *token, struct err *reterr)
+static int rewrite_secret(void *api, const struct json *secret, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *page, *response;
-    char *list = kube_path("/api/v1/secrets?limit=20&continue=%s", token->size > 0 ? token->data : "");
-    int rv = api_result(api_request(a, "GET", list, NULL, d, &page, reterr), reterr);
-    for (struct json_iterator i = json_iterate(json_get(page, "items")); rv == 0 && json_next(&i);) {
-        char *path =
-            kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
-                      SLICE_ARGS(json_string_at(i.value, "metadata.name")));
-        const int status = api_request(a, "PUT", path, i.value, d, &response, reterr);
-        rv = status == 404 || status == 409 ? 0 : api_result(status, reterr); /* another client has written it */
-        mem_free(path);
-    }
-    buf_reset(token);
-    buf_append_slice(token, json_string_at(page, "metadata.continue"));
-    mem_free(list);
-    json_doc_free(d);
-    return rv;
+    char *path =
+        kube_path("/api/v1/namespaces/%.*s/secrets/%.*s", SLICE_ARGS(json_string_at(secret, "metadata.namespace")),
+                  SLICE_ARGS(json_string_at(secret, "metadata.name")));
+    const int status = api_send(api, "PUT", path, secret, reterr);
+    mem_free(path);
+    return status == 404 || status == 409 ? 0 : api_result(status, reterr); /* another client has written it */
 }
 
 static int rewrite_secrets(struct rollout *r, struct err *reterr)
 {
-    struct buf token = {0};
-    int rv;
-    do
-        rv = rewrite_page(r->turn.api, &token, reterr);
-    while (rv == 0 && token.size > 0);
-    buf_release(&token);
+    const int rv = api_each(r->turn.api, "/api/v1/secrets?limit=20", rewrite_secret, r->turn.api, reterr);
     if (rv != 0)
         return err_wrap(reterr, rv, "new Secrets are encrypted, but not all older ones; run this again");
     (void)printf("all Secrets are encrypted\n");

@@ -79,9 +79,7 @@ static int withdraw_load_balancers(struct api *a, const struct cluster *c, struc
 {
     struct json *list = NULL, *patch = json_new_object(d), *response;
     json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), NODE_ANNOTATION, "");
-    int rv = api_result(
-        api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", NULL, d, &list, reterr),
-        reterr);
+    int rv = api_get(a, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", d, &list, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host))
             continue;
@@ -118,7 +116,7 @@ static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct
 {
     struct json_doc *d = json_doc_new();
     struct json *list, *response;
-    int rv = api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &list, reterr), reterr);
+    int rv = api_get(a, "/api/v1/nodes", d, &list, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         const struct slice name = json_string_at(i.value, "metadata.name");
         const struct json *patch = addresses_patch(i.value, hides, d);
