@@ -75,7 +75,10 @@ part_availability() {
     for layout in 3-follower 5-leader 5-follower 5-two; do e2e 45 sick_masters "LAYOUT=$layout"; done
 }
 
-part_interruptions() { repeats power_cuts; }
+part_interruptions() {
+    repeats power_cuts
+    e2e 45 every_step RELEASE=7dbbd076 "SCENARIOS=upgrade apply apply_broken rotate"
+}
 
 part_etcd() {
     tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh

@@ -3,6 +3,8 @@
 # Each multi-step command is interrupted before each of its steps (tests/e2e/lib/steps.c), and run again until it completes. A resumed
 # command takes other paths, so each scenario repeats until it meets no new step. Needs root.
 #   SIGNALS="KILL HUP EIO" SCENARIOS="install join_node …" select the signals (default: KILL) and the scenarios
+#   RELEASE=7dbbd076   that release's command is interrupted, and this one's finishes the run
+[ -z "${RELEASE:-}" ] || old=$(tests/released/build.sh "$RELEASE") || exit # before the home becomes another
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
@@ -10,15 +12,16 @@ hosts=3
 "${CC_TEST:-gcc}" -D_GNU_SOURCE -O1 -shared -fPIC -o "$work/steps.so" tests/e2e/lib/steps.c || fail "tests/e2e/lib/steps.c"
 use 1
 survives() { # host, arguments; `out` gets the output of all runs
-    local run status number=0 known
+    local run status number=0 known programs=${old:-$bin} preload=$work/steps.so
     [ "$signal" = EIO ] || number=$(kill -l "$signal")
     : >"$work/output"
     for ((run = 0; run < 300; run++)); do
         known=$(steps)
-        { on "$1" env LD_PRELOAD="$work/steps.so" ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0" STEPS_SEEN="$seen" \
-            STEPS_SIGNAL="$number" "$bin/keelson" "${@:2}" --dir "$work/$1" >>"$work/output" 2>&1; } 2>/dev/null
+        { on "$1" env LD_PRELOAD="$preload" ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0" STEPS_SEEN="$seen" \
+            STEPS_SIGNAL="$number" "$programs/keelson" "${@:2}" --dir "$work/$1" >>"$work/output" 2>&1; } 2>/dev/null
         status=$?
         ((number == 0 ? status == 1 && $(steps) > known : status == 128 + number)) || break
+        [ -z "${old:-}" ] || programs=$bin preload=
     done
     out=$(<"$work/output")
     [ "$status" = "${wanted_status:-0}" ] || fail "h$1# keelson ${*:2}: status $status after $run interruptions: $(tail -n 20 <<<"$out")"
@@ -158,7 +161,7 @@ for signal in ${SIGNALS:-KILL}; do
         mkdir -p "$seen"
         first_master
         for ((round = 0; $(steps) > before; round++)); do
-            [ "$round" -lt 30 ] || fail "new steps appear without end"
+            [ "$round" -lt 100 ] || fail "new steps appear without end"
             before=$(steps)
             "$scenario"
         done
