@@ -120,13 +120,6 @@ static bool is_locked_out(const struct cluster *c)
            (certificate_validity(c, "node", &validity, NULL) != 0 || !validity_covers(&validity, time(NULL)));
 }
 
-static void remove_pki(const struct cluster *c, const char *name, const char *ending)
-{
-    char *path = mem_printf("%s/pki/%s.%s", c->directory, name, ending);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
-}
-
 static int join_node(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
@@ -245,9 +238,9 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     if (rv == 0 && is_retired)
         rv = set_store_aside(c, reterr);
     if (c->witness) {
-        remove_pki(c, "ca", "key");
-        remove_pki(c, "admin", "crt");
-        remove_pki(c, "admin", "key");
+        state_remove(c, "pki/ca.key");
+        state_remove(c, "pki/admin.crt");
+        state_remove(c, "pki/admin.key");
     }
     api_close(a);
     return rv;

@@ -26,22 +26,14 @@ void members_print(const struct members_state *s)
                      member_needed(s));
 }
 
-/* The supervisors do what an interrupted removal has left. */
-static bool was_removed(const struct cluster *c, const char *word)
-{
-    struct buf record = {0};
-    const bool was = state_read(c, UNFINISHED_REMOVE, &record) && slice_is(buf_slice(&record), word);
-    buf_release(&record);
-    return was;
-}
-
 static int remove_one(const struct cluster *c, const struct members_state *s, const char *word)
 {
     const struct member_state *m;
     struct own_store own;
     struct err err;
     const int rv = membership_find(s, word, &m, &err);
-    if (rv == ERR_NOT_FOUND && was_removed(c, word)) {
+    /* The supervisors do what an interrupted removal has left. */
+    if (rv == ERR_NOT_FOUND && state_holds(c, UNFINISHED_REMOVE, slice_str(word))) {
         (void)printf("%s is no longer a master\n", word);
         return 0;
     }

@@ -89,11 +89,8 @@ static void add_removals(const struct making *m)
 
 struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
 {
-    struct buf text = {0};
-    struct json *state = NULL;
-    if (state_read(c, REPORT_MANIFESTS_FILE, &text))
-        (void)json_parse(d, buf_slice(&text), &state, NULL); /* without it, everything is applied and nothing pruned */
-    buf_release(&text);
+    /* Without it, everything is applied and nothing pruned. */
+    struct json *state = state_read_json(c, REPORT_MANIFESTS_FILE, d);
     return json_type(state) == JSON_OBJECT ? state : json_new_object(d);
 }
 

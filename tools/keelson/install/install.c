@@ -309,11 +309,8 @@ static void remove_stale_files(const struct cluster *c)
 {
     static const char *const names[] = {"apiservers",   "apiservers.epoch", "apiservers.slow", "former-masters",
                                         "former-nodes", "unfinished",       UNFINISHED_APPLY,  UNFINISHED_UPGRADE};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->directory, names[i]);
-        (void)unlink(path); /* it usually does not exist */
-        mem_free(path);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        state_remove(c, names[i]);
 }
 
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr)

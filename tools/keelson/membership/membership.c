@@ -19,7 +19,7 @@
 #define MOVE_MS 30000
 #define AGAIN_MS 250
 #define TUNNELS_PATH "/api/v1/namespaces/kube-system/configmaps/keelson-masters" /* netproxy/routes/routes.c */
-#define SEEN_FILE "%s/pids/members" /* a line "ID ADDRESS NAME" for each member */
+#define SEEN_FILE "pids/members" /* a line "ID ADDRESS NAME" for each member */
 
 /* --- this host's store --- */
 
@@ -57,17 +57,15 @@ void membership_addresses(const struct cluster *c, const struct own_store *own, 
 {
     struct store_addresses all = {0};
     struct buf learned = {0};
-    char *path = mem_printf("%s/apiservers", c->directory);
     store_addresses_add_own(&all, c);
     for (size_t i = 0; i < own->members.count; i++)
         store_addresses_add(&all, slice_str(own->members.list[i].address));
-    if (text_file_read(path, &learned, NULL) == 0)
+    if (state_read(c, "apiservers", &learned))
         add_list(&all, buf_slice(&learned));
     add_list(&all, slice_str(c->stores));
     ret->count = all.count - 1;
     memcpy(ret->list, all.list + 1, ret->count * sizeof all.list[0]);
     buf_release(&learned);
-    mem_free(path);
 }
 
 /* Asks all stores at once, so that silent ones cost one timeout together. */
@@ -252,17 +250,15 @@ static int forget_if_gone(const struct cluster *c, const struct members_state *s
 int membership_follow(const struct cluster *c, const struct members_state *s, struct err *reterr)
 {
     struct buf before = {0}, now = {0};
-    char *path = mem_printf(SEEN_FILE, c->directory);
     int rv = 0;
     for (const struct member_state *m = s->list; m < s->list + s->count; m++)
         buf_printf(&now, "%016" PRIx64 " %s %s\n", m->id, m->address, m->name);
-    (void)text_file_read(path, &before, NULL); /* absent at first */
+    (void)state_read(c, SEEN_FILE, &before); /* absent at first */
     for (struct slice rest = buf_slice(&before); rv == 0 && rest.size > 0;)
         rv = forget_if_gone(c, s, slice_cut(&rest, '\n'), reterr);
     if (rv == 0 && !slice_equal(buf_slice(&before), buf_slice(&now)))
-        rv = file_write_durably(path, buf_slice(&now), 0644, reterr);
+        rv = state_write_public(c, SEEN_FILE, buf_slice(&now), reterr);
     buf_release(&before);
     buf_release(&now);
-    mem_free(path);
     return rv;
 }

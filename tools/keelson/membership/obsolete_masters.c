@@ -16,7 +16,7 @@
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/membership/reserved.h"
 
-#define OBSOLETE_MASTERS_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */
+#define OBSOLETE_MASTERS_FILE "former-masters" /* the store's revision at that time, then HOST:PORT in each line */
 #define NODES_FILE "former-nodes" /* after a restore: JSON with the renewTime of each node's Lease, by its UID */
 #define REPLACED (-1)             /* in place of the revision */
 #define NEVER_REPLACED INT64_MAX
@@ -29,27 +29,23 @@
 static int64_t read_file(const struct cluster *c, struct store_addresses *all)
 {
     struct buf text = {0};
-    char *path = mem_printf(OBSOLETE_MASTERS_FILE, c->directory);
-    (void)text_file_read(path, &text, NULL); /* most masters have none */
+    (void)state_read(c, OBSOLETE_MASTERS_FILE, &text); /* most masters have none */
     struct slice rest = buf_slice(&text);
     const int64_t revision = slice_cut(&rest, '\n').size > 0 ? strtoll(text.data, NULL, 10) : INT64_MAX;
     while (rest.size > 0)
         store_addresses_add(all, slice_cut(&rest, '\n'));
     buf_release(&text);
-    mem_free(path);
     return revision;
 }
 
 static int write_file(const struct cluster *c, int64_t revision, const struct store_addresses *all, struct err *reterr)
 {
     struct buf text = {0};
-    char *path = mem_printf(OBSOLETE_MASTERS_FILE, c->directory);
     buf_printf(&text, "%lld\n", (long long)revision);
     for (size_t i = 0; i < all->count; i++)
         buf_printf(&text, "%s\n", all->list[i]);
-    const int rv = file_write_durably(path, buf_slice(&text), 0644, reterr);
+    const int rv = state_write_public(c, OBSOLETE_MASTERS_FILE, buf_slice(&text), reterr);
     buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
@@ -133,20 +129,16 @@ bool obsolete_masters_are_replaced(const struct cluster *c)
         return revision == REPLACED;
     if (has_old_master(c, &former))
         return true;
-    struct buf text = {0};
     struct err why;
     struct api *a = cluster_admin(c, &why);
     struct json_doc *d = json_doc_new();
-    struct json *list = NULL, *nodes = NULL;
+    struct json *list = NULL, *nodes = state_read_json(c, NODES_FILE, d);
     bool has = false;
-    if (state_read(c, NODES_FILE, &text) && json_parse(d, buf_slice(&text), &nodes, NULL) != 0)
-        nodes = NULL;
     if (a != NULL) /* an error lists no Leases */
         (void)api_request(a, "GET", LEASES, NULL, d, &list, &why);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); !has && json_next(&i);)
         has = !slice_is(json_string_at(i.value, "metadata.name"), c->host) && revision_of(i.value) > revision &&
               has_moved(i.value, nodes, epoch_of(slice_str(c->id)));
-    buf_release(&text);
     json_doc_free(d);
     api_close(a);
     return has;

@@ -17,7 +17,7 @@
 #include "tools/keelson/process/task.h"
 #include "tools/keelson/state/unfinished.h"
 
-#define RETIRED_FILE "%s/retired"
+#define RETIRED_FILE "retired"
 #define ASK_MS 1000 /* delays every start of a store while another master is down */
 #define PATIENT_MS 3000
 #define STOPPING_MS 60000
@@ -33,20 +33,16 @@ static char *record_of(const struct cluster *c, enum retirement s)
 
 void retirement_record(const struct cluster *c, enum retirement s)
 {
-    char *path = mem_printf(RETIRED_FILE, c->directory), *text = record_of(c, s);
-    (void)file_write_durably(path, slice_str(text), 0644,
+    char *text = record_of(c, s);
+    (void)state_write_public(c, RETIRED_FILE, slice_str(text),
                              NULL); /* otherwise the next check asks the other stores again */
-    mem_free(path);
     mem_free(text);
 }
 
 static bool is_recorded(const struct cluster *c, enum retirement s)
 {
-    struct buf found = {0};
-    char *path = mem_printf(RETIRED_FILE, c->directory), *text = record_of(c, s);
-    const bool is = text_file_read(path, &found, NULL) == 0 && slice_is(buf_slice(&found), text);
-    buf_release(&found);
-    mem_free(path);
+    char *text = record_of(c, s);
+    const bool is = state_holds(c, RETIRED_FILE, slice_str(text));
     mem_free(text);
     return is;
 }
@@ -190,15 +186,13 @@ int64_t retirement_due_s(const struct cluster *c) { return has_store(c) ? time(N
 static bool balancer_watches(const struct cluster *c, const struct members_state *s)
 {
     struct buf learned = {0};
-    char *path = mem_printf("%s/apiservers", c->directory);
-    bool watches = text_file_read(path, &learned, NULL) == 0;
+    bool watches = state_read(c, "apiservers", &learned);
     for (const struct member_state *m = s->list; watches && m < s->list + s->count; m++) {
         char api[80];
         ip_host_port(membership_host(slice_str(m->address)), 6443, api, sizeof api);
         watches = m->witness || strstr(learned.data, api) != NULL;
     }
     buf_release(&learned);
-    mem_free(path);
     return watches;
 }
 

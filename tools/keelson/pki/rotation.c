@@ -224,28 +224,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
     return rv;
 }
 
-/* --- this host's progress: "ID STEP" --- */
-
-static char *mark_path(const struct cluster *c) { return mem_printf("%s/" MARK_FILE, c->directory); }
-
-static bool is_marked(const struct cluster *c, const char *mark)
-{
-    struct buf text = {0};
-    char *path = mark_path(c);
-    const bool is =
-        access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0 && slice_is(buf_slice(&text), mark);
-    buf_release(&text);
-    mem_free(path);
-    return is;
-}
-
-static int set_mark(const struct cluster *c, const char *mark, struct err *reterr)
-{
-    char *path = mark_path(c);
-    int rv = file_write_durably(path, slice_str(mark), 0644, reterr);
-    mem_free(path);
-    return rv;
-}
+/* --- this host's progress: "ID STEP" in MARK_FILE --- */
 
 bool rotation_is_in_progress(const struct cluster *c) { return state_exists(c, MARK_FILE); }
 
@@ -313,24 +292,17 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
     int rv = 0;
     (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), rotation_step_name(step));
     /* A witness's instructions stay in the store until it has reported. */
-    if (step != ROTATION_NONE && (c->witness || !is_marked(c, mark))) {
+    if (step != ROTATION_NONE && (c->witness || !state_holds(c, MARK_FILE, slice_str(mark)))) {
         rv = take_step(c, a, data, step, reterr);
         if (rv == 0)
             (void)fprintf(stderr, "CA rotation: this host has completed the step \"%s\"\n", rotation_step_name(step));
         if (rv == 0)
             rv = report(c, a, mark, step, reterr);
     }
-    if (rv == 0 && !is_marked(c, mark))
-        rv = set_mark(c, mark, reterr);
+    if (rv == 0 && !state_holds(c, MARK_FILE, slice_str(mark)))
+        rv = state_write_public(c, MARK_FILE, slice_str(mark), reterr);
     mem_free(own);
     return rv;
-}
-
-static void remove_mark(const struct cluster *c)
-{
-    char *path = mark_path(c);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
 }
 
 static int follow_api(const struct cluster *c, struct err *reterr)
@@ -345,7 +317,7 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     if (status == 200)
         rv = follow(c, a, json_get(map, "data"), reterr);
     else if (rv == 0) /* 403: nodes get permission to read it only when a rotation starts */
-        remove_mark(c);
+        state_remove(c, MARK_FILE);
     json_doc_free(d);
     api_close(a);
     return rv;
@@ -432,7 +404,7 @@ static int follow_store(const struct cluster *c, struct err *reterr)
     struct json *data;
     int rv = rotation_witness_get(c, c->host, &message, reterr);
     if (rv == 0 && message.size == 0)
-        remove_mark(c);
+        state_remove(c, MARK_FILE);
     else if (rv == 0 &&
              json_parse(d, buf_slice(&message), &data, NULL) == 0) /* otherwise the value is this host's own report */
         rv = follow(c, NULL, data, reterr);

@@ -97,12 +97,23 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
+static int write_named(const struct cluster *c, const char *name, struct slice content, unsigned mode,
+                       struct err *reterr)
 {
     char *path = mem_printf("%s/%s", c->directory, name);
-    int rv = file_write_durably(path, content, 0600, reterr);
+    int rv = file_write_durably(path, content, mode, reterr);
     mem_free(path);
     return rv;
+}
+
+int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
+{
+    return write_named(c, name, content, 0600, reterr);
+}
+
+int state_write_public(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
+{
+    return write_named(c, name, content, 0644, reterr);
 }
 
 bool state_read(const struct cluster *c, const char *name, struct buf *out)
@@ -111,6 +122,23 @@ bool state_read(const struct cluster *c, const char *name, struct buf *out)
     const bool found = text_file_read(path, out, NULL) == 0;
     mem_free(path);
     return found;
+}
+
+bool state_holds(const struct cluster *c, const char *name, struct slice content)
+{
+    struct buf text = {0};
+    const bool holds = state_read(c, name, &text) && slice_equal(buf_slice(&text), content);
+    buf_release(&text);
+    return holds;
+}
+
+struct json *state_read_json(const struct cluster *c, const char *name, struct json_doc *d)
+{
+    struct buf text = {0};
+    struct json *value;
+    const bool is_valid = state_read(c, name, &text) && json_parse(d, buf_slice(&text), &value, NULL) == 0;
+    buf_release(&text);
+    return is_valid ? value : NULL;
 }
 
 bool state_exists(const struct cluster *c, const char *name)
@@ -231,19 +259,17 @@ void cluster_warn(const struct cluster *c)
 int cluster_save(const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
-    char *path = mem_printf("%s/cluster.json", c->directory);
     plan_print(c, &text);
     const bool has_password = strchr(c->http_proxy, '@') != NULL || strchr(c->https_proxy, '@') != NULL;
-    int rv = file_write_durably(path, buf_slice(&text), has_password ? 0600 : 0644, reterr);
+    int rv = write_named(c, "cluster.json", buf_slice(&text), has_password ? 0600 : 0644, reterr);
     buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
 int kubeconfig_make(const struct cluster *c, struct err *reterr)
 {
     struct buf ca = {0}, cert = {0}, key = {0}, text = {0};
-    char path[600], endpoint[64];
+    char endpoint[64];
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0)
         rv = pki_read(c, "admin.crt", &cert, reterr);
@@ -253,8 +279,7 @@ int kubeconfig_make(const struct cluster *c, struct err *reterr)
         plan_endpoint(c, endpoint, sizeof endpoint);
         plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
                         &text);
-        (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->directory);
-        rv = file_write_durably(path, buf_slice(&text), 0600, reterr);
+        rv = state_write(c, "admin.kubeconfig", buf_slice(&text), reterr);
     }
     buf_release(&ca);
     buf_release(&cert);
@@ -269,9 +294,8 @@ int files_make(const struct cluster *c, struct err *reterr)
     char path[600];
     int rv = kubeconfig_make(c, reterr);
     plan_rsctl_env(c, &text);
-    (void)snprintf(path, sizeof path, "%s/rsctl.env", c->directory);
     if (rv == 0)
-        rv = file_write_durably(path, buf_slice(&text), 0600, reterr);
+        rv = state_write(c, "rsctl.env", buf_slice(&text), reterr);
     buf_release(&text);
     /* With cluster.json the cluster exists, so a power loss must no longer take its new keys. */
     (void)snprintf(path, sizeof path, "%s/pki", c->directory);

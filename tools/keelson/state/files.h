@@ -7,6 +7,7 @@
 #include "common/text_file.h"
 #include "tools/keelson/settings/plan.h"
 
+struct json_doc;
 struct tls;
 
 /* --- any file --- */
@@ -29,7 +30,12 @@ int subdirectories_make(const struct cluster *c, struct err *reterr); /* creates
 int archive_directory_make(const struct cluster *c, struct err *reterr);
 /* `name` is relative to the cluster's directory. Only root can read what state_write writes, and it is synced. */
 int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr);
+/* The same for a file that everyone may read. */
+int state_write_public(const struct cluster *c, const char *name, struct slice content, struct err *reterr);
 bool state_read(const struct cluster *c, const char *name, struct buf *out); /* appends; false: it cannot be read */
+bool state_holds(const struct cluster *c, const char *name, struct slice content); /* exactly that */
+/* NULL: it cannot be read, or is not JSON. */
+struct json *state_read_json(const struct cluster *c, const char *name, struct json_doc *d);
 bool state_exists(const struct cluster *c, const char *name);
 void state_remove(const struct cluster *c, const char *name);
 /* Takes the lock until this process exits. Waits up to three seconds for another holder. */

@@ -35,15 +35,11 @@ void removals_add(const struct cluster *c, enum removal_kind kind, const char *f
 
 static void append_recent(const struct cluster *c, const char *file, struct json_doc *d, struct json *list)
 {
-    struct buf content = {0};
-    struct json *entries = NULL;
-    if (state_read(c, file, &content))
-        (void)json_parse(d, buf_slice(&content), &entries, NULL); /* the log has them too */
+    const struct json *entries = state_read_json(c, file, d); /* the log has them too */
 
     for (struct json_iterator i = json_iterate(entries); json_next(&i);)
         if (json_int_at(i.value, "time", 0) > time(NULL) - REMOVALS_SHOWN_S)
             json_append(list, json_copy(d, i.value));
-    buf_release(&content);
 }
 
 struct json *removals_here(const struct cluster *c, struct json_doc *d)

@@ -7,30 +7,19 @@
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
 
-#define UNFINISHED_FILE "%s/unfinished"
+#define UNFINISHED_FILE "unfinished"
 
 int unfinished_begin(const struct cluster *c, const char *arguments, struct err *reterr)
 {
-    char *path = mem_printf(UNFINISHED_FILE, c->directory);
-    int rv = file_write_durably(path, slice_str(arguments), 0644, reterr);
-    mem_free(path);
-    return rv;
+    return state_write_public(c, UNFINISHED_FILE, slice_str(arguments), reterr);
 }
 
-void unfinished_end(const struct cluster *c)
-{
-    char *path = mem_printf(UNFINISHED_FILE, c->directory);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
-}
+void unfinished_end(const struct cluster *c) { state_remove(c, UNFINISHED_FILE); }
 
 bool unfinished_read(const struct cluster *c, struct buf *out)
 {
     const size_t before = out->size;
-    char *path = mem_printf(UNFINISHED_FILE, c->directory);
-    const bool found = text_file_read(path, out, NULL) == 0 && out->size > before;
-    mem_free(path);
-    return found;
+    return state_read(c, UNFINISHED_FILE, out) && out->size > before;
 }
 
 bool unfinished_is(const struct cluster *c, const char *command)

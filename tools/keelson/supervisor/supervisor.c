@@ -175,13 +175,7 @@ static void refresh_copies(struct supervisor *s, bool files_changed)
     s->copies_fail = failed;
 }
 
-static bool broken_on_purpose(const struct cluster *c)
-{
-    char *path = mem_printf("%s/nemesis", c->directory);
-    bool there = access(path, F_OK) == 0;
-    mem_free(path);
-    return there;
-}
+static bool broken_on_purpose(const struct cluster *c) { return state_exists(c, "nemesis"); }
 
 /* False if the cluster is gone. While cluster.json is being edited, its last valid version stays in use. */
 static bool reload(struct supervisor *s)

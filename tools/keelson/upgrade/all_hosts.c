@@ -254,11 +254,7 @@ static void forget_progress(struct upgrade *u)
 
 static bool resumes(const struct upgrade *u)
 {
-    struct buf plan = {0};
-    const bool is_same = state_read(u->c, PROGRESS "/plan", &plan) && slice_is(buf_slice(&plan), u->plan);
-
-    buf_release(&plan);
-    return is_same && u->package_count > 0;
+    return u->package_count > 0 && state_holds(u->c, PROGRESS "/plan", slice_str(u->plan));
 }
 
 static enum rank rank_of(const struct upgrade *u, const struct target *t)
@@ -334,8 +330,8 @@ static size_t print_plan(const struct upgrade *u)
 
 static int back_up(struct upgrade *u, struct err *reterr)
 {
-    char stamp[32];
-    (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&(time_t){time(NULL)}, &(struct tm){0}));
+    char stamp[BACKUP_STAMP_SIZE];
+    backup_stamp(time(NULL), stamp);
     const char *file = arena_printf(&u->memory, "%s/backups/before-upgrade-%s", u->c->directory, stamp);
 
     if (directories_make_for(file, 0755, reterr) != 0 || backup_save(u->c, file, reterr) != 0)
