@@ -20,7 +20,6 @@
 #include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/store/leaders.h"
 #include "tools/keelson/cmd/commands.h"
 #include "common/mem.h"
 #include "common/process/version.h"
@@ -30,6 +29,8 @@
 #include "common/plural.h"
 
 #define REQUEST_MS 3000
+#define CONTROLLERS_LEASE "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager"
+#define SCHEDULER_LEASE "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-scheduler"
 
 static const char *const states[] = {"stopped", "running", "DIED"};
 
@@ -125,6 +126,30 @@ static void responses_release(struct responses *all)
     health_probe_release(&all->facts);
 }
 
+/* --- the leaders of a local cluster; "": unknown --- */
+
+static const char *store_leader(const struct cluster *c, const struct members_state *s)
+{
+    for (const struct member *master = c->members; master < c->members + c->masters; master++) {
+        char address[80];
+        plan_store_address(master, address, sizeof address);
+        for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+            if (m->leads && strcmp(m->address, address) == 0)
+                return master->name;
+    }
+    return "";
+}
+
+static const char *lease_holder(const struct responses *all, const char *path)
+{
+    struct json *lease = NULL;
+    if (all->api != NULL)
+        (void)api_get(all->api, path, all->facts.d, &lease, &(struct err){0}); /* an error names no holder */
+
+    const struct slice holder = json_string_at(lease, "spec.holderIdentity");
+    return holder.size > 0 ? holder.data : "";
+}
+
 /* --- as JSON --- */
 
 struct listing {
@@ -178,14 +203,12 @@ static void add_masters(const struct health_probe *f, struct json_doc *d, struct
     }
 }
 
-static void add_leaders(const struct cluster *c, struct json_doc *d, struct json *all)
+static void add_leaders(const struct cluster *c, const struct responses *api, struct json_doc *d, struct json *all)
 {
-    struct leaders leads;
     struct json *made = json_ensure_object(d, all, "leaders");
-    leaders_find(c, &leads);
-    json_set_str(d, made, "store", leads.store);
-    json_set_str(d, made, "controllers", leads.controllers);
-    json_set_str(d, made, "scheduler", leads.scheduler);
+    json_set_str(d, made, "store", store_leader(c, &api->facts.masters));
+    json_set_str(d, made, "controllers", lease_holder(api, CONTROLLERS_LEASE));
+    json_set_str(d, made, "scheduler", lease_holder(api, SCHEDULER_LEASE));
 }
 
 static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct responses *api)
@@ -226,7 +249,7 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
             json_set_bool(d, made, "ready", node_is_ready(i.value));
         }
     } else if (!c->installed) {
-        add_leaders(c, d, all);
+        add_leaders(c, api, d, all);
     }
     if (cluster_has_master(c) && api->api == NULL)
         json_set_str(d, all, "apiProblem", api->facts.api.message);
@@ -243,16 +266,15 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
 
 static const char *named(const char *name) { return name[0] == '\0' ? "an unknown member" : name; }
 
-static void print_leaders(const struct cluster *c)
+static void print_leaders(const struct cluster *c, const struct responses *api)
 {
-    struct leaders l;
-    leaders_find(c, &l);
-    if (l.store[0] == '\0') {
+    const char *store = store_leader(c, &api->facts.masters);
+    if (store[0] == '\0') {
         (void)printf("the store has no leader\n");
         return;
     }
-    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", l.store, named(l.controllers),
-                 named(l.scheduler));
+    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", store,
+                 named(lease_holder(api, CONTROLLERS_LEASE)), named(lease_holder(api, SCHEDULER_LEASE)));
 }
 
 static void print_nodes(const struct json *nodes)
@@ -311,7 +333,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     if (c->installed)
         print_nodes(api->facts.nodes);
     else
-        print_leaders(c);
+        print_leaders(c, api);
     if (cluster_has_master(c) && api->api == NULL)
         (void)printf("the API does not respond, so nodes, backups and idle objects are unknown: %s\n",
                      api->facts.api.message);
