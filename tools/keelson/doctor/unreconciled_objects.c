@@ -10,7 +10,9 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
-#include "common/uv/uv_env.h"
+#include "common/env/clock.h"
+#include "common/env/http.h"
+#include "tools/keelson/api/api.h"
 
 #include <stdio.h>
 
@@ -24,14 +26,11 @@
 #define REPORTED_US 604800000000 /* a week */
 
 struct look {
-    struct uv_env *uv;
-    struct kube_client *client;
+    struct api *api;
     int64_t now_us;
     struct map first_revisions; /* uid of the owner → int64_t *: when its controller first saw it */
     bool admits;                /* this release of the apiserver enforces admission configuration */
-    unsigned row, pages, waiting, begun;
-    char *next; /* path of the page after this one */
-    struct kube_call call;
+    unsigned row, waiting, begun;
     struct buf names[2]; /* for the current row: idle objects, and those activated late */
     struct buf *out;
 };
@@ -149,92 +148,65 @@ static void report(struct look *l, unsigned count, const struct buf *names, cons
                count > NAMES_MAX ? " ..." : "");
 }
 
-static void ask(struct look *l);
+/* Both return the HTTP status of their last request, or an error. */
+static int read_metrics(struct look *l, struct err *why)
+{
+    struct buf text = {0};
+    const int status = api_text(l->api, METRICS, &text, why);
+    l->admits = status == 200 && text.size > 0 && strstr(text.data, "apiserver_webhook_calls_total") != NULL;
+    buf_release(&text);
+    return status;
+}
 
-static void next_row(struct look *l)
+static int read_objects(struct look *l, struct err *why)
+{
+    struct buf path = {0};
+    int status = 0;
+    buf_printf(&path, "%s?limit=500", rows[l->row].path);
+    for (unsigned pages = 0; path.size > 0 && pages < PAGES_MAX; pages++) {
+        struct json_doc *d = json_doc_new();
+        struct json *list;
+        status = api_request(l->api, "GET", path.data, NULL, d, &list, why);
+        for (struct json_iterator i = json_iterate(json_get(list, "items")); json_next(&i);)
+            (l->row == 0 ? take_revision : take)(l, i.value);
+
+        buf_reset(&path);
+        if (json_string_at(list, "metadata.continue").size > 0) {
+            buf_printf(&path, "%s?limit=500&continue=", rows[l->row].path);
+            http_percent_encode(json_string_at(list, "metadata.continue"), &path);
+        }
+        json_doc_free(d);
+    }
+    buf_release(&path);
+    return status;
+}
+
+static void end_row(struct look *l)
 {
     report(l, l->waiting, &l->names[0], "idle");
     report(l, l->begun, &l->names[1], "begun");
-    l->waiting = l->begun = l->pages = 0;
+    l->waiting = l->begun = 0;
     buf_reset(&l->names[0]);
     buf_reset(&l->names[1]);
-    if (++l->row < ARRAY_LEN(rows))
-        ask(l);
-    else
-        uv_env_stop(l->uv);
 }
-
-static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
-{
-    struct look *l = container_of(call, struct look, call);
-    struct json_doc *d = json_doc_new();
-    struct json *list = NULL;
-    (void)why; /* `keelson status` reports stopped processes elsewhere */
-    mem_free(l->next);
-    l->next = NULL;
-    if (strcmp(rows[l->row].path, METRICS) == 0) {
-        static const char word[] = "apiserver_webhook_calls_total";
-        l->admits = status == 0 && memmem(body.data, body.size, word, strlen(word)) != NULL;
-    } else if (status == 0 && json_parse(d, body, &list, NULL) == 0) {
-        struct json_iterator items = json_iterate(json_get(list, "items"));
-        while (json_next(&items))
-            if (l->row == 0)
-                take_revision(l, items.value);
-            else
-                take(l, items.value);
-        struct slice token = json_string_at(list, "metadata.continue");
-        if (token.size > 0 && ++l->pages < PAGES_MAX) {
-            struct buf path = {0};
-            buf_printf(&path, "%s?limit=500&continue=", rows[l->row].path);
-            http_percent_encode(token, &path);
-            l->next = path.data;
-        }
-    }
-    json_doc_free(d);
-    if (status != 0 && status != ERR_NOT_FOUND) /* the next request would time out too */
-        uv_env_stop(l->uv);
-    else if (l->next != NULL)
-        ask(l);
-    else
-        next_row(l);
-}
-
-static void ask(struct look *l)
-{
-    char *path = l->next != NULL ? mem_strdup(l->next) : mem_printf("%s?limit=500", rows[l->row].path);
-    l->call = (struct kube_call){.done = responded, .timeout_ms = REQUEST_MS, .gives_up = true};
-    kube_get(l->client, &l->call, path);
-    mem_free(path);
-}
-
-static void closed(void *arg) { uv_env_stop(arg); }
 
 void unreconciled_objects_print(const struct cluster *c, struct buf *out)
 {
-    char address[64], url[80];
-    const char *endpoint = url;
-    struct map_entry *e;
-    struct tls *admin = cluster_identity(c, "ca", "admin", NULL);
-    if (admin == NULL)
+    struct look l = {.api = cluster_api(c, "admin", NULL, REQUEST_MS, NULL), .out = out};
+    if (l.api == NULL)
         return;
-    struct look l = {.uv = uv_env_new("keelson", LOG_ERROR + 1), .out = out};
-    uv_env_add_http(l.uv);
-    plan_endpoint(c, address, sizeof address);
-    (void)snprintf(url, sizeof url, "https://%s", address);
-    l.now_us = (int64_t)clock_wall_ms(&uv_env_env(l.uv)->clock) * 1000;
-    l.client = kube_client_new(uv_env_env(l.uv),
-                               &(struct kube_client_options){
-                                   .endpoints = &endpoint, .endpoint_count = 1, .tls = admin, .user_agent = "keelson"});
-    ask(&l);
-    uv_env_run(l.uv, NULL, NULL);
-    kube_client_close(l.client, closed, l.uv);
-    uv_env_run(l.uv, NULL, NULL);
-    uv_env_free(l.uv);
-    tls_unref(admin);
-    for (size_t at = 0; (e = map_next(&l.first_revisions, &at)) != NULL;)
-        mem_free(e->value);
-    map_release(&l.first_revisions);
+
+    l.now_us = (int64_t)clock_wall_ms(api_clock(l.api)) * 1000;
+    for (; l.row < ARRAY_LEN(rows); l.row++) {
+        struct err why; /* `keelson status` reports stopped processes elsewhere */
+        const int status = strcmp(rows[l.row].path, METRICS) == 0 ? read_metrics(&l, &why) : read_objects(&l, &why);
+        if (status != 200 && status != 404) /* the next request would time out too */
+            break;
+        end_row(&l);
+    }
+
+    api_close(l.api);
+    MAP_RELEASE_WITH(&l.first_revisions, mem_free);
     buf_release(&l.names[0]);
     buf_release(&l.names[1]);
-    mem_free(l.next);
 }
