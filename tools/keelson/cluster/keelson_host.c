@@ -655,14 +655,11 @@ void process_protect(const struct cluster *c, const struct member *m, const char
 
 static void member_pids(const struct cluster *c, const struct member *m, bool all, struct pids *ret)
 {
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
-    size_t count = plan_processes(c, m, plans);
     ret->count = 0;
-    for (size_t i = 0; i < count; i++) {
+    for (struct process_iterator i = plan_iterate(c, m); plan_next(&i);) {
         int pid;
-        if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING)
+        if (process_state(c, m, i.name, &pid) == PROCESS_RUNNING)
             ret->list[ret->count++] = pid;
-        plan_release(&plans[i]);
     }
     if (all && c->installed && m->kind == MEMBER_NODE) { /* its processes stand in no cgroup of ours: the one that holds its mounts */
         char *file = mem_printf("%s/data/%s/mounts.pid", c->directory, m->name);
@@ -707,6 +704,14 @@ static bool is_ending(int pid)
     return (pending & 1ull << (SIGKILL - 1)) != 0;
 }
 
+bool member_is(const struct cluster *c, const struct member *m, enum process_state state)
+{
+    for (struct process_iterator i = plan_iterate(c, m); plan_next(&i);)
+        if (process_state(c, m, i.name, NULL) != state)
+            return false;
+    return true;
+}
+
 int member_start(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
@@ -748,14 +753,9 @@ static bool end_round(const struct cluster *c, const struct member *m, int signa
 
 static int units_end(const struct cluster *c, const struct member *m, bool kill, struct err *reterr)
 {
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
-    size_t count = plan_processes(c, m, plans);
     int rv = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (rv == 0)
-            rv = unit_end(plans[i].name, kill, reterr);
-        plan_release(&plans[i]);
-    }
+    for (struct process_iterator i = plan_iterate(c, m); rv == 0 && plan_next(&i);)
+        rv = unit_end(i.name, kill, reterr);
     return rv;
 }
 
@@ -790,19 +790,14 @@ int process_restart(const struct cluster *c, const struct member *m, const struc
 
 int member_end(const struct cluster *c, const struct member *m, int signal, bool all, struct err *reterr)
 {
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
     int rv = c->units ? units_end(c, m, signal == SIGKILL, reterr) : 0;
     if (rv < 0)
         return rv;
     bool ended = end_round(c, m, signal, all && signal == SIGKILL, monotonic_ms() + END_WAIT_MS);
     if (!ended || all)
         ended = end_round(c, m, SIGKILL, all, monotonic_ms() + END_WAIT_MS);
-    size_t count = plan_processes(c, m, plans);
-    for (size_t i = 0; i < count; i++) {
-        if (ended)
-            process_forget(c, m, plans[i].name);
-        plan_release(&plans[i]);
-    }
+    for (struct process_iterator i = plan_iterate(c, m); ended && plan_next(&i);)
+        process_forget(c, m, i.name);
     if (!ended)
         return err_set(reterr, ERR_TIMEOUT, "the processes of %s did not exit: see keelson status", m->name);
     return 0;

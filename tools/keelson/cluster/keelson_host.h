@@ -37,6 +37,7 @@ void process_forget(const struct cluster *c, const struct member *m, const char 
 unsigned restarts_of(const struct cluster *c, const struct member *m, const char *process);
 unsigned restarts_add(const struct cluster *c, const struct member *m, const char *process);
 
+bool member_is(const struct cluster *c, const struct member *m, enum process_state state); /* all its processes */
 /* Starts the member's processes that are not running. */
 int member_start(const struct cluster *c, const struct member *m, struct err *reterr);
 /* Stops the member's processes, and its containers too if `all`. Waits up to 10 s and then sends SIGKILL. ERR_TIMEOUT

@@ -1,5 +1,6 @@
 /* keelson logs: prints the log of a process on this machine. */
 #include "common/base.h"
+#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
 
 #include <errno.h>
@@ -13,22 +14,14 @@
 /* Finds the log file or unit of the first process with that name. "master-2.apiserver" selects one of several. */
 static bool find(const struct cluster *c, const char *wanted, char **ret_place)
 {
-    for (size_t i = 0; i < c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(c, &c->members[i], plans);
-        bool found = false;
-        for (size_t j = 0; j < count; j++) {
-            char *whole = mem_printf("%s.%s", c->members[i].name, plans[j].name);
-            if (!found && (strcmp(wanted, plans[j].name) == 0 || strcmp(wanted, whole) == 0)) {
-                *ret_place = c->units ? mem_printf("keelson-%s", plans[j].name)
-                                      : mem_printf("%s/logs/%s.log", c->directory, whole);
-                found = true;
-            }
-            mem_free(whole);
-            plan_release(&plans[j]);
-        }
-        if (found)
+    for (struct process_iterator i = plan_iterate(c, NULL); plan_next(&i);) {
+        char *whole = mem_printf("%s.%s", i.member->name, i.name);
+        const bool is_wanted = strcmp(wanted, i.name) == 0 || strcmp(wanted, whole) == 0;
+        mem_free(whole);
+        if (is_wanted) {
+            *ret_place = c->units ? mem_printf("keelson-%s", i.name) : process_log_path(c, i.member, i.name);
             return true;
+        }
     }
     return false;
 }

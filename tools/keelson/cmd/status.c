@@ -36,7 +36,7 @@ static const char *const states[] = {"stopped", "running", "DIED"};
 
 struct row { /* a process */
     const struct member *member;
-    char name[32];
+    const char *name;
     enum process_state state;
     int pid;
     unsigned restarts;
@@ -45,17 +45,11 @@ struct row { /* a process */
 static size_t look(const struct cluster *c, struct row *rows)
 {
     size_t n = 0;
-    for (size_t i = 0; i < c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(c, &c->members[i], plans);
-        for (size_t j = 0; j < count; j++) {
-            struct row *r = &rows[n++];
-            *r = (struct row){.member = &c->members[i]};
-            (void)snprintf(r->name, sizeof r->name, "%s", plans[j].name);
-            r->state = process_state(c, r->member, r->name, &r->pid);
-            r->restarts = restarts_of(c, r->member, r->name);
-            plan_release(&plans[j]);
-        }
+    for (struct process_iterator i = plan_iterate(c, NULL); plan_next(&i);) {
+        struct row *r = &rows[n++];
+        *r = (struct row){.member = i.member, .name = i.name};
+        r->state = process_state(c, r->member, r->name, &r->pid);
+        r->restarts = restarts_of(c, r->member, r->name);
     }
     return n;
 }

@@ -129,17 +129,9 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
 
 static bool anything_runs(const struct cluster *c)
 {
-    for (size_t i = 0; i < c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(c, &c->members[i], plans);
-        bool runs = false;
-        for (size_t j = 0; j < count; j++) {
-            runs |= process_state(c, &c->members[i], plans[j].name, NULL) == PROCESS_RUNNING;
-            plan_release(&plans[j]);
-        }
-        if (runs)
+    for (struct process_iterator i = plan_iterate(c, NULL); plan_next(&i);)
+        if (process_state(c, i.member, i.name, NULL) == PROCESS_RUNNING)
             return true;
-    }
     return false;
 }
 

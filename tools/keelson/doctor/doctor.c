@@ -287,14 +287,8 @@ static void process(struct doctor *d, const struct member *m, const char *name)
 
 static void processes(struct doctor *d)
 {
-    for (size_t i = 0; i < d->c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(d->c, &d->c->members[i], plans);
-        for (size_t j = 0; j < count; j++) {
-            process(d, &d->c->members[i], plans[j].name);
-            plan_release(&plans[j]);
-        }
-    }
+    for (struct process_iterator i = plan_iterate(d->c, NULL); plan_next(&i);)
+        process(d, i.member, i.name);
 }
 
 static void master_routes(struct doctor *d)

@@ -132,22 +132,11 @@ int retirement_allows_start(const struct cluster *c, const struct member *m, boo
                    m->name, retirement_text(s));
 }
 
-static bool is_stopped(const struct cluster *c, const struct member *m)
-{
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
-    bool stopped = true;
-    for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
-        stopped = stopped && process_state(c, m, plans[i].name, NULL) == PROCESS_STOPPED;
-        plan_release(&plans[i]);
-    }
-    return stopped;
-}
-
 /* Reads cluster.json again under the lock, because a command may have joined or recovered this host meanwhile. */
 static int stop_retired(const struct cluster *c, struct err *reterr)
 {
     struct cluster now = {0};
-    const int lock = is_stopped(c, &c->members[0]) ? -1 : cluster_try_lock(c->directory);
+    const int lock = member_is(c, &c->members[0], PROCESS_STOPPED) ? -1 : cluster_try_lock(c->directory);
     if (lock < 0)
         return 0;
     int rv = cluster_load(c->directory, &now, reterr);

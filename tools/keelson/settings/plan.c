@@ -865,6 +865,28 @@ void plan_release(struct process_plan *p)
     p->argc = p->variable_count = 0;
 }
 
+struct process_iterator plan_iterate(const struct cluster *c, const struct member *m)
+{
+    return (struct process_iterator){
+        .c = c, .next_member = m != NULL ? m : c->members, .end = m != NULL ? m + 1 : c->members + c->member_count};
+}
+
+bool plan_next(struct process_iterator *i)
+{
+    while (i->at == i->count && i->next_member < i->end) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        i->member = i->next_member++;
+        i->at = 0;
+        i->count = plan_processes(i->c, i->member, plans);
+        for (size_t j = 0; j < i->count; j++) {
+            i->names[j] = plans[j].name;
+            plan_release(&plans[j]);
+        }
+    }
+    i->name = i->at < i->count ? i->names[i->at++] : NULL;
+    return i->name != NULL;
+}
+
 /* --- files --- */
 
 static void put_base64(struct buf *out, const char *key, struct slice bytes)

@@ -144,6 +144,21 @@ const char *plan_title(const struct cluster *c,
 /* Returns a member's processes in start order. Release each with plan_release. */
 size_t plan_processes(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX]);
 void plan_release(struct process_plan *p);
+
+/* Visits the names of the same processes. It owns no memory. */
+struct process_iterator {
+    const struct member *member;
+    const char *name;
+
+    const struct cluster *c; /* private from here on */
+    const struct member *next_member, *end;
+    const char *names[KEELSON_PROCESSES_MAX];
+    size_t at, count;
+};
+
+struct process_iterator plan_iterate(const struct cluster *c, const struct member *m); /* NULL: of all members */
+bool plan_next(struct process_iterator *i);
+
 /* Returns a master's processes, whether `keelson` or a node agent runs them. */
 size_t plan_master(const struct cluster *c, const struct member *m, struct process_plan ret[KEELSON_PROCESSES_MAX]);
 bool plan_has_node(const struct cluster *c, const struct member *m); /* true if it runs pods */

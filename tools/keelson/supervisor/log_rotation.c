@@ -19,15 +19,11 @@
 /* Appends each path with its terminator. The directory also holds the audit log, which the API server rotates. */
 static void list_long_logs(const struct cluster *c, struct buf *out)
 {
-    for (const struct member *m = c->members; !c->units && m < c->members + c->member_count; m++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
-            char *path = process_log_path(c, m, plans[i].name);
-            if (file_stamp(path).size > LOG_BYTES_MAX)
-                buf_append(out, path, strlen(path) + 1);
-            mem_free(path);
-            plan_release(&plans[i]);
-        }
+    for (struct process_iterator i = plan_iterate(c, NULL); !c->units && plan_next(&i);) {
+        char *path = process_log_path(c, i.member, i.name);
+        if (file_stamp(path).size > LOG_BYTES_MAX)
+            buf_append(out, path, strlen(path) + 1);
+        mem_free(path);
     }
 }
 

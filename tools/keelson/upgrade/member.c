@@ -155,14 +155,9 @@ static void apiserver_end(const struct cluster *c, const struct member *m)
 /* They stay enabled, in case the power fails before their start. */
 static int stop_units(const struct cluster *c, const struct member *m, struct err *reterr)
 {
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
     int rv = 0;
-
-    for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
-        if (rv == 0)
-            rv = unit_stop(plans[i].name, reterr);
-        plan_release(&plans[i]);
-    }
+    for (struct process_iterator i = plan_iterate(c, m); rv == 0 && plan_next(&i);)
+        rv = unit_stop(i.name, reterr);
     return rv;
 }
 

@@ -37,18 +37,6 @@ unsigned count_old(const struct cluster *c, const struct member *m, bool names)
     return old;
 }
 
-static bool runs_completely(const struct cluster *c, const struct member *m)
-{
-    struct process_plan plans[KEELSON_PROCESSES_MAX];
-    bool runs = true;
-
-    for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
-        runs = runs && process_state(c, m, plans[i].name, NULL) == PROCESS_RUNNING;
-        plan_release(&plans[i]);
-    }
-    return runs;
-}
-
 /* --- the command --- */
 
 /* Older releases ran no netproxy on a master without pods. After a reboot with the new programs nothing is old, but
@@ -96,7 +84,7 @@ int upgrade_host(struct cluster *c, struct err *reterr)
     if (rv == 0)
         state_remove(c, UNFINISHED_UPGRADE);
     for (const struct member *m = c->members; rv == 0 && !any && m < c->members + c->member_count; m++)
-        if (!runs_completely(c, m))
+        if (!member_is(c, m, PROCESS_RUNNING))
             (void)printf("not all processes of this %s run: keelson start %s starts them\n", m->name, m->name);
     if (rv == 0)
         (void)printf(any ? "this host runs the installed release\n"
@@ -114,7 +102,7 @@ int64_t upgrade_conclude_due_s(const struct cluster *c)
 static bool runs_installed_release(const struct cluster *c)
 {
     for (const struct member *m = c->members; m < c->members + c->member_count; m++)
-        if (!runs_completely(c, m) || count_old(c, m, false) > 0)
+        if (!member_is(c, m, PROCESS_RUNNING) || count_old(c, m, false) > 0)
             return false;
 
     return !cluster_has_master(c) || reconfigure_host_serves(c);
