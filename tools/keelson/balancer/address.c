@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <time.h>
 
-#include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_neighbor.h"

@@ -6,10 +6,8 @@
 
 #include <stdio.h>
 
-#include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/process/health.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/state/files.h"
 

@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/sandbox.h"
 

@@ -13,7 +13,6 @@
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/remote/remote.h"
-#include "tools/keelson/install/install.h"
 
 /* Not the directory `nemesis`, which would stop the supervisor. */
 #define STATE "%s/pids/chaos"

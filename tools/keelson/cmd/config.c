@@ -9,7 +9,6 @@
 #include <unistd.h>
 #include <signal.h>
 
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"

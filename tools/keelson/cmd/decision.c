@@ -3,7 +3,6 @@
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
 #include "common/kube/fields.h"
-#include "common/mem.h"
 #include "tools/keelson/cmd/decision.h"
 
 #define OWN_PROVISIONER "keelson.io/local-path"

@@ -5,12 +5,10 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/ephemeral_copy.h"
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/state/files.h"
-#include "tools/keelson/install/install.h"
 
 #define NODE_READY_MS 120000
 

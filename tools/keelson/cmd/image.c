@@ -4,7 +4,6 @@
 #include "tools/keelson/cmd/commands.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"

@@ -8,12 +8,10 @@
 #include "tools/keelson/install/identities.h"
 
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "common/kube/ingress_names.h"
 #include "tools/keelson/process/distribution.h"
 #include "tools/keelson/state/files.h"

@@ -9,8 +9,6 @@
 #include <stdio.h>
 
 #include "common/process/flags.h"
-#include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/generated.h"
 #include "tools/keelson/cmd/commands.h"

@@ -24,7 +24,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -32,7 +31,6 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"

@@ -9,7 +9,6 @@
 #include "common/duration.h"
 #include "common/env/net.h"
 #include "common/process/flags.h"
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/membership/clocks.h"

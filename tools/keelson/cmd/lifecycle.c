@@ -1,7 +1,6 @@
 /* keelson down, start, stop and kill: they delete a cluster, or start and stop its members. */
 #include "common/base.h"
 #include "tools/keelson/backup/archive.h"
-#include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/leave.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/pki/certificates.h"

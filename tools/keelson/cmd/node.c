@@ -5,12 +5,9 @@
 #include "tools/keelson/api/api.h"
 
 #include <stdio.h>
-#include <time.h>
 
-#include "common/env/http.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 

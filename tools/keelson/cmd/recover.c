@@ -10,7 +10,6 @@
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/state/unfinished.h"
-#include "tools/keelson/settings/settings.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -18,7 +17,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/decimal.h"
 #include "common/mem.h"
 #include "raftstore/archive.h"
 #include "tools/keelson/backup/archive.h"

@@ -13,7 +13,6 @@
 #include "common/mem.h"
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/pki/rotation_phases.h"
 #include "tools/keelson/install/install.h"

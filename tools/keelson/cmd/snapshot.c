@@ -13,22 +13,18 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
-#include "tools/keelson/health/report.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/verdict.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <sys/stat.h>
 
 #include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
-#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/upgrade/trial.h"

@@ -4,7 +4,6 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/pki/certificates.h"
-#include "tools/keelson/install/install.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/health/removed_early.h"
 #include "tools/keelson/health/slow_responses.h"
@@ -17,7 +16,6 @@
 
 #include "common/env/clock.h"
 #include "common/process/flags.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"

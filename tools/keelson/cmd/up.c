@@ -6,13 +6,11 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
-#include "common/mem.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/process/distribution.h"
@@ -21,7 +19,6 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cmd/commands.h"

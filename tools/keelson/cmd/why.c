@@ -7,7 +7,6 @@
 
 #include "common/env/clock.h"
 #include "common/process/flags.h"
-#include "common/env/http.h"
 #include "common/encoding/json.h"
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"

@@ -23,7 +23,6 @@
 #include "common/carried.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/process/distribution.h"
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/state/files.h"

@@ -5,16 +5,10 @@
 #include "common/env/clock.h"
 #include "common/env/http.h"
 #include "common/encoding/json.h"
-#include "common/kube/client/client.h"
 #include "common/kube/cron.h"
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
-#include "common/env/clock.h"
-#include "common/env/http.h"
 #include "tools/keelson/api/api.h"
-
-#include <stdio.h>
 
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/doctor/unreconciled_objects.h"

@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
@@ -16,7 +15,6 @@
 #include "tools/keelson/state/removals.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/membership/epoch.h"
-#include "tools/keelson/install/install.h"
 #include "tools/keelson/process/task.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/clocks.h"

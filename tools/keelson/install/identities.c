@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"

@@ -3,14 +3,12 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/membership/obsolete_masters.h"
-#include "tools/keelson/install/identities.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/node_labels.h"
-#include "tools/keelson/settings/settings.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>

@@ -1,7 +1,6 @@
 /* The objects that `kubeadm join` reads and the permissions that its tokens need, so that Kubernetes' own kubelet can
  * join as a node. permissions_publish calls it. */
 #include "common/base.h"
-#include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/rbac.h"
 
 #include "common/kube/version.h"

@@ -5,8 +5,6 @@
 #include <signal.h>
 #include <stdio.h>
 
-#include "common/mem.h"
-#include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/install.h"

@@ -2,7 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/install/network_parts.h"
 
-#include "common/ip.h"
 #include "common/kube/network_parts.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/ingress_objects.h"

@@ -9,9 +9,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
-#include "tools/keelson/install/install.h"
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/process/task.h"

@@ -6,8 +6,6 @@
 #include <stdio.h>
 
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
-#include "common/mem.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/kubelets.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"

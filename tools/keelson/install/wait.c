@@ -7,7 +7,6 @@
 #include <sys/wait.h>
 
 #include "common/encoding/json.h"
-#include "common/crypto/tls.h"
 #include "common/env/clock.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/host_names.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"

@@ -8,7 +8,6 @@
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/process/task.h"

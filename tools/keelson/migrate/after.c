@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/backup/handover.h"

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/fields.h"
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/backup/source.h"

@@ -10,7 +10,6 @@
 #include "common/crypto/pki.h"
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
 #include "common/kube/version.h"
 #include "tools/keelson/backup/handover.h"

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/config_file.h"
 #include "common/kube/host_names.h"
 #include "common/kube/ingress_names.h"

@@ -14,7 +14,6 @@
 
 #include "common/env/clock.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
 
 #define LOOK_AGAIN_S 3600 /* at the latest, in case the files were replaced or the clock was set */

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/api/discovery.h"

@@ -2,8 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/remote/inventory.h"
 
-#include "common/mem.h"
-
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 /* After the user's options, because ssh takes the first value of each. */
 #define SSH_DEFAULTS                                                                                                   \

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "common/carried.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/unfinished.h"

@@ -14,7 +14,6 @@
 #include <unistd.h>
 
 #include "common/crypto/tls.h"
-#include "common/ip.h"
 #include "common/mem.h"
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/api/api.h"

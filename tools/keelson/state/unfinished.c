@@ -2,9 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/state/unfinished.h"
 
-#include <unistd.h>
-
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 
 #define UNFINISHED_FILE "unfinished"

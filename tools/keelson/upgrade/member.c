@@ -7,7 +7,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/identities.h"

@@ -5,12 +5,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/generated.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/install/node_labels.h"

@@ -14,7 +14,6 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
-#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/upgrade/phases.h"
 #include "tools/keelson/upgrade/turn.h"

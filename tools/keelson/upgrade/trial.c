@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"

@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <time.h>
 
-#include "common/crypto/tls.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "tools/keelson/process/clock.h"

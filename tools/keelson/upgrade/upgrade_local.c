@@ -11,7 +11,6 @@
 
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
-#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cluster/privileges.h"
 #include "tools/keelson/upgrade/phases.h"
