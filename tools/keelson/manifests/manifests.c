@@ -67,7 +67,7 @@ struct pass {
     struct json *reports;   /* for each present or former master's ID, its whole report; null: unreadable */
     const char *unreported; /* a master whose declarations are unknown; NULL: none */
     const char *directory;
-    struct manifest_scan reading;
+    struct manifest_scan scan;
     struct objects objects;
     uint8_t key[SEALED_KEY_SIZE];
     int64_t now_s;
@@ -153,7 +153,7 @@ static void declare_file(struct pass *p, const struct json *file, struct slice t
     struct json *ids = json_new_array(p->d);
     for (struct json_iterator i = json_iterate(objects); json_next(&i);)
         declare(p, file, i.value, ids);
-    manifest_scan_add(&p->reading, file, text, objects, ids);
+    manifest_scan_add(&p->scan, file, text, objects, ids);
 }
 
 static void read_file(struct pass *p, const struct json *file)
@@ -185,7 +185,7 @@ static bool take_confirmation(const struct pass *p)
 static bool awaits_confirmation(const struct pass *p, const struct json *missing)
 {
     return !json_bool_at(missing, "confirmed", false) && may_hold_or_guard_data(missing) &&
-           (p->c->confirm_pruned_data || manifest_scan_may_have_cut_off(&p->reading, missing));
+           (p->c->confirm_pruned_data || manifest_scan_may_have_cut_off(&p->scan, missing));
 }
 
 static struct json *unconfirmed_missing(struct pass *p, bool confirms)
@@ -211,11 +211,11 @@ static void report_accidents(struct pass *p, bool confirms)
 {
     const bool has_read_all = p->problem_count == 0;
     const struct json *missing = unconfirmed_missing(p, confirms && has_read_all);
-    manifest_scan_find_cuts(&p->reading, missing);
+    manifest_scan_find_cuts(&p->scan, missing);
     if (has_read_all)
-        manifest_scan_find_accidents(&p->reading, missing, json_get(p->state, "placeholders"));
+        manifest_scan_find_accidents(&p->scan, missing, json_get(p->state, "placeholders"));
 
-    for (struct json_iterator i = json_iterate(p->reading.accidents); json_next(&i);) {
+    for (struct json_iterator i = json_iterate(p->scan.accidents); json_next(&i);) {
         char *text = mem_printf("%s, so nothing is pruned. To delete the missing objects, run: touch %s/" CONFIRMATION,
                                 json_string(i.value).data, p->c->directory);
         problem(p, i.key.data, "", text);
@@ -223,7 +223,7 @@ static void report_accidents(struct pass *p, bool confirms)
         mem_free(text);
     }
     if (p->problem_count == 0)
-        json_set(p->d, p->state, "placeholders", p->reading.empty);
+        json_set(p->d, p->state, "placeholders", p->scan.empty);
 }
 
 /* --- the other masters --- */
@@ -257,7 +257,7 @@ static int publish_declared(struct pass *p, struct err *reterr)
         const struct declared *o = e->value;
         char text[ID_SIZE + DECIMAL_TEXT_SIZE];
         (void)snprintf(text, sizeof text, "%s %" PRId64, o->hash, o->modified_s); /* fits */
-        if (json_get(p->reading.accidents, o->path) == NULL)
+        if (json_get(p->scan.accidents, o->path) == NULL)
             json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
         else if (json_get(before, o->id) != NULL) /* a cut file must not count as the newer version */
             json_add_slice(p->d, objects, map_key(e), json_share(p->d, json_get(before, o->id)));
@@ -427,10 +427,10 @@ static void apply(struct pass *p, const struct declared *o)
     (void)json_remove(entry, "missing");
     (void)json_remove(entry, "confirmed");
     (void)json_remove(entry, "goesInUse");
-    if (json_get(p->reading.accidents, o->path) != NULL) /* its last object may have lost fields */
+    if (json_get(p->scan.accidents, o->path) != NULL) /* its last object may have lost fields */
         return;
 
-    manifest_scan_record(&p->reading, o->path, o->object, entry);
+    manifest_scan_record(&p->scan, o->path, o->object, entry);
     if (documents_is_crd(o->object)) {
         char kind[ID_SIZE];
         hash_kind(p, json_string_at(o->object, "spec.group"), json_string_at(o->object, "spec.names.kind"), kind);
@@ -559,12 +559,12 @@ static void prune_all(struct pass *p)
 static int converge(struct pass *p, const struct json *files, struct err *reterr)
 {
     const bool confirms = take_confirmation(p);
-    p->reading = manifest_scan_begin(p->d, p->directory, p->applied);
+    p->scan = manifest_scan_begin(p->d, p->directory, p->applied);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
     if (files != NULL) {
-        manifest_scan_note_moves(&p->reading, json_get(p->state, "sources"), &p->declared);
-        json_set(p->d, p->state, "sources", p->reading.files);
+        manifest_scan_note_moves(&p->scan, json_get(p->state, "sources"), &p->declared);
+        json_set(p->d, p->state, "sources", p->scan.files);
     }
     if (files != NULL && p->c->prune_manifests)
         report_accidents(p, confirms);

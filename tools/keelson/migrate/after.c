@@ -48,7 +48,8 @@ int migrate_confirm(struct migration *m, struct err *reterr)
 
     if (!holds_version(&h->cluster) && state_is_absent(&h->cluster, UNFINISHED_APPLY)) {
         (void)printf("The move is already confirmed.\n");
-        const bool may_lag = !m->is_dry_run && h->cluster.masters > 0; /* release 1.1 did not record the version */
+        const bool may_lag =
+            !m->is_dry_run && cluster_has_master(&h->cluster); /* release 1.1 did not record the version */
         return may_lag ? move_record_version(h, KUBE_PLAIN_VERSION, reterr) : 0;
     }
 
