@@ -7,7 +7,6 @@
 #include <unistd.h>
 
 #include "common/kube/ingress_nginx.h"
-#include "common/kube/path.h"
 #include "common/text_file.h"
 #include "tools/keelson/caller/cli.h"
 #include "tools/keelson/caller/user_api.h"
@@ -204,29 +203,16 @@ static void check_path(const char *path, struct tally *t)
     json_doc_free(d);
 }
 
-static int check_list(struct user_api *u, bool of_config_maps, struct tally *t, struct err *reterr)
+static int see_ingress(void *tally, const struct json *ingress, UNUSED struct err *why)
 {
-    struct buf token = {0};
-    int rv = 0;
-    for (bool is_first = true; rv == 0 && (is_first || token.size > 0); is_first = false) {
-        struct json_doc *d = json_doc_new();
-        struct json *page = NULL;
-        const char *next = is_first ? "" : token.data;
-        char *path = of_config_maps ? kube_path("/api/v1/configmaps?limit=20&continue=%s", next)
-                                    : kube_path("/apis/networking.k8s.io/v1/ingresses?limit=200&continue=%s", next);
-        rv = api_get(u->api, path, d, &page, reterr);
-        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
-            if (of_config_maps)
-                judge_config_map(i.value, NULL, t);
-            else
-                judge(i.value, NULL, t);
-        buf_reset(&token);
-        buf_append_slice(&token, json_string_at(page, "metadata.continue"));
-        mem_free(path);
-        json_doc_free(d);
-    }
-    buf_release(&token);
-    return rv;
+    judge(ingress, NULL, tally);
+    return 0;
+}
+
+static int see_config_map(void *tally, const struct json *map, UNUSED struct err *why)
+{
+    judge_config_map(map, NULL, tally);
+    return 0;
 }
 
 /* A user who may list only Ingresses still gets their verdicts. */
@@ -238,8 +224,8 @@ static int check_cluster(const struct ingress_check_options *o, struct tally *t,
 
     int rv = user_api_open(&access, &u, reterr);
     if (rv == 0)
-        rv = check_list(&u, false, t, reterr);
-    if (rv == 0 && check_list(&u, true, t, &why) != 0)
+        rv = api_each(u.api, "/apis/networking.k8s.io/v1/ingresses?limit=200", see_ingress, t, reterr);
+    if (rv == 0 && api_each(u.api, "/api/v1/configmaps?limit=20", see_config_map, t, &why) != 0)
         (void)printf("ConfigMaps: not read, so ingress-nginx's global restrictions are unknown: %s\n", why.message);
 
     user_api_close(&u);

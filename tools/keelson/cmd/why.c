@@ -8,51 +8,28 @@
 #include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/encoding/json.h"
-#include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "common/kube/path.h"
 #include "common/kube/resource_claim.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
-#include "common/uv/uv_env.h"
+#include "tools/keelson/api/api.h"
 #include "tools/keelson/cmd/decision.h"
 #include "tools/keelson/state/files.h"
 
 #define REQUEST_MS 5000
 
-struct request {
-    struct uv_env *uv;
-    struct kube_call call;
-    struct json_doc *doc;
-    struct json *response;
-    struct err err;
-    int status;
-};
-
-static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
+/* *ret is NULL after an error. */
+static int ask(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    struct request *q = container_of(call, struct request, call);
-    q->status = status != 0 ? status : json_parse(q->doc, body, &q->response, &q->err);
-    if (status != 0)
-        q->err = *why;
-    uv_env_stop(q->uv);
-}
-
-/* Waits for the response, which is allocated in `d`. */
-static int ask(struct uv_env *uv, struct kube_client *client, const char *path, struct json_doc *d, struct json **ret,
-               struct err *reterr)
-{
-    struct request q = {.uv = uv, .doc = d, .call = {.done = responded, .timeout_ms = REQUEST_MS, .gives_up = true}};
-    kube_get(client, &q.call, path);
-    uv_env_run(uv, NULL, NULL);
-    *ret = q.response;
-    *reterr = q.err;
-    return q.status;
+    const int status = api_request(a, "GET", path, NULL, d, ret, reterr);
+    if (status != 200)
+        *ret = NULL;
+    return status == 404 ? ERR_NOT_FOUND : api_result(status, reterr);
 }
 
 /* Leaves *ret NULL for an event without a decision. */
-static int read_decision(struct uv_env *uv, struct kube_client *client, const struct json *event, struct json_doc *d,
-                         struct json **ret, struct err *reterr)
+static int read_decision(struct api *a, const struct json *event, struct json_doc *d, struct json **ret,
+                         struct err *reterr)
 {
     const struct slice annotation = json_string(json_get(json_at(event, "metadata.annotations"), SCHEDULER_DECISION));
     if (annotation.size > 0) {                      /* stored by an older apiserver */
@@ -62,7 +39,7 @@ static int read_decision(struct uv_env *uv, struct kube_client *client, const st
     char *path = kube_path(SCHEDULER_DECISION_PATH "/api/v1/namespaces/%.*s/events/%.*s",
                            SLICE_ARGS(json_string_at(event, "metadata.namespace")),
                            SLICE_ARGS(json_string_at(event, "metadata.name")));
-    const int rv = ask(uv, client, path, d, ret, reterr);
+    const int rv = ask(a, path, d, ret, reterr);
     mem_free(path);
     return rv == ERR_NOT_FOUND ? 0 : rv;
 }
@@ -82,14 +59,13 @@ static char *claim_path(const struct json *pod, const struct json *volume)
 }
 
 /* The scheduler's event names a claim that is missing. */
-static struct json *read_volume_claims(struct uv_env *uv, struct kube_client *client, const struct json *pod,
-                                       struct json_doc *d)
+static struct json *read_volume_claims(struct api *a, const struct json *pod, struct json_doc *d)
 {
     struct json *claims = json_new_array(d), *claim = NULL;
     for (struct json_iterator i = json_iterate(json_at(pod, "spec.volumes")); json_next(&i);) {
         struct err why;
         char *path = claim_path(pod, i.value);
-        const int rv = path == NULL ? ERR_NOT_FOUND : ask(uv, client, path, d, &claim, &why);
+        const int rv = path == NULL ? ERR_NOT_FOUND : ask(a, path, d, &claim, &why);
         if (rv == 0)
             json_append(claims, claim);
         else if (rv != ERR_NOT_FOUND)
@@ -99,30 +75,28 @@ static struct json *read_volume_claims(struct uv_env *uv, struct kube_client *cl
     return claims;
 }
 
-static void closed(void *arg) { uv_env_stop(arg); }
-
-static int look(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
+static int look(struct api *a, struct slice namespace, struct slice name)
 {
     struct json_doc *d = json_doc_new();
     struct json *pod = NULL, *events = NULL, *decision = NULL;
     struct buf path = {0}, text = {0};
     struct err err;
     kube_path_append(&path, "/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    int rv = ask(uv, client, path.data, d, &pod, &err);
+    int rv = ask(a, path.data, d, &pod, &err);
     if (rv == 0) {
         buf_reset(&path);
         kube_path_append(&path, "/api/v1/namespaces/%.*s/events?fieldSelector=involvedObject.uid%%3D%.*s",
                          SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(pod, "metadata.uid")));
-        rv = ask(uv, client, path.data, d, &events, &err);
+        rv = ask(a, path.data, d, &events, &err);
     }
     const struct json *event = rv == 0 ? decision_event(pod, events) : NULL;
     if (event != NULL)
-        rv = read_decision(uv, client, event, d, &decision, &err);
+        rv = read_decision(a, event, d, &decision, &err);
     if (pod != NULL && events != NULL) {
         struct decision_facts facts = {.pod = pod, .event = event, .decision = decision};
         if (json_string_at(pod, "spec.nodeName").size == 0)
-            facts.volume_claims = read_volume_claims(uv, client, pod, d);
-        decision_print(&facts, (int64_t)clock_wall_ms(&uv_env_env(uv)->clock) * 1000, &text);
+            facts.volume_claims = read_volume_claims(a, pod, d);
+        decision_print(&facts, (int64_t)clock_wall_ms(api_clock(a)) * 1000, &text);
         (void)fputs(text.data, stdout);
     }
     buf_release(&path);
@@ -132,8 +106,8 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
 }
 
 /* Leaves *ret NULL if no unscheduled pod uses the claim. */
-static int find_waiting(struct uv_env *uv, struct kube_client *client, const struct json *claim, struct json_doc *d,
-                        const struct json **ret, struct err *reterr)
+static int find_waiting(struct api *a, const struct json *claim, struct json_doc *d, const struct json **ret,
+                        struct err *reterr)
 {
     struct json *page = NULL;
     int rv;
@@ -141,7 +115,7 @@ static int find_waiting(struct uv_env *uv, struct kube_client *client, const str
         char *path = kube_path("/api/v1/namespaces/%.*s/pods?fieldSelector=spec.nodeName%%3D&limit=200&continue=%.*s",
                                SLICE_ARGS(json_string_at(claim, "metadata.namespace")),
                                SLICE_ARGS(json_string_at(page, "metadata.continue")));
-        rv = ask(uv, client, path, d, &page, reterr);
+        rv = ask(a, path, d, &page, reterr);
         mem_free(path);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); *ret == NULL && json_next(&i);)
             *ret = decision_pod_uses(i.value, claim) ? i.value : NULL;
@@ -149,7 +123,7 @@ static int find_waiting(struct uv_env *uv, struct kube_client *client, const str
     return rv;
 }
 
-static int look_at_claim(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
+static int look_at_claim(struct api *a, struct slice namespace, struct slice name)
 {
     struct json_doc *d = json_doc_new();
     struct json *claim = NULL;
@@ -158,9 +132,9 @@ static int look_at_claim(struct uv_env *uv, struct kube_client *client, struct s
     struct err err;
     char *path =
         kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    int rv = ask(uv, client, path, d, &claim, &err);
+    int rv = ask(a, path, d, &claim, &err);
     if (rv == 0 && !decision_print_claim(claim, &text)) {
-        rv = find_waiting(uv, client, claim, d, &pod, &err);
+        rv = find_waiting(a, claim, d, &pod, &err);
         buf_append_str(&text,
                        pod != NULL ? "This pod waits for it:\n\n"
                        : rv == 0 ? "No pending pod uses it. A claim gets its devices when its first pod is scheduled.\n"
@@ -169,7 +143,7 @@ static int look_at_claim(struct uv_env *uv, struct kube_client *client, struct s
     if (text.size > 0)
         (void)fputs(text.data, stdout);
     const int status = rv != 0       ? complain(&err)
-                       : pod != NULL ? look(uv, client, namespace, json_string_at(pod, "metadata.name"))
+                       : pod != NULL ? look(a, namespace, json_string_at(pod, "metadata.name"))
                                      : 0;
     mem_free(path);
     buf_release(&text);
@@ -193,7 +167,7 @@ static struct slice pod_name(const char *argument)
 
 int keelson_why(struct keelson_args a)
 {
-    const char *directory = cluster_directory(), *namespace = "default", *endpoint;
+    const char *directory = cluster_directory(), *namespace = "default";
     const struct flag flags[] = {
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {.name = "namespace",
@@ -204,7 +178,6 @@ int keelson_why(struct keelson_args a)
         {0}};
     struct cluster c = {0};
     const char *wanted = NULL;
-    char address[64], url[80];
     int rv = cluster_open(a, flags, KEELSON_WHY_USAGE, &directory, &c, &wanted);
     if (rv >= 0)
         return rv;
@@ -214,23 +187,12 @@ int keelson_why(struct keelson_args a)
     const struct slice name = of_claim ? rest : pod_name(wanted);
     if (name.size == 0)
         return complain_usage(KEELSON_WHY_USAGE);
-    struct tls *admin = cluster_identity(&c, "ca", "admin", NULL);
-    if (admin == NULL) {
+    struct api *api = cluster_api(&c, "admin", NULL, REQUEST_MS, NULL);
+    if (api == NULL) {
         (void)fprintf(stderr, "keelson: cannot read the administrator's certificate in %s/pki\n", c.directory);
         return 1;
     }
-    plan_endpoint(&c, address, sizeof address);
-    (void)snprintf(url, sizeof url, "https://%s", address);
-    endpoint = url;
-    struct uv_env *uv = uv_env_new("keelson", LOG_ERROR + 1);
-    uv_env_add_http(uv);
-    struct kube_client *client = kube_client_new(
-        uv_env_env(uv), &(struct kube_client_options){
-                            .endpoints = &endpoint, .endpoint_count = 1, .tls = admin, .user_agent = "keelson"});
-    const int status = (of_claim ? look_at_claim : look)(uv, client, slice_str(namespace), name);
-    kube_client_close(client, closed, uv);
-    uv_env_run(uv, NULL, NULL);
-    uv_env_free(uv);
-    tls_unref(admin);
+    const int status = (of_claim ? look_at_claim : look)(api, slice_str(namespace), name);
+    api_close(api);
     return status;
 }

@@ -20,6 +20,7 @@ struct review {
     struct api *api;
     struct map enforcing; /* the set of namespaces whose Pod Security refuses the host of a probe */
     struct map readers;   /* the set of roles, as NAMESPACE/NAME, that allow `get` on a stream of a pod */
+    const struct collection *visited;
     struct buf *affected;
     size_t count;
     const char *unread; /* a collection that could not be listed */
@@ -208,25 +209,20 @@ static const struct collection {
     {"NetworkPolicy", "/apis/networking.k8s.io/v1/networkpolicies", see_object},
 };
 
+static int see_item(void *review, const struct json *item, UNUSED struct err *why)
+{
+    struct review *r = review;
+    r->visited->see(r, r->visited->kind, item);
+    return 0;
+}
+
 static void visit(struct review *r, const struct collection *c)
 {
-    struct buf path = {0};
-    buf_printf(&path, "%s?limit=500", c->path);
-    while (path.size > 0) {
-        struct json_doc *d = json_doc_new();
-        struct json *page = NULL;
-        struct err why;
-        if (api_request(r->api, "GET", path.data, NULL, d, &page, &why) != 200)
-            r->unread = c->kind;
-        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
-            c->see(r, c->kind, i.value);
-        buf_reset(&path);
-        if (json_string_at(page, "metadata.continue").size > 0) /* base64url needs no escape */
-            buf_printf(&path, "%s?limit=500&continue=%.*s", c->path,
-                       SLICE_ARGS(json_string_at(page, "metadata.continue")));
-        json_doc_free(d);
-    }
-    buf_release(&path);
+    char *path = mem_printf("%s?limit=500", c->path);
+    r->visited = c;
+    if (api_each(r->api, path, see_item, r, &(struct err){0}) != 0)
+        r->unread = c->kind;
+    mem_free(path);
 }
 
 size_t doctor_strict_review(struct api *api, struct buf *out)

@@ -75,8 +75,7 @@ static int add_networking(struct api *a, const struct cluster *c, struct err *re
 static int ensure_permissions(struct api *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *role;
-    const int status = api_request(a, "GET", ROLE_OF_KUBEADM_INIT, NULL, d, &role, reterr);
+    const int status = api_text(a, ROLE_OF_KUBEADM_INIT, NULL, reterr);
 
     int rv = status == 404 ? 0 : api_result(status, reterr);
     for (size_t i = 0; status == 404 && rv == 0 && i < ARRAY_LEN(permissions); i++)

@@ -44,7 +44,7 @@ static int read_cluster(struct planning *p, struct err *reterr)
 
     int rv = user_api_open(&(struct user_api_options){.kubeconfig = KUBEADM_ADMIN_KUBECONFIG}, &admin, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(reads); i++)
-        rv = api_result(api_request(admin.api, "GET", reads[i].path, NULL, p->h->doc, reads[i].ret, reterr), reterr);
+        rv = api_get(admin.api, reads[i].path, p->h->doc, reads[i].ret, reterr);
     user_api_close(&admin);
 
     if (rv == 0)
