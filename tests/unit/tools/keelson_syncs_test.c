@@ -33,13 +33,13 @@
 #include "tools/keelson/settings/cluster_json.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
-UNLINKED(api_await, api_close, api_open, api_request, backup_key_bytes, certificate_due_s, certificate_late_s,
-         certificates_lock, certificates_renew, epoch_of, epoch_seen, haproxies_end, haproxies_protect, host_output,
-         install_advice, lineage_read, lineage_save, member_end, members_ask, members_do, members_fetch,
-         members_fetch_at, members_move, members_remove, membership_can_lose, membership_host, membership_own,
-         monotonic_ms, obsolete_masters_notify, obsolete_masters_successor, process_state, random_bytes,
-         reserved_remove, reserved_set, sleep_ms, store_addresses_add, store_addresses_add_own, store_files_read,
-         unfinished_is, unfinished_refuse);
+UNLINKED(api_await, api_close, api_get, api_open, api_patch_key, api_request, backup_key_bytes, certificate_due_s,
+         certificate_late_s, certificates_lock, certificates_renew, epoch_of, epoch_seen, haproxies_end,
+         haproxies_protect, host_output, install_advice, lineage_read, lineage_save, member_end, member_is, members_ask,
+         members_do, members_fetch, members_fetch_at, members_move, members_remove, membership_can_lose,
+         membership_host, membership_own, monotonic_ms, obsolete_masters_notify, obsolete_masters_successor,
+         process_state, random_bytes, reserved_remove, reserved_set, sleep_ms, store_addresses_add,
+         store_addresses_add_own, store_files_read, unfinished_is, unfinished_refuse);
 
 static const struct cluster master = {.directory = ".",
                                       .installed = true,
@@ -84,7 +84,7 @@ static void a_step_of_a_ca_rotation(UNUSED void **state)
     assert_ok(take_public(&master, parse(d, "{\"old\":\"a\",\"new\":\"b\"}"), ROTATION_TRUST, NULL));
     assert_durable("pki/ca.crt");
 
-    assert_ok(set_mark(&master, "1 trust", NULL));
+    assert_ok(follow(&master, NULL, parse(d, "{\"id\":\"1\"}"), NULL));
     assert_durable(MARK_FILE);
     json_doc_free(d);
 }
