@@ -40,7 +40,7 @@ struct api_options {
 };
 
 struct api *api_open(const struct api_options *o);
-struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms); /* of a health port */
+struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms); /* for a health port */
 void api_lengthen_timeout(struct api *a, unsigned timeout_ms);                    /* to at least this */
 void api_close(struct api *a);                                                    /* NULL is fine */
 struct clock *api_clock(struct api *a);

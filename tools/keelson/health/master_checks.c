@@ -19,7 +19,7 @@
 #define LATE_PINGS 4
 #define PAUSE_MS 500
 #define BURST_MS 250
-#define TIMINGS_MAX 4 /* of one store: two, and one more for each late store of a minority */
+#define TIMINGS_MAX 4 /* per store: two, and one more for each late store of a minority */
 #define DNS_METRICS "/api/v1/namespaces/kube-system/services/kube-dns:metrics/proxy/metrics"
 #define LATE_MS 200 /* TCP's shortest wait before it repeats a packet */
 

@@ -25,7 +25,7 @@ struct master_check {          /* master_checks.h; all zero if it was not asked 
     int64_t ahead_s;           /* its clock, compared with this host's */
 };
 
-struct timing { /* of a request, by the monotonic clock */
+struct timing { /* a request, by the monotonic clock */
     uint64_t began_ms, ended_ms;
 };
 
