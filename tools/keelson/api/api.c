@@ -7,6 +7,7 @@
 
 #include "common/env/clock.h"
 #include "common/env/http_client.h"
+#include "common/ip.h"
 #include "common/kube/client/deletion.h"
 #include "common/kube/fields.h"
 #include "common/kube/path.h"
@@ -40,6 +41,7 @@ struct api *api_open(const struct api_options *o)
 {
     struct api *a = NEW(struct api);
     a->options = *o;
+    a->options.tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     if (o->loop == NULL) {
         a->uv = uv_env_new("keelson", LOG_ERROR + 1);
         uv_env_add_http(a->uv);
@@ -51,6 +53,13 @@ struct api *api_open(const struct api_options *o)
     if (o->token != NULL)
         a->authorization = mem_printf("Bearer %s", o->token);
     return a;
+}
+
+struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms)
+{
+    char address[80];
+    ip_host_port(slice_str(host), port, address, sizeof address);
+    return api_open(&(struct api_options){.address = address, .plain = true, .timeout_ms = timeout_ms});
 }
 
 void api_lengthen_timeout(struct api *a, unsigned timeout_ms)
@@ -65,6 +74,7 @@ void api_close(struct api *a)
         return;
     if (a->uv != NULL)
         uv_env_free(a->uv);
+    tls_unref(a->options.tls);
     mem_free(a->authorization);
     mem_free(a);
 }
@@ -265,13 +275,77 @@ int api_delete(struct api *a, const char *path, struct api_deletion evidence, st
 
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
 {
+    a->text = out;
+    const int status = api_send(a, "GET", path, NULL, why);
+    a->text = NULL;
+    return status;
+}
+
+int api_probe(struct api *a, const char *path, struct buf *out, struct err *why)
+{
+    const int status = a == NULL ? ERR_TLS : api_text(a, path, out, why);
+    api_close(a);
+    return status;
+}
+
+int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
+{
+    return api_result(api_request(a, "GET", path, NULL, d, ret, why), why);
+}
+
+int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why)
+{
     struct json_doc *d = json_doc_new();
     struct json *unused;
-    a->text = out;
-    const int status = api_request(a, "GET", path, NULL, d, &unused, why);
-    a->text = NULL;
+    const int status = api_request(a, method, path, body, d, &unused, why);
     json_doc_free(d);
     return status;
+}
+
+int api_patch_key(struct api *a, const char *path, const char *map, const char *key, struct slice value,
+                  struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d);
+    json_set(d, json_ensure_object(d, patch, map), key,
+             value.data == NULL ? json_new_null(d) : json_new_string(d, value));
+    const int status = api_send(a, "PATCH", path, patch, why);
+    json_doc_free(d);
+    return status;
+}
+
+int api_ensure_key(struct api *a, const char *name, const char *key, struct slice value, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", name);
+    json_set_string(d, json_ensure_object(d, map, "data"), key, value);
+    const int rv = api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, why);
+    json_doc_free(d);
+    return rv;
+}
+
+int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
+             void *arg, struct err *why)
+{
+    struct buf target = {0};
+    int rv = 0;
+    buf_append_str(&target, path);
+    for (bool has_more = true; rv == 0 && has_more;) {
+        struct json_doc *d = json_doc_new();
+        struct json *page;
+        rv = api_get(a, target.data, d, &page, why);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); rv == 0 && json_next(&i);)
+            rv = see(arg, i.value, why);
+
+        has_more = json_string_at(page, "metadata.continue").size > 0;
+        buf_reset(&target);
+        buf_printf(&target, "%s&continue=", path);
+        http_percent_encode(json_string_at(page, "metadata.continue"), &target);
+        json_doc_free(d);
+    }
+    buf_release(&target);
+    return rv;
 }
 
 static bool exists(struct api *a, const char *collection, const struct json *object)
@@ -293,7 +367,7 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     if (status >= 400 && status != 409 && exists(a, path, object)) /* admission precedes the conflict */
         status = 409;
     json_doc_free(d);
-    return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
+    return status == 409 ? 0 : api_result(status, why);
 }
 
 char *api_object_path(const char *collection, const struct json *object)
@@ -306,26 +380,19 @@ char *api_object_path(const char *collection, const struct json *object)
 
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *response;
     char *own = api_object_path(path, object);
-    int status = api_request(a, "POST", path, object, d, &response, why);
+    int status = api_send(a, "POST", path, object, why);
     if (status == 409)
-        status = api_request(a, "PATCH", own, object, d, &response, why);
+        status = api_send(a, "PATCH", own, object, why);
     mem_free(own);
-    json_doc_free(d);
     return api_result(status, why);
 }
 
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", node);
-    json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
-    const int status = api_request(a, "PATCH", path, patch, d, &response, why);
+    const int status = api_patch_key(a, path, "metadata.labels", label, on ? SLICE("") : (struct slice){0}, why);
     mem_free(path);
-    json_doc_free(d);
     return api_result(status, why);
 }
 
@@ -335,18 +402,22 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
     struct clock *clock = api_clock(a);
     const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
     struct err last = {0};
-    for (;;) {
-        int status = api_request(a, "GET", path, NULL, d, ret, &last);
-        if (status == ERR_CANCELED) {
-            *why = last;
-            return status;
-        }
-        if (status == 200 && is(*ret))
+    for (;; api_sleep(a, AGAIN_MS)) {
+        struct json_doc *own = d == NULL ? json_doc_new() : NULL;
+        struct json *response;
+        const int status = api_request(a, "GET", path, NULL, d != NULL ? d : own, &response, &last);
+        const bool is_accepted = status == 200 && (is == NULL || is(response));
+        json_doc_free(own);
+        if (d != NULL)
+            *ret = response;
+
+        if (status == ERR_CANCELED)
+            return err_set(why, status, "%s", last.message);
+        if (is_accepted)
             return 0;
         if (clock_monotonic_ms(clock) >= end)
             return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
-        api_sleep(a, AGAIN_MS);
     }
 }
 

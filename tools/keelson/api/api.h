@@ -29,7 +29,7 @@ struct api_loop {
 
 struct api_options {
     const char *address; /* HOST:PORT; copied, like the token */
-    struct tls *tls;     /* borrowed; NULL: the server is verified against `ca`, or not at all */
+    struct tls *tls;     /* gets a reference; NULL: the server is verified against `ca`, or not at all */
     const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
     const char *token;   /* a join token; NULL: none */
     bool plain;          /* HTTP without TLS, for health checks */
@@ -40,8 +40,9 @@ struct api_options {
 };
 
 struct api *api_open(const struct api_options *o);
-void api_lengthen_timeout(struct api *a, unsigned timeout_ms); /* to at least this */
-void api_close(struct api *a);                                 /* NULL is fine */
+struct api *api_open_plain(const char *host, unsigned port, unsigned timeout_ms); /* for a health port */
+void api_lengthen_timeout(struct api *a, unsigned timeout_ms);                    /* to at least this */
+void api_close(struct api *a);                                                    /* NULL is fine */
 struct clock *api_clock(struct api *a);
 void api_sleep(struct api *a, unsigned ms);
 
@@ -71,11 +72,25 @@ int api_delete(struct api *a, const char *path, struct api_deletion evidence, st
 
 /* A GET whose response is plain text, which is appended to `out` unless that is NULL. */
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why);
+/* The same with a new client, which it closes. ERR_TLS: `a` is NULL, because its certificate cannot be read. */
+int api_probe(struct api *a, const char *path, struct buf *out, struct err *why);
 /* Turns the result of api_request into 0 for 2xx, or an error. */
 static inline int api_result(int status, const struct err *why)
 {
     return status < 0 ? status : status < 300 ? 0 : why->code;
 }
+/* api_result of a GET. */
+int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
+/* api_request for a caller that does not read the response. */
+int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why);
+/* Patches one key of a map such as "data". A value without data removes it. Returns what api_request does. */
+int api_patch_key(struct api *a, const char *path, const char *map, const char *key, struct slice value,
+                  struct err *why);
+/* Sets one key of a ConfigMap in kube-system, which it creates if necessary: 0, or an error. */
+int api_ensure_key(struct api *a, const char *name, const char *key, struct slice value, struct err *why);
+/* Calls `see` for the items of all pages, until it returns an error. `path` ends with a query that has a limit. */
+int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
+             void *arg, struct err *why);
 /* Creates an object. Returns 0 if it was created or already exists. */
 int api_make(struct api *a, const char *path, const char *body, struct err *why);
 char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */
@@ -84,7 +99,8 @@ int api_ensure(struct api *a, const char *path, const struct json *object, struc
 /* Sets a label with an empty value, or removes it. */
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
 
-/* Polls `path` every 250 ms until `is` accepts the response. ERR_TIMEOUT includes the last failure. */
+/* Polls `path` every 250 ms until `is` accepts the response, or without `is` until it is 200. `d` and `ret` may both
+ * be NULL. ERR_TIMEOUT includes the last failure. */
 int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
               struct json_doc *d, struct json **ret, struct err *why);
 

@@ -154,7 +154,7 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
 {
     int status = api_request(a, "GET", BACKUPS_PATH, NULL, r->d, &r->map, reterr);
     if (status != 200 && status != 404)
-        return status < 0 ? status : reterr->code;
+        return api_result(status, reterr);
     r->exists = status == 200;
     if (!r->exists) {
         r->map = json_new_object(r->d);
@@ -173,7 +173,7 @@ static int record_write(struct api *a, struct record *r, struct err *reterr)
     if (status == 409)
         return 1;
     if (status < 0 || status >= 300)
-        return status < 0 ? status : reterr->code;
+        return api_result(status, reterr);
     r->map = now;
     r->data = json_ensure_object(r->d, now, "data");
     r->exists = true;
@@ -377,17 +377,15 @@ bool backup_is_due_at_start(const struct cluster *c)
 
 int backup_run(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
     if (!cluster_has_master(c) || c->backup_s == 0)
         return 0;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct record r = {.d = json_doc_new()};
     int rv = a == NULL ? ERR_TLS : record_read(a, &r, reterr);
     if (rv == 0)
         rv = backup(c, a, &r, reterr);
     json_doc_free(r.d);
     api_close(a);
-    tls_unref(tls);
     return rv >= 0 ? rv : err_wrap(reterr, rv, "backup");
 }
 

@@ -24,7 +24,6 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -32,7 +31,6 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
@@ -74,8 +72,7 @@ static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *map, *config = NULL;
     struct buf text = {0};
-    int rv = api_result(
-        api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr), reterr);
+    int rv = api_get(a, "/api/v1/namespaces/kube-public/configmaps/cluster-info", d, &map, reterr);
     if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
     const struct json *cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
@@ -121,13 +118,6 @@ static bool is_locked_out(const struct cluster *c)
            (certificate_validity(c, "node", &validity, NULL) != 0 || !validity_covers(&validity, time(NULL)));
 }
 
-static void remove_pki(const struct cluster *c, const char *name, const char *ending)
-{
-    char *path = mem_printf("%s/pki/%s.%s", c->directory, name, ending);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
-}
-
 static int join_node(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
@@ -144,22 +134,20 @@ static int join_node(struct joining *j, struct err *reterr)
         rv = clocks_check(since_s, reterr);
     api_close(a);
     buf_release(&text);
-    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;
-    if (tls == NULL)
+    a = rv == 0 ? cluster_api(j->c, "node", j->address, 0, reterr) : NULL;
+    if (a == NULL)
         return rv != 0 ? rv : ERR_TLS;
-    a = api_open(&(struct api_options){.address = j->address, .tls = tls});
     rv = names_check_node(a, j->c, reterr);
     if (rv == 0)
         rv = install_learn_masters(a, j->c, reterr);
     if (rv == 0)
         rv = rejoin_pod_range(a, j->c, reterr);
     if (rv == 0)
-        rv = rejoin_serving_certificate(j->c, tls, a, reterr);
+        rv = rejoin_serving_certificate(j->c, a, reterr);
     if (rv == 0)
         identities_join(a, j->c);
     j->c->stores[0] = '\0';
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -238,8 +226,7 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     int rv = take_cas(j, reterr);
     if (rv == 0 && c->witness)
         rv = leaf_issue(c, &admin, reterr);
-    struct tls *tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
-    struct api *a = tls == NULL ? NULL : api_open(&(struct api_options){.address = j->address, .tls = tls});
+    struct api *a = rv == 0 ? cluster_api(c, "admin", j->address, 0, reterr) : NULL;
     if (rv == 0)
         rv = a == NULL ? ERR_TLS : check_with_masters(j, a, reterr);
     if (rv == 0 && !is_retired)
@@ -249,25 +236,22 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     if (rv == 0 && is_retired)
         rv = set_store_aside(c, reterr);
     if (c->witness) {
-        remove_pki(c, "ca", "key");
-        remove_pki(c, "admin", "crt");
-        remove_pki(c, "admin", "key");
+        state_remove(c, "pki/ca.key");
+        state_remove(c, "pki/admin.crt");
+        state_remove(c, "pki/admin.key");
     }
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 /* Only once cluster.json exists, because a reserved address keeps the host from joining as a node. */
 static int publish_master(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -329,7 +313,7 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
 {
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = ca.data});
     struct buf id = {0};
-    const int status = api_text(a, "/readyz?store-id", &id, reterr);
+    const int status = api_probe(a, "/readyz?store-id", &id, reterr);
     const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
     const uint64_t own = cluster_has_store(j->c) ? epoch_of(slice_str(j->c->id)) : 0;
     int rv = MIN(status, 0);
@@ -341,7 +325,6 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
                      "the command that keelson token prints on a current master",
                      j->address);
     buf_release(&id);
-    api_close(a);
     return rv;
 }
 

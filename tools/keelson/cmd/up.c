@@ -6,13 +6,11 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
-#include "common/mem.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/process/distribution.h"
@@ -21,7 +19,6 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cmd/commands.h"
@@ -129,27 +126,17 @@ static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct
 
 static bool anything_runs(const struct cluster *c)
 {
-    for (size_t i = 0; i < c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(c, &c->members[i], plans);
-        bool runs = false;
-        for (size_t j = 0; j < count; j++) {
-            runs |= process_state(c, &c->members[i], plans[j].name, NULL) == PROCESS_RUNNING;
-            plan_release(&plans[j]);
-        }
-        if (runs)
+    for (struct process_iterator i = plan_iterate(c, NULL); plan_next(&i);)
+        if (process_state(c, i.member, i.name, NULL) == PROCESS_RUNNING)
             return true;
-    }
     return false;
 }
 
 static int add_ingress_objects(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : ingress_objects_publish(a, c, false, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -8,7 +8,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
@@ -16,7 +15,6 @@
 #include "tools/keelson/state/removals.h"
 #include "tools/keelson/health/slow_responses.h"
 #include "tools/keelson/membership/epoch.h"
-#include "tools/keelson/install/install.h"
 #include "tools/keelson/process/task.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/clocks.h"
@@ -89,11 +87,8 @@ static void add_removals(const struct making *m)
 
 struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
 {
-    struct buf text = {0};
-    struct json *state = NULL;
-    if (state_read(c, REPORT_MANIFESTS_FILE, &text))
-        (void)json_parse(d, buf_slice(&text), &state, NULL); /* without it, everything is applied and nothing pruned */
-    buf_release(&text);
+    /* Without it, everything is applied and nothing pruned. */
+    struct json *state = state_read_json(c, REPORT_MANIFESTS_FILE, d);
     return json_type(state) == JSON_OBJECT ? state : json_new_object(d);
 }
 
@@ -122,34 +117,23 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
     return m.report;
 }
 
-static int publish(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+static int publish(const struct cluster *c, struct slice report, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
-    struct json *map = json_new_object(d);
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", REPORTS_NAME);
-    json_set_string(d, json_ensure_object(d, map, "data"), c->members[0].store_id, report);
-    const int rv = a == NULL ? ERR_TLS : api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, reterr);
+    struct api *a = cluster_admin(c, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_ensure_key(a, REPORTS_NAME, c->members[0].store_id, report, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
-static int publish_node(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+static int publish_node(const struct cluster *c, struct slice report, struct err *reterr)
 {
-    char endpoint[80];
-    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
-    if (tls == NULL)
+    struct api *a = cluster_api(c, "node", NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    plan_endpoint(c, endpoint, sizeof endpoint);
-    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
-    struct json *patch = json_new_object(d), *response;
     char *path = kube_path("/api/v1/nodes/%s", c->host);
-    json_set_string(d, json_ensure_object(d, patch, "metadata.annotations"), REPORT_ANNOTATION, report);
-    const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
+    const int status = api_patch_key(a, path, "metadata.annotations", REPORT_ANNOTATION, report, reterr);
     mem_free(path);
     api_close(a);
-    tls_unref(tls);
     return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
 }
 
@@ -187,7 +171,7 @@ int report_run(const struct cluster *c, struct err *reterr)
     buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
                (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
     if (!is_published(path, buf_slice(&text))) {
-        rv = (cluster_has_master(c) ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
+        rv = (cluster_has_master(c) ? publish : publish_node)(c, slice_of(text.data, size), reterr);
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0644, reterr);
     }

@@ -8,7 +8,6 @@
 
 #include "common/crypto/tls.h"
 #include "common/env/clock.h"
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/process/task.h"
@@ -16,7 +15,7 @@
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/membership/reserved.h"
 
-#define OBSOLETE_MASTERS_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */
+#define OBSOLETE_MASTERS_FILE "former-masters" /* the store's revision at that time, then HOST:PORT in each line */
 #define NODES_FILE "former-nodes" /* after a restore: JSON with the renewTime of each node's Lease, by its UID */
 #define REPLACED (-1)             /* in place of the revision */
 #define NEVER_REPLACED INT64_MAX
@@ -29,27 +28,23 @@
 static int64_t read_file(const struct cluster *c, struct store_addresses *all)
 {
     struct buf text = {0};
-    char *path = mem_printf(OBSOLETE_MASTERS_FILE, c->directory);
-    (void)text_file_read(path, &text, NULL); /* most masters have none */
+    (void)state_read(c, OBSOLETE_MASTERS_FILE, &text); /* most masters have none */
     struct slice rest = buf_slice(&text);
     const int64_t revision = slice_cut(&rest, '\n').size > 0 ? strtoll(text.data, NULL, 10) : INT64_MAX;
     while (rest.size > 0)
         store_addresses_add(all, slice_cut(&rest, '\n'));
     buf_release(&text);
-    mem_free(path);
     return revision;
 }
 
 static int write_file(const struct cluster *c, int64_t revision, const struct store_addresses *all, struct err *reterr)
 {
     struct buf text = {0};
-    char *path = mem_printf(OBSOLETE_MASTERS_FILE, c->directory);
     buf_printf(&text, "%lld\n", (long long)revision);
     for (size_t i = 0; i < all->count; i++)
         buf_printf(&text, "%s\n", all->list[i]);
-    const int rv = file_write_durably(path, buf_slice(&text), 0644, reterr);
+    const int rv = state_write_public(c, OBSOLETE_MASTERS_FILE, buf_slice(&text), reterr);
     buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
@@ -84,7 +79,7 @@ int obsolete_masters_remember(struct api *a, const struct cluster *c, struct err
     struct store_addresses all = {0};
     struct json_doc *d = json_doc_new();
     struct json *leases;
-    int rv = api_result(api_request(a, "GET", LEASES, NULL, d, &leases, reterr), reterr);
+    int rv = api_get(a, LEASES, d, &leases, reterr);
     if (rv == 0)
         rv = reserved_addresses(a, &all, reterr);
     if (rv == 0 && unfinished_is(c, "snapshot"))
@@ -133,24 +128,18 @@ bool obsolete_masters_are_replaced(const struct cluster *c)
         return revision == REPLACED;
     if (has_old_master(c, &former))
         return true;
-    struct buf text = {0};
-    struct tls *tls = NULL;
     struct err why;
-    struct api *a = cluster_admin(c, &tls, &why);
+    struct api *a = cluster_admin(c, &why);
     struct json_doc *d = json_doc_new();
-    struct json *list = NULL, *nodes = NULL;
+    struct json *list = NULL, *nodes = state_read_json(c, NODES_FILE, d);
     bool has = false;
-    if (state_read(c, NODES_FILE, &text) && json_parse(d, buf_slice(&text), &nodes, NULL) != 0)
-        nodes = NULL;
     if (a != NULL) /* an error lists no Leases */
         (void)api_request(a, "GET", LEASES, NULL, d, &list, &why);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); !has && json_next(&i);)
         has = !slice_is(json_string_at(i.value, "metadata.name"), c->host) && revision_of(i.value) > revision &&
               has_moved(i.value, nodes, epoch_of(slice_str(c->id)));
-    buf_release(&text);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return has;
 }
 
@@ -178,13 +167,12 @@ int obsolete_masters_probe(const struct cluster *c, const struct store_addresses
             continue;
         ip_host_port(host, 6443, address, sizeof address);
         struct api *a = api_open(&(struct api_options){.address = address, .ca = ca.data, .timeout_ms = SEND_MS});
-        const int status = api_text(a, "/readyz?store-id", &id, &why);
+        const int status = api_probe(a, "/readyz?store-id", &id, &why);
         if (status == ERR_CANCELED)
             rv = err_set(reterr, status, "%s", why.message);
         else if ((needs_quorum ? status == 200 : status > 0) && !slice_is(buf_slice(&id), c->id))
             rv = err_set(reterr, ERR_CONFLICT, "a master of the original cluster responds at %s", address);
         buf_release(&id);
-        api_close(a);
     }
     buf_release(&ca);
     return rv;

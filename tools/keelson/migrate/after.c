@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/backup/handover.h"
@@ -49,7 +48,8 @@ int migrate_confirm(struct migration *m, struct err *reterr)
 
     if (!holds_version(&h->cluster) && state_is_absent(&h->cluster, UNFINISHED_APPLY)) {
         (void)printf("The move is already confirmed.\n");
-        const bool may_lag = !m->is_dry_run && h->cluster.masters > 0; /* release 1.1 did not record the version */
+        const bool may_lag =
+            !m->is_dry_run && cluster_has_master(&h->cluster); /* release 1.1 did not record the version */
         return may_lag ? move_record_version(h, KUBE_PLAIN_VERSION, reterr) : 0;
     }
 
@@ -104,10 +104,9 @@ static void list_changed_settings(const struct move_host *h, struct buf *out)
 /* A broken API may be the reason for going back, so it is no obstacle. */
 static void list_own_nodes(const struct move_host *h, struct buf *out)
 {
-    struct tls *tls = NULL;
     struct json *nodes = NULL;
     struct err why;
-    struct api *a = cluster_admin(&h->cluster, &tls, &why);
+    struct api *a = cluster_admin(&h->cluster, &why);
 
     if (a == NULL || api_list_metadata(a, "/api/v1/nodes?labelSelector=" IDENTITIES_LABEL, h->doc, &nodes, &why) != 200)
         (void)fprintf(stderr, "keelson: warning: cannot look for nodes that run keelson: %s\n", why.message);
@@ -116,7 +115,6 @@ static void list_own_nodes(const struct move_host *h, struct buf *out)
                    SLICE_ARGS(json_string_at(i.value, "metadata.name")));
 
     api_close(a);
-    tls_unref(tls);
 }
 
 static int check_losses(const struct migration *m, struct err *reterr)

@@ -109,13 +109,16 @@ int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all,
     return rv;
 }
 
-int rotation_open(const struct cluster *c, struct slice base64, struct json_doc *d, struct json **ret,
-                  struct err *reterr)
+int rotation_fetch(struct api *a, const struct cluster *c, struct json_doc *d, struct json **ret, struct err *reterr)
 {
+    struct json *secret;
     struct buf text = {0};
     uint8_t key[SEALED_KEY_SIZE];
-    int rv = backup_key_bytes(c, key, reterr);
-    if (rv == 0 && !rotation_decrypt(slice_of((const char *)key, sizeof key), base64, &text))
+    int rv = api_get(a, ROTATION_SECRETS "/" ROTATION_NAME, d, &secret, reterr);
+    if (rv == 0)
+        rv = backup_key_bytes(c, key, reterr);
+    if (rv == 0 &&
+        !rotation_decrypt(slice_of((const char *)key, sizeof key), json_string_at(secret, "data.sealed"), &text))
         rv = err_set(reterr, ERR_CORRUPT,
                      "cannot decrypt the new CAs with %s/backup.key: copy that file from another master", c->directory);
     if (rv == 0)
@@ -180,12 +183,9 @@ static int take_ca(const struct cluster *c, const char *file, const struct json 
 static int take_all(const struct cluster *c, struct api *a, enum rotation_step step, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *secret, *all = NULL;
+    struct json *all = NULL;
     const char *file;
-    int status = api_request(a, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr);
-    int rv = status < 0      ? status
-             : status != 200 ? reterr->code
-                             : rotation_open(c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    int rv = rotation_fetch(a, c, d, &all, reterr);
     for (size_t i = 0; rv == 0 && (file = rotation_ca(i, NULL)) != NULL; i++)
         rv = take_ca(c, file, json_get(all, file), step, reterr);
     json_doc_free(d);
@@ -224,28 +224,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
     return rv;
 }
 
-/* --- this host's progress: "ID STEP" --- */
-
-static char *mark_path(const struct cluster *c) { return mem_printf("%s/" MARK_FILE, c->directory); }
-
-static bool is_marked(const struct cluster *c, const char *mark)
-{
-    struct buf text = {0};
-    char *path = mark_path(c);
-    const bool is =
-        access(path, F_OK) == 0 && text_file_read(path, &text, NULL) == 0 && slice_is(buf_slice(&text), mark);
-    buf_release(&text);
-    mem_free(path);
-    return is;
-}
-
-static int set_mark(const struct cluster *c, const char *mark, struct err *reterr)
-{
-    char *path = mark_path(c);
-    int rv = file_write_durably(path, slice_str(mark), 0644, reterr);
-    mem_free(path);
-    return rv;
-}
+/* --- this host's progress: "ID STEP" in MARK_FILE --- */
 
 bool rotation_is_in_progress(const struct cluster *c) { return state_exists(c, MARK_FILE); }
 
@@ -265,19 +244,13 @@ static int report(const struct cluster *c, struct api *a, const char *mark, enum
 {
     if (c->witness)
         return rotation_witness_put(c, c->host, slice_str(mark), reterr);
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
     char *node = kube_path("/api/v1/nodes/%s", c->host), *done = mem_printf("done.%s", c->host);
-    if (cluster_has_master(c))
-        json_set_str(d, json_ensure_object(d, patch, "data"), done, rotation_step_name(step));
-    else
-        json_set_str(d, json_ensure_object(d, json_ensure_object(d, patch, "metadata"), "annotations"),
-                     ROTATION_ANNOTATION, mark);
-    int status = api_request(a, "PATCH", cluster_has_master(c) ? ROTATION_MAPS "/" ROTATION_NAME : node, patch, d,
-                             &response, reterr);
+    const int status = cluster_has_master(c) ? api_patch_key(a, ROTATION_MAPS "/" ROTATION_NAME, "data", done,
+                                                             slice_str(rotation_step_name(step)), reterr)
+                                             : api_patch_key(a, node, "metadata.annotations", ROTATION_ANNOTATION,
+                                                             slice_str(mark), reterr);
     mem_free(node);
     mem_free(done);
-    json_doc_free(d);
     return api_result(status, reterr);
 }
 
@@ -319,34 +292,24 @@ static int follow(const struct cluster *c, struct api *a, const struct json *dat
     int rv = 0;
     (void)snprintf(mark, sizeof mark, "%.*s %s", SLICE_ARGS(id), rotation_step_name(step));
     /* A witness's instructions stay in the store until it has reported. */
-    if (step != ROTATION_NONE && (c->witness || !is_marked(c, mark))) {
+    if (step != ROTATION_NONE && (c->witness || !state_holds(c, MARK_FILE, slice_str(mark)))) {
         rv = take_step(c, a, data, step, reterr);
         if (rv == 0)
             (void)fprintf(stderr, "CA rotation: this host has completed the step \"%s\"\n", rotation_step_name(step));
         if (rv == 0)
             rv = report(c, a, mark, step, reterr);
     }
-    if (rv == 0 && !is_marked(c, mark))
-        rv = set_mark(c, mark, reterr);
+    if (rv == 0 && !state_holds(c, MARK_FILE, slice_str(mark)))
+        rv = state_write_public(c, MARK_FILE, slice_str(mark), reterr);
     mem_free(own);
     return rv;
 }
 
-static void remove_mark(const struct cluster *c)
-{
-    char *path = mark_path(c);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
-}
-
 static int follow_api(const struct cluster *c, struct err *reterr)
 {
-    char endpoint[64];
-    plan_endpoint(c, endpoint, sizeof endpoint);
-    struct tls *tls = cluster_identity(c, "ca", cluster_has_master(c) ? "admin" : "node", reterr);
-    if (tls == NULL)
+    struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
     struct json_doc *d = json_doc_new();
     struct json *map;
     int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
@@ -354,10 +317,9 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     if (status == 200)
         rv = follow(c, a, json_get(map, "data"), reterr);
     else if (rv == 0) /* 403: nodes get permission to read it only when a rotation starts */
-        remove_mark(c);
+        state_remove(c, MARK_FILE);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -442,7 +404,7 @@ static int follow_store(const struct cluster *c, struct err *reterr)
     struct json *data;
     int rv = rotation_witness_get(c, c->host, &message, reterr);
     if (rv == 0 && message.size == 0)
-        remove_mark(c);
+        state_remove(c, MARK_FILE);
     else if (rv == 0 &&
              json_parse(d, buf_slice(&message), &data, NULL) == 0) /* otherwise the value is this host's own report */
         rv = follow(c, NULL, data, reterr);

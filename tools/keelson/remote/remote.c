@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "common/carried.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/unfinished.h"
@@ -38,12 +37,11 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
 {
     struct members_state masters;
     struct json *nodes = NULL;
-    struct tls *tls = NULL;
     int rv = members_fetch(c, &masters, reterr);
     if (rv != 0)
         return rv;
-    struct api *a = cluster_admin(c, &tls, reterr);
-    rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &nodes, reterr), reterr);
+    struct api *a = cluster_admin(c, reterr);
+    rv = a == NULL ? ERR_TLS : api_get(a, "/api/v1/nodes", d, &nodes, reterr);
     if (rv != 0 && masters_suffice) {
         (void)fprintf(stderr,
                       "keelson: cannot list the nodes, so only masters are healed; run this again afterwards\n");
@@ -52,7 +50,6 @@ int remote_hosts(const struct cluster *c, bool masters_suffice, struct json_doc 
     if (rv == 0)
         rv = inventory_of_hosts(c, &masters, json_get(nodes, "items"), d, ret, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 

@@ -6,7 +6,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
@@ -79,9 +78,7 @@ static int withdraw_load_balancers(struct api *a, const struct cluster *c, struc
 {
     struct json *list = NULL, *patch = json_new_object(d), *response;
     json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), NODE_ANNOTATION, "");
-    int rv = api_result(
-        api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", NULL, d, &list, reterr),
-        reterr);
+    int rv = api_get(a, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", d, &list, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host))
             continue;
@@ -118,7 +115,7 @@ static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct
 {
     struct json_doc *d = json_doc_new();
     struct json *list, *response;
-    int rv = api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &list, reterr), reterr);
+    int rv = api_get(a, "/api/v1/nodes", d, &list, reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         const struct slice name = json_string_at(i.value, "metadata.name");
         const struct json *patch = addresses_patch(i.value, hides, d);
@@ -133,18 +130,15 @@ static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct
 
 static int reveal_nodes(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     const int rv = a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 static int detach(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct json_doc *d = json_doc_new();
     int rv = a == NULL ? ERR_TLS : withdraw_load_balancers(a, c, d, reterr);
     if (rv == 0)
@@ -155,7 +149,6 @@ static int detach(const struct cluster *c, struct err *reterr)
         rv = member_start(c, plan_find(c, "balance"), reterr);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
