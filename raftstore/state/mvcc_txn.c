@@ -26,9 +26,13 @@ struct write {
 };
 
 struct check {
+    size_t write_count, total, bytes;
+};
+
+struct writes {
     struct write writes[KV_TXN_OPS_TOTAL_MAX];
     struct branch branches[2 * (KV_TXN_OPS_TOTAL_MAX + 1)];
-    size_t write_count, branch_count, total, bytes;
+    size_t write_count, branch_count;
 };
 
 static bool branches_exclusive(const struct branch *a, const struct branch *b)
@@ -61,14 +65,9 @@ static int check_compare(const struct kv_compare *c, struct check *k, struct err
     return 0;
 }
 
-static int check_txn(const struct kv_txn *txn, size_t ops_max, const struct branch *parent, struct check *k, struct err *reterr);
+static int check_txn(const struct kv_txn *txn, size_t ops_max, struct check *k, struct err *reterr);
 
-static void note_write(struct check *k, struct kv_span span, bool is_put, const struct branch *branch)
-{
-    k->writes[k->write_count++] = (struct write){span, branch, is_put};
-}
-
-static int check_op(const struct kv_op *op, size_t ops_max, const struct branch *branch, struct check *k, struct err *reterr)
+static int check_op(const struct kv_op *op, size_t ops_max, struct check *k, struct err *reterr)
 {
     switch (op->kind) {
     case KV_OP_RANGE:
@@ -76,30 +75,26 @@ static int check_op(const struct kv_op *op, size_t ops_max, const struct branch 
         return range_check(&op->range, reterr);
     case KV_OP_PUT:
         k->bytes += op->put.key.size + op->put.value.size;
-        note_write(k, (struct kv_span){.key = op->put.key}, true, branch);
+        k->write_count++;
         return check_put(&op->put, reterr);
     case KV_OP_DELETE:
         k->bytes += op->delete.span.key.size + op->delete.span.end.size;
-        note_write(k, op->delete.span, false, branch);
+        k->write_count++;
         return op->delete.span.key.size != 0 ? 0 : store_err(reterr, STORE_EMPTY_KEY, "delete");
-    case KV_OP_TXN: return check_txn(&op->txn, ops_max, branch, k, reterr);
+    case KV_OP_TXN: return check_txn(&op->txn, ops_max, k, reterr);
     }
     return err_set(reterr, ERR_INVALID, "unknown operation %d", (int)op->kind);
 }
 
-static int check_branch(const struct kv_txn *txn, bool success, size_t ops_max, const struct branch *parent, struct check *k,
-                        struct err *reterr)
+static int check_branch(const struct kv_op *ops, size_t n, size_t ops_max, struct check *k, struct err *reterr)
 {
-    struct branch *branch = &k->branches[k->branch_count++];
-    *branch = (struct branch){parent, txn, success};
-    const struct kv_op *ops = success ? txn->success : txn->failure;
     int status = 0;
-    for (size_t i = 0; status == 0 && i < (success ? txn->success_count : txn->failure_count); i++)
-        status = check_op(&ops[i], ops_max, branch, k, reterr);
+    for (size_t i = 0; status == 0 && i < n; i++)
+        status = check_op(&ops[i], ops_max, k, reterr);
     return status;
 }
 
-static int check_txn(const struct kv_txn *txn, size_t ops_max, const struct branch *parent, struct check *k, struct err *reterr)
+static int check_txn(const struct kv_txn *txn, size_t ops_max, struct check *k, struct err *reterr)
 {
     size_t longest = MAX(txn->compare_count, MAX(txn->success_count, txn->failure_count));
     if (longest > ops_max)
@@ -111,10 +106,28 @@ static int check_txn(const struct kv_txn *txn, size_t ops_max, const struct bran
     for (size_t i = 0; status == 0 && i < txn->compare_count; i++)
         status = check_compare(&txn->compares[i], k, reterr);
     if (status == 0)
-        status = check_branch(txn, true, ops_max - longest, parent, k, reterr);
+        status = check_branch(txn->success, txn->success_count, ops_max - longest, k, reterr);
     if (status == 0)
-        status = check_branch(txn, false, ops_max - longest, parent, k, reterr);
+        status = check_branch(txn->failure, txn->failure_count, ops_max - longest, k, reterr);
     return status;
+}
+
+static void collect_writes(const struct kv_txn *txn, bool success, const struct branch *parent, struct writes *k)
+{
+    struct branch *branch = &k->branches[k->branch_count++];
+    *branch = (struct branch){parent, txn, success};
+    const struct kv_op *ops = success ? txn->success : txn->failure;
+
+    for (size_t i = 0; i < (success ? txn->success_count : txn->failure_count); i++) {
+        if (ops[i].kind == KV_OP_PUT) {
+            k->writes[k->write_count++] = (struct write){{.key = ops[i].put.key}, branch, true};
+        } else if (ops[i].kind == KV_OP_DELETE) {
+            k->writes[k->write_count++] = (struct write){ops[i].delete.span, branch, false};
+        } else if (ops[i].kind == KV_OP_TXN) {
+            collect_writes(&ops[i].txn, true, branch, k);
+            collect_writes(&ops[i].txn, false, branch, k);
+        }
+    }
 }
 
 static int compare_writes(const void *left, const void *right)
@@ -131,12 +144,16 @@ static int refuse_twice(const struct write *put, struct err *reterr)
     return store_err(reterr, STORE_DUPLICATE_KEY, "%.*s", KEY_ARGS(put->span.key));
 }
 
-/* A key that is put is changed by nothing else that could run with it. */
-static int check_conflicts(struct check *k, struct err *reterr)
+/* A key that is put is changed by nothing else that could run with it. The stack clash protection touches each page of this
+ * frame of 100 KB, so it is kept out of the caller's. */
+__attribute__((noinline)) static int check_conflicts(const struct kv_txn *txn, struct err *reterr)
 {
+    struct writes all __attribute__((uninitialized)), *k = &all;
     size_t puts = 0;
-    if (k->write_count < 2)
-        return 0;
+    k->write_count = k->branch_count = 0;
+    collect_writes(txn, true, NULL, k);
+    collect_writes(txn, false, NULL, k);
+
     qsort(k->writes, k->write_count, sizeof k->writes[0], compare_writes);
     while (puts < k->write_count && k->writes[puts].is_put)
         puts++;
@@ -154,14 +171,12 @@ static int check_conflicts(struct check *k, struct err *reterr)
 
 int mvcc_check(const struct kv_txn *txn, struct err *reterr)
 {
-    /* 100 KB, of which little is touched: the heap would be tidied for each write, and zeroing it costs 5 % of a POST. */
-    struct check all __attribute__((uninitialized)), *k = &all;
-    k->write_count = k->branch_count = k->total = k->bytes = 0;
-    int status = check_txn(txn, KV_TXN_OPS_MAX, NULL, k, reterr);
-    if (status == 0)
-        status = check_conflicts(k, reterr);
-    if (status == 0 && k->bytes > KV_REQUEST_BYTES_MAX)
-        status = store_err(reterr, STORE_REQUEST_TOO_LARGE, "%zu bytes of keys and values, but at most %u are allowed", k->bytes,
+    struct check k = {0};
+    int status = check_txn(txn, KV_TXN_OPS_MAX, &k, reterr);
+    if (status == 0 && k.write_count > 1)
+        status = check_conflicts(txn, reterr);
+    if (status == 0 && k.bytes > KV_REQUEST_BYTES_MAX)
+        status = store_err(reterr, STORE_REQUEST_TOO_LARGE, "%zu bytes of keys and values, but at most %u are allowed", k.bytes,
                            KV_REQUEST_BYTES_MAX);
     return status;
 }
