@@ -36,6 +36,11 @@ void etcd_range_measure(struct caller *caller, uint64_t id, const struct kv_head
 static void put_kvs(struct etcd_call *c, const struct kv *kvs, size_t n)
 {
     struct buf *out = grpc_out(&c->grpc);
+    size_t bytes = 0;
+    for (size_t i = 0; i < n; i++)
+        bytes += etcd_kv_size(&kvs[i]);
+    buf_reserve(out, bytes + 2 * END_BYTES); /* growing would copy them again */
+
     for (size_t i = 0; i < n; i++)
         etcd_put_kv(out, 2, &kvs[i]);
 }

@@ -120,13 +120,19 @@ static void page_go_on(struct read *r, const struct kv_range_result *page, size_
 }
 
 /* The same pages twice: first for their size, then to be sent. */
-static void measure_page(struct read *r, const struct kv_range_result *page)
+static void measure_page(struct read *r, struct kv_range page)
 {
-    measure(r, page->kvs, page->kv_count);
-    page_go_on(r, page, page->kv_count);
-    r->measuring = page->more && r->left > 0;
+    struct server *s = r->server;
+    struct kv_range_result sizes;
+    page.limit = MIN(r->left, (int64_t)READ_PAGE_KEYS);
+    mvcc_sizes_held(server_store(s), &r->hold, &page, &s->arena, &sizes);
+    measure(r, sizes.kvs, sizes.kv_count);
+
+    page_go_on(r, &sizes, sizes.kv_count);
+    r->measuring = sizes.more && r->left > 0;
     if (!r->measuring)
         page_begin(r);
+    arena_clear(&s->arena);
 }
 
 /* The next page of a held read: a part goes out; true when it was the last. */
@@ -136,21 +142,21 @@ static bool send_page(struct read *r)
     struct kv_range page = r->range;
     struct kv_range_result result;
     page.span.key = buf_slice(&r->next_key);
+    if (r->measuring) {
+        measure_page(r, page);
+        return false;
+    }
     page.limit = MIN(r->left, r->page_keys);
     int status = mvcc_range_held(server_store(s), &r->hold, &page, &s->arena, &result, NULL);
     ASSERT(status == 0); /* checked when it began */
-    if (r->measuring) {
-        measure_page(r, &result);
-        arena_clear(&s->arena);
-        return false;
-    }
     size_t n = part_count(result.kvs, result.kv_count);
     bool last = n == result.kv_count && (!result.more || r->left == (int64_t)n);
     if (last) {
         result.count = r->count;
         read_finish(r, &result);
     } else {
-        r->page_keys = MIN((int64_t)n * 2, (int64_t)READ_PAGE_KEYS); /* keys that no part has room for are looked up in vain */
+        /* Values that no part has room for are decompressed in vain. */
+        r->page_keys = (int64_t)MIN(n < result.kv_count ? n + 1 : n * 2, (size_t)READ_PAGE_KEYS);
         send_part(r, result.kvs, n);
         page_go_on(r, &result, n);
     }

@@ -68,6 +68,9 @@ bool mvcc_hold(struct mvcc *m, int64_t revision, struct mvcc_hold *hold); /* `re
 void mvcc_unhold(struct mvcc *m, struct mvcc_hold *hold);
 int mvcc_range_held(struct mvcc *m, const struct mvcc_hold *hold, const struct kv_range *range, struct arena *arena,
                     struct kv_range_result *ret, struct err *reterr);
+/* The same for a valid range, but values have only their size, so none is decompressed. */
+void mvcc_sizes_held(struct mvcc *m, const struct mvcc_hold *hold, const struct kv_range *range, struct arena *arena,
+                     struct kv_range_result *ret);
 
 /* Events of [from, to] within `span`, oldest first, at whole revisions, at most about `bytes_max` and after a bounded number
  * of steps; *ret_next is where to go on. For watches that catch up. ERR_COMPACTED when `from` is older than the oldest

@@ -212,3 +212,11 @@ int mvcc_range_held(struct mvcc *m, const struct mvcc_hold *hold, const struct k
     read_values(range, ret, arena);
     return 0;
 }
+
+void mvcc_sizes_held(struct mvcc *m, const struct mvcc_hold *hold, const struct kv_range *range, struct arena *arena,
+                     struct kv_range_result *ret)
+{
+    read_root(m, range, hold->revision, false, arena, ret);
+    for (size_t i = 0; i < ret->kv_count; i++)
+        ret->kvs[i].value = (struct slice){NULL, range->keys_only ? 0 : range_version(&ret->kvs[i])->value_size};
+}

@@ -374,6 +374,10 @@ static void do_hold(struct run *run, struct replica *r)
     int status = mvcc_range_held(m, &r->hold, &range, &run->arena, &got, NULL);
     got.count = wanted.count; /* is not counted */
     CHECK(run, error == STORE_ERRORS && status == 0 && same_range(&got, &wanted));
+    mvcc_sizes_held(m, &r->hold, &range, &run->arena, &got);
+    CHECK(run, got.kv_count == wanted.kv_count && got.more == wanted.more);
+    for (size_t i = 0; i < got.kv_count; i++)
+        CHECK(run, slice_equal(got.kvs[i].key, wanted.kvs[i].key) && got.kvs[i].value.size == wanted.kvs[i].value.size);
     if (one_in(&run->generator, 4))
         drop_hold(r);
 }
