@@ -228,10 +228,9 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     json_doc_free(d);
 }
 
-static struct json *new_event(struct json_doc *d, const struct object *pod, const struct event_facts *facts,
+static struct json *new_event(struct json_doc *d, const struct json *tree, const struct event_facts *facts,
                               const char *decision)
 {
-    const struct json *tree = object_tree(pod, d);
     struct event_facts own = *facts;
     own.component = json_string_at(tree, "spec.schedulerName").data;
     struct json *event = event_new(d, tree, &own);
@@ -256,7 +255,7 @@ static void send_event(struct reporter *r, const struct object *pod, const struc
 {
     struct json_doc *d = json_doc_new();
     struct buf text = {0};
-    json_print(new_event(d, pod, facts, decision), &text);
+    json_print(new_event(d, object_tree(pod, d), facts, decision), &text);
     char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     kube_create(r->client, begin(r), path, buf_slice(&text));
     mem_free(path);
@@ -271,13 +270,13 @@ void report_event(struct reporter *r, const struct object *pod, const char *type
     send_event(r, pod, &facts, decision);
 }
 
-void report_scheduled(struct reporter *r, const struct object *pod, const char *message, const char *decision)
+void report_scheduled(struct reporter *r, const struct pod_info *pod, const char *message, const char *decision)
 {
     const struct event_facts facts = facts_now(r, "Normal", "Scheduled", message);
     struct json_doc *d = json_doc_new();
     struct buf text = {0};
     struct report *report = begin_report(r);
-    json_print(new_event(d, pod, &facts, decision), &text);
+    json_print(new_event(d, pod->tree, &facts, decision), &text);
     report->event = mem_slice_dup(buf_slice(&text)); /* an exact copy, because thousands may wait */
     buf_release(&text);
     report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
@@ -327,7 +326,7 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
     facts.wall_us = told->first_us;
     facts.salt = told->salt;
     struct json_doc *d = json_doc_new();
-    struct json *event = new_event(d, pod, &facts, decision), *patch = json_new_object(d);
+    struct json *event = new_event(d, object_tree(pod, d), &facts, decision), *patch = json_new_object(d);
     json_set_str(d, event, "lastTimestamp", now);
     json_set_int(d, event, "count", told->times);
     json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), SCHEDULER_DECISION, decision);

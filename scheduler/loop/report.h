@@ -12,6 +12,7 @@
 #include "scheduler/loop/backlog.h"
 
 struct placed_pod;
+struct pod_info;
 struct workqueue_stats;
 
 /* If a pod stays pending with the same message, its event is updated when the decision changes, or before the event
@@ -50,7 +51,7 @@ void reporter_cancel(struct reporter *r); /* `idle` follows if anything was open
 void report_event(struct reporter *r, const struct object *pod, const char *type, const char *reason,
                   const char *message, const char *decision);
 /* Reports that the pod is scheduled. The event has low priority and may be some seconds late. */
-void report_scheduled(struct reporter *r, const struct object *pod, const char *message, const char *decision);
+void report_scheduled(struct reporter *r, const struct pod_info *pod, const char *message, const char *decision);
 /* Reports that the pod is pending, with a new message. */
 void report_waiting(struct reporter *r, const struct object *pod, const char *message, const char *decision,
                     struct told *told);

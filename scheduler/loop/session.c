@@ -229,7 +229,7 @@ static void tell_bound(struct scheduler_session *s, const struct binding *b)
     backlog_remove(&s->backlog, slice_str(b->pod->key));
     why_there(b->info->choice, &why);
     if (!s->close.begun)
-        report_scheduled(&s->reporter, b->pod, message, why.data);
+        report_scheduled(&s->reporter, b->info, message, why.data);
     mem_free(message);
     buf_release(&why);
 }
