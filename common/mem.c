@@ -160,59 +160,44 @@ void arena_clear(struct arena *arena)
     *arena = (struct arena){0};
 }
 
-#define HUGE_PAGE_BYTES ((uintptr_t)2 * 1024 * 1024)
+#define TOUCH_BYTES ((uintptr_t)2 * 1024 * 1024)
 #define LARGE_BYTES (4 * 1024 * 1024)  /* has a mapping of its own */
 #define STEP_BYTES (16 * 1024 * 1024)  /* the heap grows by so much after mem_grow_end */
-#define GROW_BYTES (64 * 1024 * 1024)  /* and before: only untouched memory gets huge pages at once */
+#define GROW_BYTES (64 * 1024 * 1024)  /* and before */
 
-/* Of libc's heap, which only the main thread uses. */
-static struct {
-    uintptr_t advised; /* the end of the part with huge pages; 0: the heap is small */
-    uintptr_t told;    /* the end of what mem_grow has returned; 0: not growing */
-} heap;
+/* Of libc's heap, which only the main thread uses: the end of what mem_grow has returned; 0: not growing. */
+static uintptr_t heap_told;
 
-static uintptr_t huge_page_floor(uintptr_t address) { return address & ~(HUGE_PAGE_BYTES - 1); }
-
-static void advise_up_to(uintptr_t end)
-{
-    if (heap.advised == 0) {
-        (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES); /* the allocator stops to adjust these once one of them is set */
-        (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
-        heap.advised = end;
-    }
-    const uintptr_t from = heap.advised & ~((uintptr_t)getpagesize() - 1);
-    if (end > heap.advised)
-        (void)madvise((void *)from, end - from, MADV_HUGEPAGE); /* without it the pages are small */
-    heap.advised = end; /* also if the heap has shrunk */
-}
-
+/* The heap gets no huge pages. When a process with a gigabyte of them ends, a virtual machine returns them to its host at once,
+ * which stalls every sync on that machine for hundreds of milliseconds. */
 struct slice mem_grow(void)
 {
-    const uintptr_t end = (uintptr_t)sbrk(0);
-    advise_up_to(end);
-    if (heap.told == 0) {
+    const uintptr_t end = (uintptr_t)sbrk(0) & ~(TOUCH_BYTES - 1);
+    if (heap_told == 0) {
+        (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES); /* the allocator stops to adjust these once one of them is set */
+        (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
         (void)mallopt(M_TOP_PAD, GROW_BYTES);
-        heap.told = huge_page_floor(end + HUGE_PAGE_BYTES - 1);
+        heap_told = end + TOUCH_BYTES;
     }
-    if (huge_page_floor(end) <= heap.told)
+    if (end <= heap_told)
         return (struct slice){0};
-    const struct slice fresh = slice_of((const void *)heap.told, huge_page_floor(end) - heap.told);
-    heap.told += fresh.size;
+    const struct slice fresh = slice_of((const void *)heap_told, end - heap_told);
+    heap_told = end;
     return fresh;
 }
 
 void mem_grow_end(void)
 {
-    if (heap.told != 0)
+    if (heap_told != 0)
         (void)mallopt(M_TOP_PAD, STEP_BYTES);
-    heap.told = 0;
+    heap_told = 0;
 }
 
 /* In steps, between which the heap can grow and be given back. */
 void mem_touch(struct slice fresh)
 {
-    for (size_t at = 0; at < fresh.size; at += HUGE_PAGE_BYTES)
-        if (madvise((void *)(uintptr_t)(fresh.data + at), MIN(fresh.size - at, (size_t)HUGE_PAGE_BYTES), MADV_POPULATE_WRITE) != 0)
+    for (size_t at = 0; at < fresh.size; at += TOUCH_BYTES)
+        if (madvise((void *)(uintptr_t)(fresh.data + at), MIN(fresh.size - at, (size_t)TOUCH_BYTES), MADV_POPULATE_WRITE) != 0)
             return; /* an older kernel: whoever uses it touches it */
 }
 

@@ -13,9 +13,9 @@ char *mem_strdup(const char *text);            /* NULL stays NULL */
 char *mem_slice_dup(struct slice s);           /* a terminated copy */
 char *mem_printf(const char *format, ...) PRINTF_ARGS(1, 2); /* terminated; free with mem_free */
 void mem_free(void *memory);                   /* NULL is fine */
-/* For the main thread, while it builds something large out of small pieces: until mem_grow_end, the heap grows by larger steps and
- * in huge pages. Returns the memory that is new since the last call. Most of the time goes into its first touch, which mem_touch
- * can do ahead on another thread. */
+/* For the main thread, while it builds something large out of small pieces: until mem_grow_end, the heap grows by larger steps.
+ * Returns the memory that is new since the last call. Most of the time goes into its first touch, which mem_touch can do ahead on
+ * another thread. */
 struct slice mem_grow(void);
 void mem_grow_end(void);
 void mem_touch(struct slice fresh);
