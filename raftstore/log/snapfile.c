@@ -105,12 +105,13 @@ void snapfile_maker_end(struct snapfile_maker *m)
     m->machine.ops->unpin(m->machine.impl, m->pin);
     buf_release(&m->piece);
     buf_release(&m->packed);
-    buf_release(&m->blocks);
 }
 
 struct snapfile_writer {
     struct env *env;
     struct snapfile_maker maker;
+    struct buf out;      /* from `offset` of the file on; `written` bytes of it are written */
+    size_t written;
     uint64_t offset;
     bool started, canceled;
     char name[SNAPFILE_NAME_MAX];
@@ -123,6 +124,7 @@ struct snapfile_writer {
 static void writer_finish(struct snapfile_writer *w, int status, const struct err *why)
 {
     snapfile_maker_end(&w->maker);
+    buf_release(&w->out);
     w->done(w->arg, status, &w->maker.info, why);
     mem_free(w);
 }
@@ -174,6 +176,7 @@ static void blocks_written(struct disk_job *job, int status, const struct err *w
     if (writer_stops(w, status, why))
         return;
     w->offset += job->bytes.size;
+    w->written = job->bytes.size;
     w->unsynced = job->sync ? 0 : w->unsynced + job->bytes.size;
     if (!w->maker.last) {
         write_next(w);
@@ -241,24 +244,18 @@ int snapfile_make(struct snapfile_maker *m, struct buf *out, struct err *reterr)
     return 0;
 }
 
-int snapfile_make_blocks(struct snapfile_maker *m, size_t bytes_min, struct slice *ret, struct err *reterr)
-{
-    int rv = 0;
-    buf_consume(&m->blocks, m->returned);
-    while (rv == 0 && !m->last && m->blocks.size < MAX(bytes_min, (size_t)BLOCK_BYTES))
-        rv = snapfile_make(m, &m->blocks, reterr);
-
-    m->returned = m->blocks.size - (m->last ? 0 : m->blocks.size % BLOCK_BYTES);
-    *ret = slice_of(m->blocks.data, m->returned);
-    return rv;
-}
-
-/* On the bulk thread: the next pieces, read from the pin and compressed. */
+/* On the bulk thread: the next pieces, read from the pin and compressed; what is less than a block waits for more. */
 static int make_blocks(struct disk_job *job)
 {
     struct snapfile_writer *w = container_of(job, struct snapfile_writer, job);
-    const size_t enough = (size_t)MIN(w->offset, (uint64_t)WRITE_BYTES); /* small files in steps, too */
-    const int rv = snapfile_make_blocks(&w->maker, enough, &job->bytes, &job->err);
+    size_t enough = (size_t)MAX(MIN(w->offset, (uint64_t)WRITE_BYTES), (uint64_t)BLOCK_BYTES); /* small files in steps, too */
+    int rv = 0;
+    buf_consume(&w->out, w->written);
+    w->written = 0;
+    while (rv == 0 && !w->maker.last && w->out.size < enough)
+        rv = snapfile_make(&w->maker, &w->out, &job->err);
+    size_t whole = w->out.size - w->out.size % BLOCK_BYTES;
+    job->bytes = slice_of(w->out.data, w->maker.last ? w->out.size : whole);
     job->sync = w->maker.last || w->unsynced >= SNAPFILE_SYNC_BYTES;
     return rv;
 }

@@ -41,8 +41,6 @@ struct snapfile_maker {
     struct snapfile_info info; /* hash of the state as of the beginning; state_bytes grows */
     void *pin;
     struct buf piece, packed;
-    struct buf blocks; /* of snapfile_make_blocks, which has returned the first `returned` bytes */
-    size_t returned;
     uint64_t pieces;
     uint32_t crc; /* over the headers of the pieces */
     bool begun, last;
@@ -51,9 +49,6 @@ void snapfile_maker_begin(struct snapfile_maker *m, struct env *env, struct mach
 /* Appends what comes next, about a mebibyte; sets m->last with the footer. On any thread, one call at a time; the errors of
  * the machine's read. */
 int snapfile_make(struct snapfile_maker *m, struct buf *out, struct err *reterr);
-/* The same in whole blocks of the disk, except at the end, so that they can be written past the page cache. Makes at least
- * `bytes_min`. *ret is valid until the next call. */
-int snapfile_make_blocks(struct snapfile_maker *m, size_t bytes_min, struct slice *ret, struct err *reterr);
 void snapfile_maker_end(struct snapfile_maker *m); /* unpins */
 
 /* Writes the machine's state as of now to SNAPFILE_PART and renames it. One at a time. `done` is never called inside the

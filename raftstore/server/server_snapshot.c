@@ -21,8 +21,7 @@ struct snapshot_stream {
         struct snapfile_maker maker;
         struct etcdfile_maker etcd; /* for_etcd */
     };
-    struct buf etcd_part;
-    struct slice part; /* in `maker` or `etcd_part` */
+    struct buf part;
     struct disk_job job;
     bool working;            /* `job` is the disk's */
     uint64_t id, next, asked_ms, made;
@@ -43,7 +42,7 @@ static void stream_free(struct snapshot_stream *t)
         etcdfile_end(&t->etcd);
     else
         snapfile_maker_end(&t->maker);
-    buf_release(&t->etcd_part);
+    buf_release(&t->part);
     list_remove(&t->link);
     s->snapshot_count--;
     mem_free(t);
@@ -77,13 +76,12 @@ void snapshot_streams_tick(struct server *s)
 static int make_part(struct disk_job *job)
 {
     struct snapshot_stream *t = container_of(job, struct snapshot_stream, job);
-    if (!t->for_etcd) /* the client may save it on a member's disk, where dirty pages would delay the log's syncs */
-        return snapfile_make_blocks(&t->maker, 0, &t->part, &job->err);
-    buf_reset(&t->etcd_part);
+    buf_reset(&t->part);
+    if (!t->for_etcd)
+        return snapfile_make(&t->maker, &t->part, &job->err);
     const int status = t->next == 0 ? etcdfile_verify(&t->etcd, &job->err) : 0;
     if (status == 0)
-        etcdfile_make(&t->etcd, &t->etcd_part);
-    t->part = buf_slice(&t->etcd_part);
+        etcdfile_make(&t->etcd, &t->part);
     return status;
 }
 
@@ -101,7 +99,7 @@ static void part_made(struct disk_job *job, int status, const struct err *why)
     if (t->caller != NULL && status != 0)
         caller_error(t->caller, t->id, status, why->message);
     else if (t->caller != NULL)
-        t->caller->front->snapshot(t->caller, t->id, &h, t->part, last);
+        t->caller->front->snapshot(t->caller, t->id, &h, buf_slice(&t->part), last);
     if (t->caller == NULL || status != 0 || last) {
         stream_free(t);
         server_finish_close(s);

@@ -1460,7 +1460,6 @@ static void snapshots(void **state)
     fill(k, a);
     for (; !r.last; number++) { /* what is put meanwhile is no part of it */
         assert_int_equal(read_part(k, a, &r, number, 5000), 0);
-        assert_true(r.last || r.bytes % 4096 == 0); /* whole blocks can be saved past the page cache */
         put(k, a, "meanwhile", "written");
     }
     assert_true(number >= BULK_KEYS && r.bytes > BULK_KEYS * BULK_BYTES);
