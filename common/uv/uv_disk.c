@@ -16,6 +16,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/file.h>
 #include <sys/resource.h>
@@ -29,8 +30,8 @@
 #define ZERO_BYTES (64 * 1024)
 
 #define BLOCK_BYTES 4096            /* what O_DIRECT wants sizes, offsets and memory to be multiples of */
-#define BOUNCE_BYTES (256 * 1024)
-#define BULK_BOUNCE_BYTES (1024 * 1024) /* of the bulk thread: the more at a time, the faster */
+#define BOUNCE_BYTES (256 * 1024)   /* written at a time; a sync of the log may wait for one bulk write */
+#define RELEASE_BYTES (4 * 1024 * 1024) /* of a removed file, freed at a time */
 #define BULK_DIRECT_BYTES (64 * 1024)   /* less than that is written through the page cache, where it is read again at once */
 #define READ_AHEAD_FROM (64 * 1024)
 #define READ_AHEAD_BYTES (4 * 1024 * 1024) /* the disk fetches what comes next while this is worked on */
@@ -162,14 +163,13 @@ static bool whole_blocks(const struct disk_job *job)
 /* 1: written, and durable when the log's; 0: this file system cannot; -1 with errno. */
 static int write_direct(struct lane *l, const struct disk_job *job)
 {
-    size_t bounce_bytes = l->bulk ? BULK_BOUNCE_BYTES : BOUNCE_BYTES;
-    if (l->bounce == NULL && posix_memalign((void **)&l->bounce, BLOCK_BYTES, bounce_bytes) != 0)
+    if (l->bounce == NULL && posix_memalign((void **)&l->bounce, BLOCK_BYTES, BOUNCE_BYTES) != 0)
         return 0;
     int fd = file_open(l, job->name, O_DIRECT | (l->bulk ? 0 : O_DSYNC));
     if (fd < 0)
         return errno == EINVAL || errno == EOPNOTSUPP ? 0 : -1;
     for (size_t at = 0; at < job->bytes.size;) {
-        size_t n = MIN(job->bytes.size - at, bounce_bytes);
+        size_t n = MIN(job->bytes.size - at, (size_t)BOUNCE_BYTES);
         memcpy(l->bounce, job->bytes.data + at, n);
         if (write_all(fd, l->bounce, n, job->offset + at) != 0)
             return errno == EINVAL && at == 0 ? 0 : -1;
@@ -206,6 +206,25 @@ static int rename_job(struct lane *l, const struct disk_job *job)
     return settle(l, l->disk->folder_fd);
 }
 
+/* The kernel grants a write lease only for a file's only descriptor. An open during the lease would end the process by SIGIO, while
+ * SIGURG is ignored. */
+static bool has_no_other_user(int fd, const struct stat *st)
+{
+    return st->st_nlink == 0 && fcntl(fd, F_SETSIG, SIGURG) == 0 && fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+           fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
+/* On a disk with discard, every sync waits while blocks are freed: half a second for each gigabyte. So a removed file is freed in
+ * steps, unless a backup still links or reads it. */
+static void close_removed(int fd)
+{
+    struct stat st;
+    off_t size = fstat(fd, &st) == 0 && st.st_size > RELEASE_BYTES && has_no_other_user(fd, &st) ? st.st_size : 0;
+    while (size > RELEASE_BYTES && ftruncate(fd, size - RELEASE_BYTES) == 0)
+        size -= RELEASE_BYTES;
+    close(fd);
+}
+
 static void close_in_bulk_lane(struct uv_disk *d, int fd)
 {
     struct lane *l = &d->lanes[LANE_BULK];
@@ -221,10 +240,14 @@ static void close_in_bulk_lane(struct uv_disk *d, int fd)
 static int remove_job(struct lane *l, const struct disk_job *job)
 {
     file_forget(l, job->name);
-    const int held = l->bulk ? -1 : openat(l->disk->folder_fd, job->name, O_RDONLY | O_CLOEXEC); /* if it fails, the unlink frees them */
+    const int held = openat(l->disk->folder_fd, job->name, O_RDWR | O_CLOEXEC); /* if it fails, the unlink frees them */
     const int rv = unlinkat(l->disk->folder_fd, job->name, 0) != 0 ? -1 : settle(l, l->disk->folder_fd);
     const int error = errno;
-    if (held >= 0)
+    if (held >= 0 && rv != 0) /* its name may return after a crash, so it stays whole */
+        close(held);
+    else if (held >= 0 && l->bulk)
+        close_removed(held);
+    else if (held >= 0)
         close_in_bulk_lane(l->disk, held);
     errno = error;
     return rv;
@@ -286,7 +309,7 @@ static void work(void *arg)
         if (l->removed_count > 0) {
             const int fd = l->removed[--l->removed_count];
             uv_mutex_unlock(&l->mutex);
-            close(fd);
+            close_removed(fd);
             uv_mutex_lock(&l->mutex);
             continue;
         }

@@ -205,6 +205,31 @@ static void the_bulk_lane_frees_what_the_log_removes(void **state)
     assert_int_equal(removed_files_open(f), 0);
 }
 
+/* A removed file is truncated in steps, unless it has another name or a reader. */
+static void removal_spares_a_file_in_use(void **state)
+{
+    enum { SIZE = 9 * 1024 * 1024 };
+    struct fixture *f = *state;
+    char path[128], other[128];
+    snprintf(path, sizeof path, "%s/old", f->folder);
+    snprintf(other, sizeof other, "%s/backup", f->folder);
+    for (int use = 0; use < 3; use++) { /* none; a reader; a link */
+        struct job jobs[2] = {0};
+        struct stat st;
+        submit(f, &jobs[0], 'a', (struct disk_job){.kind = DISK_CREATE, .name = "old", .size = SIZE, .bulk = true});
+        run_all(f);
+        const int fd = open(path, O_CLOEXEC | (use == 1 ? O_RDONLY : O_PATH)); /* O_PATH is no reader */
+        assert_true(use != 2 || link(path, other) == 0);
+
+        submit(f, &jobs[1], 'b', (struct disk_job){.kind = DISK_REMOVE, .name = "old", .bulk = true});
+        run_all(f);
+        assert_ok(f->status);
+        assert_ok(fstat(fd, &st));
+        assert_int_equal(st.st_size, use == 0 ? 1024 * 1024 : SIZE);
+        close(fd);
+    }
+}
+
 static void stop_loop(struct timer *t) { uv_env_stop(container_of(t, struct fixture, turn)->uv); }
 
 static void busy_for_30_ms(struct timer *t)
@@ -525,6 +550,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(whole_blocks_and_parts_of_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(bulk_blocks_and_the_rest, setup, teardown),
         cmocka_unit_test_setup_teardown(the_bulk_lane_frees_what_the_log_removes, setup, teardown),
+        cmocka_unit_test_setup_teardown(removal_spares_a_file_in_use, setup, teardown),
         cmocka_unit_test_setup_teardown(long_turns_are_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(prepares_on_its_thread, setup, teardown),
         cmocka_unit_test_setup_teardown(an_error_outlives_its_job, setup, teardown),
