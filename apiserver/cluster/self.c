@@ -13,7 +13,18 @@ static void self_answered(struct http_exchange *x, int status, const struct http
         c->done(c, status, body);
 }
 
-static const struct http_exchange_ops self_ops = {.respond = self_answered};
+static void self_begin(struct http_exchange *x, int status, const struct http_header *headers, size_t n)
+{
+    (void)x, (void)headers, (void)n;
+    ASSERT(status == 200);
+}
+
+static void self_discard(struct http_exchange *x, struct bytes *chunk) { (void)x, (void)chunk; }
+
+static void self_end(struct http_exchange *x, bool clean) { self_answered(x, clean ? 200 : 503, NULL, 0, SLICE(""), NULL); }
+
+static const struct http_exchange_ops self_ops = {
+    .respond = self_answered, .begin = self_begin, .write = self_discard, .end = self_end};
 
 void self_init(struct self_call *c, struct apiserver *a, void (*done)(struct self_call *, int, struct slice))
 {

@@ -8,7 +8,8 @@
 
 struct apiserver;
 
-/* Embedded by the caller, and holds one request at a time. `done` runs exactly once, unless the API server closes first. */
+/* Embedded by the caller, and holds one request at a time. `done` runs exactly once, unless the API server closes first.
+ * It gets no body for a list that is sent in pieces. */
 struct self_call {
     struct http_exchange exchange;
     struct apiserver *api;

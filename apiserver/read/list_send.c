@@ -358,7 +358,7 @@ static void release_measured_page(struct api_request *r)
 static struct piece *next_piece(struct api_request *r)
 {
     struct list_stream *l = r->list;
-    if (!l->begun && is_long(l)) {
+    if (!l->begun && !l->is_whole && is_long(l)) {
         if (r->accept.protobuf && l->measured < l->count)
             return piece_to_measure(r);
         if (r->accept.protobuf && (l->more || l->rereads))

@@ -30,6 +30,7 @@ struct list_stream {
     struct buf position;         /* the first key of the next page; empty: `start` */
 
     /* the response */
+    bool is_whole; /* it is one piece, however long */
     bool begun;
     size_t written;         /* objects */
     size_t measured;        /* so many of `objects` are counted in `item_bytes` */
@@ -37,6 +38,9 @@ struct list_stream {
     bool rereads;           /* measured pages of the history were released */
     struct proto_memo memo; /* a job may use it, because a list makes one piece at a time */
 };
+
+/* read.c: an empty list, which becomes the request's and is freed with it. */
+struct list_stream *list_new(struct api_request *r);
 
 void list_pump(struct api_request *r);       /* list_send.c: continues the response */
 void list_exact_more(struct api_request *r); /* read.c: gets the next page of the history, and then calls list_pump */

@@ -403,13 +403,18 @@ static int list_parameters(struct api_request *r, struct list_stream *l)
     return code;
 }
 
+struct list_stream *list_new(struct api_request *r)
+{
+    r->list = NEW(struct list_stream);
+    r->list->remaining = -1;
+    r->x->drained = list_drained;
+    return r->list;
+}
+
 void read_list(struct api_request *r)
 {
-    struct list_stream *l = NEW(struct list_stream);
-    l->remaining = -1;
+    struct list_stream *l = list_new(r);
     l->view = view_requested(r);
-    r->list = l;
-    r->x->drained = list_drained;
     /* A namespaced list's key range ends with the namespace; one over all ends with the resource. */
     if (list_parameters(r, l) != 0)
         request_fail(r);

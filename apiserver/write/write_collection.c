@@ -2,10 +2,42 @@
  * other. */
 #include "common/base.h"
 
+#include "apiserver/audit/audit.h"
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/cache/earlier_page.h"
+#include "apiserver/read/list_stream.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
+
+/* The audit log gets only a body that is sent whole. */
+static bool is_audited(const struct api_request *r)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < r->write->target_count; i++)
+        bytes += r->write->targets[i]->json_size;
+    return audit_wants_response(r) && bytes <= AUDIT_OBJECT_BYTES_MAX;
+}
+
+/* The objects are compressed, and their JSON may take hundreds of megabytes. So they are sent like any list. */
+static void respond(struct api_request *r)
+{
+    struct write *w = r->write;
+    if (r->x == NULL) /* the client has left */
+        return;
+
+    struct list_stream *l = list_new(r);
+    l->is_whole = is_audited(r);
+    l->objects = w->targets;
+    l->count = w->target_count;
+    l->revision = w->list_revision;
+    l->remaining = w->remaining;
+    buf_append_slice(&l->continue_token, buf_slice(&w->next_page));
+    w->targets = NULL;
+    w->target_count = 0;
+
+    r->is_final = true;
+    list_pump(r);
+}
 
 /* The next object of a deletecollection, one after the other; the answer is the list as it was. */
 void collection_next(struct api_request *r)
@@ -26,26 +58,7 @@ void collection_next(struct api_request *r)
         write_load(r);
         return;
     }
-    r->is_final = true;
-    struct buf out = {0};
-    char version[API_VERSION_MAX];
-    buf_printf(&out, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\",\"metadata\":{\"resourceVersion\":\"%lld\"",
-               KIND_LIST_ARGS(r->route.kind), kinds_api_version(r->route.kind, version), (long long)w->list_revision);
-    if (w->next_page.size > 0)
-        buf_printf(&out, ",\"continue\":\"%s\"", w->next_page.data);
-    if (w->remaining > 0)
-        buf_printf(&out, ",\"remainingItemCount\":%lld", (long long)w->remaining);
-    buf_append_str(&out, "},\"items\":[");
-    for (size_t i = 0; i < w->target_count; i++) {
-        if (i > 0)
-            buf_append_char(&out, ',');
-        struct bytes *json = cached_json(w->targets[i]);
-        buf_append_slice(&out, bytes_slice(json));
-        bytes_unref(json);
-    }
-    buf_append_str(&out, "]}\n");
-    request_answer(r, 200, "application/json", buf_slice(&out));
-    buf_release(&out);
+    respond(r);
 }
 
 static bool is_same_object(const struct cached *a, const struct cached *b)

@@ -460,7 +460,8 @@ static void logs(struct fixture *f, struct memory_disk *disk, struct client *c, 
 static void test_forms_of_requests(void **state UNUSED)
 {
     static const char rules[] =
-        HEAD "rules:\n- {level: RequestResponse, resources: [{resources: [configmaps], resourceNames: [a]}]}\n";
+        HEAD "rules:\n- {level: RequestResponse, resources: [{resources: [configmaps], resourceNames: [a]}]}\n"
+             "- {level: RequestResponse, verbs: [deletecollection]}\n";
     static const char dry_run[] = "k8s\0\x12\x05\x2a\x03"
                                   "All";
     char path[TEXT_FILE_PATH_MAX], agent[2000];
@@ -489,6 +490,13 @@ static void test_forms_of_requests(void **state UNUSED)
         .headers = {{SLICE("X-Real-Ip"), SLICE("192.0.2.1")}, {SLICE("User-Agent"), slice_of(agent, sizeof agent)}},
         .header_count = 2};
     logs(&f, &disk, &proxied, "GET " MAPS "/a", NULL, SLICE(""), "[\"192.0.2.1\",\"::1\"]*x...TRUNCATED\"");
+
+    /* Without the audit log, such a response would be sent in pieces. */
+    char *large = mem_printf("{\"metadata\":{\"name\":\"b\"},\"data\":{\"k\":\"%0*d\"}}", RESPONSE_CHUNK_BYTES, 0);
+    assert_int_equal(ask(&f, "POST " MAPS, large, NULL, NULL), 201);
+    mem_free(large);
+    logs(&f, &disk, &(struct client){0}, "DELETE " MAPS, NULL, SLICE(""),
+         "\"responseObject\":{\"kind\":\"ConfigMapList\"*\"name\":\"b\"");
 
     apiserver_close(f.api, on_closed, &f.closed);
     direct_run_ms(&f.d, 100);

@@ -367,6 +367,23 @@ static void a_new_crd_does_not_wait_for_the_deletion_of_another(void **state)
     client_release(&deletion);
 }
 
+/* The API server's own request gets the deleted objects in pieces. */
+static void a_crd_with_large_objects_is_deleted(void **state)
+{
+    struct fixture *f = *state;
+    char *body = mem_printf("{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'generateName':'t'},"
+                            "'spec':{'text':'%0100000d'}}",
+                            0);
+    define(f, 201, OPEN, "");
+    for (int i = 0; i < 10; i++)
+        expect(f, "POST " TABS, body, 201, "0000000000");
+
+    expect(f, "DELETE " CRDS "/tabs.example.com", "", 200, "");
+    direct_run_ms(&f->d, 1000);
+    expect(f, "GET " CRDS "/tabs.example.com", "", 404, "");
+    mem_free(body);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,6 +406,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_status_write_owns_only_the_status, setup, teardown),
         cmocka_unit_test_setup_teardown(invalid_utf8_is_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(a_new_crd_does_not_wait_for_the_deletion_of_another, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_crd_with_large_objects_is_deleted, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -463,6 +463,42 @@ static void a_deletecollection_keeps_no_trees(void **state)
     buf_release(&data);
 }
 
+static size_t longest_piece;
+
+static void note_piece(struct http_exchange *x, struct bytes *chunk)
+{
+    longest_piece = MAX(longest_piece, chunk->size);
+    on_write(x, chunk);
+}
+
+/* The cache holds the objects compressed, so their JSON may be many times its size. */
+static void a_deletecollection_responds_in_pieces(void **state)
+{
+    static const struct http_exchange_ops ops = {.respond = on_respond, .begin = on_begin, .write = note_piece, .end = on_end};
+    struct fixture *f = *state;
+    struct client c = {.ops = &ops};
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    for (int i = 0; i < 100; i++) {
+        char *body = mem_printf("{\"metadata\":{\"name\":\"m%d\"},\"data\":{\"k\":\"%020000d\"}}", i, i);
+        assert_int_equal(ask(f, "POST " MAPS, body, NULL, NULL), 201);
+        mem_free(body);
+    }
+
+    client_hand(f->api, &c, "DELETE " MAPS "?limit=90", NULL, NULL, SLICE(""));
+    while (!c.ended)
+        assert_true(direct_step(&f->d, UINT64_MAX));
+    assert_true(c.status == 200 && c.clean);
+    assert_in_range(longest_piece, 1, RESPONSE_CHUNK_BYTES);
+    assert_ok(json_parse(d, buf_slice(&c.answer), &list, NULL));
+    assert_int_equal(json_size(json_get(list, "items")), 90);
+    assert_int_equal(json_int_at(list, "metadata.remainingItemCount", 0), 10);
+    assert_true(json_string_at(list, "metadata.continue").size > 0);
+
+    json_doc_free(d);
+    client_release(&c);
+}
+
 static void generate_attempts(void **state)
 {
     struct fixture *f = *state;
@@ -714,6 +750,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(update_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(attempts_keep_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_deletecollection_keeps_no_trees, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_deletecollection_responds_in_pieces, setup, teardown),
         cmocka_unit_test_setup_teardown(generate_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(fresh_wait, setup, teardown),
         cmocka_unit_test_setup_teardown(warnings, setup, teardown),
