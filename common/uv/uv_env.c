@@ -95,22 +95,34 @@ static void arm(struct uv_env *uv)
     uv_timer_start(&uv->timer, fire_due, deadline > now ? deadline - now : 0, 0);
 }
 
+/* The remaining timers fire after the next poll, for which turn_ended arms the handle. With a delay of 0, libuv would
+ * call it again before that poll. */
+static void fire_later(struct uv_env *uv)
+{
+    uv->armed_ms = 0;
+    uv_timer_start(&uv->timer, fire_due, 1, 0);
+}
+
 /* Only what was due when it began, so that a timer that restarts itself with 0 cannot hold the loop. */
 static void fire_due(uv_timer_t *handle)
 {
     struct uv_env *uv = handle->data;
     uint64_t began_ns = monotonic_ns(uv), now = began_ns / 1000000, last = uv->timer_sequence;
+    struct uv_share share = {0};
     for (;;) {
         struct heap_node *first = heap_min(&uv->timers);
         if (first == NULL)
             break;
         struct timer *t = container_of(first, struct timer, node);
-        if (t->deadline_ms > now || t->sequence > last)
+        if (t->deadline_ms > now || t->sequence > last || !uv_share_take(&share, UV_SHARE_NS / 2))
             break;
         heap_remove(&uv->timers, first);
         t->fire(t);
     }
-    arm(uv);
+    if (share.is_over)
+        fire_later(uv);
+    else
+        arm(uv);
     uv->turn.timers_ns += monotonic_ns(uv) - began_ns;
 }
 
@@ -198,6 +210,9 @@ static void turn_report(struct uv_env *uv, uint64_t took_ms, uint64_t cpu_ms)
 static void turn_ended(uv_prepare_t *handle)
 {
     struct uv_env *uv = handle->data;
+    const uint64_t first_read_ms = uv_net_end_iteration(uv->net) / 1000000;
+    if (first_read_ms != 0) /* libuv polls several times in an iteration, and tells only the time of the last poll */
+        uv->turn.began_ms = MIN(uv->turn.began_ms, first_read_ms);
     uint64_t now_ms = monotonic_ns(uv) / 1000000;
     uint64_t took_ms = uv->turn.began_ms == 0 ? 0 : now_ms - MIN(now_ms, uv->turn.began_ms);
     if (took_ms > 0 || ++uv->used.turns == TURNS_UNMEASURED_MAX || uv->used.cpu_ns == 0) { /* 0: what came before the loop is no turn */

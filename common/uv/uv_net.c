@@ -10,6 +10,7 @@
 #include "common/uv/uv_net.h"
 #include "common/uv/uv_share.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -40,12 +41,20 @@
 #define LOCAL_PREFIX "unix:"
 #define NET_REFUSAL_TOLD_MS 60000 /* at most one line in so long */
 
+/* Connections that share a part of each iteration for their input. One that is readable after that part leaves the poll, and
+ * waits in a queue. libuv would otherwise report it again and again, and up to 48 times in one iteration. */
+struct readers {
+    struct uv_share share;
+    struct list waiting; /* struct uv_conn */
+    struct deferred serve;
+};
+
 struct uv_net {
     uv_loop_t *uv;
     struct loop *loop;
     struct log *log;
-    struct uv_share share;     /* of connections that have something to read */
-    struct uv_share greetings; /* of those that shake hands: a crowd of them does not keep the others waiting */
+    struct readers established;
+    struct readers greeting; /* those that shake hands: a crowd of them does not keep the others waiting */
     struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     uint64_t detour_told_ms;  /* the same, that a gateway has failed */
@@ -94,7 +103,7 @@ struct uv_conn {
     int untaken;         /* bytes that a closing one's peer had not taken when it was looked at last */
     unsigned stalls;     /* so many looks ago */
     unsigned silence_ms; /* 0: NET_USER_TIMEOUT_MS */
-    uint64_t served_round; /* of the share */
+    struct list waiting; /* in its readers' queue, or self-linked */
     uv_poll_t *hangup; /* on a duplicate of an accepted, patient connection's socket; started while it is paused */
     struct err why;
 };
@@ -189,6 +198,7 @@ static void close_now(struct uv_conn *u, const struct err *why)
     if (u->closing)
         return;
     u->closing = true;
+    list_remove(&u->waiting);
     hangup_close(u);
     if (u->step != NULL) {
         handshake_step_abandon(u->step);
@@ -325,7 +335,6 @@ static void flush_soon(struct uv_conn *u)
 static void opened(struct uv_conn *u)
 {
     u->open = true;
-    u->served_round = 0; /* of the other share */
     loop_timer_stop(u->net->loop, &u->opening);
     if (u->session != NULL)
         tls_session_peer(u->session, &u->conn->peer);
@@ -412,12 +421,61 @@ static void receive_tls(struct uv_conn *u, struct slice bytes)
     deliver_tls(u, rv, &why, open, &n->plain);
 }
 
+static struct readers *readers_of(const struct uv_conn *u) { return u->open ? &u->net->established : &u->net->greeting; }
+
+/* While there is a queue, it gets half of the share. */
 static void offer_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     (void)suggested;
     struct uv_conn *u = handle->data;
-    const bool now = uv_share_take(u->open ? &u->net->share : &u->net->greetings, u->net->uv, &u->served_round);
-    *ret = uv_buf_init(u->net->read_buffer, now ? sizeof u->net->read_buffer : 0); /* without room uv reads nothing, and asks again */
+    struct readers *r = readers_of(u);
+    const bool now = uv_share_take(&r->share, list_empty(&r->waiting) ? UV_SHARE_NS : UV_SHARE_NS / 2);
+    *ret = uv_buf_init(u->net->read_buffer, now ? sizeof u->net->read_buffer : 0); /* without room uv reads nothing: UV_ENOBUFS */
+}
+
+static void wait_to_read(struct uv_conn *u)
+{
+    (void)uv_read_stop((uv_stream_t *)&u->tcp); /* it always succeeds */
+    list_push_back(&readers_of(u)->waiting, &u->waiting);
+    loop_defer(u->net->loop, &readers_of(u)->serve);
+}
+
+/* Reads without libuv, whose next poll would put the connection in a random place among the others. */
+static void read_waiting(struct uv_conn *u)
+{
+    const uv_buf_t buffer = uv_buf_init(u->net->read_buffer, sizeof u->net->read_buffer);
+    uv_os_fd_t fd;
+    list_remove(&u->waiting);
+    int rv = uv_read_start((uv_stream_t *)&u->tcp, offer_buffer, received);
+    if (rv == 0)
+        rv = uv_fileno((uv_handle_t *)&u->tcp, &fd);
+    if (rv != 0) {
+        fail(u, rv, "read");
+        return;
+    }
+
+    const ssize_t n = read(fd, buffer.base, buffer.len);
+    if (n >= 0)
+        received((uv_stream_t *)&u->tcp, n == 0 ? UV_EOF : n, &buffer);
+    else if (errno != EAGAIN && errno != EINTR)
+        fail(u, uv_translate_sys_error(errno), "read");
+}
+
+static void serve_readers(struct deferred *d)
+{
+    struct readers *r = container_of(d, struct readers, serve);
+    struct uv_share share = {0};
+    struct uv_conn *u;
+    while ((u = LIST_FIRST(&r->waiting, struct uv_conn, waiting)) != NULL && uv_share_take(&share, UV_SHARE_NS / 2))
+        read_waiting(u);
+    if (u != NULL)
+        loop_defer(u->net->loop, d);
+}
+
+static void readers_init(struct readers *r)
+{
+    list_init(&r->waiting);
+    deferred_init(&r->serve, serve_readers);
 }
 
 static void receive(struct uv_conn *u, struct slice bytes)
@@ -456,9 +514,9 @@ static void receive_through_gateway(struct uv_conn *u, struct slice bytes)
 static void received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
 {
     struct uv_conn *u = stream->data;
-    if (n == UV_ENOBUFS) /* there was no room in this turn */
-        return;
-    if (n == UV_EOF)
+    if (n == UV_ENOBUFS)
+        wait_to_read(u);
+    else if (n == UV_EOF)
         ended(u, &(struct err){ERR_EOF, "read: connection closed by the peer"});
     else if (n < 0)
         fail(u, (int)n, "read");
@@ -503,6 +561,7 @@ static struct uv_conn *conn_new(struct uv_net *net, struct tls *tls, enum tls_si
     u->tls = tls;
     if (tls != NULL)
         u->session = tls_session_new(tls, side, server_name);
+    list_init(&u->waiting);
     deferred_init(&u->flush, run_flush);
     timer_init(&u->opening, opening_timed_out);
     u->is_local = is_local;
@@ -737,7 +796,6 @@ void uv_net_start_tls(struct net_conn *c, struct tls *tls, const char *server_na
     struct uv_conn *u = c->impl;
     ASSERT(u->open && u->session == NULL);
     u->open = false;
-    u->served_round = 0; /* of the other share */
     u->tls = tls;
     u->session = tls_session_new(tls, TLS_CLIENT, server_name);
     handshake_start(u);
@@ -954,6 +1012,7 @@ static void net_read_pause_(struct net_conn *c, bool paused)
     u->paused = paused;
     if (!u->open)
         return;
+    list_remove(&u->waiting);
     int rv = paused ? uv_read_stop((uv_stream_t *)&u->tcp) : uv_read_start((uv_stream_t *)&u->tcp, offer_buffer, received);
     if (rv != 0)
         fail(u, rv, "read");
@@ -1072,9 +1131,18 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers
     n->uv = uv;
     n->loop = loop;
     n->log = log;
+    readers_init(&n->established);
+    readers_init(&n->greeting);
     handshakes_init(&n->handshakes, workers, loop, clock);
     *ret = (struct net){&ops, n};
     return n;
+}
+
+uint64_t uv_net_end_iteration(struct uv_net *n)
+{
+    const uint64_t began_ns = n->established.share.began_ns;
+    n->established.share = n->greeting.share = (struct uv_share){0};
+    return began_ns;
 }
 
 void uv_net_free(struct uv_net *n)

@@ -43,6 +43,8 @@ int uv_net_address(const char *text, struct sockaddr_storage *ret, struct err *r
 int uv_net_port(const struct sockaddr_storage *address);
 /* tls_session_client, for an open connection of uv_net_adopt. ERR_NOT_FOUND also for a plain one. */
 int uv_net_client(struct net_conn *c, const struct tls *cas, struct net_peer *ret);
+/* Renews the connections' shares of the loop. Returns when this iteration first read an open one, by uv_hrtime; 0: it did not. */
+uint64_t uv_net_end_iteration(struct uv_net *n);
 void uv_net_free(struct uv_net *n); /* after every connection and listener has closed */
 
 #endif

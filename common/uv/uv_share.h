@@ -1,8 +1,5 @@
-/* Limits the time that input takes in one iteration of a libuv loop. The kernel may report hundreds of ready
- * descriptors, each with a millisecond of work (a TLS handshake, a page of watch events). A callback that is refused
- * returns at once. Its descriptor is reported again at the next poll, after deferred calls and timers. The kernel
- * always reports descriptors in the same order, so one that was served waits until all refused ones have been
- * served. */
+/* Limits the time that one kind of work takes in an iteration of a libuv loop. After a pause of the process, thousands
+ * of connections are readable and thousands of timers are due at once. */
 #ifndef COMMON_UV_UV_SHARE_H
 #define COMMON_UV_UV_SHARE_H
 
@@ -11,8 +8,8 @@
 #include <time.h>
 #include <uv.h>
 
-/* CPU time. On a busy machine, a slice of wall time would end after the first descriptor. */
-#define UV_SHARE_NS (4 * 1000000)
+/* CPU time. On a busy machine, a share of wall time would end after the first item. */
+#define UV_SHARE_NS (4 * UINT64_C(1000000))
 
 /* CPU time of the calling thread. */
 static inline uint64_t uv_share_cpu_ns(void)
@@ -22,40 +19,20 @@ static inline uint64_t uv_share_cpu_ns(void)
     return (uint64_t)t.tv_sec * 1000000000 + (uint64_t)t.tv_nsec;
 }
 
+/* Zero-initialised is unused. Its time begins with the first item. */
 struct uv_share {
-    uint64_t turn_ms;     /* when the current iteration's poll returned */
-    uint64_t round;       /* a round serves each descriptor once */
-    bool refused;         /* a descriptor was refused in this iteration */
-    bool owing;           /* one was refused in the previous iteration */
-    uint64_t wall_end_ns; /* the slice's end in wall time; it starts at the first request */
-    uint64_t end_ns;      /* the same in CPU time */
+    uint64_t began_ns, began_cpu_ns;
+    bool is_over;
 };
 
-/* Call it from a poll callback. `served_round` belongs to the descriptor and starts at 0. */
-static inline bool uv_share_take(struct uv_share *s, const uv_loop_t *loop, uint64_t *served_round)
+/* True if another item may begin, which the first one always may. */
+static inline bool uv_share_take(struct uv_share *s, uint64_t limit_ns)
 {
-    const uint64_t turn_ms = uv_now(loop);
-    if (s->round == 0 || turn_ms != s->turn_ms) {
-        s->owing = s->refused;
-        s->round += !s->owing;
-        s->turn_ms = turn_ms;
-        s->refused = false;
-        s->wall_end_ns = 0;
-    }
-    if (s->owing && *served_round == s->round)
-        return false;
-    const uint64_t wall_ns = uv_hrtime();
-    if (s->wall_end_ns == 0) {
-        s->wall_end_ns = wall_ns + UV_SHARE_NS;
-        s->end_ns = uv_share_cpu_ns() + UV_SHARE_NS;
-    }
-    if (wall_ns >= s->wall_end_ns && uv_share_cpu_ns() >= s->end_ns) { /* only the second test needs a system call */
-        /* One that was served in this round is owed nothing. Otherwise the loop would spin while it waits for itself. */
-        s->refused = s->refused || *served_round != s->round;
-        return false;
-    }
-    *served_round = s->round;
-    return true;
+    if (s->began_ns == 0)
+        *s = (struct uv_share){.began_ns = uv_hrtime(), .began_cpu_ns = uv_share_cpu_ns()};
+    else if (!s->is_over && uv_hrtime() - s->began_ns >= limit_ns) /* only the CPU time needs a system call */
+        s->is_over = uv_share_cpu_ns() - s->began_cpu_ns >= limit_ns;
+    return !s->is_over;
 }
 
 #endif
