@@ -36,6 +36,7 @@
 #define NET_HANDSHAKE_TIMEOUT_MS 10000
 #define NET_CROWD_TIMEOUT_MS 32000 /* the same where thousands may come at once, each with a millisecond of work */
 #define NET_FLUSH_TIMEOUT_MS 1000 /* of a closing connection: the peer may have vanished without a word */
+#define NET_CLOSE_NS 100000 /* what a closed connection costs later in the iteration, with its requests */
 #define NET_KEEPALIVE_S 15
 #define NET_USER_TIMEOUT_MS 15000
 #define LOCAL_PREFIX "unix:"
@@ -55,6 +56,7 @@ struct uv_net {
     struct log *log;
     struct readers established;
     struct readers greeting; /* those that shake hands: a crowd of them does not keep the others waiting */
+    uint64_t closed_count;   /* in this iteration */
     struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     uint64_t detour_told_ms;  /* the same, that a gateway has failed */
@@ -198,6 +200,7 @@ static void close_now(struct uv_conn *u, const struct err *why)
     if (u->closing)
         return;
     u->closing = true;
+    u->net->closed_count++;
     list_remove(&u->waiting);
     hangup_close(u);
     if (u->step != NULL) {
@@ -423,13 +426,18 @@ static void receive_tls(struct uv_conn *u, struct slice bytes)
 
 static struct readers *readers_of(const struct uv_conn *u) { return u->open ? &u->net->established : &u->net->greeting; }
 
+static bool may_read(const struct uv_conn *u, struct uv_share *share, uint64_t limit_ns)
+{
+    return uv_share_take(share, limit_ns - MIN(limit_ns, u->net->closed_count * NET_CLOSE_NS));
+}
+
 /* While there is a queue, it gets half of the share. */
 static void offer_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
 {
     (void)suggested;
     struct uv_conn *u = handle->data;
     struct readers *r = readers_of(u);
-    const bool now = uv_share_take(&r->share, list_empty(&r->waiting) ? UV_SHARE_NS : UV_SHARE_NS / 2);
+    const bool now = may_read(u, &r->share, list_empty(&r->waiting) ? UV_SHARE_NS : UV_SHARE_NS / 2);
     *ret = uv_buf_init(u->net->read_buffer, now ? sizeof u->net->read_buffer : 0); /* without room uv reads nothing: UV_ENOBUFS */
 }
 
@@ -466,7 +474,7 @@ static void serve_readers(struct deferred *d)
     struct readers *r = container_of(d, struct readers, serve);
     struct uv_share share = {0};
     struct uv_conn *u;
-    while ((u = LIST_FIRST(&r->waiting, struct uv_conn, waiting)) != NULL && uv_share_take(&share, UV_SHARE_NS / 2))
+    while ((u = LIST_FIRST(&r->waiting, struct uv_conn, waiting)) != NULL && may_read(u, &share, UV_SHARE_NS / 2))
         read_waiting(u);
     if (u != NULL)
         loop_defer(u->net->loop, d);
@@ -1142,6 +1150,7 @@ uint64_t uv_net_end_iteration(struct uv_net *n)
 {
     const uint64_t began_ns = n->established.share.began_ns;
     n->established.share = n->greeting.share = (struct uv_share){0};
+    n->closed_count = 0;
     return began_ns;
 }
 

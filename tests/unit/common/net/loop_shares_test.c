@@ -18,6 +18,7 @@ struct fixture {
     struct env *env;
     struct deferred count;
     size_t iterations, items, items_before, items_max, closed;
+    bool close_is_work;                        /* instead of a read */
     void (*each_iteration)(struct fixture *f); /* may be NULL */
     struct member {
         struct fixture *f;
@@ -70,7 +71,8 @@ static void on_read(struct net_conn *c, struct slice bytes)
 {
     struct member *m = container_of(c, struct member, conn);
     m->bytes += bytes.size;
-    work(m->f);
+    if (!m->f->close_is_work)
+        work(m->f);
 }
 
 static void on_close(struct net_conn *c, const struct err *why)
@@ -78,6 +80,8 @@ static void on_close(struct net_conn *c, const struct err *why)
     struct member *m = container_of(c, struct member, conn);
     m->end = why->code;
     m->f->closed++;
+    if (m->f->close_is_work)
+        work(m->f);
 }
 
 static void leave(struct member *m)
@@ -113,6 +117,13 @@ static void a_crowd_is_read_in_many_iterations(void **state)
         assert_int_equal(f->crowd[i].bytes, 1);
         assert_int_equal(f->crowd[i].end, ERR_EOF);
     }
+}
+
+/* libuv reports a close after the poll, when the share can no longer measure its work. */
+static void a_crowd_is_closed_in_many_iterations(void **state)
+{
+    ((struct fixture *)*state)->close_is_work = true;
+    a_crowd_is_read_in_many_iterations(state);
 }
 
 /* The last two wait in the queue after the first poll. The paused one continues when all others have ended. */
@@ -166,6 +177,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_crowd_is_read_in_many_iterations, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_crowd_is_closed_in_many_iterations, setup, teardown),
         cmocka_unit_test_setup_teardown(a_waiting_connection_can_pause_and_close, setup, teardown),
         cmocka_unit_test_setup_teardown(overdue_timers_fire_in_order_and_in_many_iterations, setup, teardown),
     };
