@@ -5,11 +5,14 @@
 
 #include "common/mem.h"
 
+static void admit(struct deferred *d);
+
 void handshakes_init(struct handshakes *all, const struct workers *workers, struct loop *loop, struct clock *clock)
 {
     *all = (struct handshakes){.workers = workers, .loop = loop, .clock = clock};
     list_init(&all->begun);
     list_init(&all->fresh);
+    deferred_init(&all->admission, admit);
 }
 
 static void step_free(struct handshake_step *step)
@@ -22,35 +25,53 @@ static void step_free(struct handshake_step *step)
     mem_free(step);
 }
 
-/* NULL: none may be submitted now. Each step in `begun` stems from one in `fresh`, so their priority starves no client. */
-static struct handshake_step *next_step(struct handshakes *all, uint64_t now_ms)
+static bool has_room(const struct handshakes *all)
 {
-    struct handshake_step *oldest = LIST_FIRST(&all->fresh, struct handshake_step, link);
-    const bool is_crowded = oldest != NULL && now_ms - oldest->queued_ms >= HANDSHAKE_CROWDED_MS;
-    const size_t each =
-        is_crowded && now_ms >= all->on_loop_until_ms ? HANDSHAKE_CROWDED_STEPS_PER_THREAD : HANDSHAKE_STEPS_PER_THREAD;
-    if (all->submitted >= each * workers_count(all->workers))
-        return NULL;
-    if (!list_empty(&all->begun))
-        return LIST_FIRST(&all->begun, struct handshake_step, link);
-    /* A waiting step reads nothing, so only this closes the connection of a client that has left. */
-    if (!is_crowded || (oldest->client_left != NULL && oldest->client_left(oldest)))
-        return oldest;
-    return container_of(all->fresh.prev, struct handshake_step, link);
+    return all->submitted < HANDSHAKE_STEPS_PER_THREAD * workers_count(all->workers);
 }
 
-static void submit_waiting(struct handshakes *all)
+static bool has_left(const struct handshake_step *step) { return step->client_left != NULL && step->client_left(step); }
+
+/* False: its client has left, so it does no work. */
+static bool submit(struct handshakes *all, struct handshake_step *step)
 {
     const uint64_t now_ms = clock_monotonic_ms(all->clock);
-    const bool on_loop = now_ms < all->on_loop_until_ms;
-    for (struct handshake_step *step; (step = next_step(all, now_ms)) != NULL;) {
-        list_remove(&step->link);
-        if (step->client_left != NULL && step->client_left(step))
-            step->status = err_set(&step->why, ERR_EOF, "the client left before its handshake began");
-        all->submitted++;
-        step->threaded_ms = on_loop ? UINT64_MAX : now_ms;
-        workers_submit(on_loop ? &(struct workers){0} : all->workers, all->loop, &step->work);
-    }
+    const bool on_loop = now_ms < all->on_loop_until_ms, works = !has_left(step);
+    list_remove(&step->link);
+    if (!works)
+        step->status = err_set(&step->why, ERR_EOF, "the client left before its handshake began");
+
+    all->submitted++;
+    step->threaded_ms = on_loop ? UINT64_MAX : now_ms;
+    workers_submit(on_loop ? &(struct workers){0} : all->workers, all->loop, &step->work);
+    return works;
+}
+
+/* Each step in `begun` stems from one in `fresh`, so their priority starves no client. */
+static void submit_waiting(struct handshakes *all)
+{
+    while (has_room(all) && !list_empty(&all->begun))
+        (void)submit(all, LIST_FIRST(&all->begun, struct handshake_step, link));
+    if (has_room(all) && !list_empty(&all->fresh))
+        loop_defer(all->loop, &all->admission);
+}
+
+static struct handshake_step *next_fresh(struct handshakes *all)
+{
+    struct handshake_step *oldest = LIST_FIRST(&all->fresh, struct handshake_step, link);
+    const bool is_crowded = clock_monotonic_ms(all->clock) - oldest->queued_ms >= HANDSHAKE_CROWDED_MS;
+
+    /* A waiting step reads nothing, so only this closes the connection of a client that has left. */
+    return !is_crowded || has_left(oldest) ? oldest : container_of(all->fresh.prev, struct handshake_step, link);
+}
+
+/* Runs once in an iteration. */
+static void admit(struct deferred *d)
+{
+    struct handshakes *all = container_of(d, struct handshakes, admission);
+    for (size_t begun = 0; begun < HANDSHAKES_PER_ITERATION && has_room(all) && !list_empty(&all->fresh);)
+        begun += submit(all, next_fresh(all));
+    submit_waiting(all);
 }
 
 static void run(struct work *work)

@@ -10,6 +10,10 @@
 #include "common/env/clock.h"
 #include "common/env/workers.h"
 
+/* So many begin in an event-loop iteration. An idle loop iterates so fast that this limits nothing. A busy one keeps
+ * most of its time for the clients that it has. With one, a crowd takes half again as long to connect. */
+#define HANDSHAKES_PER_ITERATION 2
+
 /* With one, a thread would idle until the loop has been scheduled, which takes long on a busy machine. */
 #define HANDSHAKE_STEPS_PER_THREAD 4
 
@@ -19,15 +23,15 @@
 #define HANDSHAKE_ON_LOOP_MS 2000
 
 /* A client that has waited this long shows a crowd, as after the loss of a master. The oldest clients are then about to
- * give up, so the newest go first. More steps are submitted, because a busy loop collects only one batch in an iteration. */
+ * give up, so the newest go first. */
 #define HANDSHAKE_CROWDED_MS 500
-#define HANDSHAKE_CROWDED_STEPS_PER_THREAD 32
 
 struct handshakes {
     const struct workers *workers;
     struct loop *loop;
     struct list begun, fresh; /* waiting steps */
     size_t submitted;
+    struct deferred admission;
     struct clock *clock;
     uint64_t on_loop_until_ms;
 };

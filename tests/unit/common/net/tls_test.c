@@ -228,7 +228,19 @@ struct played {
     struct work *submitted[16];
     size_t count;
     char order[16];
+    struct deferred *deferred; /* NULL: none */
 };
+
+static void note_deferred(void *impl, struct deferred *d) { ((struct played *)impl)->deferred = d; }
+static const struct loop_ops played_loop = {.defer = note_deferred};
+
+static void iterate(struct played *p)
+{
+    struct deferred *d = p->deferred;
+    p->deferred = NULL;
+    if (d != NULL)
+        d->run(d);
+}
 
 static uint64_t given_ns(void *impl) { return *(uint64_t *)impl * 1000000; }
 static const struct clock_ops given_ms = {.monotonic_ns = given_ns};
@@ -253,13 +265,14 @@ static void steps_are_limited_and_begun_ones_go_first(void **state)
     const struct workers workers = {.submit = note_submitted, .impl = &p, .threads = 1};
     struct handshakes all;
     struct handshake_step *steps[8];
-    handshakes_init(&all, &workers, NULL, &(struct clock){&given_ms, &(uint64_t){0}});
+    handshakes_init(&all, &workers, &(struct loop){&played_loop, &p, NULL}, &(struct clock){&given_ms, &(uint64_t){0}});
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         const struct handshake_step like = {.session = tls_session_new(f->server, TLS_SERVER, NULL),
                                             .has_begun = i >= 6,
                                             .done = note_done,
                                             .data = &p};
         steps[i] = handshake_step_start(&all, &like, slice_of(&"abcdefgh"[i], 1));
+        iterate(&p);
     }
     handshake_step_abandon(steps[1]); /* submitted */
     handshake_step_abandon(steps[4]); /* waiting */
@@ -267,6 +280,7 @@ static void steps_are_limited_and_begun_ones_go_first(void **state)
         assert_int_equal(p.count, MIN(i + HANDSHAKE_STEPS_PER_THREAD, (size_t)7));
         p.submitted[i]->run(p.submitted[i]);
         p.submitted[i]->done(p.submitted[i]);
+        iterate(&p);
     }
     assert_string_equal(p.order, "acdghf");
 }
@@ -281,19 +295,46 @@ static void a_crowd_is_served_newest_first(void **state)
     const struct workers workers = {.submit = note_submitted, .impl = &p, .threads = 1};
     struct handshakes all;
     uint64_t now_ms = 0;
-    handshakes_init(&all, &workers, NULL, &(struct clock){&given_ms, &now_ms});
+    handshakes_init(&all, &workers, &(struct loop){&played_loop, &p, NULL}, &(struct clock){&given_ms, &now_ms});
     for (size_t i = 0; i < 8; i++) {
         const struct handshake_step like = {.session = tls_session_new(f->server, TLS_SERVER, NULL),
                                             .client_left = a_has_left,
                                             .done = note_done,
                                             .data = &p};
         now_ms = i == 7 ? HANDSHAKE_CROWDED_MS : 0;
-        (void)handshake_step_start(&all, &like, slice_of(&"1234abcd"[i], 1));
+        (void)handshake_step_start(&all, &like, slice_of(&"abcdefgh"[i], 1));
     }
-    assert_int_equal(p.count, 8);
-    for (size_t i = 0; i < 8; i++)
+    for (size_t i = 0; i < 8; i++) {
+        iterate(&p);
         p.submitted[i]->done(p.submitted[i]);
-    assert_string_equal(p.order, "1234adcb");
+    }
+    assert_string_equal(p.order, "ahgfedcb");
+}
+
+/* A client that has left costs no work, so it does not count. */
+static void two_handshakes_begin_in_an_iteration(void **state)
+{
+    static const size_t submitted[] = {0, 2, 6, 7, 7};
+    struct fixture *f = *state;
+    struct played p = {.count = 0};
+    const struct workers workers = {.submit = note_submitted, .impl = &p, .threads = 8};
+    struct handshakes all;
+    handshakes_init(&all, &workers, &(struct loop){&played_loop, &p, NULL}, &(struct clock){&given_ms, &(uint64_t){0}});
+    for (size_t i = 0; i < 7; i++) {
+        const struct handshake_step like = {.session = tls_session_new(f->server, TLS_SERVER, NULL),
+                                            .client_left = a_has_left,
+                                            .done = note_done,
+                                            .data = &p};
+        (void)handshake_step_start(&all, &like, slice_of(&"12aa345"[i], 1));
+    }
+
+    for (size_t i = 0; i < ARRAY_LEN(submitted); i++) {
+        assert_int_equal(p.count, submitted[i]);
+        iterate(&p);
+    }
+    assert_null(p.deferred);
+    for (size_t i = 0; i < p.count; i++)
+        p.submitted[i]->done(p.submitted[i]);
 }
 
 int main(void)
@@ -306,6 +347,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(intermediates_are_sent_but_no_root, setup, teardown),
         cmocka_unit_test_setup_teardown(steps_are_limited_and_begun_ones_go_first, setup, teardown),
         cmocka_unit_test_setup_teardown(a_crowd_is_served_newest_first, setup, teardown),
+        cmocka_unit_test_setup_teardown(two_handshakes_begin_in_an_iteration, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
