@@ -1,7 +1,7 @@
 # Starts the simulated nodes of tests/bench/nodes for a benchmark, which has $work and `fail`, and ends "${simulators[@]}".
 # shellcheck shell=bash
 . tests/bench/key_exchange.bash
-simulators=()
+simulators=() simulator_port=${SIMULATOR_PORT:-10949}
 # Only installed clusters let the load balancers find the masters.
 allow_balancers() { # directory with the certificates, API server
     local post=(curl -sf -o /dev/null --cacert "$1/ca.crt" --cert "$1/admin.crt" --key "$1/admin.key" -H 'Content-Type: application/json')
@@ -17,7 +17,7 @@ simulate() { # directory with the CA, API servers, whose requests, number of nod
     [ "$3" = kubernetes ] || allow_balancers "$1" "${2%%,*}"
     mkdir -p "$work/certificates"
     for (( ; first < $4; first += each)); do
-        port=$((10949 + ${#simulators[@]}))
+        port=$((simulator_port + ${#simulators[@]}))
         OPENSSL_CONF=$(offering X25519) build/release/bench_nodes --apiservers "$2" --like "$3" --first "$first" --nodes $(($4 - first < each ? $4 - first : each)) --ca "$1/ca.crt" \
             --ca-key "$1/ca.key" --directory "$work/certificates" --listen-http "127.0.0.1:$port" "${@:5}" 2>>"$work/nodes.log" &
         simulators+=("$!")
@@ -33,7 +33,7 @@ await_simulators() { # command…
 }
 node_series() { # name: its value in each process
     local i
-    for i in "${!simulators[@]}"; do curl -s --retry 5 "127.0.0.1:$((10949 + i))/metrics"; done | awk -v name="nodes_$1" '$1 == name {print $2}'
+    for i in "${!simulators[@]}"; do curl -s --retry 5 "127.0.0.1:$((simulator_port + i))/metrics"; done | awk -v name="nodes_$1" '$1 == name {print $2}'
 }
 node_total() { # name; fails unless every process has responded
     node_series "$1_total" | awk -v wanted="${#simulators[@]}" '{sum += $1} END {printf "%.0f\n", sum; exit NR != wanted}'
