@@ -8,7 +8,8 @@ mapfile -t hosts < <(seq "$masters")
 kubernetes=$("$kube/kubeadm" version -o short)
 encryption_key=thirty-two-bytes-for-the-secrets
 token=abcdef.0123456789abcdef
-endpoint=$network.100 # host 1 has it, as if keepalived had put it there
+endpoint=$network.100 endpoint_host=1 # as if keepalived had put it there
+domain=shop.internal
 
 kubectl() { in_lan env GOMAXPROCS=1 "$kubectl_program" --kubeconfig "$work/admin.conf" --request-timeout 60s "$@"; }
 
@@ -87,7 +88,7 @@ for setting in vm/{overcommit_memory=1,panic_on_oom=0} kernel/{panic=10,panic_on
 done
 
 echo 1 >/proc/sys/net/ipv4/ip_forward
-[ $selected != 1 ] || ip address add $endpoint/32 dev eth0
+[ $selected != $endpoint_host ] || ip address add $endpoint/32 dev eth0
 for host in $(seq $((masters + ${further:-0})) | grep -vx "$selected" | xargs); do
     ip route add 10.32.\$((host - 1)).0/24 via $network.\$((host + 1))
 done
@@ -145,31 +146,9 @@ new_kubeadm_host() {
 
 # --- the cluster ---
 
-write_configuration() { # token, key of the certificates
-    put /root/kubeadm.yaml <<END
-apiVersion: kubeadm.k8s.io/v1beta4
-kind: InitConfiguration
-bootstrapTokens: [token: $1]
-certificateKey: "$2"
-localAPIEndpoint: {advertiseAddress: $(address_of 1)}
----
-apiVersion: kubeadm.k8s.io/v1beta4
-kind: ClusterConfiguration
-kubernetesVersion: $kubernetes
-controlPlaneEndpoint: $endpoint:6443
-networking: {podSubnet: 10.32.0.0/16, serviceSubnet: 10.112.0.0/12, dnsDomain: shop.internal}
-etcd: {local: {imageTag: 3.5.16-0}}
-dns: {imageTag: v1.8.4}
-apiServer:
-  certSANs: [api.shop.example]
-  extraArgs:
-    - {name: encryption-provider-config, value: /config/encryption.yaml}
-    - {name: audit-policy-file, value: /config/audit.yaml}
-    - {name: audit-log-path, value: /var/log/kubernetes/audit.log}
-  extraVolumes:
-    - {name: config, hostPath: /etc/kubernetes/api, mountPath: /config, readOnly: true}
-    - {name: audit, hostPath: /var/log/kubernetes, mountPath: /var/log/kubernetes, pathType: DirectoryOrCreate}
----
+# What hosts in namespaces need.
+component_configurations() {
+    cat <<END
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 cgroupDriver: cgroupfs
@@ -182,9 +161,38 @@ conntrack: {maxPerCore: 0, tcpEstablishedTimeout: 0s, tcpCloseWaitTimeout: 0s}
 END
 }
 
+write_configuration() { # token, key of the certificates
+    put /root/kubeadm.yaml <<END
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: InitConfiguration
+bootstrapTokens: [token: $1]
+certificateKey: "$2"
+localAPIEndpoint: {advertiseAddress: $(address_of 1)}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: $kubernetes
+controlPlaneEndpoint: $endpoint:6443
+networking: {podSubnet: 10.32.0.0/16, serviceSubnet: 10.112.0.0/12, dnsDomain: $domain}
+etcd: {local: {imageTag: 3.5.16-0}}
+dns: {imageTag: v1.8.4}
+apiServer:
+  certSANs: [api.shop.example]
+  extraArgs:
+    - {name: encryption-provider-config, value: /config/encryption.yaml}
+    - {name: audit-policy-file, value: /config/audit.yaml}
+    - {name: audit-log-path, value: /var/log/kubernetes/audit.log}
+  extraVolumes:
+    - {name: config, hostPath: /etc/kubernetes/api, mountPath: /config, readOnly: true}
+    - {name: audit, hostPath: /var/log/kubernetes, mountPath: /var/log/kubernetes, pathType: DirectoryOrCreate}
+---
+$(component_configurations)
+END
+}
+
 # This CoreDNS is older than kubeadm's Corefile.
 configure_dns() {
-    printf '%s\n' '.:53 {' health ready 'prometheus :9153' 'kubernetes shop.internal' '}' >"$work/Corefile"
+    printf '%s\n' '.:53 {' health ready 'prometheus :9153' "kubernetes $domain" '}' >"$work/Corefile"
     kubectl -n kube-system create configmap coredns --from-file "$work/Corefile" --dry-run=client -o json |
         kubectl replace -f - >/dev/null && kubectl -n kube-system delete pods -l k8s-app=kube-dns >/dev/null ||
         fail "configure CoreDNS"

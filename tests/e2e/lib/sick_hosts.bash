@@ -1,5 +1,6 @@
 # Faults of whole hosts, and the outages that they cause. Sourced after hosts.bash by a test with `own_mounts`.
 # The test defines `pids_of HOST PROCESS`, and `boot HOST`, which starts what does not run.
+. tests/e2e/lib/outages.bash
 disks=() bursts=()
 
 # The image is in memory, so that the hosts share no disk. Logs stay outside, as in the journal.
@@ -112,30 +113,9 @@ end_fault() { # fault, host
 
 # --- outages ---
 
-now_ms() { echo $((${EPOCHREALTIME/./} / 1000)); }
 start_probes() { # host, the arguments of outage_probe.js
     nsenter --net="/run/netns/$name-$1" node tests/e2e/lib/outage_probe.js "${@:2}" >"$work/successes" &
     helpers+=("$!") probes_pid=$!
-}
-# Prints the longest time in seconds for which one of the clients had no success.
-outage() { # from, until, clients
-    awk -v from="$1" -v to="$2" -v clients="${*:3}" '
-        function note(client, at) { if (at - last[client] > most) most = at - last[client]; last[client] = at }
-        BEGIN { for (i = split(clients, list); i > 0; i--) last[list[i]] = from }
-        $1 in last && $2 > from && $2 < to { note($1, $2) }
-        END { for (client in last) note(client, to); printf "%.1f\n", most / 1000 }' "$work/successes"
-}
-has_served_since() { # time, clients
-    local client
-    for client in "${@:2}"; do
-        [ "$(tac "$work/successes" | grep -m 1 "^$client " | cut -d' ' -f2)" -gt "$1" ] || return
-    done
-}
-is_within() { [ "${2/./}" -le $(($1 * 10)) ]; } # seconds, the result of `outage`
-are_steady() {                                  # clients
-    local now
-    now=$(now_ms)
-    is_within 2 "$(outage $((now - 4000)) "$now" "$@")"
 }
 
 # Sets `masters`, the first `leader`, the `sick` hosts, and the clients of `all_masters` and `healthy_masters`.
