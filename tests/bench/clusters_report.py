@@ -29,7 +29,7 @@ ROWS = {
 # The chart has no background, and these colors have a contrast of at least 4:1 with both white and near-black.
 TEXT_COLOR = "#747c86"
 COLORS = {"keelson": "#1f7ae0", "kubeadm": "#b9690f"}
-WIDTH, BAR_LEFT, BAR_WIDTH_MAX, BAR_HEIGHT, ROW_HEIGHT, HEAD_HEIGHT = 820, 290, 330, 15, 46, 64
+WIDTH, BAR_LEFT, BAR_WIDTH_MAX, BAR_HEIGHT, ROW_HEIGHT, HEAD_HEIGHT = 860, 320, 320, 15, 46, 64
 
 Runs = dict[str, list[tuple[str, str]]]  # by row: each run's value and note
 
@@ -37,6 +37,7 @@ Runs = dict[str, list[tuple[str, str]]]  # by row: each run's value and note
 class Cell(NamedTuple):
     value: float | None
     text: str
+    is_upper_bound: bool = False
 
 
 class Row(NamedTuple):
@@ -76,7 +77,9 @@ def limit_cell(runs: Runs, unit: str) -> Cell:
 
     if not passed:
         return Cell(None, f"failed with {failed} {unit}" if failed else "not run")
-    return Cell(passed, f"{passed} {unit} " + (f"({failed} fails)" if failed else "or less"))
+    if not failed:
+        return Cell(passed, f"{passed} {unit} or less", is_upper_bound=True)
+    return Cell(passed, f"{passed} {unit} ({failed} fails)")
 
 
 def the_same(what: str, notes: set[str]) -> str:
@@ -97,7 +100,8 @@ def make_rows(results: dict[str, Runs]) -> list[Row]:
         else:
             ours, theirs = (median_cell(results[side][name], unit) for side in SIDES)
 
-        ratio = f"{theirs.value / ours.value:.1f}" if ours.value and theirs.value else ""
+        is_comparable = all(cell.value and not cell.is_upper_bound for cell in (ours, theirs))
+        ratio = f"{theirs.value / ours.value:.1f}" if is_comparable else ""
         if {ours.text, theirs.text} != {"not run"}:
             rows.append(Row(title.format(pods), [ours, theirs], ratio))
     return rows
