@@ -542,12 +542,22 @@ static void child_main(const struct cluster *c, const struct member *m, const st
     child_fail(report_fd, p->argv[0]);
 }
 
+static int program_check(const struct process_plan *p, struct err *reterr)
+{
+    return access(p->argv[0], X_OK) == 0 ? 0 : err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", p->argv[0]);
+}
+
+static int start_as_units(const struct cluster *c, const char *const *processes, size_t count, struct err *reterr)
+{
+    return units_link(c, reterr) == 0 ? units_start(processes, count, reterr) : ERR_IO;
+}
+
 int process_start(const struct cluster *c, const struct member *m, const struct process_plan *p, struct err *reterr)
 {
-    if (access(p->argv[0], X_OK) != 0)
-        return err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", p->argv[0]);
+    if (program_check(p, reterr) != 0)
+        return ERR_NOT_FOUND;
     if (c->units)
-        return units_link(c, reterr) == 0 ? unit_start(p->name, reterr) : ERR_IO;
+        return start_as_units(c, (const char *[]){p->name}, 1, reterr);
     int report[2];
     char why[512];
     if (pipe2(report, O_CLOEXEC) != 0)
@@ -723,14 +733,22 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
         rv = archive_directory_make(c, reterr);
     if (rv == 0 && m->kind == MEMBER_MASTER && c->static_masters)
         rv = static_write(c, m, reterr);
-    for (size_t i = 0; i < count; i++) {
+    const char *units[KEELSON_PROCESSES_MAX]; /* they start together, because a reload of systemd takes long */
+    size_t unit_count = 0;
+    for (size_t i = 0; rv == 0 && i < count; i++) {
         int pid;
-        if (rv == 0 && process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && is_ending(pid))
+        if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && is_ending(pid))
             wait_end(pid, monotonic_ms() + END_WAIT_MS);
-        if (rv == 0 && process_state(c, m, plans[i].name, NULL) != PROCESS_RUNNING)
-            rv = process_start(c, m, &plans[i], reterr);
-        plan_release(&plans[i]);
+        if (process_state(c, m, plans[i].name, NULL) == PROCESS_RUNNING)
+            continue;
+        rv = c->units ? program_check(&plans[i], reterr) : process_start(c, m, &plans[i], reterr);
+        if (c->units)
+            units[unit_count++] = plans[i].name;
     }
+    if (rv == 0 && unit_count > 0)
+        rv = start_as_units(c, units, unit_count, reterr);
+    for (size_t i = 0; i < count; i++)
+        plan_release(&plans[i]);
     return rv;
 }
 

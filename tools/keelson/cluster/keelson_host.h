@@ -70,7 +70,7 @@ bool units_possible(const char *directory, struct err *why);
 int units_link(const struct cluster *c, struct err *reterr);
 void units_unlink(const struct cluster *c); /* the link stays while the directory has volumes or backups */
 enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts); /* outputs may be NULL */
-int unit_start(const char *process, struct err *reterr);
+int units_start(const char *const *processes, size_t count, struct err *reterr); /* with one reload of systemd */
 int unit_stop(const char *process, struct err *reterr); /* unlike unit_end, only until the next boot */
 int unit_end(const char *process, bool kill, struct err *reterr);
 /* During an outage: these two leave the reload of systemd, which takes most of the time, to a later call. */

@@ -164,19 +164,31 @@ static int set_enabled(const char *unit, bool enabled, bool reloads, struct err 
     return rv == 0 ? file_sync(LOCAL_UNITS, reterr) : rv;
 }
 
-/* Does not block: systemd would wait until the process is ready, which the caller checks itself. */
-static int start(const char *process, bool reloads, struct err *reterr)
+/* Does not block: systemd would wait until a process is ready, which the caller checks itself. */
+static int start(const char *const *processes, size_t count, bool reloads, struct err *reterr)
 {
     char unit[UNIT_SIZE];
-    unit_name(process, unit);
-    int rv = sandbox_install(process, reterr);
-    if (rv == 0)
-        rv = set_enabled(unit, true, reloads, reterr);
-    return rv == 0 ? host_run(reterr, "systemctl", "--no-block", "start", unit, NULL) : rv;
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        unit_name(processes[i], unit);
+        rv = sandbox_install(processes[i], reterr);
+        if (rv == 0)
+            rv = set_enabled(unit, true, reloads && i + 1 == count, reterr);
+    }
+
+    for (size_t i = 0; rv == 0 && i < count; i++) {
+        unit_name(processes[i], unit);
+        rv = host_run(reterr, "systemctl", "--no-block", "start", unit, NULL);
+    }
+    return rv;
 }
 
-int unit_start(const char *process, struct err *reterr) { return start(process, true, reterr); }
-int unit_start_quickly(const char *process, struct err *reterr) { return start(process, false, reterr); }
+int units_start(const char *const *processes, size_t count, struct err *reterr)
+{
+    return start(processes, count, true, reterr);
+}
+
+int unit_start_quickly(const char *process, struct err *reterr) { return start(&process, 1, false, reterr); }
 
 int unit_stop(const char *process, struct err *reterr)
 {
