@@ -8,12 +8,10 @@
 #include "tools/keelson/install/identities.h"
 
 #include <stdio.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "common/kube/ingress_names.h"
 #include "tools/keelson/process/distribution.h"
 #include "tools/keelson/state/files.h"
@@ -30,12 +28,11 @@ static const char *user_prefix(const struct cluster *c) { return c->own_identiti
 /* Does nothing on a host that is not a master, which lacks the permission. */
 static int bind_role(const struct cluster *c, bool on, struct err *reterr)
 {
-    char address[80];
-    struct tls *tls = !cluster_has_master(c) ? NULL : cluster_identity(c, "ca", "admin", reterr);
-    if (tls == NULL)
-        return !cluster_has_master(c) ? 0 : ERR_TLS;
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    if (!cluster_has_master(c))
+        return 0;
+    struct api *a = cluster_api(c, "admin", NULL, 0, reterr);
+    if (a == NULL)
+        return ERR_TLS;
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = 0;
@@ -52,29 +49,20 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         const struct api_deletion evidence = {.exception =
                                                   "the command revokes this host's binding, whatever it holds"};
         const int status = api_delete(a, path, evidence, d, &response, reterr);
-        rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
+        rv = status == 404 ? 0 : api_result(status, reterr);
         mem_free(path);
     }
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
 static int await_ready(const struct member *m, struct err *reterr)
 {
-    char address[80];
     int status = 0;
-    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
-    for (int i = 0; status != 200 && i < READY_TRIES; i++) {
-        struct json_doc *d = json_doc_new();
-        struct json *response;
-        struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
-        if (i > 0)
-            sleep_ms(READY_TRY_MS);
-        status = api_request(a, "GET", "/readyz", NULL, d, &response, reterr);
-        api_close(a);
-        json_doc_free(d);
+    for (int i = 0; status != 200 && status != ERR_CANCELED && i < READY_TRIES; i++) {
+        sleep_ms(i == 0 ? 0 : READY_TRY_MS);
+        status = api_probe(api_open_plain(m->address, 10254, 0), "/readyz", NULL, reterr);
     }
     return status == 200 ? 0 : err_wrap(reterr, ERR_TIMEOUT, "ingress is not ready (keelson logs ingress)");
 }
@@ -82,20 +70,8 @@ static int await_ready(const struct member *m, struct err *reterr)
 /* The HTTP status of a list of Ingresses by the user of the ingress, or an error. */
 static int try_list(const struct cluster *c, struct err *reterr)
 {
-    char address[80];
-    struct tls *tls = cluster_identity(c, "ca", c->own_identities ? "ingress" : "node", reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int status =
-        api_request(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &response, reterr);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return status;
+    struct api *a = cluster_api(c, c->own_identities ? "ingress" : "node", NULL, 0, reterr);
+    return api_probe(a, "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, reterr);
 }
 
 static void warn_of_old_haproxy(void)
@@ -159,7 +135,6 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
 static int turn(const char *what, const char *directory)
 {
     struct cluster c = {0};
-    char address[80];
     struct err err;
     if (cluster_load(directory, &c, &err) < 0)
         return complain(&err);
@@ -174,14 +149,11 @@ static int turn(const char *what, const char *directory)
                 : "keelson: this command is for installed hosts: create a local cluster with keelson up --ingress\n");
         return 1;
     }
-    struct tls *tls = cluster_identity(&c, "ca", "node", &err);
-    if (tls == NULL)
+    struct api *api = cluster_api(&c, "node", NULL, 0, &err);
+    if (api == NULL)
         return complain(&err);
-    plan_endpoint(&c, address, sizeof address);
-    struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
     const int rv = on ? turn_on(&c, m, api, &err) : turn_off(&c, m, api, &err);
     api_close(api);
-    tls_unref(tls);
     return rv == 0 ? 0 : complain(&err);
 }
 

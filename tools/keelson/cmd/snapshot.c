@@ -13,22 +13,18 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
-#include "tools/keelson/health/report.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/verdict.h"
 
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 #include <sys/stat.h>
 
 #include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/state/files.h"
-#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/upgrade/trial.h"
@@ -296,8 +292,7 @@ static void print_backups(const char *host, const struct json *backups)
 
 static void print_other_masters(const struct cluster *c)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, NULL);
+    struct api *a = cluster_admin(c, NULL);
     struct health_probe f;
     health_probe_collect(c, a, &f);
     for (size_t i = 0; f.api.code == 0 && i < f.masters.count; i++) {
@@ -309,7 +304,6 @@ static void print_other_masters(const struct cluster *c)
         (void)fprintf(stderr, "keelson: the backups of other masters are unknown: %s\n", f.api.message);
     health_probe_release(&f);
     api_close(a);
-    tls_unref(tls);
 }
 
 /* Needs no cluster.json, because `keelson down` keeps the backups. */

@@ -23,7 +23,6 @@
 #include "common/carried.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "tools/keelson/process/distribution.h"
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/state/files.h"
@@ -253,19 +252,17 @@ static void proxy_readiness(struct doctor *d, const struct member *m, const char
 {
     const bool is_ingress = strcmp(name, "ingress") == 0;
     struct err err;
-    char address[80];
     if (!is_ingress && strcmp(name, "netproxy") != 0)
         return;
-    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
-    struct api *a = is_ingress ? api_open(&(struct api_options){.address = address, .plain = true}) : NULL;
-    if ((is_ingress ? api_text(a, "/readyz", NULL, &err) : netproxy_probe(m->address, 0, &err)) != 200)
+    const int status = is_ingress ? api_probe(api_open_plain(m->address, 10254, 0), "/readyz", NULL, &err)
+                                  : netproxy_probe(m->address, 0, &err);
+    if (status != 200)
         doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
                       "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
                       is_ingress               ? "requests for Ingresses may fail there"
                       : plan_has_node(d->c, m) ? "Services and DNS may not work there"
                                                : UNREACHED,
                       err.message);
-    api_close(a);
 }
 
 /* The state is read once, so a process that exits meanwhile is still reported. */
@@ -289,14 +286,8 @@ static void process(struct doctor *d, const struct member *m, const char *name)
 
 static void processes(struct doctor *d)
 {
-    for (size_t i = 0; i < d->c->member_count; i++) {
-        struct process_plan plans[KEELSON_PROCESSES_MAX];
-        size_t count = plan_processes(d->c, &d->c->members[i], plans);
-        for (size_t j = 0; j < count; j++) {
-            process(d, &d->c->members[i], plans[j].name);
-            plan_release(&plans[j]);
-        }
-    }
+    for (struct process_iterator i = plan_iterate(d->c, NULL); plan_next(&i);)
+        process(d, i.member, i.name);
 }
 
 static void master_routes(struct doctor *d)
@@ -401,11 +392,9 @@ static void kubelet_certificates(struct doctor *d)
         if (!node_is_ready(i.value) || !node_has_kubelet(i.value))
             continue;
 
-        struct json *response = NULL;
         struct err why;
         char *path = kube_path("/api/v1/nodes/%.*s/proxy/healthz", SLICE_ARGS(name));
-        if (api_request(d->api, "GET", path, NULL, doc, &response, &why) >= 500 &&
-            strstr(why.message, "self-signed certificate") != NULL)
+        if (api_text(d->api, path, NULL, &why) >= 500 && strstr(why.message, "self-signed certificate") != NULL)
             doctor_report(d,
                           "set its serverTLSBootstrap and approve the request, or add --kubelet-insecure-tls to "
                           "arguments.apiserver",
@@ -517,15 +506,9 @@ static const struct {
 
 unsigned doctor_run(const struct cluster *c)
 {
-    char address[80];
     /* A node's own certificate cannot list Nodes. */
     const char *identity = !c->installed || cluster_has_master(c) ? "admin" : c->own_identities ? "netproxy" : "node";
-    struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
-    plan_endpoint(c, address, sizeof address);
-    struct doctor d = {
-        .c = c,
-        .api = tls == NULL ? NULL
-                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+    struct doctor d = {.c = c, .api = c->witness ? NULL : cluster_api(c, identity, NULL, REQUEST_MS, NULL)};
     trial_print(c);
     kubelets_warn_of_expiry(c);
     const enum doctor_scope scope = doctor_host_state(&d);
@@ -533,6 +516,5 @@ unsigned doctor_run(const struct cluster *c)
         if (checks[i].scope <= scope)
             checks[i].run(&d);
     api_close(d.api);
-    tls_unref(tls);
     return d.found;
 }

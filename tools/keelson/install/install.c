@@ -3,14 +3,12 @@
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/membership/obsolete_masters.h"
-#include "tools/keelson/install/identities.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/store/members.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/node_labels.h"
-#include "tools/keelson/settings/settings.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -309,11 +307,8 @@ static void remove_stale_files(const struct cluster *c)
 {
     static const char *const names[] = {"apiservers",   "apiservers.epoch", "apiservers.slow", "former-masters",
                                         "former-nodes", "unfinished",       UNFINISHED_APPLY,  UNFINISHED_UPGRADE};
-    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
-        char *path = mem_printf("%s/%s", c->directory, names[i]);
-        (void)unlink(path); /* it usually does not exist */
-        mem_free(path);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        state_remove(c, names[i]);
 }
 
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr)
@@ -364,7 +359,7 @@ int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr)
         buf_printf(&apis, "%s%s", apis.size > 0 ? "," : "", api);
         buf_printf(&stores, "%s%s", stores.size > 0 ? "," : "", store);
     }
-    int rv = status < 0 ? status : status != 200 ? reterr->code : 0;
+    int rv = api_result(status, reterr);
     if (rv == 0 && apis.size > 0 && (apis.data[0] == '[') != c->ipv6)
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "the masters use IPv%c (%s), but this host's address is %s: choose another one with --address",
@@ -410,22 +405,6 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
 
 /* --- start --- */
 
-static int await(const struct cluster *c, const char *ca, const char *identity, const char *address, const char *path,
-                 bool (*is)(const struct json *response), unsigned ms, struct err *reterr)
-{
-    struct tls *tls = cluster_identity(c, ca, identity, reterr);
-    if (tls == NULL)
-        return ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    int rv = api_await(a, path, is, ms, d, &response, reterr);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return rv;
-}
-
 void install_clear_rsctl_env(void)
 {
     static const char *const others[] = {"RSCTL_ENDPOINTS", "RSCTL_CACERT", "RSCTL_CERT", "RSCTL_KEY"};
@@ -444,10 +423,7 @@ static bool names_any_master(const struct json *endpoints) { return master_count
 
 int install_await_masters(struct api *a, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *endpoints;
-    int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, d, &endpoints, reterr);
-    json_doc_free(d);
+    const int rv = api_await(a, MASTERS_PATH, names_any_master, MASTERS_MS, NULL, NULL, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
 }
 
@@ -467,8 +443,7 @@ static int await_only_master(struct api *a, const struct cluster *c, struct json
 
 static int forget_masters(const struct cluster *c, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
@@ -477,7 +452,7 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     const struct api_deletion evidence = {.exception = "every version describes the former masters"};
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stale); i++) {
         int status = api_delete(a, stale[i], evidence, d, &response, reterr);
-        rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
+        rv = status == 404 ? 0 : api_result(status, reterr);
     }
     if (rv == 0)
         rv = obsolete_masters_remember(a, c, reterr);
@@ -487,7 +462,6 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         rv = await_only_master(a, c, d, reterr);
     json_doc_free(d);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
@@ -610,8 +584,9 @@ static int await_node(const struct cluster *c, struct err *reterr)
     (void)printf("waiting for the node to %s\n",
                  strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
     (void)fflush(stdout);
-    const int rv = await(c, "ca", cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", path, node_has_started,
-                         READY_MS, reterr);
+    struct api *a = cluster_api(c, cluster_has_master(c) ? "admin" : "node", "127.0.0.1:6443", 0, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_has_started, READY_MS, NULL, NULL, reterr);
+    api_close(a);
     mem_free(path);
     return rv == 0
                ? 0

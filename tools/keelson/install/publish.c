@@ -6,8 +6,6 @@
 #include <stdio.h>
 
 #include "common/crypto/pki_request.h"
-#include "common/crypto/tls.h"
-#include "common/mem.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/kubelets.h"
@@ -67,7 +65,7 @@ static const struct permission discovery[] = {
 int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d), *response;
+    struct json *map = json_new_object(d);
     struct buf ca = {0}, kubeconfig = {0}, text = {0};
     char address[320];
     plan_public_endpoint(c, address, sizeof address);
@@ -84,11 +82,9 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     json_print(map, &text);
     if (rv == 0)
         rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
-    if (rv == 0) { /* an existing one may have an old CA or address */
-        int status = api_request(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d,
-                                 &response, reterr);
-        rv = api_result(status, reterr);
-    }
+    if (rv == 0) /* an existing one may have an old CA or address */
+        rv = api_result(api_send(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, reterr),
+                        reterr);
     buf_release(&ca);
     buf_release(&kubeconfig);
     buf_release(&text);
@@ -157,18 +153,9 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
     return rv;
 }
 
-static int probe_api(const char *address, struct tls *tls, struct err *reterr)
-{
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = PROBE_MS});
-    const int status = api_text(a, "/livez", NULL, reterr);
-
-    api_close(a);
-    return MIN(status, 0);
-}
-
 /* The join commands name the virtual address. After a restore or a recovery, this master takes it only when the Lease
  * of a lost one has expired. The cluster works without it, so a timeout is only a warning. */
-static int await_virtual_address(const struct cluster *c, struct tls *tls, struct err *reterr)
+static int await_virtual_address(const struct cluster *c, struct err *reterr)
 {
     const uint64_t deadline_ms = monotonic_ms() + VIRTUAL_ADDRESS_WAIT_MS;
     char address[80];
@@ -179,8 +166,8 @@ static int await_virtual_address(const struct cluster *c, struct tls *tls, struc
     (void)fflush(stdout);
 
     do {
-        const int rv = probe_api(address, tls, &why);
-        if (rv == 0)
+        const int rv = api_probe(cluster_api(c, "admin", address, PROBE_MS, &why), "/livez", NULL, &why);
+        if (rv >= 0)
             return 0;
         if (rv == ERR_CANCELED)
             return err_set(reterr, rv, "%s", why.message);
@@ -211,8 +198,7 @@ int install_finish(struct cluster *c, struct err *reterr)
 {
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
-    struct tls *tls;
-    struct api *a = cluster_admin(c, &tls, reterr);
+    struct api *a = cluster_admin(c, reterr);
     int rv = a == NULL ? ERR_TLS : publish_all_permissions(a, c, reterr);
     if (rv == 0)
         rv = install_publish_ca(a, c, reterr);
@@ -226,7 +212,7 @@ int install_finish(struct cluster *c, struct err *reterr)
             rv = install_start_node(c, reterr);
     }
     if (rv == 0 && c->virtual_address[0] != '\0' && !c->trial)
-        rv = await_virtual_address(c, tls, reterr);
+        rv = await_virtual_address(c, reterr);
     if (rv == 0)
         rv = backup_key_make(c, key, reterr);
     if (rv == 0) {
@@ -253,6 +239,5 @@ int install_finish(struct cluster *c, struct err *reterr)
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/host_names.h"
 #include "common/mem.h"
 #include "tools/keelson/state/files.h"
@@ -19,7 +18,7 @@
 #define MOVE_MS 30000
 #define AGAIN_MS 250
 #define TUNNELS_PATH "/api/v1/namespaces/kube-system/configmaps/keelson-masters" /* netproxy/routes/routes.c */
-#define SEEN_FILE "%s/pids/members" /* a line "ID ADDRESS NAME" for each member */
+#define SEEN_FILE "pids/members" /* a line "ID ADDRESS NAME" for each member */
 
 /* --- this host's store --- */
 
@@ -57,17 +56,15 @@ void membership_addresses(const struct cluster *c, const struct own_store *own, 
 {
     struct store_addresses all = {0};
     struct buf learned = {0};
-    char *path = mem_printf("%s/apiservers", c->directory);
     store_addresses_add_own(&all, c);
     for (size_t i = 0; i < own->members.count; i++)
         store_addresses_add(&all, slice_str(own->members.list[i].address));
-    if (text_file_read(path, &learned, NULL) == 0)
+    if (state_read(c, "apiservers", &learned))
         add_list(&all, buf_slice(&learned));
     add_list(&all, slice_str(c->stores));
     ret->count = all.count - 1;
     memcpy(ret->list, all.list + 1, ret->count * sizeof all.list[0]);
     buf_release(&learned);
-    mem_free(path);
 }
 
 /* Asks all stores at once, so that silent ones cost one timeout together. */
@@ -175,8 +172,7 @@ int membership_move(const struct cluster *c, struct err *reterr)
 /* --- the API --- */
 
 /* Uses another master's apiserver if this host's is stopped. */
-static struct api *open_admin(const struct cluster *c, const struct members_state *s, uint64_t gone,
-                              struct tls **ret_tls, struct err *reterr)
+static struct api *open_admin(const struct cluster *c, const struct members_state *s, uint64_t gone, struct err *reterr)
 {
     const struct member_state *through = other_than(s, gone);
     const bool serves = process_state(c, &c->members[0], "apiserver", NULL) == PROCESS_RUNNING;
@@ -184,17 +180,12 @@ static struct api *open_admin(const struct cluster *c, const struct members_stat
     ip_host_port(serves || through == NULL ? slice_str(c->members[0].address)
                                            : membership_host(slice_str(through->address)),
                  6443, address, sizeof address);
-    *ret_tls = cluster_identity(c, "ca", "admin", reterr);
-    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
+    return cluster_api(c, "admin", address, 0, reterr);
 }
 
-static int remove_key(struct api *a, const char *map, struct slice key, struct err *reterr)
+static int remove_key(struct api *a, const char *map, const char *key, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
-    json_set_slice(d, json_ensure_object(d, patch, "data"), key, json_new_null(d));
-    const int status = api_request(a, "PATCH", map, patch, d, &response, reterr);
-    json_doc_free(d);
+    const int status = api_patch_key(a, map, "data", key, (struct slice){0}, reterr);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
@@ -202,7 +193,7 @@ int membership_forget_tunnel(struct api *a, struct slice host, struct err *reter
 {
     char key[IP_TEXT_MAX];
     host_key_convert(host, ':', '-', key, sizeof key);
-    return remove_key(a, TUNNELS_PATH, slice_str(key), reterr);
+    return remove_key(a, TUNNELS_PATH, key, reterr);
 }
 
 /* A witness has no credentials to publish its new address. */
@@ -228,19 +219,17 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
         namesake = strcmp(m->name, gone->name) == 0 ? m : namesake;
     }
     (void)snprintf(id, sizeof id, "%016" PRIx64, gone->id);
-    struct tls *tls;
-    struct api *a = open_admin(c, s, gone->id, &tls, reterr);
+    struct api *a = open_admin(c, s, gone->id, reterr);
     int rv = a == NULL ? ERR_TLS : 0;
     if (rv == 0 && !has_address)
         rv = membership_forget_tunnel(a, membership_host(slice_str(gone->address)), reterr);
     if (rv == 0 && !has_id)
-        rv = remove_key(a, REPORTS_PATH, slice_str(id), reterr);
+        rv = remove_key(a, REPORTS_PATH, id, reterr);
     if (rv == 0 && namesake == NULL) /* otherwise the host could not join again as a node */
         rv = reserved_remove(a, gone->name, reterr);
     else if (rv == 0 && namesake->witness)
         rv = follow_witness(a, namesake, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "remove the entries of %s from ConfigMaps in kube-system", gone->name);
 }
 
@@ -260,17 +249,15 @@ static int forget_if_gone(const struct cluster *c, const struct members_state *s
 int membership_follow(const struct cluster *c, const struct members_state *s, struct err *reterr)
 {
     struct buf before = {0}, now = {0};
-    char *path = mem_printf(SEEN_FILE, c->directory);
     int rv = 0;
     for (const struct member_state *m = s->list; m < s->list + s->count; m++)
         buf_printf(&now, "%016" PRIx64 " %s %s\n", m->id, m->address, m->name);
-    (void)text_file_read(path, &before, NULL); /* absent at first */
+    (void)state_read(c, SEEN_FILE, &before); /* absent at first */
     for (struct slice rest = buf_slice(&before); rv == 0 && rest.size > 0;)
         rv = forget_if_gone(c, s, slice_cut(&rest, '\n'), reterr);
     if (rv == 0 && !slice_equal(buf_slice(&before), buf_slice(&now)))
-        rv = file_write_durably(path, buf_slice(&now), 0644, reterr);
+        rv = state_write_public(c, SEEN_FILE, buf_slice(&now), reterr);
     buf_release(&before);
     buf_release(&now);
-    mem_free(path);
     return rv;
 }

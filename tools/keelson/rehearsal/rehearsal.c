@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "common/crypto/tls.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "tools/keelson/api/discovery.h"
@@ -28,7 +27,7 @@ struct rehearsal {
 
 static int get(struct rehearsal *r, const char *path, struct json **ret, struct err *reterr)
 {
-    const int rv = api_result(api_request(r->api, "GET", path, NULL, r->doc, ret, reterr), reterr);
+    const int rv = api_get(r->api, path, r->doc, ret, reterr);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "read %.150s of the copy", path);
 }
 
@@ -238,8 +237,7 @@ static int compare(struct rehearsal *r, const struct source *s, const struct clu
 int rehearsal_run(const struct source *s, const struct cluster *c, struct err *reterr)
 {
     ASSERT(s->foreign);
-    struct tls *tls = NULL;
-    struct rehearsal r = {.api = cluster_admin(c, &tls, reterr), .doc = json_doc_new()};
+    struct rehearsal r = {.api = cluster_admin(c, reterr), .doc = json_doc_new()};
     findings_init(&r.findings, r.doc, s->survey);
 
     int rv = r.api == NULL ? ERR_TLS : compare(&r, s, c, reterr);
@@ -248,6 +246,5 @@ int rehearsal_run(const struct source *s, const struct cluster *c, struct err *r
 
     json_doc_free(r.doc);
     api_close(r.api);
-    tls_unref(tls);
     return rv;
 }

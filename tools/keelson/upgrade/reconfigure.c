@@ -5,12 +5,9 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
-#include "common/mem.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/generated.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/install/node_labels.h"
@@ -92,22 +89,15 @@ void reconfigure_processes(const struct cluster *c, const struct cluster *wanted
 /* Returns the HTTP status of its /readyz, or an error. */
 static int probe(const struct cluster *c, const struct process *p, struct err *why)
 {
-    char address[80];
+    const char *host = p->on_loopback ? "127.0.0.1" : c->members[0].address;
     if (strcmp(p->name, "netproxy") == 0)
-        return netproxy_probe(c->members[0].address, PROBE_MS, why);
-    struct tls *tls = p->identity == NULL ? NULL : cluster_identity(c, "ca", p->identity, why);
-    if (p->identity != NULL && tls == NULL)
-        return ERR_TLS;
-    ip_host_port(slice_str(p->on_loopback ? "127.0.0.1" : c->members[0].address), p->port, address, sizeof address);
-    struct api *a =
-        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = PROBE_MS});
-    struct json_doc *d = json_doc_new();
-    struct json *response;
-    const int status = api_request(a, "GET", "/readyz", NULL, d, &response, why);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return status;
+        return netproxy_probe(host, PROBE_MS, why);
+    if (p->identity == NULL)
+        return api_probe(api_open_plain(host, p->port, PROBE_MS), "/readyz", NULL, why);
+
+    char address[80];
+    ip_host_port(slice_str(host), p->port, address, sizeof address);
+    return api_probe(cluster_api(c, p->identity, address, PROBE_MS, why), "/readyz", NULL, why);
 }
 
 bool reconfigure_host_serves(const struct cluster *c)
@@ -191,22 +181,17 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
     const bool moves = names_differ(from, to) || from->trial != to->trial;
     if (!marks && !moves)
         return 0;
-    char address[80];
-    struct tls *tls = cluster_identity(to, "ca", cluster_has_master(to) ? "admin" : "node", reterr);
-    if (tls == NULL)
+    char own[80]; /* in a trial, the load balancer may just have started */
+    plan_api_address(&to->members[0], own, sizeof own);
+    struct api *a = cluster_api(to, cluster_has_master(to) ? "admin" : "node", from->trial ? own : NULL, 0, reterr);
+    if (a == NULL)
         return ERR_TLS;
-    if (from->trial) /* the load balancer may just have started */
-        plan_api_address(&to->members[0], address, sizeof address);
-    else
-        plan_endpoint(to, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     int rv = marks ? node_labels_update(a, from, to, reterr) : 0;
     if (rv == 0 && names_differ(from, to))
         rv = reserved_publish(a, to, reterr);
     if (rv == 0 && moves)
         rv = install_publish_ca(a, to, reterr);
     api_close(a);
-    tls_unref(tls);
     return rv;
 }
 
