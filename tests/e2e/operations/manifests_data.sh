@@ -15,18 +15,28 @@ live() { kubectl get "$@" -o 'jsonpath={range .items[*]}{.metadata.name}{.metada
 step "a master with manifests"
 mkdir -p "$files"
 { object Namespace shop && claim "orders, namespace: shop"; } >"$files/shop.yaml"
+cat >>"$files/shop.yaml" <<END
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: guard}}
+---
+{apiVersion: v1, kind: Pod, metadata: {name: scratch}, spec: {containers: [{name: c, image: i}]}}
+---
+{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: reader}}
+END
 { object ConfigMap first && claim middle && object Secret token && object ConfigMap plain; } >"$files/app.yaml"
 object ConfigMap last >>"$files/app.yaml"
 echo 'manifests: {prune: true}' >"$work/config"
 out=$(host 1 init --host h1 --config "$work/config" 2>&1) || fail "init: $out"
 export KUBECONFIG=$work/1/admin.kubeconfig
 until_true 90 "the objects" kubectl -n shop get pvc orders
+until_true 90 "the others" kubectl get pod/scratch clusterrole/reader validatingwebhookconfiguration/guard
 
 step "a renamed file, and objects that leave the middle of another"
 mv "$files"/shop.yaml{,.bak}
 { object ConfigMap first && object ConfigMap last; } >"$files/.app.yaml" && mv "$files"/{.,}app.yaml
 until_true 90 "an object without data is pruned" is_gone configmap plain
-for held in "PersistentVolumeClaim "{orders,middle} "Secret token"; do
+until_true 90 "and so is a role" is_gone clusterrole reader
+for held in "PersistentVolumeClaim "{orders,middle} "Secret token" "Pod scratch" "Configuration guard"; do
     reports "$held: it may hold or guard data\. "
 done
 reports "Namespace shop: "

@@ -89,6 +89,24 @@ void manifest_scan_record(const struct manifest_scan *r, const char *path, const
     (void)json_remove(entry, "mayHaveMoved");
 }
 
+bool is_safe_to_prune(const struct json *entry)
+{
+    static const struct {
+        const char *group, *kinds;
+    } rows[] = {
+        {"", "ConfigMap Service ServiceAccount"},
+        {"apps", "DaemonSet Deployment ReplicaSet"},
+        {"autoscaling", "HorizontalPodAutoscaler"},
+        {"batch", "CronJob Job"},
+        {"rbac.authorization.k8s.io", "ClusterRole ClusterRoleBinding Role RoleBinding"}, /* they only permit */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (slice_is(documents_group(entry), rows[i].group))
+            return list_has(rows[i].kinds, json_string_at(entry, "kind"));
+    return false;
+}
+
+/* Upgraded clusters rely on this list, so it does not grow. */
 bool may_hold_or_guard_data(const struct json *entry)
 {
     const struct slice group = documents_group(entry);

@@ -30,12 +30,14 @@ void manifest_scan_find_cuts(struct manifest_scan *r, const struct json *missing
 /* Adds the other accidents, and requires that all files were read. The files in `placeholders`
  * were already empty while no object was missing. */
 void manifest_scan_find_accidents(struct manifest_scan *r, const struct json *missing, const struct json *placeholders);
-/* Applying the complete file again would not bring back what these held. A custom resource may be a database.
- * An Ingress or a NetworkPolicy may guard the pods that stay. */
-bool may_hold_or_guard_data(const struct json *entry);
+/* True for the few kinds that neither hold nor guard data. An object of any other kind waits for a confirmation. */
+bool is_safe_to_prune(const struct json *entry);
 
 /* --- only for clusters without manifests.confirmData --- */
 
+/* Applying the complete file again would not bring back what these held. A custom resource may be a database.
+ * An Ingress or a NetworkPolicy may guard the pods that stay. */
+bool may_hold_or_guard_data(const struct json *entry);
 /* Marks the entries of the missing objects that may have moved into the lost end of another file. `earlier_files` is
  * the last pass's `files`. The keys of `declared` are the IDs of the objects in the files. */
 void manifest_scan_note_moves(const struct manifest_scan *r, const struct json *earlier_files,

@@ -184,8 +184,11 @@ static bool take_confirmation(const struct pass *p)
 
 static bool awaits_confirmation(const struct pass *p, const struct json *missing)
 {
-    return !json_bool_at(missing, "confirmed", false) && may_hold_or_guard_data(missing) &&
-           (p->c->confirm_pruned_data || manifest_scan_may_have_cut_off(&p->scan, missing));
+    if (json_bool_at(missing, "confirmed", false))
+        return false;
+    return p->c->confirm_pruned_data
+               ? !is_safe_to_prune(missing)
+               : may_hold_or_guard_data(missing) && manifest_scan_may_have_cut_off(&p->scan, missing);
 }
 
 static struct json *unconfirmed_missing(struct pass *p, bool confirms)
