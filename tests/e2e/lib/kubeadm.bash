@@ -3,6 +3,7 @@
 # No registry is reachable, so one image with all programs gets the names of Kubernetes' images.
 # The test sets `masters`, and before lib.sh `kube` and `coredns`, which are the directories of those programs.
 # With `further`, the pod network has routes to that many further hosts, which the test adds itself.
+# With `kubelet`, a new host gets that program as its kubelet.
 . tests/e2e/lib/booted.bash
 mapfile -t hosts < <(seq "$masters")
 kubernetes=$("$kube/kubeadm" version -o short)
@@ -131,7 +132,8 @@ allow_ssh() {
 new_kubeadm_host() {
     new_disk_with_package containerd runc containernetworking-plugins etcd-server openssh-server
     [ "$selected" != 1 ] || build_image
-    cp "$kube"/{kubeadm,kubelet} "$root/usr/local/bin" || fail "copy the programs"
+    cp "$kube/kubeadm" "$root/usr/local/bin" && cp "${kubelet:-$kube/kubelet}" "$root/usr/local/bin/kubelet" ||
+        fail "copy the programs"
     echo "127.0.0.1 localhost" | put /etc/hosts
     echo "nameserver $network.254" | put /etc/resolv.conf
 

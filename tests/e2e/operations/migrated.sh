@@ -16,6 +16,7 @@ online=1 own_mounts=1 masters=1 further=3
 # --- helpers ---
 
 state=/var/lib/keelson encryption=/etc/kubernetes/api/encryption.yaml
+master=1 # the host that prints the join commands
 
 is_refused() { # extended regular expression, arguments of keelson
     out=$(on keelson "${@:2}" 2>&1 </dev/null) && fail "keelson ${*:2} succeeds: $out"
@@ -31,7 +32,7 @@ set_note() { kubectl patch configmap notes -p "{\"data\": {\"text\": \"$1\"}}" >
 serial() { openssl x509 -noout -serial -in "$root$state/pki/$1.crt"; }
 
 take_join() { # arguments of keelson token; sets `join`
-    at 1 must keelson token "$@"
+    at "$master" must keelson token "$@"
     read -ra join <<<"$(grep -o 'join .*' <<<"$out")"
 }
 
@@ -64,11 +65,7 @@ check_workloads() {
 
 # --- the move ---
 
-add_worker() {
-    new_kubeadm_host
-    cp --remove-destination "$older_kubelet" "$root/usr/local/bin/kubelet" && must systemctl restart kubelet
-    join_kubelet
-}
+add_worker() { new_kubeadm_host && join_kubelet; }
 
 with_address() { # device, address, command
     must ip link add "$1" type bridge
@@ -109,6 +106,68 @@ change_setting() {
     step "config apply"
     apply 'nodePortRange: 30000-33000'
     kubectl create service nodeport high --tcp 80 --node-port 32900 >/dev/null || fail "a port of the new range"
+}
+
+refuse_settings() { # extended regular expression, YAML
+    local verb
+    put /root/settings.yaml <<<"$2"
+    for verb in check apply; do is_refused "$1" config "$verb" /root/settings.yaml; done
+    expect "the way" "add --accept-changes" "$out"
+    must keelson config check /root/settings.yaml --accept-changes
+}
+
+refuse_losses() {
+    step "settings that drop kubeadm's flags or its network are refused"
+    local before
+    before=$(on keelson config show)
+    refuse_settings "drops these flags: .*--encryption-provider-config .*--emulated-version" \
+        'arguments: {apiserver: [--tls-min-version=VersionTLS13]}'
+    refuse_settings "drops these flags: .*--allocate-node-cidrs" 'arguments: {controllers: [--log-level=debug]}'
+    refuse_settings "does not serve the kubelet of host-1" 'podNetwork: auto'
+    refuse_settings "does not serve the kubelet of host-1" 'disable: {dns: false}'
+    [ "$(on keelson config show)" = "$before" ] || fail "a setting has changed"
+
+    step "a flag is added to the list that config show prints"
+    apply "$(sed '/^  apiserver:/a\    - --tls-min-version=VersionTLS13' <<<"$before")"
+    refuse "TLS 1.2" '"major"' "$(as_admin --tls-max 1.2 "https://$endpoint:6443/version" 2>&1)"
+    kubectl get secret db >/dev/null || fail "read a Secret"
+    apply "$before"
+}
+
+hold_data() {
+    step "pruning waits for a confirmation, as in any new cluster"
+    printf -- '---\n{apiVersion: v1, kind: %s, metadata: {name: declared}}\n' Namespace ConfigMap |
+        put "$state/manifests/declared.yaml"
+    put "$state/manifests/stays.json" <<<'{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "stays"}}'
+    apply 'manifests: {prune: true}'
+    until_true 60 "the objects" kubectl get namespace/declared configmap/declared
+
+    mv "$root$state"/manifests/declared.yaml{,.bak}
+    until_true 90 "the ConfigMap is pruned" is_gone configmap declared
+    until_output 60 "the Namespace waits" "Namespace declared: it may hold" on keelson status
+    touch "$root$state/manifests.confirm"
+    until_true 90 "the Namespace is pruned" is_gone namespace declared
+    is_healthy
+}
+
+issue_kubeconfig() {
+    step "keelson kubeconfig"
+    on keelson kubeconfig --user ann >"$work/ann.conf" || fail "keelson kubeconfig"
+    expect "the user" "Username +ann" "$(kubectl --kubeconfig "$work/ann.conf" auth whoami 2>&1)"
+}
+
+hold_virtual_address() {
+    step "a virtual address"
+    apply "virtualAddress: $network.101"
+    until_true 60 "the API at that address" as_admin "https://$network.101:6443/readyz"
+    apply 'virtualAddress: ""'
+}
+
+refuse_node_commands() {
+    step "commands for keelson's agent name the kubelet"
+    is_refused "a kubelet runs this host's pods.*ctr" image list
+    is_refused "a kubelet runs this host's pods.*docs/migrate.md" ingress on
+    at 2 is_refused "a kubelet runs this host's pods.*docs/migrate.md" ingress on
 }
 
 undo_change() {
@@ -192,6 +251,34 @@ upgrade() {
 add_spare_host() { new_kubeadm_host && rm -r "$root/etc/kubernetes/api"; }
 copy_files() { put /etc/kubernetes/api/audit.yaml <"$work/root-1/etc/kubernetes/api/audit.yaml"; }
 
+keep_only_master() {
+    step "keelson down asks before it ends the cluster"
+    out=$(script -qec "nsenter -t $first --all --root --wd keelson down" /dev/null <<<n) && fail "it succeeds: $out"
+    expect "keelson down" "this is the only master.*add another master" "$out"
+    is_healthy
+}
+
+lease_time() { kubectl -n kube-node-lease get lease "host-$selected" -o 'jsonpath={.spec.renewTime}'; }
+
+change_address() { # former address, new one
+    is_refused "this host's kubelet uses the API at $1\. Put the new address" join --address "$2"
+    must sed -i "s/$1:6443/$2:6443/" /etc/kubernetes/kubelet.conf
+    must systemctl restart kubelet
+    must keelson join --address "$2"
+    expect "the join" "For those with a kubelet" "$out"
+
+    until_true 120 "the kubelet renews its Lease" has_changed "$(lease_time)" lease_time
+    is_healthy
+}
+
+move_master() {
+    step "change the master's address, and change it back"
+    must ip address add "$network.50/24" dev eth0
+    change_address "$(address_of 1)" "$network.50"
+    change_address "$network.50" "$(address_of 1)"
+    must ip address delete "$network.50/24" dev eth0
+}
+
 add_master() { # on host 3
     step "a new master needs the files of the arguments"
     take_join --master
@@ -203,6 +290,10 @@ add_master() { # on host 3
     expect "the join" "warning: this master is no Node.*kubeadm join" "$out"
     at 1 is_refused "PROBLEM: the master host-3 reaches no pods" status
 
+    step "it can confirm the move, and warns of old kubelets"
+    must keelson migrate confirm --dry-run
+    expect "confirm" "warning: the kubelet of host-2 is v1.32.3" "$out"
+
     step "routes serve, and so does kubeadm join"
     must sh -c "ip route add 10.32.0.0/24 via $(address_of 1) && ip route add 10.32.1.0/24 via $(address_of 2)"
     at 1 is_healthy
@@ -211,6 +302,15 @@ add_master() { # on host 3
     add_kubelet 3
     calls_webhook
     is_healthy
+}
+
+add_witness() { # on host 4
+    step "a witness joins, and leaves"
+    take_join --master
+    must keelson "${join[@]/--master/--witness}"
+    at 1 is_healthy
+    expect "the members" "host-4 .*witness" "$(at 1 on keelson master list)"
+    must keelson down
 }
 
 lose_master() {
@@ -258,6 +358,26 @@ save_backup() {
     set_note later
 }
 
+is_archived() { # revision
+    [ "$(on keelson snapshot verify /root/saved.backup --archive "$state/backups/archive" --at latest 2>&1 |
+        sed -n 's/^--at latest is .*revision //p')" -ge "$1" ]
+}
+
+try_restore() { # on host 4
+    step "a trial restore of the latest moment"
+    at 1 save_backup
+    at 1 until_true 120 "the archive" is_archived "$(kubectl get cm notes -o 'jsonpath={.metadata.resourceVersion}')"
+    cp -r "$work/root-1"{/root/{saved.backup,backup.key},"$state/backups/archive"} "$root/root/" || fail "copy"
+    copy_files
+
+    must keelson snapshot restore /root/saved.backup --key /root/backup.key --archive /root/archive --at latest --trial
+    expect "the trial's note" '^later$' \
+        "$(kubectl --server "https://$(address_of 4):6443" get configmap notes -o 'jsonpath={.data.text}' 2>&1)"
+    must keelson down --break-quorum
+    rm -rf "${root:?}$state"
+    at 1 is_healthy
+}
+
 restore_here() {
     step "back up, and restore on the same host"
     save_backup
@@ -280,6 +400,12 @@ give_up_master() {
     must systemctl restart kubelet
 }
 
+take_endpoint() {
+    must ip address add "$endpoint/32" dev eth0
+    for host in 1 2 3 4; do at "$host" must ip neighbour flush all; done
+    in_lan ip neighbour flush all
+}
+
 restore_elsewhere() { # on host 4
     step "restore on a new host, which gets the cluster's address"
     at 1 save_backup
@@ -289,9 +415,7 @@ restore_elsewhere() { # on host 4
 
     must keelson snapshot restore /root/saved.backup --key /root/backup.key
     expect "the restore" "warning: this master is no Node.*kubeadm join" "$out"
-    must ip address add "$endpoint/32" dev eth0
-    for host in 1 2 3; do at "$host" must ip neighbour flush all; done
-    in_lan ip neighbour flush all
+    take_endpoint
 
     is_refused "PROBLEM: the master host-4 reaches no pods" status
     add_kubelet 4
@@ -318,6 +442,7 @@ confirm() {
 
 upgrade_kubelet() { # host, master
     step "upgrade the kubelet of host-$1"
+    await_node "$1" v1.32.3
     at "$2" must keelson node drain "host-$1"
     at "$1" must kubeadm upgrade node --skip-phases preflight
     cp --remove-destination "$kube/kubelet" "$work/root-$1/usr/local/bin" || fail "install the kubelet"
@@ -328,33 +453,51 @@ upgrade_kubelet() { # host, master
     refuse_output "the manifests" . find "$work/root-$1/etc/kubernetes" -path '*/manifests/*'
 }
 
-replace_kubelet() {
-    step "replace the worker's kubelet with keelson's agent"
-    at 4 must keelson node drain "host-$selected"
+reboot_master() {
+    step "reboot the master"
+    shut_down 180
+    boot_systemd "$v2"
+    take_endpoint
+    is_healthy
+    calls_webhook
+}
+
+add_second_master() {
+    step "a second master takes the cluster's address"
+    take_join --master
+    must keelson "${join[@]}"
+    at "$master" must ip address delete "$endpoint/32" dev eth0
+    take_endpoint
+    is_healthy
+}
+
+replace_kubelet() { # for a master: --master
+    step "replace the kubelet of host-$selected with keelson's agent"
+    at "$master" must keelson node drain "host-$selected"
+    [ $# = 0 ] || must keelson down
     must kubeadm reset --force
     must systemctl disable --now kubelet
     must nft delete table ip kube-proxy # as a reboot does; this kube-proxy loses Services if it finds its old rules
     kubectl delete node "host-$selected" >/dev/null || fail "delete the Node"
 
-    at 4 must keelson token
-    read -ra join <<<"$(grep -o 'join .*' <<<"$out")"
-    must keelson "${join[@]}"
+    take_join "$@"
+    must keelson "${join[@]}" ${1:+--pods}
     tar -cC "$work/image" manifest.json config.json layer.tar | on keelson image import - >/dev/null || fail "import"
     await_node "$selected" '.*keelson'
 
-    kubectl run own --image keelson/demo:1 --overrides "{\"spec\": {\"nodeName\": \"host-$selected\"}}" \
+    kubectl run "own-$selected" --image keelson/demo:1 --overrides "{\"spec\": {\"nodeName\": \"host-$selected\"}}" \
         >/dev/null || fail "run"
-    kubectl create service clusterip agent --tcp 8080 >/dev/null || fail "create a Service"
     until_output 120 "its pod reaches a Service by name" "demo 1 on agent" \
-        kubectl exec own -- curl -sf -m 2 http://agent.default.svc.shop.internal.:8080
+        kubectl exec "own-$selected" -- curl -sf -m 2 http://agent.default.svc.shop.internal.:8080
     await_pods
-    at 4 is_healthy
+    at "$master" is_healthy
 }
 
 step "a kubeadm cluster with a master and a worker"
-new_kubeadm_cluster
+kubelet=$older_kubelet new_kubeadm_cluster
 deploy_shop
-at 2 add_worker
+kubectl create service clusterip agent --tcp 8080 >/dev/null || fail "create a Service"
+kubelet=$older_kubelet at 2 add_worker
 at 3 add_spare_host
 at 4 add_spare_host
 await_pods
@@ -363,18 +506,30 @@ go_back
 move
 judge
 change_setting
+refuse_losses
+hold_data
+issue_kubeconfig
+hold_virtual_address
+refuse_node_commands
 undo_change
 rotate_encryption_key
 renew_certificates
 refuse_rotation
 refuse_second_agent
 upgrade
+keep_only_master
+move_master
 at 3 add_master
+at 4 add_witness
 lose_master
 at 3 promote_node
+at 4 try_restore
 restore_here
 confirm
 at 4 restore_elsewhere
 upgrade_kubelet 2 4
 upgrade_kubelet 1 4
-at 2 replace_kubelet
+at 4 reboot_master
+master=4 at 2 replace_kubelet
+master=4 at 3 add_second_master
+master=3 at 4 replace_kubelet --master

@@ -383,6 +383,61 @@ static void an_older_release_finds_the_encryption(void **state)
     buf_release(&text);
 }
 
+static void an_imported_cluster_gets_the_defaults_that_spare_its_workloads(UNUSED void **state)
+{
+    struct cluster c;
+    plan_plain_host(&c);
+    config_set_new_defaults(NULL, &c);
+    assert_true(c.confirm_pruned_data);
+    assert_false(c.node_load_balancer || c.policies_cover_node || c.default_apparmor);
+}
+
+#define KUBEADM "--enable-bootstrap-token-auth=true --requestheader-username-headers=a"
+#define ENCRYPTS "--encryption-provider-config=/e"
+
+static void a_list_that_drops_needed_flags_is_refused(UNUSED void **state)
+{
+    static const struct {
+        const char *before, *after, *providers, *dropped; /* dropped NULL: it is accepted */
+    } rows[] = {
+        {KUBEADM, "--a", NULL, "--enable-bootstrap-token-auth --requestheader-username-headers"},
+        {KUBEADM, "", NULL, "--enable-bootstrap-token-auth --requestheader-username-headers"},
+        {KUBEADM " --a --b c", "--enable-bootstrap-token-auth, --requestheader-username-headers, b, --d", NULL, NULL},
+        {"--emulated-version=1.34", "--a", NULL, "--emulated-version"},
+        {"--emulated-version=1.34", "", NULL, NULL},
+        {"--a --b", "--c", NULL, NULL},
+        {ENCRYPTS " --a", "--a", "{\"aescbc\":{}},{\"identity\":{}}", "--encryption-provider-config"},
+        {ENCRYPTS, "", NULL, "--encryption-provider-config"},
+        {ENCRYPTS, "", "{\"identity\":{}},{\"aescbc\":{}}", NULL},
+        {ENCRYPTS, "--encryption-provider-config, /f", "{\"aescbc\":{}}", NULL},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct cluster c;
+        struct config g = {.file = "f"};
+        struct buf text = {0}, dropped = {0};
+        struct json_doc *d = json_doc_new();
+        struct json *encryption = NULL;
+        struct err why;
+
+        plan_plain_host(&c);
+        setting_set(setting_find("arguments.apiserver"), &c, slice_str(rows[i].before));
+        buf_printf(&g.source, "arguments: {apiserver: [%s]}", rows[i].after);
+        assert_ok(config_parse(&g, &why));
+        if (rows[i].providers != NULL) {
+            buf_printf(&text, "{\"resources\":[{\"providers\":[%s]}]}", rows[i].providers);
+            assert_ok(json_parse(d, buf_slice(&text), &encryption, &why));
+        }
+
+        const bool is_refused = config_check_dropped(&g, &c, encryption, &dropped, &why) != 0;
+        if (is_refused != (rows[i].dropped != NULL) || (is_refused && strcmp(dropped.data, rows[i].dropped) != 0))
+            fail_msg("from \"%s\" to \"%s\"", rows[i].before, rows[i].after);
+        buf_release(&text);
+        buf_release(&dropped);
+        json_doc_free(d);
+        config_release(&g);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -396,6 +451,8 @@ int main(void)
         cmocka_unit_test(a_flag_overrides_the_file),
         cmocka_unit_test(mistakes_in_cluster_json),
         cmocka_unit_test(an_older_release_finds_the_encryption),
+        cmocka_unit_test(an_imported_cluster_gets_the_defaults_that_spare_its_workloads),
+        cmocka_unit_test(a_list_that_drops_needed_flags_is_refused),
     };
     return RUN_TESTS(tests);
 }

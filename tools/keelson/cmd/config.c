@@ -12,7 +12,9 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"
+#include "tools/keelson/backup/handover.h"
 #include "tools/keelson/install/configure.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/state/unfinished.h"
 
@@ -98,6 +100,31 @@ static int plan_change(const struct config *g, const struct cluster *c, struct c
         virtual_address_is_free(wanted->virtual_address, reterr) != 0)
         rv = config_blame(g, setting_find("virtualAddress"), NULL, reterr);
     return rv;
+}
+
+static int refuse_dropped_flags(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf text = {0}, flags = {0};
+    const bool is_read = handover_encryption(c, &text, NULL) == 0 && text.size > 0;
+    const int rv =
+        config_check_dropped(g, c, is_read ? handover_parse_encryption(d, buf_slice(&text)) : NULL, &flags, reterr);
+    if (flags.size > 0)
+        (void)fprintf(stderr, "keelson: the file drops these flags: %s\n", flags.data);
+
+    buf_release(&text);
+    buf_release(&flags);
+    json_doc_free(d);
+    return rv;
+}
+
+static int refuse_losses(const struct config *g, const struct cluster *c, const struct cluster *wanted,
+                         struct err *reterr)
+{
+    if (refuse_dropped_flags(g, c, reterr) == 0 && kubelets_check_network(c, wanted, reterr) == 0)
+        return 0;
+    const struct err why = *reterr;
+    return err_set(reterr, why.code, "%s. To continue in spite of this, add --accept-changes", why.message);
 }
 
 /* Values are left out, because they may hold passwords. */
@@ -202,7 +229,8 @@ static int apply(struct cluster *c, const struct config *g, struct err *reterr)
     return rv;
 }
 
-static int run(const char *verb, const struct config *g, const char *directory, struct err *reterr)
+static int run(const char *verb, const struct config *g, const char *directory, bool accepts_changes,
+               struct err *reterr)
 {
     struct cluster c, wanted;
     const bool shows = strcmp(verb, "show") == 0, applies = strcmp(verb, "apply") == 0;
@@ -214,6 +242,8 @@ static int run(const char *verb, const struct config *g, const char *directory, 
         wanted = c;
     else if (rv == 0)
         rv = plan_change(g, &c, &wanted, reterr);
+    if (rv == 0 && is_installed && !shows && !accepts_changes)
+        rv = refuse_losses(g, &c, &wanted, reterr);
     if (rv != 0)
         return rv;
     if (shows) {
@@ -240,8 +270,14 @@ static const char *choose_directory(const char *flag, const struct config *g)
 int keelson_config(struct keelson_args a)
 {
     const char *directory = NULL;
+    bool accepts_changes = false;
     const struct flag flags[] = {
-        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = setting_find("dataDir")->help}, {0}};
+        {.name = "accept-changes",
+         .type = FLAG_BOOL,
+         .target = &accepts_changes,
+         .help = "continue although the file drops flags that the cluster may need, or replaces the kubelets' network"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = setting_find("dataDir")->help},
+        {0}};
     struct flags_result result;
     struct config g = {0};
     struct err err;
@@ -254,7 +290,7 @@ int keelson_config(struct keelson_args a)
         return complain_usage(KEELSON_CONFIG_USAGE);
     int rv = file == NULL ? 0 : configure_read(file, &g, &err);
     if (rv == 0)
-        rv = run(verb, &g, choose_directory(directory, &g), &err);
+        rv = run(verb, &g, choose_directory(directory, &g), accepts_changes, &err);
     config_release(&g);
     return rv == 0 ? 0 : complain(&err);
 }

@@ -9,6 +9,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/privileges.h"
+#include "tools/keelson/install/kubelets.h"
 
 /* Returns only if it fails. */
 static int agent_become(const struct cluster *c, const char *const words[3], const char *node, struct err *reterr)
@@ -26,6 +27,10 @@ static int agent_become(const struct cluster *c, const char *const words[3], con
     int rv;
     if (n == 5 && node[0] != '\0') {
         rv = err_set(reterr, ERR_NOT_FOUND, "there is no node %s on this machine", node);
+    } else if (n == 5 && kubelet_is_here()) {
+        rv = err_set(
+            reterr, ERR_NOT_FOUND,
+            "a kubelet runs this host's pods: use its runtime's command, such as ctr --namespace k8s.io images");
     } else if (n == 5) {
         rv = err_set(reterr, ERR_NOT_FOUND, "this machine runs no pods: run the command on each node");
     } else if (plan_simulates_nodes(c)) {

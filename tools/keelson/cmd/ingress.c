@@ -6,6 +6,7 @@
 #include "tools/keelson/cmd/ingress_check.h"
 #include "tools/keelson/api/api.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/kubelets.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -136,7 +137,14 @@ static int turn(const char *what, const char *directory)
 {
     struct cluster c = {0};
     struct err err;
-    if (cluster_load(directory, &c, &err) < 0)
+    const int loaded = cluster_load(directory, &c, &err);
+    if ((loaded == ERR_NOT_FOUND || (loaded == 0 && c.installed && c.nodes == 0)) && kubelet_is_here()) {
+        (void)fputs("keelson: a kubelet runs this host's pods, but keelson's ingress controller needs keelson's agent. "
+                    "Run another controller in pods, or replace the kubelet: " AFTER_THE_MOVE "\n",
+                    stderr);
+        return 1;
+    }
+    if (loaded < 0)
         return complain(&err);
     cluster_warn(&c);
     const bool on = strcmp(what, "on") == 0;

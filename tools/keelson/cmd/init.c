@@ -29,24 +29,6 @@ static int create(struct cluster *c, struct err *reterr)
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
-/* An upgraded or restored cluster gets none of these, for the reason beside each. */
-static void set_new_defaults(const struct config *given, struct cluster *c)
-{
-    static const char *const keys[] = {
-        "nodeLoadBalancer",      /* it opens ports on the nodes */
-        "policiesCoverNode",     /* pods may reach the API or the DNS without an egress rule */
-        "defaultAppArmor",       /* the profile denies mounts, which containers may rely on */
-        "archive.copy",          /* a backup command may copy every file to the same place */
-        "archive.differences",   /* the cluster may be rolled back to 1.0, which cannot read them */
-        "manifests.confirmData", /* a script may rely on pruning without a question */
-    };
-    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
-        const struct setting *s = setting_find(keys[i]);
-        if (config_value(given, s) == NULL)
-            setting_set(s, c, SLICE("true"));
-    }
-}
-
 static int init(const struct install_options *o, struct err *reterr)
 {
     struct cluster c = {0};
@@ -56,7 +38,7 @@ static int init(const struct install_options *o, struct err *reterr)
     if (rv == 1)
         (void)printf("resuming the installation in %s\n", c.directory);
     if (rv == 0)
-        set_new_defaults(o->config, &c);
+        config_set_new_defaults(o->config, &c);
     if (rv == 0)
         rv = create(&c, reterr);
     if (rv >= 0)

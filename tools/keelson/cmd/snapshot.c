@@ -12,6 +12,7 @@
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/kubelets.h"
+#include "tools/keelson/settings/config.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/health/verdict.h"
@@ -120,6 +121,8 @@ static int record_command(const struct restoring *r, struct err *reterr)
 static int make_master(struct restoring *r, const struct json *all, struct err *reterr)
 {
     struct cluster *c = r->c;
+    if (r->source.foreign)
+        config_set_new_defaults(NULL, c);
     int rv = handover_take(all, c, reterr);
     if (rv == 0)
         rv = ranges_admit_host(c, reterr);

@@ -3,6 +3,7 @@
 #include "tools/keelson/install/kubelets.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -10,10 +11,14 @@
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
 #include "common/kube/config_file.h"
+#include "common/kube/version.h"
+#include "tools/keelson/caller/cli.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/state/files.h"
 
 #define KUBELET_KUBECONFIG "/etc/kubernetes/kubelet.conf"
 #define EXPIRY_WARNING_S (30 * 86400)
+#define SKEW_MAX 3 /* the minor versions by which Kubernetes lets a kubelet be older than the API */
 
 bool kubelets_exist(const struct json *nodes)
 {
@@ -42,20 +47,93 @@ void kubelets_advise(struct api *a, const struct cluster *c)
                      "kubeadm join here, without --control-plane: " AFTER_THE_MOVE "\n");
 }
 
-void kubelets_advise_on_leaving(const struct cluster *c)
+static bool kubelet_uses(const char *address)
 {
     struct json_doc *d = json_doc_new();
     struct json *config = NULL;
-    char own[80];
-    plan_api_address(&c->members[0], own, sizeof own);
+    char own[80] = "//";
+    ip_host_port(slice_str(address), 6443, own + 2, sizeof own - 2);
     (void)config_file_read(d, KUBELET_KUBECONFIG, &config, NULL); /* most masters have none */
 
-    if (slice_has_suffix(json_string_at(json_element(json_get(config, "clusters"), 0), "cluster.server"),
-                         slice_str(own)))
+    const bool uses = slice_has_suffix(json_string_at(json_element(json_get(config, "clusters"), 0), "cluster.server"),
+                                       slice_str(own));
+    json_doc_free(d);
+    return uses;
+}
+
+void kubelets_advise_on_leaving(const struct cluster *c)
+{
+    char own[80];
+    plan_api_address(&c->members[0], own, sizeof own);
+    if (kubelet_uses(c->members[0].address))
         (void)printf("warning: this host's kubelet uses the API at %s. Unless a master returns here, put the cluster's "
                      "address into " KUBELET_KUBECONFIG ", and restart the kubelet\n",
                      own);
-    json_doc_free(d);
+}
+
+/* Scripts have always been able to uninstall the last master, so only a person is asked. */
+int kubelets_ask_on_ending(bool yes, struct err *reterr)
+{
+    if (!kubelet_is_here())
+        return 0;
+    (void)printf("warning: this is the only master, so the cluster ends for all Nodes. To keep it, add another master "
+                 "first: " AFTER_THE_MOVE "\n");
+    return ask_to_continue(yes || isatty(STDIN_FILENO) != 1, reterr);
+}
+
+int kubelets_check_address(const char *former, struct err *reterr)
+{
+    if (!kubelet_uses(former))
+        return 0;
+    return err_set(reterr, ERR_CONFLICT,
+                   "this host's kubelet uses the API at %s. Put the new address into " KUBELET_KUBECONFIG
+                   " and into any --node-ip, restart the kubelet, and run this again: " AFTER_THE_MOVE,
+                   former);
+}
+
+static int each_node(const struct cluster *c, int (*see)(void *arg, const struct json *node, struct err *why),
+                     struct err *reterr)
+{
+    struct api *a = cluster_admin(c, reterr);
+    const int rv = a == NULL ? ERR_TLS : api_each(a, "/api/v1/nodes?limit=500", see, NULL, reterr);
+    api_close(a);
+    return rv;
+}
+
+static int refuse_kubelet(UNUSED void *arg, const struct json *node, struct err *why)
+{
+    if (!node_has_kubelet(node))
+        return 0;
+    return err_set(why, ERR_CONFLICT,
+                   "it does not serve the kubelet of %.*s. Replace all kubelets first: " AFTER_THE_MOVE,
+                   SLICE_ARGS(json_string_at(node, "metadata.name")));
+}
+
+int kubelets_check_network(const struct cluster *c, const struct cluster *wanted, struct err *reterr)
+{
+    const bool replaces_add_on = strcmp(wanted->pod_network, "none") != 0 || (c->disable_dns && !wanted->disable_dns);
+    if (!cluster_has_master(c) || strcmp(c->pod_network, "none") != 0 || !replaces_add_on)
+        return 0;
+
+    const int rv = each_node(c, refuse_kubelet, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "turn on keelson's pod network or DNS");
+}
+
+static int warn_of_skew(UNUSED void *arg, const struct json *node, UNUSED struct err *why)
+{
+    const struct slice version = json_string_at(node, "status.nodeInfo.kubeletVersion");
+    if (slice_has_prefix(version, SLICE("v1.")) && strtol(version.data + 3, NULL, 10) < KUBE_MINOR_NUMBER - SKEW_MAX)
+        (void)printf("warning: the kubelet of %.*s is %s, and may be at most %d versions behind 1." KUBE_MINOR
+                     ": upgrade it, " AFTER_THE_MOVE "\n",
+                     SLICE_ARGS(json_string_at(node, "metadata.name")), version.data, SKEW_MAX);
+    return 0;
+}
+
+void kubelets_warn_of_skew(const struct cluster *c)
+{
+    struct err why;
+    if (each_node(c, warn_of_skew, &why) != 0)
+        (void)printf("warning: cannot check the versions of the kubelets: %s\n", why.message);
 }
 
 void kubelets_warn_of_expiry(const struct cluster *c)

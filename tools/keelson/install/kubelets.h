@@ -1,5 +1,5 @@
 /* A cluster with kubelets, as after a move from kubeadm. Its pod network is an add-on, which reaches only Nodes, and
- * keelson manages none of its kubelets. join, restore, recover, down, status and doctor call this. */
+ * keelson manages none of its kubelets. The commands whose procedures differ there call this. */
 #ifndef TOOLS_KEELSON_INSTALL_KUBELETS_H
 #define TOOLS_KEELSON_INSTALL_KUBELETS_H
 
@@ -18,6 +18,13 @@ void kubelets_advise(struct api *a, const struct cluster *c);
 
 /* For a master that leaves: kubeadm points a master's kubelet at that master's own API server. */
 void kubelets_advise_on_leaving(const struct cluster *c);
+/* For the last master, before it leaves. ERR_CANCELED: the user has declined. */
+int kubelets_ask_on_ending(bool yes, struct err *reterr);
+/* Fails while this host's kubelet uses the API at the address that this master gives up. */
+int kubelets_check_address(const char *former, struct err *reterr);
+/* Fails if a master's change of the settings replaces an add-on that a kubelet's pods need. */
+int kubelets_check_network(const struct cluster *c, const struct cluster *wanted, struct err *reterr);
+void kubelets_warn_of_skew(const struct cluster *c); /* of kubelets that are too old for keelson's own version */
 /* Prints a warning if this master's admin.conf expires soon. Nothing renews it, and kube-vip may use it. */
 void kubelets_warn_of_expiry(const struct cluster *c);
 

@@ -19,7 +19,8 @@ struct leaving {
     struct members_state members;
     const struct member_state *self; /* in `members`; NULL: it is not a member */
     bool resumes;                    /* an earlier run has decided to continue, and may not have tidied the API */
-    bool has_left;                   /* and other masters remain */
+    bool is_forced;
+    bool has_left; /* and other masters remain */
 };
 
 static int save_last_backup(const struct cluster *c, struct err *reterr)
@@ -84,7 +85,7 @@ static int leave(struct leaving *l, struct err *reterr)
         return 0;
     }
     if (l->self != NULL && membership_is_last(&l->members, l->self))
-        return save_last_backup(l->c, reterr);
+        return kubelets_ask_on_ending(l->is_forced, reterr) == 0 ? save_last_backup(l->c, reterr) : ERR_CANCELED;
     rv = l->self == NULL ? 0 : remove_self(l, reterr);
     l->has_left = rv == 0;
     return rv;
@@ -110,13 +111,13 @@ static bool is_needed(const struct leaving *l)
 
 int leave_cluster(const struct cluster *c, bool force, const char *command, struct err *reterr)
 {
-    struct leaving l = {.c = c, .resumes = unfinished_is(c, "down")};
+    struct leaving l = {.c = c, .resumes = unfinished_is(c, "down"), .is_forced = force};
     struct err why;
     const bool tries = cluster_has_store(c) && retirement_known(c) != RETIREMENT_OBSOLETE;
     if (tries && leave(&l, &why) != 0 && !l.resumes) {
         if (force)
             (void)fprintf(stderr, "keelson: continuing because of --break-quorum: %s\n", why.message);
-        else if (is_needed(&l))
+        else if (why.code == ERR_CANCELED || is_needed(&l))
             return err_set(reterr, why.code, "%s. Nothing was deleted; --break-quorum deletes this %s anyway",
                            why.message, c->members[0].name);
     }

@@ -11,6 +11,8 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/kubelets.h"
+#include "tools/keelson/settings/config.h"
 #include "tools/keelson/membership/membership.h"
 #include "tools/keelson/install/names.h"
 #include "tools/keelson/state/unfinished.h"
@@ -146,9 +148,11 @@ static void list_masters(struct cluster *c)
     buf_release(&all);
 }
 
-static int move_store(struct cluster *c, struct err *reterr)
+static int move_store(struct cluster *c, const char *from, struct err *reterr)
 {
-    int rv = names_check_copy(c, reterr);
+    int rv = kubelets_check_address(from, reterr);
+    if (rv == 0)
+        rv = names_check_copy(c, reterr);
     if (rv == 0)
         rv = record_move(c, reterr);
     if (rv == 0)
@@ -190,7 +194,7 @@ static bool is_moving(const struct cluster *c)
 
 static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struct err *reterr)
 {
-    int rv = o->from != NULL ? move_store(c, reterr) : 0;
+    int rv = o->from != NULL ? move_store(c, o->from, reterr) : 0;
     const bool has_moved = is_moving(c);
     if (rv == 0)
         rv = member_start(c, &c->members[0], reterr);
@@ -200,7 +204,9 @@ static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struc
         rv = membership_move(c, reterr);
     if (rv == 0 && has_moved && cluster_has_master(c) && strchr(c->apiservers, ',') == NULL)
         (void)printf("this is the only master, so nodes do not find it at its new address: run the command that "
-                     "keelson token prints on each node\n");
+                     "keelson token prints on each node%s\n",
+                     config_is_from_kubeadm(c) ? " with keelson's agent. For those with a kubelet, " AFTER_THE_MOVE
+                                               : "");
     return rv == 0 && cluster_has_master(c) ? update_master(c, o->from, has_moved, reterr) : rv;
 }
 

@@ -13,6 +13,7 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/migrate/translate.h"
 
 /* --- confirm --- */
@@ -55,6 +56,7 @@ int migrate_confirm(struct migration *m, struct err *reterr)
 
     (void)printf("The API servers restart one at a time, and then serve Kubernetes 1." KUBE_MINOR ".\n"
                  "kubeadm's control plane would lose the kinds and fields that are newer than its version.\n");
+    kubelets_warn_of_skew(&h->cluster);
     if (m->is_dry_run)
         return 0;
 

@@ -11,16 +11,23 @@
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/settings/config.h"
 
 #define MOVE_RECORD MOVE_DIRECTORY "/record"
 #define LOOK_MS 50
+
+static bool has_joined_later(void)
+{
+    struct cluster c = {0};
+    return cluster_load(KEELSON_STATE_DIR, &c, NULL) == 0 && config_is_from_kubeadm(&c);
+}
 
 int move_host_init(struct move_host *h, struct err *reterr)
 {
     *h = (struct move_host){.doc = json_doc_new()};
     if (geteuid() != 0)
         return err_set(reterr, ERR_PERMISSION, "run this as root: it stops and starts this host's services");
-    if (path_is_absent(KUBEADM_MANIFESTS))
+    if (path_is_absent(KUBEADM_MANIFESTS) && !has_joined_later())
         return err_set(reterr, ERR_NOT_FOUND, "kubeadm has not installed this host: it has no " KUBEADM_MANIFESTS);
 
     install_clear_rsctl_env();

@@ -21,6 +21,7 @@
 #include "tools/keelson/pki/backup_key.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/rehearsal/rehearsal.h"
+#include "tools/keelson/settings/config.h"
 
 struct planning {
     struct migration *m;
@@ -206,6 +207,7 @@ static int merge_settings(struct planning *p, struct err *reterr)
     plan_host(c, true, false, kubeadm_address(p->h), 0);
 
     int rv = shared_settings_take(json_get(json_element(p->masters, 0), "settings"), c, reterr);
+    config_set_new_defaults(NULL, c);
     if (rv == 0)
         rv = give_union(p, "certificateNames", reterr);
     if (rv == 0)

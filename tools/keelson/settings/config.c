@@ -250,6 +250,27 @@ void config_overlay(const struct config *g, struct cluster *c)
     c->trial &= !g->ends_trial;
 }
 
+/* An upgraded cluster, and one from a backup, gets none of these, for the reason beside each. */
+void config_set_new_defaults(const struct config *given, struct cluster *c)
+{
+    static const struct {
+        const char *key;
+        bool affects_workloads;
+    } rows[] = {
+        {"nodeLoadBalancer", true},       /* it opens ports on the nodes */
+        {"policiesCoverNode", true},      /* pods may reach the API or the DNS without an egress rule */
+        {"defaultAppArmor", true},        /* the profile denies mounts, which containers may rely on */
+        {"archive.copy", false},          /* a backup command may copy every file to the same place */
+        {"archive.differences", false},   /* the cluster may be rolled back to 1.0, which cannot read them */
+        {"manifests.confirmData", false}, /* a script may rely on pruning without a question */
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        const struct setting *s = setting_find(rows[i].key);
+        if (given == NULL ? !rows[i].affects_workloads : config_value(given, s) == NULL)
+            setting_set(s, c, SLICE("true"));
+    }
+}
+
 static int refuse(const struct config *g, const char *key, struct err *reterr, const char *format, ...)
     PRINTF_ARGS(4, 5);
 static int refuse(const struct config *g, const char *key, struct err *reterr, const char *format, ...)
@@ -421,6 +442,65 @@ int config_check_together(const struct config *g, const struct cluster *c, struc
         return refuse(g, c->mirrors[0] != '\0' ? "registries.mirrors" : "registries.insecure", reterr,
                       "has no effect with --container-runtime-endpoint: set it in that runtime's configuration");
     return rv;
+}
+
+/* --- dropped arguments --- */
+
+bool config_is_from_kubeadm(const struct cluster *c)
+{
+    return list_has_flag(c->apiserver_arguments, "enable-bootstrap-token-auth") &&
+           list_has_flag(c->apiserver_arguments, "requestheader-username-headers");
+}
+
+/* Appends the flags that `after` lacks. An edit keeps at least half of the flags, or removes the only one. */
+static bool is_replaced(const char *before, const char *after, struct buf *out)
+{
+    struct buf item = {0};
+    unsigned kept = 0, dropped = 0;
+    for (struct slice rest = slice_str(before); list_next(&rest, &item);) {
+        if (item.data[0] != '-')
+            continue;
+
+        item.data[strcspn(item.data, "=")] = '\0';
+        if (list_has_flag(after, item.data + strspn(item.data, "-")))
+            kept++;
+        else
+            buf_printf(out, "%s%s", dropped++ > 0 ? " " : "", item.data);
+    }
+    buf_release(&item);
+    return dropped > kept && (dropped > 1 || after[0] != '\0');
+}
+
+/* Kubernetes' way to end the encryption puts `identity` first, and then rewrites the objects. */
+static bool writes_plaintext(const struct json *encryption)
+{
+    for (struct json_iterator i = json_iterate(json_get(encryption, "resources")); json_next(&i);)
+        if (json_get(json_element(json_get(i.value, "providers"), 0), "identity") == NULL)
+            return false;
+    return encryption != NULL;
+}
+
+int config_check_dropped(const struct config *g, const struct cluster *c, const struct json *encryption,
+                         struct buf *out_flags, struct err *reterr)
+{
+    static const char flag[] = "encryption-provider-config";
+    const bool is_imported = config_is_from_kubeadm(c) || list_has_flag(c->apiserver_arguments, "emulated-version");
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        const char *before = setting_field(s, c), *after = config_value(g, s);
+        if (!s->is_arguments || s->scope != SCOPE_CLUSTER || after == NULL || !is_taken(g, s, c))
+            continue;
+
+        const bool replaces = is_replaced(before, after, out_flags) && is_imported,
+                   loses_keys = list_flag_value(before, flag).size > 0 && list_flag_value(after, flag).size == 0 &&
+                                !writes_plaintext(encryption);
+        if (replaces || loses_keys)
+            return refuse(g, s->key, reterr,
+                          "%s. A list replaces the previous one, so start from the one that keelson config show prints",
+                          loses_keys ? "without --encryption-provider-config, encrypted objects become unreadable"
+                                     : "this drops flags that the cluster has kept from its former control plane");
+        buf_reset(out_flags);
+    }
+    return 0;
 }
 
 /* --- printing --- */

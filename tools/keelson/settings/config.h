@@ -34,8 +34,17 @@ int config_blame(const struct config *g, const struct setting *s, const char *be
 /* Sets the given settings that have an effect on this host, except those of SCOPE_IDENTITY. A joining host takes
  * the cluster's settings from the masters, so they are left out too, but for a node's podNetwork. */
 void config_overlay(const struct config *g, struct cluster *c);
+/* For a new cluster. `given` NULL: it has imported another control plane's workloads, which must not be affected. */
+void config_set_new_defaults(const struct config *given, struct cluster *c);
 /* Checks the rules that relate settings to each other and to the host's IP family. `c` has been overlaid. */
 int config_check_together(const struct config *g, const struct cluster *c, struct err *reterr);
+/* True if the API server has the flags that every move from kubeadm writes. Unlike the move's files, they are on every
+ * master and in backups. */
+bool config_is_from_kubeadm(const struct cluster *c);
+/* Refuses a list of arguments that replaces those of an imported cluster instead of editing them, and one that drops
+ * an encryption configuration. `encryption` is that of `c`; NULL: it has none, or it is unreadable. */
+int config_check_dropped(const struct config *g, const struct cluster *c, const struct json *encryption,
+                         struct buf *out_flags, struct err *reterr);
 /* Prints the effective settings of this host as a configuration file. */
 void config_print(const struct cluster *c, struct buf *out);
 
