@@ -24,7 +24,8 @@ int kubelets_ask_on_ending(bool yes, struct err *reterr);
 int kubelets_check_address(const char *former, struct err *reterr);
 /* Fails if a master's change of the settings replaces an add-on that a kubelet's pods need. */
 int kubelets_check_network(const struct cluster *c, const struct cluster *wanted, struct err *reterr);
-void kubelets_warn_of_skew(const struct cluster *c); /* of kubelets that are too old for keelson's own version */
+/* Prints a warning for each kubelet that is too old for keelson's own version of Kubernetes. */
+void kubelets_warn_of_skew(const struct cluster *c);
 /* Prints a warning if this master's admin.conf expires soon. Nothing renews it, and kube-vip may use it. */
 void kubelets_warn_of_expiry(const struct cluster *c);
 
