@@ -281,7 +281,10 @@ void worker_volumes_fetched(struct pod_worker *w)
     const bool runs = w->observed.sandbox == POD_SANDBOX_READY;
 
     /* A running pod is marked before its refresh, which may keep failing: an older agent may have started it. */
-    if ((runs ? claims_mark(w, &err) : claims_check(w, &err)) < 0) {
+    if (runs && claims_mark(w, &err) < 0)
+        worker_events_failure(w, "FailedMount", &err);
+
+    if (!runs && claims_check(w, &err) < 0) {
         worker_move(w, WORKER_IDLE);
         worker_volumes_written(w, err.code, &err);
         worker_step(w);
