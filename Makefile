@@ -148,7 +148,7 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
 	@tools/progress.sh $(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) DEBUG_FLAGS=-g1 runnable
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
-	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
+	@$(B)/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
 down: ## delete that cluster
 	@[ -x build/bin/keelson ] || [ ! -e $(or $(CLUSTER_DIR),.cluster) ] || $(MAKE) --no-print-directory runnable
@@ -244,7 +244,7 @@ ifeq ($(CONFIG),training)
 build/profile/complete: tools/train.sh $(B)/cluster-sim $(B)/sim $(B)/unit/encodings_test
 	@rm -rf $(@D) && tools/train.sh $(B) && touch $@
 else ifneq ($(PROFILE),)
-build/profile/complete: $(PROFILE)
+build/profile/complete: $(PROFILE) new-profile
 	@rm -rf $(@D) && mkdir -p $(@D) && tar -C $(@D) -xzf $< && touch $@
 else
 build/profile/complete: new-profile
@@ -266,6 +266,9 @@ $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiser
 $(B)/common/kube/flags/flag_table.o: common/kube/flags/table.txt
 $(B)/netproxy/ingress/router/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
 $(B)/tools/keelson/install/ingress_objects.o: examples/gateway-definitions.yaml
+# Link-time optimization does not see the symbols that their assembler statements define.
+EMBEDDING := $(if $(PROFILED),$(shell grep -rl --include='*.c' '\.incbin' $(wildcard $(FOLDERS)) tools/keelson))
+$(call objects,$(EMBEDDING)): private CFLAGS += -fno-lto
 
 define library
 $(B)/lib$(1).a: $(call objects,$(call sources,$(1)))

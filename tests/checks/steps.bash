@@ -204,7 +204,7 @@ use_quick_programs() {
 # has, such as its memory use or its package, says so in a line "# release build: REASON".
 choose_programs() { # configuration, script
     programs=(env)
-    [ "$1" != optimized ] || programs+=("KEELSON_BIN=$PWD/build/$1/bin" CONFIG=optimized) # also for `make deb`
+    [ "$1" != optimized ] || programs+=("KEELSON_BIN=$PWD/build/$1/bin")
     [[ $1 =~ ^(release|optimized)$ ]] || grep -qs '^# release build: .' "${2:-}" ||
         programs+=("KEELSON_BIN=$PWD/build/$1/bin" "E2E_PATIENCE=${E2E_PATIENCE:-3}")
 }
