@@ -15,6 +15,10 @@ finishes() { # the number of commands in `out`, their label
     [ "${#commands[@]}" = "$1" ] || fail "wanted $1 commands: $out"
     for command in "${commands[@]}"; do eval "$command" || fail "$command"; done
 }
+mentions() { # pattern of a change that `out` names without a command
+    expect "a change that stays" "^not undone: $1" "$out"
+    refuse "the result" '^verified|^to (finish|undo more)' "$out"
+}
 merge() { as "$1" patch "${@:3}" --type merge -p "$2"; } # user, patch, object
 crd() {                                                  # plural, kind
     must apply -f - <<END
@@ -129,9 +133,7 @@ other_work() {
     stays priorityclass wanted
 
     undoes -n busy --since "$began"
-    expect "the other work" '^not undone: priorityclasses.*/wanted: created by "eve"' "$out"
-    finishes 1 "undo more"
-    is_gone priorityclass wanted || fail "the command has no effect: $out"
+    mentions 'priorityclasses.*/wanted: created by "eve"'
 }
 # Only the binding names the namespace, and only the binding names the role.
 deleted_file() {
@@ -144,6 +146,7 @@ deleted_file() {
     must get clusterrole/reader clusterrolebinding/readers
 }
 one_of_several() {
+    local change named
     as hal create configmap options --from-literal v=old
     as hal create deployment front --image keelson/demo:1 --replicas 0
     as hal set env deployment/front --from configmap/options
@@ -152,8 +155,11 @@ one_of_several() {
     as hal create configmap between
     as hal delete deployment,service front
     undoes deployment/front
-    expect "an earlier change" '^not undone: configmaps/options -n default: changed by "hal"' "$out"
-    finishes 2 "undo more"
+    mentions 'configmaps/options -n default: changed by "hal"'
+    mentions 'services/front -n default: deleted by "hal"'
+    has new .data.v configmap options
+    mapfile -t named < <(sed -nE 's/^not undone: ([^ ]+) .*\(revision ([0-9]+)\)$/\1 \2/p' <<<"$out")
+    for change in "${named[@]}"; do undoes "${change% *}" --revision "${change#* }"; done
     has old .data.v configmap options
     stays service front
     stays configmap between
@@ -191,8 +197,7 @@ unconsented_claim() {
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data},
  spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}'
     fails_with 3 '^to override: .* --delete-data$' -n filled --since "$began" --yes
-    finishes 1 "undo more"
-    is_gone clusterrole filled || fail "the command has no effect: $out"
+    mentions 'clusterroles.*/filled: created by "fay"'
     stays -n filled pvc data
 }
 spare_claim() {
@@ -212,6 +217,70 @@ spare_claim() {
     finishes 1 override
     is_gone -n spare pvc data-db-1 || fail "the command has no effect: $out"
     stays -n spare pvc data-db-0
+}
+claim_in_new_namespace() {
+    local began
+    began=$(now)
+    database typo
+    merge ann '{"spec": {"persistentVolumeClaimRetentionPolicy": null}}' -n typo statefulset db
+    until_output 30 "the claim has no owner" '^-$' field '.metadata.ownerReferences}-{""' -n typo pvc data-db-0
+    undoes -n typo --since "$began"
+    refuse "a claim that has gone with its namespace" '^(LEFT|to override)' "$out"
+    is_gone namespace typo || fail "the namespace stays: $out"
+}
+forced_claim() {
+    local began
+    database forced
+    began=$(now)
+    must -n forced delete pvc/data-db-0 pod/db-0
+    until_true 60 "db-0 runs with a new claim" has_new_pod forced
+    first_pod=$(field .metadata.uid -n forced pod db-0)
+    fails_with 3 'CONFLICT: it needs an object that is not restored' -n forced --since "$began" --yes
+    finishes 1 override
+    expect "the claim" 'forced, although it was created again' "$out"
+    refuse "its volume" 'not restored' "$out"
+    has_rows forced
+}
+token_is_valid() { # pod
+    local token
+    token=$(kubectl -n tokens exec "$1" -- cat /var/run/secrets/kubernetes.io/serviceaccount/token) &&
+        kubectl create -f - -o 'jsonpath={.status.authenticated}' <<<"---
+{apiVersion: authentication.k8s.io/v1, kind: TokenReview, spec: {token: $token}}" | grep true
+}
+stale_token() {
+    local spec='"terminationGracePeriodSeconds": 1, "serviceAccountName": "app"' result
+    database tokens
+    must -n tokens create serviceaccount app
+    merge ann "{\"spec\": {\"template\": {\"spec\": {$spec}}}}" -n tokens statefulset db
+    must -n tokens run bare --image keelson/demo:1 --overrides "{\"spec\": {$spec}}"
+    must -n tokens run other --image keelson/demo:1
+    must -n tokens run tokenless --image keelson/demo:1 \
+        --overrides "{\"spec\": {$spec, \"automountServiceAccountToken\": false}}"
+    has_rows tokens
+    until_true 60 "the pod has a token" token_is_valid bare
+    sleep 1 # a creation's time has whole seconds
+
+    must -n tokens delete serviceaccount app
+    fails_with 3 '^LEFT: pods/db-0 -n tokens: .*deleted ServiceAccount' serviceaccount/app -n tokens --yes
+    refuse "the pods without such a token" 'pods/(other|tokenless)' "$out"
+    result=$out
+    finishes 1
+    out=$result
+    finishes 1 override
+    until_true 60 "db-0 has a valid token" token_is_valid db-0
+    until_true 60 "the pod without a controller has one" token_is_valid bare
+    undoes serviceaccount/app -n tokens
+}
+read_values() {
+    must create secret generic creds --from-literal password=right
+    merge kim '{"stringData": {"password": "wrong"}}' secret creds
+    undoes secret/creds
+    expect "the advice" '^pods may keep the undone values' "$out"
+
+    as kim label secret creds a=b
+    undoes secret/creds
+    refuse "a change of no value" '^pods may keep' "$out"
+    expect "an earlier change that is undone" '^verified' "$out"
 }
 # As in Argo CD, the status is no subresource, and the managed objects have no owner.
 application() { # name
@@ -256,6 +325,38 @@ wrong_path() {
     finishes 1
     has 'good ' '.spec.path} {.operation' application moved
     has old .data.v configmap moved
+}
+syncs() { # name, number of the sync
+    merge argo "{\"operation\": {\"prune\": true}, \"status\": {\"syncs\": $2, \"done\": false}}" application "$1"
+    merge argo '{"operation": null, "status": {"done": true}}' application "$1"
+}
+suspended_sync() {
+    local round
+    application paused
+    merge lea '{"spec": {"path": "bad"}}' application paused
+    for round in 1 2 3; do syncs paused "$round"; done
+    merge lea '{"spec": {"suspend": true}}' application paused
+    undoes application/paused
+    expect "the mistake" '^    spec.path: "good" → "bad"$' "$out"
+    refuse "the controller's writes" '"argo"' "$out"
+    mentions 'applications.example.com/paused -n default: changed by "lea"'
+}
+healed_namespace() {
+    local began
+    application healed
+    must create namespace healed
+    must -n healed create configmap settings --from-literal v=old
+    merge max '{"spec": {"namespace": "healed"}}' application healed
+    began=$(now)
+    as max delete namespace healed
+    as argo create namespace healed
+    as argo -n healed create configmap settings --from-literal v=new
+    syncs healed 1
+    merge max '{"spec": {"suspend": true}}' application healed
+    undoes -n healed --since "$began"
+    mentions 'applications.example.com/healed -n default: changed by "max"'
+    refuse "the controller's reports" '^not undone: .*"argo"' "$out"
+    has old .data.v -n healed configmap settings
 }
 finalizer() {
     application cascade
@@ -351,6 +452,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
 all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
+all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync healed_namespace"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"
     "$scenario"

@@ -12,7 +12,6 @@
 #define LOOK_BACK_MS 60000 /* the command that made one change may have begun with other objects */
 
 #define FINISH "to finish: "
-#define EXTEND "to undo more: "
 #define OVERRIDE "to override: " /* it overwrites or deletes what the undo has spared */
 #define DROP_FINALIZERS " --type merge -p '{\"metadata\":{\"finalizers\":null}}'"
 #define RETAIN " --type merge -p '{\"spec\":{\"persistentVolumeReclaimPolicy\":\"Retain\"}}'"
@@ -69,6 +68,11 @@ static void leave(struct undo_session *s, const struct undo_object *o, const cha
     s->left_count++;
 }
 
+void undo_mention(struct undo_session *s, const struct undo_object *o, const struct undo_change *c)
+{
+    buf_printf(&s->left, "not undone: %s: %s\n", undo_title(&s->graph, o), undo_describe(&s->graph, c, NULL));
+}
+
 /* --- deletions that do not end --- */
 
 /* The finalizers of claims, volumes, CRDs and the garbage collector protect other objects. A retained volume keeps its
@@ -92,8 +96,9 @@ static void find_stuck(struct undo_session *s, const struct undo_object *o)
 
 /* --- related changes --- */
 
-/* One identity often does all the work of a cluster, so a change that may be other work does not fail the undo. */
-enum verdict { UNRELATED, OFFERED, MISSING };
+/* One identity often does all the work of a cluster. So a change that may be other work, or a repair, is only
+ * mentioned: it gets no command, and does not fail the undo. */
+enum verdict { UNRELATED, MENTIONED, MISSING };
 
 /* The changes of one user, in a graph of their own. */
 struct search {
@@ -108,7 +113,7 @@ struct search {
 };
 
 /* The user's first change of `o` that the undo leaves. NULL if the plan has the object, if an undo has written it
- * last, or if it is as before. The undo of one change never offers to delete another object. */
+ * last, or if it is as before. The undo of one change leaves out the creation of other objects. */
 static const struct undo_change *first_left(struct undo_session *s, const struct search *x, const struct undo_object *o)
 {
     const struct undo_change *c = undo_first_undone(o), *end = o->changes + o->count;
@@ -204,12 +209,12 @@ static void judge(struct undo_session *s, struct search *x)
 
             const bool is_beside = s->plan.scope.has_contents && o->namespace[0] == '\0' && !undo_is(o, NAMESPACES);
             const bool names_plan = change_names(o, f->first, &x->undone, NULL);
-            f->verdict = is_beside ? OFFERED : UNRELATED;
+            f->verdict = is_beside ? MENTIONED : UNRELATED;
             if (!names_plan && map_get(&x->named, key_of(&s->plan, o->resource, o->namespace, o->name)) == NULL)
                 continue;
 
             const bool is_lost = undo_loss(o) != NULL && (!x->is_around || f->first->cause > s->mistake.first_revision);
-            f->verdict = (is_place && is_lost) || (is_beside && names_plan) ? MISSING : OFFERED;
+            f->verdict = (is_place && is_lost) || (is_beside && names_plan) ? MISSING : MENTIONED;
             (void)change_names(o, f->first, NULL, &x->named);
         }
     }
@@ -225,7 +230,7 @@ static void cover(const struct search *x, const struct undo_object *o, const str
 }
 
 /* A command with --user alone reaches the plan's objects too, and needs no --delete-data for that user's claims. */
-static bool reaches_more(struct undo_session *s, const struct search *x, enum verdict v, struct undo_scope span)
+static bool reaches_more(struct undo_session *s, const struct search *x, struct undo_scope span)
 {
     bool does = false;
     UNDO_EACH (o, &s->graph)
@@ -233,35 +238,29 @@ static bool reaches_more(struct undo_session *s, const struct search *x, enum ve
 
     UNDO_EACH (o, &x->user.graph) {
         const struct finding *f = &x->findings[at_o];
-        does |= !x->is_around && f->first != NULL && f->verdict != v;
+        does |= !x->is_around && f->first != NULL && f->verdict != MISSING;
         UNDO_EACH_CHANGE (c, o)
             does |= x->is_around && c->revision > span.after && c->revision <= span.until &&
                     c->revision != s->mistake.first_revision && strcmp(c->user, span.user) == 0 &&
-                    c->role == ROLE_ORDINARY && (f->verdict != v || c < f->first);
+                    c->role == ROLE_ORDINARY && (f->verdict != MISSING || c < f->first);
     }
     return does;
 }
 
 /* One command will do if it reaches nothing else. Otherwise there is one for each object, the cluster-wide ones first.
  * A controller's deletions get one for each namespace, which restores its objects in their order. */
-static void name_related(struct undo_session *s, const struct search *x, enum verdict v, bool is_only_user)
+static void name_missing(struct undo_session *s, const struct search *x, bool is_only_user)
 {
     const struct undo_scope empty = {"", "", "", x->user.plan.scope.user, .after = INT64_MAX, .until_ms = INT64_MAX};
     const struct undo_scope base = x->is_around ? empty : x->user.plan.scope;
-    const char *label = v == MISSING ? FINISH : EXTEND;
     struct undo_scope all = base;
-    struct buf each[2] = {0}, *out = v == MISSING ? &s->sequels : &s->offers;
+    struct buf each[2] = {0};
     UNDO_EACH (o, &x->user.graph) {
         const struct finding *f = &x->findings[at_o];
-        if (f->verdict != v)
+        if (f->verdict != MISSING)
             continue;
 
-        const char *change = undo_describe(&s->graph, f->first, NULL);
-        if (v == MISSING)
-            leave(s, o, change);
-        else
-            buf_printf(&s->left, "not undone: %s: %s\n", undo_title(&s->graph, o), change);
-
+        leave(s, o, undo_describe(&s->graph, f->first, NULL));
         const bool is_whole = x->is_follower && o->namespace[0] != '\0';
         struct undo_scope one = base;
         one.resource = is_whole ? NAMESPACES : o->resource;
@@ -270,15 +269,15 @@ static void name_related(struct undo_session *s, const struct search *x, enum ve
         cover(x, o, f, &one);
         cover(x, o, f, &all);
 
-        const char *line = UNDO_TEXT(&s->plan, "%s%s\n", label, undo_command(s, one));
+        const char *line = UNDO_TEXT(&s->plan, FINISH "%s\n", undo_command(s, one));
         struct buf *lines = &each[o->namespace[0] != '\0'];
         buf_append_str(lines, is_whole && lines->size > 0 && strstr(lines->data, line) != NULL ? "" : line);
     }
 
-    if (each[0].size + each[1].size > 0 && is_only_user && !reaches_more(s, x, v, all))
-        buf_printf(out, "%s%s\n", label, undo_command(s, all));
+    if (each[0].size + each[1].size > 0 && is_only_user && !reaches_more(s, x, all))
+        buf_printf(&s->sequels, FINISH "%s\n", undo_command(s, all));
     else
-        buf_printf(out, "%.*s%.*s", SLICE_ARGS(buf_slice(&each[0])), SLICE_ARGS(buf_slice(&each[1])));
+        buf_printf(&s->sequels, "%.*s%.*s", SLICE_ARGS(buf_slice(&each[0])), SLICE_ARGS(buf_slice(&each[1])));
     buf_release(&each[0]);
     buf_release(&each[1]);
 }
@@ -294,8 +293,17 @@ static void examine(struct undo_session *s, struct search *x, bool is_only_user)
     if (!x->is_follower)
         judge(s, x);
 
-    name_related(s, x, MISSING, is_only_user);
-    name_related(s, x, OFFERED, is_only_user);
+    name_missing(s, x, is_only_user);
+    UNDO_EACH (o, &x->user.graph) {
+        const struct undo_change *c = x->findings[at_o].first, *end = o->changes + o->count;
+        if (x->findings[at_o].verdict != MENTIONED)
+            continue;
+
+        while (c < end && (c->is_report || c->cause == 0))
+            c++;
+        if (c < end)
+            undo_mention(s, o, c);
+    }
     map_release(&x->undone);
     map_release(&x->named);
 }
@@ -371,42 +379,84 @@ int undo_find_related(struct undo_session *s, struct err *reterr)
     return rv;
 }
 
-/* --- claims and pods of sets --- */
+/* --- claims and pods --- */
 
 /* Under the default policy a claim outlives its StatefulSet, and the next one of that name would start with its data. */
-void undo_find_spare_claims(struct undo_session *s)
+static bool is_spare_claim(const struct undo_graph *g, const struct undo_object *claim)
 {
-    UNDO_EACH (claim, &s->graph) {
-        const struct undo_object *set = undo_graph_statefulset(&s->graph, claim);
-        const struct undo_change *first = undo_first_undone(set);
-        if (first == NULL || first->event != EVENT_CREATED || undo_is_present(set) || !undo_is_present(claim) ||
-            claim->step.is_planned || object_owners(claim->live) != NULL ||
-            object_is_older_than(claim->live, first->time_ms))
-            continue;
-
-        leave(s, claim, "the undone StatefulSet has made it, and it may hold data");
-        buf_printf(&s->sequels, OVERRIDE "%s\n", kubectl(s, "delete", claim));
-    }
+    const struct undo_object *set = undo_graph_statefulset(g, claim);
+    const struct undo_change *first = undo_first_undone(set);
+    return first != NULL && first->event == EVENT_CREATED && !undo_is_present(set) && undo_is_present(claim) &&
+           !claim->step.is_planned && object_owners(claim->live) == NULL &&
+           !object_is_older_than(claim->live, first->time_ms);
 }
 
-int undo_find_stale_pods(struct undo_session *s, struct err *reterr)
+/* A token is bound to the UID of its ServiceAccount, and a node renews it only when it is about to expire. */
+static bool has_stale_token(const struct undo_object *account, const struct undo_object *pod)
 {
-    struct undo_graph *g = &s->graph;
-    int rv = 0;
-    UNDO_EACH (set, g) {
-        if (rv != 0 || !undo_has_reverted_template(set))
-            continue;
+    if (!undo_is(pod, "pods") || !undo_is_present(pod) || strcmp(pod->namespace, account->namespace) != 0 ||
+        !slice_is(json_string_at(pod->live, "spec.serviceAccountName"), account->name) ||
+        json_at(pod->live, "spec.nodeName") == NULL || object_has_finished("pods", pod->live) ||
+        slice_compare(json_string_at(pod->live, "metadata.creationTimestamp"),
+                      json_string_at(account->live, "metadata.creationTimestamp")) >= 0)
+        return false;
 
-        rv = undo_list_pods(s, set->namespace, reterr);
-        s->is_limited |= rv == ERR_FORBIDDEN;
-        rv = rv == ERR_FORBIDDEN ? 0 : rv;
-        UNDO_EACH (pod, g) {
-            if (rv == 0 && undo_is_stale_pod(set, pod))
-                rv = undo_get(s, pod, reterr); /* a list keeps no status */
-            if (rv != 0 || !undo_is_stale_pod(set, pod))
-                continue;
-            leave(s, pod, "it has the undone template, and its controller does not replace it");
-            buf_printf(&s->sequels, FINISH "%s\n", kubectl(s, "delete", pod));
+    for (struct json_iterator v = json_iterate(json_at(pod->live, "spec.volumes")); json_next(&v);)
+        for (struct json_iterator i = json_iterate(json_at(v.value, "projected.sources")); json_next(&i);)
+            if (json_get(i.value, "serviceAccountToken") != NULL)
+                return true;
+    return false;
+}
+
+/* Nothing would bring back a deleted pod that has no controller. A pod may be stale for two reasons. */
+static void leave_pod(struct undo_session *s, const struct undo_object *pod, const char *reason)
+{
+    const struct undo_object input = {.resource = "", .namespace = "", .name = ""};
+    const char *line = controller_of(pod->live) != NULL
+                           ? UNDO_TEXT(&s->plan, FINISH "%s\n", kubectl(s, "delete", pod))
+                           : UNDO_TEXT(&s->plan, OVERRIDE "%s -o yaml | %s --force -f -\n", kubectl(s, "get", pod),
+                                       kubectl(s, "replace", &input));
+    if (s->sequels.size > 0 && strstr(s->sequels.data, line) != NULL)
+        return;
+
+    leave(s, pod, reason);
+    buf_append_str(&s->sequels, line);
+}
+
+static int find_pods(struct undo_session *s, const struct undo_object *o,
+                     bool (*is_stale)(const struct undo_object *, const struct undo_object *), const char *reason,
+                     struct err *reterr)
+{
+    int rv = undo_list_pods(s, o->namespace, reterr);
+    s->is_limited |= rv == ERR_FORBIDDEN;
+    rv = rv == ERR_FORBIDDEN ? 0 : rv;
+    UNDO_EACH (pod, &s->graph) {
+        if (rv == 0 && is_stale(o, pod))
+            rv = undo_get(s, pod, reterr);
+        if (rv == 0 && is_stale(o, pod))
+            leave_pod(s, pod, reason);
+    }
+    return rv;
+}
+
+/* Each candidate is read again, because a list keeps no status, and the plan may have deleted the object since. */
+int undo_find_remains(struct undo_session *s, struct err *reterr)
+{
+    int rv = 0;
+    UNDO_EACH (o, &s->graph) {
+        if (rv == 0 && undo_has_reverted_template(o))
+            rv = find_pods(s, o, undo_is_stale_pod,
+                           "it has the undone template, and its controller does not replace it", reterr);
+        if (rv == 0 && undo_is(o, "serviceaccounts") && undo_is_present(o) && undo_loss(o) != NULL &&
+            !object_is_same(o->live, undo_loss(o)->previous) && undo_loss(undo_graph_namespace(&s->graph, o)) == NULL)
+            rv = find_pods(s, o, has_stale_token,
+                           "it got its token from the deleted ServiceAccount, so that is invalid", reterr);
+
+        if (rv == 0 && is_spare_claim(&s->graph, o))
+            rv = undo_get(s, o, reterr);
+        if (rv == 0 && is_spare_claim(&s->graph, o)) {
+            leave(s, o, "the undone StatefulSet has made it, and it may hold data");
+            buf_printf(&s->sequels, OVERRIDE "%s\n", kubectl(s, "delete", o));
         }
     }
     return rv;
@@ -421,5 +471,5 @@ void undo_print_commands(struct undo_session *s, struct undo_tally t)
         undo_say(s, "%s%s%s%s", t.conflicts + t.unconsented > 0 ? OVERRIDE : FINISH, undo_command(s, s->plan.scope),
                  o->force || t.conflicts > 0 ? " --force" : "",
                  o->delete_data || t.unconsented > 0 ? " --delete-data" : "");
-    (void)fprintf(o->out, "%.*s%.*s", SLICE_ARGS(buf_slice(&s->sequels)), SLICE_ARGS(buf_slice(&s->offers)));
+    (void)fprintf(o->out, "%.*s", SLICE_ARGS(buf_slice(&s->sequels)));
 }

@@ -10,6 +10,7 @@
 
 #define PLACES_MAX 50         /* with more, all changes are read */
 #define OWNERS_BYTES_MAX 3000 /* the UIDs in one request */
+#define SITTING_MS 3600000    /* one user's changes within this time may be a mistake and a reaction to it */
 #define BEYOND_ALL_REVISIONS "576460752303423488"
 
 /* Takes `query`. */
@@ -250,6 +251,19 @@ static int refuse_unknown(const struct undo_session *s, struct err *reterr)
                    s->gaps.size > 0 ? "\n" : "", SLICE_ARGS(buf_slice(&s->gaps)));
 }
 
+/* Whether `earlier` still has an effect once the last change is undone. */
+static bool stays(struct json_doc *d, struct last_change last, const struct undo_change *earlier)
+{
+    struct json *state = object_comparable(d, undo_last_version(last.object));
+    if (state == NULL || last.change->is_unreadable || earlier->is_unreadable)
+        return true;
+
+    object_revert(d, state, object_comparable(d, last.change->previous), object_comparable(d, last.change->object));
+    const struct json *undone = json_copy(d, state);
+    object_revert(d, state, object_comparable(d, earlier->previous), object_comparable(d, earlier->object));
+    return !json_equal(state, undone);
+}
+
 static int choose(struct undo_session *s, struct last_change last, struct err *reterr)
 {
     struct undo_scope *scope = &s->plan.scope;
@@ -274,6 +288,10 @@ static int choose(struct undo_session *s, struct last_change last, struct err *r
     const struct undo_change *earlier = undo_last_change(last.object, scope, scope->until);
     if (earlier == NULL || earlier->event != EVENT_CHANGED)
         return 0;
+
+    if (last.change->event == EVENT_CHANGED && strcmp(earlier->user, last.change->user) == 0 &&
+        last.change->time_ms - earlier->time_ms < SITTING_MS && stays(s->graph.doc, last, earlier))
+        undo_mention(s, last.object, earlier);
 
     const struct undo_scope other = {
         scope->resource, scope->namespace, scope->name, "", .after = earlier->revision - 1, .until = earlier->revision};

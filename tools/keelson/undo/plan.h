@@ -79,7 +79,7 @@ struct undo_tally {
     size_t differences; /* all objects that are or will be other than before, also those */
 };
 
-/* The changes of one object around the chosen one, which has a mark. */
+/* The changes of one object around the chosen one, which has a mark. A controller's reports are left out. */
 void undo_print_history(struct undo_graph *g, const struct undo_object *o, const struct undo_change *chosen,
                         struct buf *out);
 struct undo_tally undo_print_plan(struct undo_plan *p, struct buf *out);

@@ -269,6 +269,8 @@ static void require(struct undo_plan *p, struct undo_object *o, const struct und
 {
     if (needed == NULL || needed == o || !needed->step.is_lost || needed->step.hold == HOLD_NONE)
         return;
+    if (needed->step.hold == HOLD_CONFLICT && p->overwrites)
+        return;
     if (needed->step.action == UNDO_UPDATE && is_written_by_undo(needed))
         return;
     undo_hold_for(p, o, UNDO_PASSED_HOLD(needed), "it needs an object that is not restored:", needed);

@@ -62,13 +62,20 @@ static bool print_changes(const struct undo_object *o, const struct json *from, 
     return differ;
 }
 
+static bool is_shown(const struct undo_change *c) { return !c->is_report && c->event != EVENT_GONE; }
+
 void undo_print_history(struct undo_graph *g, const struct undo_object *o, const struct undo_change *chosen,
                         struct buf *out)
 {
-    UNDO_EACH_CHANGE (c, o) {
-        if (chosen - c >= CHANGES_MAX || c - chosen >= CHANGES_MAX || (c->event == EVENT_GONE && c != chosen))
+    const struct undo_change *c = chosen;
+    for (size_t earlier = 1; c > o->changes && earlier < CHANGES_MAX;)
+        earlier += is_shown(--c);
+
+    for (size_t later = 0; c < o->changes + o->count && later < CHANGES_MAX; c++) {
+        if (c != chosen && !is_shown(c))
             continue;
 
+        later += c >= chosen;
         buf_printf(out, "%c %s\n", c == chosen ? '*' : ' ', undo_describe(g, c, NULL));
         if (c->event == EVENT_CHANGED)
             print_changes(o, c->previous, c->object, false, out);

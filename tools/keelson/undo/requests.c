@@ -66,7 +66,6 @@ void undo_session_release(struct undo_session *s)
     buf_release(&s->left);
     buf_release(&s->remedies);
     buf_release(&s->sequels);
-    buf_release(&s->offers);
     map_release(&s->forbidden);
 }
 

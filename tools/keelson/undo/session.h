@@ -29,10 +29,9 @@ struct undo_session {
 
     struct map forbidden; /* "RESOURCE/NAMESPACE" of each list that was refused; no namespace stands for all */
 
-    struct buf left; /* a line for each object that belongs to the mistake, but not to the plan */
-    size_t left_count;
+    struct buf left;   /* a line for each object that belongs or may belong to the mistake, but not to the plan */
+    size_t left_count; /* those that do */
     struct buf remedies, sequels; /* the commands that must precede the next run, and those that follow it */
-    struct buf offers;            /* those for related changes that may be intended */
 };
 
 /* --- requests.c --- */
@@ -119,8 +118,9 @@ int undo_check_hidden_past(struct undo_session *s, struct err *reterr);
 const char *undo_command(struct undo_session *s, struct undo_scope scope); /* it selects the same changes at any time */
 /* These add to `left`, `remedies` and `sequels`: after the plan, and after the controllers have seen the writes. */
 int undo_find_related(struct undo_session *s, struct err *reterr);
-int undo_find_stale_pods(struct undo_session *s, struct err *reterr);
-void undo_find_spare_claims(struct undo_session *s);
+int undo_find_remains(struct undo_session *s, struct err *reterr);
+/* Names a change that stays, and that may be intended. */
+void undo_mention(struct undo_session *s, const struct undo_object *o, const struct undo_change *c);
 void undo_print_commands(struct undo_session *s, struct undo_tally t);
 
 /* --- write.c --- */

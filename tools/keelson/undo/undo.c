@@ -249,6 +249,17 @@ static int await_controllers(struct undo_session *s, struct err *reterr)
     return rv == 0 && has_waited ? plan_again(s, reterr) : rv;
 }
 
+static bool has_written_values(const struct undo_graph *g)
+{
+    UNDO_EACH (o, g)
+        if (list_has("configmaps secrets", slice_str(o->resource)) && o->attempt.result == ATTEMPT_WRITTEN)
+            UNDO_EACH_CHANGE (c, o)
+                if (c->cause != 0 && c->event <= EVENT_CHANGED && o->step.wanted != NULL &&
+                    !object_is_equal(json_get(c->object, "data"), json_get(o->step.wanted, "data")))
+                    return true;
+    return false;
+}
+
 static int write_plan(struct undo_session *s, size_t due, bool is_open_ended, struct err *reterr)
 {
     int64_t before;
@@ -262,6 +273,8 @@ static int write_plan(struct undo_session *s, size_t due, bool is_open_ended, st
     undo_say(s, "%zu of %zu written", written, due);
     if (written > 0)
         print_way_back(s, before);
+    if (has_written_values(&s->graph))
+        undo_say(s, "pods may keep the undone values of a ConfigMap or Secret until you restart them");
 
     buf_reset(&s->gaps); /* the user has accepted them */
     rv = plan_again(s, reterr);
@@ -279,7 +292,7 @@ static int conclude(struct undo_session *s, struct undo_tally t)
 
 static void print_success(const struct undo_session *s, bool has_written)
 {
-    if (has_written && s->offers.size > 0)
+    if (has_written && s->left.size > 0)
         undo_say(s, "only the plan's objects are as before revision %" PRId64, s->mistake.first_revision);
     else if (has_written)
         undo_say(s, "verified: the objects%s are as before revision %" PRId64,
@@ -293,11 +306,10 @@ static int verify(struct undo_session *s, bool has_written, struct err *reterr)
 {
     int rv = await_controllers(s, reterr);
     if (rv == 0)
-        rv = undo_find_stale_pods(s, reterr);
+        rv = undo_find_remains(s, reterr);
     if (rv != 0)
         return err_wrap(reterr, rv, "the result is not verified, so run this again");
 
-    undo_find_spare_claims(s);
     const struct undo_tally t = print(s, true);
     if (has_written && s->gaps.size > 0)
         undo_say(s, "GAP: the result is not verified, because %s", s->gaps.data);
