@@ -341,6 +341,28 @@ suspended_sync() {
     refuse "the controller's writes" '"argo"' "$out"
     mentions 'applications.example.com/paused -n default: changed by "lea"'
 }
+revision_of() { grep -B1 -m1 "^    $1" <<<"$out" | sed -nE 's/.*\(revision ([0-9]+)\)$/\1/p'; } # field
+# The manual's steps for the Application.
+gitops_steps() {
+    local mistake suspension
+    crd applications Application
+    must create namespace argocd
+    must -n argocd create -f - <<<'---
+{apiVersion: example.com/v1, kind: Application, metadata: {name: shop},
+ spec: {path: good, syncPolicy: {automated: {prune: true}}},
+ status: {resources: [{name: web}, {name: data, requiresPruning: true}]}}'
+    must -n argocd patch application shop --type merge -p '{"spec":{"path":"bad"}}'
+    must -n argocd patch application shop --type merge -p '{"spec":{"syncPolicy":{"automated":null}}}'
+    undoes application/shop -n argocd --dry-run
+    mistake=$(revision_of spec.path) suspension=$(revision_of spec.syncPolicy)
+    undoes application/shop -n argocd --revision "$mistake"
+    has 'good ' '.spec.path} {.spec.syncPolicy.automated' -n argocd application shop
+
+    must -n argocd annotate application shop --overwrite argocd.argoproj.io/refresh=normal
+    has data '.status.resources[?(@.requiresPruning==true)].name' -n argocd application shop
+    undoes application/shop -n argocd --revision "$suspension"
+    has 'good {"prune":true}' '.spec.path} {.spec.syncPolicy.automated' -n argocd application shop
+}
 healed_namespace() {
     local began
     application healed
@@ -452,7 +474,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
 all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
-all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync healed_namespace"
+all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync gitops_steps healed_namespace"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"
     "$scenario"
