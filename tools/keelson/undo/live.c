@@ -177,7 +177,11 @@ int undo_list_pods(struct undo_session *s, const char *namespace, struct err *re
 {
     const struct json *pods;
     const int rv = discovery_find(&s->discovery, SLICE("v1"), "name", SLICE("pods"), &pods, reterr);
-    return rv != 0 ? rv : api_result(list_collection(s, pods, namespace, reterr), reterr);
+    if (rv != 0)
+        return rv;
+
+    const int status = list_collection(s, pods, namespace, reterr);
+    return status == 403 ? ERR_FORBIDDEN : api_result(status, reterr);
 }
 
 /* The graph may still have pods that are gone. After an error the volume stays unconfirmed, which is reported. */
