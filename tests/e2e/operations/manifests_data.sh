@@ -25,19 +25,23 @@ cat >>"$files/shop.yaml" <<END
 END
 { object ConfigMap first && claim middle && object Secret token && object ConfigMap plain; } >"$files/app.yaml"
 object ConfigMap last >>"$files/app.yaml"
+object ConfigMap single >"$files/single.yaml"
 echo 'manifests: {prune: true}' >"$work/config"
 out=$(host 1 init --host h1 --config "$work/config" 2>&1) || fail "init: $out"
 export KUBECONFIG=$work/1/admin.kubeconfig
 until_true 90 "the objects" kubectl -n shop get pvc orders
 until_true 90 "the others" kubectl get pod/scratch clusterrole/reader validatingwebhookconfiguration/guard
 
+step "an object without data is pruned without a question"
+until_true 90 "the ConfigMap" kubectl get configmap single
+rm "$files/single.yaml"
+until_true 90 "it is pruned" is_gone configmap single
+
 step "a renamed file, and objects that leave the middle of another"
 mv "$files"/shop.yaml{,.bak}
 { object ConfigMap first && object ConfigMap last; } >"$files/.app.yaml" && mv "$files"/{.,}app.yaml
-until_true 90 "an object without data is pruned" is_gone configmap plain
-until_true 90 "and so is a role" is_gone clusterrole reader
 for held in "PersistentVolumeClaim "{orders,middle} "Secret token" "Pod scratch" "Configuration guard"; do
-    reports "$held: it may hold or guard data\. "
+    reports "$held: it may hold or guard data, so nothing is pruned\. "
 done
 reports "Namespace shop: "
 expect "the claims" '^middle orders $' "$(live pvc -A)"
@@ -47,10 +51,13 @@ step "an object that is deleted by hand needs no confirmation"
 kubectl delete secret token >/dev/null || fail "delete the Secret"
 until_true 90 "its problem has ended" reports_none "Secret token"
 reports "PersistentVolumeClaim middle"
+kubectl get configmap/plain clusterrole/reader >/dev/null || fail "an object that a waiting one may need was pruned"
 
 step "one confirmation prunes the rest"
 touch "$work/1/manifests.confirm"
 until_true 90 "the claims are pruned" is_gone pvc -A
 until_true 90 "the Namespace is pruned" is_gone namespace shop
+until_true 90 "the others are pruned" is_gone configmap plain
+until_true 90 "also the role" is_gone clusterrole reader
 until_true 90 "no problem is left" reports_none 'a manifest of'
 kubectl get configmap first last >/dev/null || fail "a declared object is gone"

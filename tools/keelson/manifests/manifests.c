@@ -72,6 +72,7 @@ struct pass {
     uint8_t key[SEALED_KEY_SIZE];
     int64_t now_s;
     bool is_full, leaves_work, has_confirmation;
+    bool holds_pruning; /* an object waits for a confirmation */
 };
 
 static void problem(struct pass *p, const char *path, const char *name, const char *text)
@@ -513,7 +514,8 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
     if (user == NULL)
         return err_set(reterr, ERR_CONFLICT,
                        "it may hold or guard data%s. To delete the missing objects, run: touch %s/" CONFIRMATION,
-                       p->c->confirm_pruned_data ? "" : ", and a file may be cut off", p->c->directory);
+                       p->c->confirm_pruned_data ? ", so nothing is pruned" : ", and a file may be cut off",
+                       p->c->directory);
 
     json_set_bool(p->d, entry, "goesInUse", false);
     return err_set(reterr, ERR_CONFLICT,
@@ -530,7 +532,8 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
         return true;
     if (json_get(entry, "missing") == NULL)
         json_set_int(p->d, entry, "missing", p->now_s);
-    if (time_is_recent(json_int_at(entry, "missing", 0), p->now_s, RETRY_S)) {
+    if (time_is_recent(json_int_at(entry, "missing", 0), p->now_s, RETRY_S) ||
+        (p->holds_pruning && is_safe_to_prune(entry) && !json_bool_at(entry, "confirmed", false))) {
         p->leaves_work = true;
         return false;
     }
@@ -544,17 +547,31 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
     return rv >= 0;
 }
 
-static void prune_all(struct pass *p)
+/* Takes either the objects that wait for a confirmation, or the others. Returns true if one of them stays. */
+static bool prune_some(struct pass *p, bool waiting)
 {
     struct json *started = json_at(p->state, "report.started");
+    bool stays = false;
     for (struct json_iterator i = json_iterate(p->applied); json_next(&i);) {
-        if (map_get(&p->declared, i.key) != NULL || !prune(p, i.key, i.value))
+        if (map_get(&p->declared, i.key) != NULL || awaits_confirmation(p, i.value) != waiting)
             continue;
+        if (!prune(p, i.key, i.value)) {
+            stays = true;
+            continue;
+        }
 
         if (p->c->prune_manifests && started != NULL) /* an add-on that returns needs its Jobs again */
             (void)json_remove(started, i.key.data);
         json_iterator_remove(&i);
     }
+    return stays;
+}
+
+/* A waiting object may need the others: a webhook its Service, or a policy its ConfigMap. */
+static void prune_all(struct pass *p)
+{
+    p->holds_pruning = prune_some(p, true) && p->c->confirm_pruned_data;
+    (void)prune_some(p, false); /* each failure has its problem */
 }
 
 /* --- the task --- */
