@@ -168,6 +168,25 @@ one_of_several() {
     undoes deployment/front
     expect "a change without others" '^verified' "$out"
 }
+unlinked_deletions() {
+    must create namespace unlinked
+    must -n unlinked create deployment web --image keelson/demo:1 --replicas 0
+    must -n unlinked expose deployment web --name entrance --port 80
+    as ida -n unlinked delete deployment/web service/entrance
+    undoes deployment/web -n unlinked
+    mentions 'services/entrance -n unlinked: deleted by "ida"'
+}
+retained_volume() {
+    local began volume
+    database retained
+    volume=$(field .spec.volumeName -n retained pvc data-db-0)
+    must -n retained create configmap lost
+    began=$(now)
+    as lea -n retained delete configmap lost
+    merge lea '{"spec": {"persistentVolumeReclaimPolicy": "Retain"}}' pv "$volume"
+    undoes -n retained --since "$began" --user lea
+    mentions "persistentvolumes/$volume: changed by \"lea\""
+}
 drained_node() {
     local pod
     must create namespace drained
@@ -248,11 +267,15 @@ token_is_valid() { # pod
 {apiVersion: authentication.k8s.io/v1, kind: TokenReview, spec: {token: $token}}" | grep true
 }
 stale_token() {
-    local spec='"terminationGracePeriodSeconds": 1, "serviceAccountName": "app"' result
+    local spec='"terminationGracePeriodSeconds": 1, "serviceAccountName": "app"' old
     database tokens
     must -n tokens create serviceaccount app
     merge ann "{\"spec\": {\"template\": {\"spec\": {$spec}}}}" -n tokens statefulset db
     must -n tokens run bare --image keelson/demo:1 --overrides "{\"spec\": {$spec}}"
+    must -n tokens create deployment api --image keelson/demo:1 --replicas 0
+    merge ann "{\"spec\": {\"replicas\": 1, \"template\": {\"spec\": {$spec}}}}" -n tokens deployment api
+    must -n tokens rollout status deployment/api --timeout "$((60 * patience))s"
+    old=$(kubectl -n tokens get pods -l app=api -o name)
     must -n tokens run other --image keelson/demo:1
     must -n tokens run tokenless --image keelson/demo:1 \
         --overrides "{\"spec\": {$spec, \"automountServiceAccountToken\": false}}"
@@ -263,12 +286,13 @@ stale_token() {
     must -n tokens delete serviceaccount app
     fails_with 3 '^LEFT: pods/db-0 -n tokens: .*deleted ServiceAccount' serviceaccount/app -n tokens --yes
     refuse "the pods without such a token" 'pods/(other|tokenless)' "$out"
-    result=$out
-    finishes 1
-    out=$result
-    finishes 1 override
+    expect "the pod without a controller" '^LEFT: pods/bare' "$out"
+    refuse "the commands" '^to override|kubectl delete' "$out"
+    finishes 2
     until_true 60 "db-0 has a valid token" token_is_valid db-0
-    until_true 60 "the pod without a controller has one" token_is_valid bare
+    must -n tokens rollout status deployment/api --timeout "$((60 * patience))s"
+    until_true 60 "the Deployment's old pod is gone" is_gone -n tokens "$old"
+    must -n tokens delete pod bare
     undoes serviceaccount/app -n tokens
 }
 read_values() {
@@ -474,6 +498,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
 all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
+all+=" unlinked_deletions retained_volume"
 all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync gitops_steps healed_namespace"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"

@@ -9,7 +9,7 @@
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/state/unfinished.h"
 
-#define LOOK_BACK_MS 60000 /* the command that made one change may have begun with other objects */
+#define LOOK_BACK_MS 60000 /* the command that made one change may have changed other objects so much earlier or later */
 
 #define FINISH "to finish: "
 #define OVERRIDE "to override: " /* it overwrites or deletes what the undo has spared */
@@ -105,6 +105,7 @@ struct search {
     struct undo_session user;
     bool is_follower;         /* a controller, which need not name an owner in what it deletes on request */
     bool is_around;           /* the span surrounds one change, and so has earlier and later work too */
+    bool undoes_deletion;
     struct map undone, named; /* keys: of the plan's objects, and of those that they or related ones name */
     struct finding {
         const struct undo_change *first; /* NULL: nothing is left */
@@ -189,11 +190,20 @@ static bool note_plan(struct undo_session *s, struct search *x)
         (void)map_put(&x->undone, key_of(p, o->resource, o->namespace, o->name), x);
         (void)map_put(&x->named, key_of(p, CRDS, "", o->resource), x);
         (void)change_names(o, c, NULL, &x->named);
+        x->undoes_deletion |= c->event >= EVENT_DELETED;
         is_place |= (undo_is(o, NAMESPACES) && c->event >= EVENT_DELETED) ||
                     (undo_is(o, "nodes") && json_bool_at(c->object, "spec.unschedulable", false) &&
                      !json_bool_at(c->previous, "spec.unschedulable", false));
     }
     return is_place;
+}
+
+/* One command often deletes several objects that do not name each other, such as a Deployment and its Service. */
+static bool is_deleted_nearby(const struct undo_session *s, const struct search *x, const struct undo_object *o)
+{
+    return x->is_around && x->undoes_deletion && undo_loss(o) != NULL &&
+           strcmp(o->namespace, s->plan.scope.namespace) == 0 &&
+           undo_loss(o)->time_ms - LOOK_BACK_MS <= x->user.plan.scope.since_ms + LOOK_BACK_MS;
 }
 
 /* An object is related if it names an undone one, or if an undone or a related one names it. */
@@ -209,12 +219,13 @@ static void judge(struct undo_session *s, struct search *x)
 
             const bool is_beside = s->plan.scope.has_contents && o->namespace[0] == '\0' && !undo_is(o, NAMESPACES);
             const bool names_plan = change_names(o, f->first, &x->undone, NULL);
-            f->verdict = is_beside ? MENTIONED : UNRELATED;
+            f->verdict = is_beside || is_deleted_nearby(s, x, o) ? MENTIONED : UNRELATED;
             if (!names_plan && map_get(&x->named, key_of(&s->plan, o->resource, o->namespace, o->name)) == NULL)
                 continue;
 
             const bool is_lost = undo_loss(o) != NULL && (!x->is_around || f->first->cause > s->mistake.first_revision);
-            f->verdict = (is_place && is_lost) || (is_beside && names_plan) ? MISSING : MENTIONED;
+            const bool may_save_data = undo_is(o, "persistentvolumes") && !is_lost; /* such as by the policy Retain */
+            f->verdict = (is_place && is_lost) || (is_beside && names_plan && !may_save_data) ? MISSING : MENTIONED;
             (void)change_names(o, f->first, NULL, &x->named);
         }
     }
@@ -340,8 +351,8 @@ static int search(struct undo_session *s, const struct map *spans, bool is_follo
         if (rv == 0) {
             examine(s, &x, spans->size == 1);
         } else if (rv == ERR_TOO_LARGE || (rv == ERR_UNAVAILABLE && x.is_around)) {
-            undo_say(s, "not checked: the other changes of%s, %s", argument(&s->plan, "", e->key),
-                     rv == ERR_TOO_LARGE ? "which are too many" : "which the archive does not show");
+            buf_printf(&s->left, "not checked: the other changes of%s, %s\n", argument(&s->plan, "", e->key),
+                       rv == ERR_TOO_LARGE ? "which are too many" : "which the archive does not show");
             rv = 0;
         }
         undo_session_release(&x.user);
@@ -408,24 +419,41 @@ static bool has_stale_token(const struct undo_object *account, const struct undo
     return false;
 }
 
-/* Nothing would bring back a deleted pod that has no controller. A pod may be stale for two reasons. */
-static void leave_pod(struct undo_session *s, const struct undo_object *pod, const char *reason)
+static void leave_with(struct undo_session *s, const struct undo_object *pod, const char *reason, const char *command)
 {
-    const struct undo_object input = {.resource = "", .namespace = "", .name = ""};
-    const char *line = controller_of(pod->live) != NULL
-                           ? UNDO_TEXT(&s->plan, FINISH "%s\n", kubectl(s, "delete", pod))
-                           : UNDO_TEXT(&s->plan, OVERRIDE "%s -o yaml | %s --force -f -\n", kubectl(s, "get", pod),
-                                       kubectl(s, "replace", &input));
-    if (s->sequels.size > 0 && strstr(s->sequels.data, line) != NULL)
-        return;
-
+    const char *line = command == NULL ? "" : UNDO_TEXT(&s->plan, FINISH "%s\n", command);
     leave(s, pod, reason);
-    buf_append_str(&s->sequels, line);
+    if (s->sequels.size == 0 || strstr(s->sequels.data, line) == NULL)
+        buf_append_str(&s->sequels, line);
+}
+
+static void leave_outdated_pod(struct undo_session *s, const struct undo_object *pod)
+{
+    leave_with(s, pod, "it has the undone template, and its controller does not replace it", kubectl(s, "delete", pod));
+}
+
+/* The pod may still do its work, so only a rollout replaces it. A deletion could fail its Job, or lose it for good. */
+static void leave_pod_with_token(struct undo_session *s, const struct undo_object *pod)
+{
+    const struct json *owner = controller_of(pod->live);
+    const struct slice hash = json_string_at(pod->live, "metadata.labels.pod-template-hash");
+    struct slice kind = json_string_at(owner, "kind"), name = json_string_at(owner, "name");
+    if (slice_is(kind, "ReplicaSet") && hash.size > 0 && name.size > hash.size + 1 && slice_has_suffix(name, hash)) {
+        kind = SLICE("Deployment");
+        name.size -= hash.size + 1;
+    }
+
+    const struct undo_object workload = {.resource = UNDO_TEXT(&s->plan, "%.*s", SLICE_ARGS(kind)),
+                                         .namespace = pod->namespace,
+                                         .name = UNDO_TEXT(&s->plan, "%.*s", SLICE_ARGS(name))};
+    const bool rolls = slice_is(json_string_at(owner, "apiVersion"), "apps/v1") && !slice_is(kind, "ReplicaSet");
+    leave_with(s, pod, "it got its token from the deleted ServiceAccount, so replace it if it uses the API",
+               rolls ? kubectl(s, "rollout restart", &workload) : NULL);
 }
 
 static int find_pods(struct undo_session *s, const struct undo_object *o,
-                     bool (*is_stale)(const struct undo_object *, const struct undo_object *), const char *reason,
-                     struct err *reterr)
+                     bool (*is_stale)(const struct undo_object *, const struct undo_object *),
+                     void (*leave_pod)(struct undo_session *, const struct undo_object *), struct err *reterr)
 {
     int rv = undo_list_pods(s, o->namespace, reterr);
     s->is_limited |= rv == ERR_FORBIDDEN;
@@ -434,7 +462,7 @@ static int find_pods(struct undo_session *s, const struct undo_object *o,
         if (rv == 0 && is_stale(o, pod))
             rv = undo_get(s, pod, reterr);
         if (rv == 0 && is_stale(o, pod))
-            leave_pod(s, pod, reason);
+            leave_pod(s, pod);
     }
     return rv;
 }
@@ -445,12 +473,10 @@ int undo_find_remains(struct undo_session *s, struct err *reterr)
     int rv = 0;
     UNDO_EACH (o, &s->graph) {
         if (rv == 0 && undo_has_reverted_template(o))
-            rv = find_pods(s, o, undo_is_stale_pod,
-                           "it has the undone template, and its controller does not replace it", reterr);
+            rv = find_pods(s, o, undo_is_stale_pod, leave_outdated_pod, reterr);
         if (rv == 0 && undo_is(o, "serviceaccounts") && undo_is_present(o) && undo_loss(o) != NULL &&
             !object_is_same(o->live, undo_loss(o)->previous) && undo_loss(undo_graph_namespace(&s->graph, o)) == NULL)
-            rv = find_pods(s, o, has_stale_token,
-                           "it got its token from the deleted ServiceAccount, so that is invalid", reterr);
+            rv = find_pods(s, o, has_stale_token, leave_pod_with_token, reterr);
 
         if (rv == 0 && is_spare_claim(&s->graph, o))
             rv = undo_get(s, o, reterr);
