@@ -251,13 +251,6 @@ upgrade() {
 add_spare_host() { new_kubeadm_host && rm -r "$root/etc/kubernetes/api"; }
 copy_files() { put /etc/kubernetes/api/audit.yaml <"$work/root-1/etc/kubernetes/api/audit.yaml"; }
 
-keep_only_master() {
-    step "keelson down asks before it ends the cluster"
-    out=$(script -qec "nsenter -t $first --all --root --wd keelson down" /dev/null <<<n) && fail "it succeeds: $out"
-    expect "keelson down" "this is the only master.*add another master" "$out"
-    is_healthy
-}
-
 lease_time() { kubectl -n kube-node-lease get lease "host-$selected" -o 'jsonpath={.spec.renewTime}'; }
 
 change_address() { # former address, new one
@@ -382,6 +375,7 @@ restore_here() {
     step "back up, and restore on the same host"
     save_backup
     must keelson down --break-quorum
+    expect "keelson down" "this is the only master" "$out"
     must keelson snapshot restore /root/saved.backup --key /root/backup.key --address "$(address_of 1)"
     expect "the restore" "do not run keelson join on a node with a kubelet" "$out"
     refuse "the restore" "no Node|--pods" "$out"
@@ -517,7 +511,6 @@ renew_certificates
 refuse_rotation
 refuse_second_agent
 upgrade
-keep_only_master
 move_master
 at 3 add_master
 at 4 add_witness

@@ -12,7 +12,6 @@
 #include "common/env/clock.h"
 #include "common/kube/config_file.h"
 #include "common/kube/version.h"
-#include "tools/keelson/caller/cli.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/state/files.h"
 
@@ -71,14 +70,12 @@ void kubelets_advise_on_leaving(const struct cluster *c)
                      own);
 }
 
-/* Scripts have always been able to uninstall the last master, so only a person is asked. */
-int kubelets_ask_on_ending(bool yes, struct err *reterr)
+/* A question would stop the scripts that uninstall the last master. */
+void kubelets_warn_on_ending(void)
 {
-    if (!kubelet_is_here())
-        return 0;
-    (void)printf("warning: this is the only master, so the cluster ends for all Nodes. To keep it, add another master "
-                 "first: " AFTER_THE_MOVE "\n");
-    return ask_to_continue(yes || isatty(STDIN_FILENO) != 1, reterr);
+    if (kubelet_is_here())
+        (void)printf("warning: this is the only master, so the cluster ends for all Nodes. To bring it back, restore "
+                     "its last backup: " AFTER_THE_MOVE "\n");
 }
 
 int kubelets_check_address(const char *former, struct err *reterr)

@@ -18,8 +18,7 @@ void kubelets_advise(struct api *a, const struct cluster *c);
 
 /* For a master that leaves: kubeadm points a master's kubelet at that master's own API server. */
 void kubelets_advise_on_leaving(const struct cluster *c);
-/* For the last master, before it leaves. ERR_CANCELED: the user has declined. */
-int kubelets_ask_on_ending(bool yes, struct err *reterr);
+void kubelets_warn_on_ending(void); /* for the last master, before it leaves */
 /* Fails while this host's kubelet uses the API at the address that this master gives up. */
 int kubelets_check_address(const char *former, struct err *reterr);
 /* Fails if a master's change of the settings replaces an add-on that a kubelet's pods need. */

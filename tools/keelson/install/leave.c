@@ -19,7 +19,6 @@ struct leaving {
     struct members_state members;
     const struct member_state *self; /* in `members`; NULL: it is not a member */
     bool resumes;                    /* an earlier run has decided to continue, and may not have tidied the API */
-    bool is_forced;
     bool has_left; /* and other masters remain */
 };
 
@@ -84,8 +83,10 @@ static int leave(struct leaving *l, struct err *reterr)
         (void)printf("this host is a clone, so %s stays a member\n", l->self->address);
         return 0;
     }
-    if (l->self != NULL && membership_is_last(&l->members, l->self))
-        return kubelets_ask_on_ending(l->is_forced, reterr) == 0 ? save_last_backup(l->c, reterr) : ERR_CANCELED;
+    if (l->self != NULL && membership_is_last(&l->members, l->self)) {
+        kubelets_warn_on_ending();
+        return save_last_backup(l->c, reterr);
+    }
     rv = l->self == NULL ? 0 : remove_self(l, reterr);
     l->has_left = rv == 0;
     return rv;
@@ -111,7 +112,7 @@ static bool is_needed(const struct leaving *l)
 
 int leave_cluster(const struct cluster *c, bool force, const char *command, struct err *reterr)
 {
-    struct leaving l = {.c = c, .resumes = unfinished_is(c, "down"), .is_forced = force};
+    struct leaving l = {.c = c, .resumes = unfinished_is(c, "down")};
     struct err why;
     const bool tries = cluster_has_store(c) && retirement_known(c) != RETIREMENT_OBSOLETE;
     if (tries && leave(&l, &why) != 0 && !l.resumes) {

@@ -490,7 +490,8 @@ int config_check_dropped(const struct config *g, const struct cluster *c, const 
         if (!s->is_arguments || s->scope != SCOPE_CLUSTER || after == NULL || !is_taken(g, s, c))
             continue;
 
-        const bool replaces = is_replaced(before, after, out_flags) && is_imported,
+        const bool replaces = is_replaced(before, after, out_flags) && is_imported &&
+                              (before == c->apiserver_arguments || config_is_from_kubeadm(c)),
                    loses_keys = list_flag_value(before, flag).size > 0 && list_flag_value(after, flag).size == 0 &&
                                 !writes_plaintext(encryption);
         if (replaces || loses_keys)
