@@ -201,7 +201,7 @@ static bool note_plan(struct undo_session *s, struct search *x)
 /* One command often deletes several objects that do not name each other, such as a Deployment and its Service. */
 static bool is_deleted_nearby(const struct undo_session *s, const struct search *x, const struct undo_object *o)
 {
-    return x->is_around && x->undoes_deletion && undo_loss(o) != NULL &&
+    return x->is_around && x->undoes_deletion && undo_loss(o) != NULL && o->namespace[0] != '\0' &&
            strcmp(o->namespace, s->plan.scope.namespace) == 0 &&
            undo_loss(o)->time_ms - LOOK_BACK_MS <= x->user.plan.scope.since_ms + LOOK_BACK_MS;
 }
