@@ -257,7 +257,11 @@ hidden_endpoints() {
     lose_manual_endpoints routed
     must -n routed delete service selecting
 
-    undoes_once service/selecting "${flags[@]}"
+    undoes service/selecting "${flags[@]}"
+    expect "the other deletion" '^not undone: services/outside ' "$out"
+    expect "the result" "^only the plan's objects are as before" "$out"
+    undoes service/selecting "${flags[@]}"
+    expect "a second run" "^nothing to undo" "$out"
     fails_with 3 '^DIFFERS: .*may not list .* its endpoints$' service/outside "${flags[@]}" --yes
     undoes_once service/outside -n routed
     has 203.0.113.1 .subsets..ip -n routed endpoints outside
