@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the load that gives `make CONFIG=optimized` its profile: simulated clusters, a simulated store, and random objects
-# of every kind in each encoding. It needs no privileges and no network, and shares no load with the benchmarks.
+# Runs the load that gives `make CONFIG=optimized` its profile: simulated clusters, a simulated store, and random
+# objects of every kind in each encoding. It needs no privileges or network, and shares no load with the benchmarks.
 #   tools/train.sh BUILD
 set -euo pipefail
 build=${1:?usage: tools/train.sh BUILD}

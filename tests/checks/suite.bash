@@ -116,8 +116,8 @@ add_programs() {
     add_program model "model: 300000 random requests against the reference" model "$build/model" --operations 300000
 }
 
-# The longest come first, so that the others fill the time beside them. A test with a line "# check-all: GROUP" runs here
-# only when it is asked for by its full name.
+# The longest come first, so that the others fill the time beside them. A test with a line "# check-all: GROUP" runs
+# here only when it is asked for by its full name.
 list_end_to_end() {
     local name
     for name in operator_model mixed_versions docs exec hosts $(basename -s .sh tests/e2e/*/*.sh | sort); do

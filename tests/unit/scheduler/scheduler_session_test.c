@@ -714,7 +714,7 @@ static void controllers_work_before_and_after_claims_are_served(void **state)
         controller_runtime_new(&w.f->d.env, &(struct controller_runtime_options){.client = client});
     make(w.f, "POST /api/v1/namespaces", "{'metadata':{'name':'old'}}");
     make(w.f, "DELETE /api/v1/namespaces/old", "%s", "");
-    direct_run_ms(&w.f->d, 5000);
+    direct_run_ms(&w.f->d, 6000 + 5000); /* a deleted namespace first keeps its content */
     assert_int_equal(ask(w.f, "GET /api/v1/namespaces/old", "", NULL, NULL), 404);
     registry_serve_up_to(w.f->api->registry, 36);
     make(w.f, "POST " DRA "/namespaces/default/resourceclaims",

@@ -19,7 +19,7 @@ struct leaving {
     struct members_state members;
     const struct member_state *self; /* in `members`; NULL: it is not a member */
     bool resumes;                    /* an earlier run has decided to continue, and may not have tidied the API */
-    bool has_left; /* and other masters remain */
+    bool has_left;                   /* and other masters remain */
 };
 
 static int save_last_backup(const struct cluster *c, struct err *reterr)

@@ -9,7 +9,7 @@
 #include "tools/keelson/settings/settings.h"
 #include "tools/keelson/state/unfinished.h"
 
-#define LOOK_BACK_MS 60000 /* the command that made one change may have changed other objects so much earlier or later */
+#define LOOK_BACK_MS 60000 /* the command that made one change may reach other objects within this time */
 
 #define FINISH "to finish: "
 #define OVERRIDE "to override: " /* it overwrites or deletes what the undo has spared */
@@ -103,8 +103,8 @@ enum verdict { UNRELATED, MENTIONED, MISSING };
 /* The changes of one user, in a graph of their own. */
 struct search {
     struct undo_session user;
-    bool is_follower;         /* a controller, which need not name an owner in what it deletes on request */
-    bool is_around;           /* the span surrounds one change, and so has earlier and later work too */
+    bool is_follower; /* a controller, which need not name an owner in what it deletes on request */
+    bool is_around;   /* the span surrounds one change, and so has earlier and later work too */
     bool undoes_deletion;
     struct map undone, named; /* keys: of the plan's objects, and of those that they or related ones name */
     struct finding {

@@ -452,7 +452,7 @@ static void a_deletecollection_keeps_no_trees(void **state)
     const size_t before = heap_bytes();
     size_t peak = before;
     client_hand(f->api, &c, "DELETE " MAPS, NULL, NULL, SLICE(""));
-    while (!c.answered) {
+    while (!c.ended) {
         peak = MAX(peak, heap_bytes());
         assert_true(direct_step(&f->d, UINT64_MAX));
     }

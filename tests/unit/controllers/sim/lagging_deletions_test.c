@@ -307,7 +307,7 @@ static void a_new_namespace_of_the_same_name_keeps_its_content(void **state UNUS
     SEND("POST /api/v1/namespaces", "{'metadata':{'name':'shop'}}");
     SEND("POST " SHOP "/secrets", "{'metadata':{'name':'control','finalizers':['example.com/stuck']}}");
     SEND("DELETE " SHOP, "{}");
-    run_ms(1000);
+    run_ms(6000 + 1000); /* a deleted namespace first keeps its content */
     begin_lag("/namespaces");
     SEND("PUT " SHOP "/finalize", "{'metadata':{'name':'shop'},'spec':{'finalizers':[]}}");
     SEND("POST /api/v1/namespaces", "{'metadata':{'name':'shop'}}");
