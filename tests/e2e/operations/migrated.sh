@@ -143,10 +143,10 @@ hold_data() {
     until_true 60 "the objects" kubectl get namespace/declared configmap/declared
 
     mv "$root$state"/manifests/declared.yaml{,.bak}
-    until_true 90 "the ConfigMap is pruned" is_gone configmap declared
-    until_output 60 "the Namespace waits" "Namespace declared: it may hold" on keelson status
+    until_output 90 "the Namespace waits" "Namespace declared: it may hold" on keelson status
     touch "$root$state/manifests.confirm"
     until_true 90 "the Namespace is pruned" is_gone namespace declared
+    until_true 90 "the ConfigMap is pruned" is_gone configmap declared
     is_healthy
 }
 
