@@ -533,7 +533,7 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
     if (json_get(entry, "missing") == NULL)
         json_set_int(p->d, entry, "missing", p->now_s);
     if (time_is_recent(json_int_at(entry, "missing", 0), p->now_s, RETRY_S) ||
-        (p->holds_pruning && is_safe_to_prune(entry) && !json_bool_at(entry, "confirmed", false))) {
+        (p->holds_pruning && !json_bool_at(entry, "confirmed", false))) {
         p->leaves_work = true;
         return false;
     }
