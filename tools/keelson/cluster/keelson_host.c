@@ -741,9 +741,12 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
             wait_end(pid, monotonic_ms() + END_WAIT_MS);
         if (process_state(c, m, plans[i].name, NULL) == PROCESS_RUNNING)
             continue;
-        rv = c->units ? program_check(&plans[i], reterr) : process_start(c, m, &plans[i], reterr);
-        if (c->units)
+        if (c->units) {
+            rv = program_check(&plans[i], reterr);
             units[unit_count++] = plans[i].name;
+        } else {
+            rv = process_start(c, m, &plans[i], reterr);
+        }
     }
     if (rv == 0 && unit_count > 0)
         rv = start_as_units(c, units, unit_count, reterr);

@@ -46,12 +46,12 @@ void kubelets_advise(struct api *a, const struct cluster *c)
                      "kubeadm join here, without --control-plane: " AFTER_THE_MOVE "\n");
 }
 
-static bool kubelet_uses(const char *address)
+static bool kubelet_uses(const struct member *master)
 {
     struct json_doc *d = json_doc_new();
     struct json *config = NULL;
     char own[80] = "//";
-    ip_host_port(slice_str(address), 6443, own + 2, sizeof own - 2);
+    plan_api_address(master, own + 2, sizeof own - 2);
     (void)config_file_read(d, KUBELET_KUBECONFIG, &config, NULL); /* most masters have none */
 
     const bool uses = slice_has_suffix(json_string_at(json_element(json_get(config, "clusters"), 0), "cluster.server"),
@@ -64,7 +64,7 @@ void kubelets_advise_on_leaving(const struct cluster *c)
 {
     char own[80];
     plan_api_address(&c->members[0], own, sizeof own);
-    if (kubelet_uses(c->members[0].address))
+    if (kubelet_uses(&c->members[0]))
         (void)printf("warning: this host's kubelet uses the API at %s. Unless a master returns here, put the cluster's "
                      "address into " KUBELET_KUBECONFIG ", and restart the kubelet\n",
                      own);
@@ -78,9 +78,11 @@ void kubelets_warn_on_ending(void)
                      "its last backup: " AFTER_THE_MOVE "\n");
 }
 
-int kubelets_check_address(const char *former, struct err *reterr)
+int kubelets_check_address(const struct cluster *c, const char *former, struct err *reterr)
 {
-    if (!kubelet_uses(former))
+    struct member master = c->members[0];
+    (void)snprintf(master.address, sizeof master.address, "%s", former);
+    if (!kubelet_uses(&master))
         return 0;
     return err_set(reterr, ERR_CONFLICT,
                    "this host's kubelet uses the API at %s. Put the new address into " KUBELET_KUBECONFIG

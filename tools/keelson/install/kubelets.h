@@ -20,7 +20,7 @@ void kubelets_advise(struct api *a, const struct cluster *c);
 void kubelets_advise_on_leaving(const struct cluster *c);
 void kubelets_warn_on_ending(void); /* for the last master, before it leaves */
 /* Fails while this host's kubelet uses the API at the address that this master gives up. */
-int kubelets_check_address(const char *former, struct err *reterr);
+int kubelets_check_address(const struct cluster *c, const char *former, struct err *reterr);
 /* Fails if a master's change of the settings replaces an add-on that a kubelet's pods need. */
 int kubelets_check_network(const struct cluster *c, const struct cluster *wanted, struct err *reterr);
 /* Prints a warning for each kubelet that is too old for keelson's own version of Kubernetes. */

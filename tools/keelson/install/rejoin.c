@@ -150,7 +150,7 @@ static void list_masters(struct cluster *c)
 
 static int move_store(struct cluster *c, const char *from, struct err *reterr)
 {
-    int rv = kubelets_check_address(from, reterr);
+    int rv = kubelets_check_address(c, from, reterr);
     if (rv == 0)
         rv = names_check_copy(c, reterr);
     if (rv == 0)
