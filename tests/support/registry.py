@@ -10,6 +10,7 @@ and no Content-Length, and so has the manifest of the tag "long". All of alias/â
 wants its own token and refuses a login.
 
 These files in LAYOUT have an effect:
+  held-NAME   while it exists, large blobs of the repository NAME stop after their first bytes. Their paths are printed
   limited     a manifest's GET returns 429
   plain       the token service is named with the scheme http
   server.pem  a certificate and its key, for TLS. Clients need the same certificate
@@ -137,6 +138,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if pace == "stuck":
             self.wfile.write(body[: len(body) // 2])
             threading.Event().wait()
+        if os.path.exists(held := f"{layout}/held-{pace}"):
+            self.wfile.write(body[:100000])
+            body = body[100000:]
+            print("holding", self.path, flush=True)
+            while os.path.exists(held):
+                time.sleep(0.05)
         step = len(body) // 20 if pace == "slow" else len(body) + 1
         for at in range(0, len(body), step):
             self.wfile.write(body[at : at + step])

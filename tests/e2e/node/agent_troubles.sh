@@ -2,7 +2,7 @@
 # A node in trouble: the program that starts containers hangs, and images do not fit on the disk. What runs goes on, who has to wait says why
 # and begins by itself when the trouble is over, and killing the agent in the middle of it changes nothing. Needs root.
 . tests/e2e/lib/lib.sh
-needs containers
+needs containers tracing
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 node=$CLUSTER_DIR/data/node-1 hangs=$work/hangs seen=$work/seen
 limit=$((5 * patience))
@@ -17,6 +17,7 @@ exec $(command -v crun) "\$@"
 CRUN
 chmod +x "$work/bin/crun"
 export PATH=$work/bin:$PATH KEELSON_RUNTIME_REQUEST_TIMEOUT=${limit}s
+export KEELSON_EVICTION_HARD='memory.available<1Mi' # a pull fills the disk for a moment, which a check could see
 
 # The node's folder is a small disk of its own.
 at_exit() {
@@ -45,17 +46,13 @@ runs() { # pods: each was started once
         [ "$(xargs <"$seen/$name")" = once ] || fail "$name was started: $(xargs <"$seen/$name")"
     done
 }
-at_once() { # command…: until_true would look too seldom
-    local end=$((SECONDS + 60 * patience))
-    until "$@"; do [ "$SECONDS" -lt "$end" ] || fail "in vain: $*"; done
-}
 begins() { compgen -G "$node/run/*/containers/$1/0/shim.pid" >/dev/null; }
 
 step "the runtime hangs"
 touch "$hangs/slow" "$hangs/late"
 { pod slow keelson/demo:1 && pod late keelson/demo:1 && pod free keelson/demo:1; } | kubectl create -f - >/dev/null || fail "create"
-at_once begins slow
-at_once begins late
+until_true 60 "slow begins" begins slow
+until_true 60 "late begins" begins late
 runs free
 process=$(cat "$node"/run/*/containers/free/0/pid)
 kill_agent
@@ -99,14 +96,26 @@ used() { du -sm "$node" | cut -f1; }
 before=$(used)
 is_clear() { [ "$(used)" -le $((before + 5)) ] || { find "$node" -type f -size +1M -ls && false; }; }
 tells() { kubectl get events | grep -iE "$1"; }
-is_pulling() { compgen -G "$node/images/pulls/*/download-[1-9]*" >/dev/null; } # a layer; a fork could miss it
+is_pulling() { grep -q "^holding /v2/large/" "$work/registry.log"; }
 is_unpacking() { compgen -G "$node/layers/*.new/content" >/dev/null; }
+
+# The registry holds the download, and strace the unpacking, until the agent has been killed.
+touch "$work/registry/held-large"
 pod large "$registry/large:1" | kubectl create -f - >/dev/null || fail "create"
-at_once is_pulling
+until_true 60 "large is being pulled" is_pulling
 kill_agent
+
+read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+strace -fo /dev/null -p "$agent" -P /content -e inject=openat:delay_exit=1000s 2>"$work/strace" &
+tracer=$!
+helpers+=("$tracer")
+until_true 10 "the tracer" grep -q attached "$work/strace"
 pod wide "$registry/wide:1" | kubectl create -f - >/dev/null || fail "create"
-at_once is_unpacking
+until_true 60 "wide is being unpacked" is_unpacking
 kill_agent
+kill "$tracer" 2>/dev/null # it may have ended with the agent
+rm "$work/registry/held-large"
+
 for name in large wide; do
     until_true 30 "$name: an event says why" tells "Failed +pod/$name +Failed to pull image .*no space left on device"
     until_true 10 "$name waits" state_is "$name" '^Pending 0 .*(ErrImagePull|ImagePullBackOff)'
