@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "common/backoff.h"
 #include "common/env/clock.h"
 #include "common/env/http_client.h"
 #include "common/ip.h"
@@ -20,6 +21,7 @@
 #define REQUEST_MS 65000 /* a write may wait for several webhooks, and a list for a slow link */
 #define READ_SILENCE_MS 10000
 #define AGAIN_MS 250
+#define FIRST_PAUSE_MS 10 /* a controller usually acts within it */
 #define ONLY_METADATA "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
 struct api {
@@ -402,7 +404,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
     struct clock *clock = api_clock(a);
     const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
     struct err last = {0};
-    for (;; api_sleep(a, AGAIN_MS)) {
+    for (unsigned pause_ms = FIRST_PAUSE_MS;; pause_ms = backoff_next_ms(pause_ms, FIRST_PAUSE_MS, AGAIN_MS)) {
         struct json_doc *own = d == NULL ? json_doc_new() : NULL;
         struct json *response;
         const int status = api_request(a, "GET", path, NULL, d != NULL ? d : own, &response, &last);
@@ -418,6 +420,7 @@ int api_await(struct api *a, const char *path, bool (*is)(const struct json *res
         if (clock_monotonic_ms(clock) >= end)
             return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
                            status == 200 ? "" : last.message);
+        api_sleep(a, pause_ms);
     }
 }
 

@@ -722,7 +722,13 @@ bool member_is(const struct cluster *c, const struct member *m, enum process_sta
     return true;
 }
 
-int member_start(const struct cluster *c, const struct member *m, struct err *reterr)
+/* Units start together, because each reload of systemd takes a tenth of a second. */
+struct unit_batch {
+    const char *processes[KEELSON_MEMBERS_MAX * KEELSON_PROCESSES_MAX];
+    size_t count;
+};
+
+static int start_or_batch(const struct cluster *c, const struct member *m, struct unit_batch *units, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     size_t count = plan_processes(c, m, plans);
@@ -733,8 +739,6 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
         rv = archive_directory_make(c, reterr);
     if (rv == 0 && m->kind == MEMBER_MASTER && c->static_masters)
         rv = static_write(c, m, reterr);
-    const char *units[KEELSON_PROCESSES_MAX]; /* they start together, because a reload of systemd takes long */
-    size_t unit_count = 0;
     for (size_t i = 0; rv == 0 && i < count; i++) {
         int pid;
         if (process_state(c, m, plans[i].name, &pid) == PROCESS_RUNNING && is_ending(pid))
@@ -743,16 +747,30 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
             continue;
         if (c->units) {
             rv = program_check(&plans[i], reterr);
-            units[unit_count++] = plans[i].name;
+            units->processes[units->count++] = plans[i].name;
         } else {
             rv = process_start(c, m, &plans[i], reterr);
         }
     }
-    if (rv == 0 && unit_count > 0)
-        rv = start_as_units(c, units, unit_count, reterr);
     for (size_t i = 0; i < count; i++)
         plan_release(&plans[i]);
     return rv;
+}
+
+int members_start(const struct cluster *c, const struct member *const *members, size_t count, struct err *reterr)
+{
+    struct unit_batch units = {0};
+    int rv = 0;
+    ASSERT(count <= KEELSON_MEMBERS_MAX);
+
+    for (size_t i = 0; rv == 0 && i < count; i++)
+        rv = start_or_batch(c, members[i], &units, reterr);
+    return rv == 0 && units.count > 0 ? start_as_units(c, units.processes, units.count, reterr) : rv;
+}
+
+int member_start(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    return members_start(c, &m, 1, reterr);
 }
 
 /* Signals until nothing is left: what is killed may have been about to start something. */

@@ -213,7 +213,18 @@ static int end(const char *process, bool kill, bool reloads, struct err *reterr)
     return rv == 0 ? set_enabled(unit, false, reloads, reterr) : rv;
 }
 
-int unit_end(const char *process, bool kill, struct err *reterr) { return end(process, kill, true, reterr); }
+static bool is_enabled(const char *process)
+{
+    char link[sizeof ENABLED_UNITS + UNIT_SIZE] = ENABLED_UNITS "/";
+    unit_name(process, link + sizeof ENABLED_UNITS);
+    return !path_is_absent(link);
+}
+
+int unit_end(const char *process, bool kill, struct err *reterr)
+{
+    return end(process, kill, is_enabled(process), reterr);
+}
+
 int unit_end_quickly(const char *process, bool kill, struct err *reterr) { return end(process, kill, false, reterr); }
 
 void unit_log(const char *process, unsigned lines, struct buf *out)

@@ -37,7 +37,7 @@
 #define SERVES_MS 60000
 #define READY_MS 120000
 #define LOOK_MS 500
-#define START_LOOK_MS 100
+#define START_LOOK_MS 40
 #define LISTENS_MS 5000
 #define LOG_LINES 20
 #define MASTERS_PATH "/api/v1/namespaces/default/endpoints/kubernetes"
@@ -536,12 +536,17 @@ static int await_process(const struct cluster *c, const struct api_options *o, c
 {
     const unsigned limit_ms = o->plain ? LISTENS_MS : SERVES_MS;
     struct api *a = api_open(o);
+    uint64_t exits_ms = monotonic_ms(); /* of the next look at them, which runs systemctl for each unit */
     int rv = 0;
-    for (const uint64_t end_ms = monotonic_ms() + limit_ms; rv == 0; sleep_ms(c->units ? LOOK_MS : START_LOOK_MS)) {
+    for (const uint64_t end_ms = monotonic_ms() + limit_ms; rv == 0; sleep_ms(START_LOOK_MS)) {
         const int status = api_text(a, "/readyz", NULL, reterr);
         if (status == 200 || (status > 0 && o->plain))
             break;
-        rv = status == ERR_CANCELED ? status : check_exits(c, restarts, reterr);
+        rv = status == ERR_CANCELED ? status : 0;
+        if (rv == 0 && monotonic_ms() >= exits_ms) {
+            rv = check_exits(c, restarts, reterr);
+            exits_ms = monotonic_ms() + LOOK_MS;
+        }
         if (rv == 0 && monotonic_ms() >= end_ms)
             rv = err_wrap(reterr, ERR_TIMEOUT, "timed out after %u s", limit_ms / 1000);
     }
@@ -569,12 +574,13 @@ static int await_master(const struct cluster *c, struct err *reterr)
 
 static int start_members(const struct cluster *c, struct err *reterr)
 {
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
+    const struct member *members[KEELSON_MEMBERS_MAX];
+    size_t count = 0;
+    for (size_t i = 0; i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_NODE ||
             c->pod_cidr[0] != '\0') /* the first master's node needs the API to get its pod CIDR */
-            rv = member_start(c, &c->members[i], reterr);
-    return rv;
+            members[count++] = &c->members[i];
+    return members_start(c, members, count, reterr);
 }
 
 static int await_node(const struct cluster *c, struct err *reterr)
