@@ -9,8 +9,8 @@ needs containers
 . tests/e2e/lib/lib.sh
 
 step "every documented command has a row"
-mapfile -t pages < <(printf '%s\n' README.md SECURITY.md docs/*.md docs/reference/other-settings.md |
-    grep -vx docs/tutorial.md)
+mapfile -t pages < <(printf '%s\n' README.md SECURITY.md docs/*.md docs/reference/other-settings.md \
+    docs/reference/{metrics,{host,manifest,security,store,workload}-rules}.md | grep -vx docs/tutorial.md)
 # The lines of sh blocks, and the commands within sentences.
 awk -v blocks="$work/blocks" -v inline="$work/inline" '
     /^```/ { fence = fence == "" ? $0 : ""; next }

@@ -53,7 +53,7 @@ load() { # file
 step "what the samples refer to"
 rbac=(--authorization-mode RBAC)
 extract_samples
-kubeconfig guard authorize
+kubeconfig billing authorize
 touch "$work/authentication.yaml"
 echo key1 >"$work/state"
 background kms node tests/e2e/lib/kms_plugin.js "$work/socket.sock" "$work/state"
