@@ -195,11 +195,11 @@ deb: all ## ARCH=arm64 or CONFIG=optimized: a package for Debian 12 and 13, in b
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/deb.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-dist: all ## ARCH=arm64 or CONFIG=optimized: an archive for any Linux with systemd and glibc, in build
+dist: all ## ARCH=arm64 or CONFIG=optimized: a tarball for any Linux with systemd and glibc, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-release: ## packages and archives for both architectures, and the image, once the release tier has passed
+release: ## packages and tarballs for both architectures, and the image, once the release tier has passed
 	@tools/release.sh
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n

@@ -19,7 +19,7 @@ case "${ID:-} ${VERSION_ID:-}" in
 "debian 12" | "debian 13") ;;
 *) die "keelson builds on Debian 12 or 13, but this is ${PRETTY_NAME:-$(uname -s)}. These ways work here:
   - With Docker or Podman installed, make up and make test run in a container (docs/containers.md).
-  - A release's archive installs on any Linux with systemd and glibc (docs/install.md).
+  - A release's tarball installs on any Linux with systemd and glibc (docs/install.md).
   - A virtual machine or a development container with Debian 13 runs every target." ;;
 esac
 
@@ -36,7 +36,7 @@ libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libng
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
 run="crun umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
-carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
+carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the tarball and the images
 tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry skopeo valgrind strace \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds

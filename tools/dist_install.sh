@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs keelson @VERSION@ into /usr/local from the unpacked archive, or removes it. Installing restarts no running process, and
+# Installs keelson @VERSION@ into /usr/local from the unpacked tarball, or removes it. Installing restarts no running process, and
 # removing keeps all data.
 #   ./install.sh
 #   /usr/local/lib/keelson/install.sh --uninstall
@@ -11,7 +11,7 @@ is_booted() { [ -d /run/systemd/system ]; }
 is_older() { [ "$(printf '%s\n' "$1" "$2" | sort -V | head -n 1)" != "$2" ]; } # version, minimum
 
 check_host() {
-    [ "$(uname -m)" = @MACHINE@ ] || die "this archive is for @MACHINE@, but this host is $(uname -m): use the archive for it"
+    [ "$(uname -m)" = @MACHINE@ ] || die "this tarball is for @MACHINE@, but this host is $(uname -m): use the tarball for it"
     glibc=$(getconf GNU_LIBC_VERSION 2>/dev/null) || die "this host has no glibc: keelson needs $glibc_min or later"
     ! is_older "${glibc#glibc }" "$glibc_min" || die "this host has $glibc: keelson needs $glibc_min or later"
     for program in systemctl systemd-sysusers nsenter gzip; do
@@ -54,10 +54,10 @@ start_enabled_units() {
 
 install_all() {
     cd "$(dirname "$0")"
-    [ -f "$list" ] || die "$PWD is not an unpacked archive of keelson: run the install.sh at the archive's top"
+    [ -f "$list" ] || die "$PWD is not an unpacked tarball of keelson: run the install.sh at the tarball's top"
     check_host
     while read -r file; do
-        [ -e "$file" ] || die "$file is missing: unpack the archive again"
+        [ -e "$file" ] || die "$file is missing: unpack the tarball again"
     done <"$list"
     obsolete=$(grep -svxFf "$list" "$prefix/$list" || true)
     umask 022
@@ -76,7 +76,7 @@ install_all() {
 }
 
 uninstall() {
-    [ -f "$prefix/$list" ] || die "no archive of keelson is installed in $prefix"
+    [ -f "$prefix/$list" ] || die "no tarball of keelson is installed in $prefix"
     [ ! -e /var/lib/keelson/data/node/run ] ||
         echo "containers and HAProxy keep running; to remove them, install keelson again and run keelson down" >&2
     ! is_booted || systemctl stop 'keelson-*.service'

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the packages and archives of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
+# Builds the packages and tarballs of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
 # It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
 # This machine's architecture is optimized with a profile, which varies. It is part of the release: PROFILE=FILE takes it again.
 # A checked release also has the container image, which is not reproducible.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the image keelson:VERSION of the checked-out commit for this machine's architecture, as an archive for
+# Builds the image keelson:VERSION of the checked-out commit for this machine's architecture, as a file for
 # `docker load`. Without an engine, or with ENGINE=own, it starts the tests' engine, with a base from the mirror.
 #   tools/container/release.sh DIRECTORY
 set -euo pipefail

@@ -66,7 +66,7 @@ const struct keelson_verb keelson_verbs[] = {
      "evict all pods from a node, respecting disruption budgets, or make it schedulable again",
      "keelson node drain host-d"},
     {"image", keelson_image, "import, list or remove the images of this machine's nodes", KEELSON_IMAGE_USAGE,
-     "import, list or remove the images of the nodes on this machine; FILE is an archive of docker save, an OCI "
+     "import, list or remove the images of the nodes on this machine; FILE is a file of docker save, an OCI "
      "layout, or - for standard input",
      "docker save shop:1 | keelson image import -"},
     {"ingress", keelson_ingress, "serve Ingresses on this host, or check existing ones", KEELSON_INGRESS_USAGE,

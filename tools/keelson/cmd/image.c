@@ -75,7 +75,7 @@ int keelson_image(struct keelson_args a)
     if (name[0] != '\0' && !imports)
         return complain_usage(KEELSON_IMAGE_USAGE);
     if (imports && strcmp(argument, "-") == 0 && isatty(STDIN_FILENO))
-        (void)err_set(&err, ERR_INVALID, "standard input is a terminal: pipe an archive into the command");
+        (void)err_set(&err, ERR_INVALID, "standard input is a terminal: pipe a tar file into the command");
     else
         (void)agent_become(&c, (const char *[]){verb, argument, name}, node, &err);
     return complain(&err);

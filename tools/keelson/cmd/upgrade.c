@@ -61,7 +61,7 @@ int keelson_upgrade(struct keelson_args a)
          .help =
              "for a cluster of keelson up: directory with the programs of another release, for example to roll back"},
         {"all", FLAG_BOOL, &all.is_wanted, "on a master: upgrade all hosts of the cluster over ssh", 0, NULL},
-        {"package", FLAG_LIST, &all.packages, "package or archive to install first; repeat it for other architectures",
+        {"package", FLAG_LIST, &all.packages, "package or tarball to install first; repeat it for other architectures",
          0, NULL},
         {"roll-back", FLAG_BOOL, &all.rolls_back, "go to an older release, the nodes first", 0, NULL},
         {"batch", FLAG_INT, &all.batch, "number of nodes that are upgraded together", 0, NULL},

@@ -47,7 +47,7 @@ int package_read(const char *file, struct package *ret, struct err *reterr)
     if (path_is_absent(file))
         return err_set(reterr, ERR_BAD_REQUEST, "--package %s: no such file", file);
     if (!read_archive(&p) && !read_deb(&p))
-        return err_set(reterr, ERR_BAD_REQUEST, "--package %s: not a package or archive of keelson", file);
+        return err_set(reterr, ERR_BAD_REQUEST, "--package %s: not a package or tarball of keelson", file);
 
     struct buf sum = {0};
     const int rv = host_output(&sum, reterr, "sha256sum", "--zero", "--", file, NULL);
