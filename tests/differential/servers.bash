@@ -12,18 +12,12 @@ peer=$(tests/support/kube_apiserver.sh "${KUBERNETES:-}") || {
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
 [ -x "$bin/apiserver" ] || die "build first: make"
 
-work=$(mktemp -d "${TMPDIR:-/tmp}/keelson-differential-XXXXXX")
+. tests/support/script.bash
+make_work "${TMPDIR:-/tmp}/keelson-differential"
 servers=()
 keelson_tls=() # flags by which a test makes the keelson apiserver serve TLS
 # shellcheck disable=SC2317 # runs at the exit
-cleanup() {
-    trap - EXIT
-    [ "${#servers[@]}" = 0 ] || kill "${servers[@]}" 2>/dev/null
-    wait
-    rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
+at_exit 'kill "${servers[@]}" 2>/dev/null; wait'
 server() { # name, command…
     "${@:2}" >"$work/$1.log" 2>&1 &
     servers+=($!)

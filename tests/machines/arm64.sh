@@ -7,9 +7,8 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/support/arm64.bash
-work=$(mktemp -d)
-trap 'rm -rf "$work"' EXIT
-fail() { echo "FAILED: $*" && exit 1; }
+. tests/support/script.bash
+make_work "${TMPDIR:-/tmp}/keelson-arm64"
 skipped=tests/machines/arm64_needs_kernel.txt
 
 # A test with a skipped case runs its other cases one by one.

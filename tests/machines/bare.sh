@@ -5,23 +5,15 @@
 #   BARE_ROOT=DIRECTORY tests/machines/bare.sh trixie T=lint      keeps the root, or uses the one that is there
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
+. tests/support/script.bash
 suite=${1:?usage: tests/machines/bare.sh bookworm|trixie}
-[ "$(id -u)" = 0 ] || {
-    echo "this needs root"
-    exit 1
-}
+need_root
 mirror=$(tools/debian_mirror.sh url) || {
     echo "apt knows no Debian mirror here"
     exit 1
 }
-work=$(mktemp -d /var/tmp/keelson-bare-XXXXXX)
+make_work /var/tmp/keelson-bare
 root=${BARE_ROOT:-$work/root}
-trap 'rm -rf --one-file-system "$work"' EXIT
-trap 'exit 130' INT TERM
-fail() {
-    echo "FAILED: $*"
-    exit 1
-}
 
 # With a PID namespace, everything that the command started ends with it. Containers cannot start below a chroot, so it pivots.
 cat >"$work/enter" <<'ENTER'

@@ -6,38 +6,22 @@
 #   tests/machines/boot.sh [bookworm|trixie]
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-for program in linux.uml debootstrap mkfs.ext4 depmod kubectl; do
-    command -v "$program" >/dev/null || {
-        echo "$program is missing: tools/deps.sh long installs it"
-        exit 1
-    }
-done
-[ "$(id -u)" = 0 ] || {
-    echo "this needs root"
-    exit 1
-}
+. tests/support/script.bash
+need_programs long linux.uml debootstrap mkfs.ext4 depmod kubectl
+need_root
 mirror=$(tools/debian_mirror.sh url)
 [ -n "$mirror" ] || {
     echo "apt knows no Debian mirror here"
     exit 1
 }
-work=$(mktemp -d /var/tmp/keelson-boot-XXXXXX)
+make_work /var/tmp/keelson-boot
 root=$work/root
 net=kboot-$$
-cleanup() {
-    ip netns del "$net" 2>/dev/null
-    mountpoint -q "$work/disk.d" && umount "$work/disk.d"
-    rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() {
-    echo "FAILED: $*"
-    [ ! -e "$work/log" ] || {
-        grep -aE "^(its|answer|units|groups)" "$work/log"
-        tail -n 60 "$work/log"
-    }
-    exit 1
+at_exit 'ip netns del "$net" 2>/dev/null; mountpoint -q "$work/disk.d" && umount "$work/disk.d"'
+explain_failure() {
+    [ -e "$work/log" ] || return
+    grep -aE "^(its|answer|units|groups)" "$work/log"
+    tail -n 60 "$work/log"
 }
 refuse() { ! grep -qE -- "$2" "$work/log" || fail "$1: did not want /$2/"; }
 expect() { grep -qE -- "$2" "$work/log" || fail "$1: wanted /$2/"; }

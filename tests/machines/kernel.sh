@@ -11,6 +11,7 @@
 # With ARM64=1 it emulates that architecture. Its files are then the repository and those of `tools/deps.sh arm64-machine`.
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
+. tests/support/script.bash
 [ $# -gt 0 ] || {
     sed -n '2,4s/^# //p' "$0" >&2
     exit 2
@@ -22,23 +23,13 @@ if [ -n "${ARM64:-}" ]; then
     root=$(realpath -m "$(tools/deps_sysroot.sh "$deps")")
     qemu=(qemu-system-aarch64 -machine virt) console=ttyAMA0 busybox=$root/bin/busybox
 fi
-for program in "${qemu[0]}" cpio depmod "$busybox"; do
-    command -v "$program" >/dev/null || {
-        echo "$program is missing: tools/deps.sh $deps installs it"
-        exit 1
-    }
-done
-[ "$(id -u)" = 0 ] || {
-    echo "this needs root"
-    exit 1
-}
+need_programs "$deps" "${qemu[0]}" cpio depmod "$busybox"
+need_root
 [ "$(uname -m)" = x86_64 ] || {
     echo "this is for x86_64"
     exit 1
 }
-work=$(mktemp -d /var/tmp/keelson-kernel-XXXXXX)
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+make_work /var/tmp/keelson-kernel
 
 kernel=${root:-$PWD/build/kernel}
 package=$(apt-cache depends linux-image-amd64 | awk '/Depends: linux-image/ {print $2; exit}')

@@ -4,31 +4,14 @@
 #   tests/machines/nfs.sh
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit 1
-for program in linux.uml ganesha.nfsd mount.nfs insmod; do
-    command -v "$program" >/dev/null || {
-        echo "$program is missing: tools/deps.sh long installs it"
-        exit 1
-    }
-done
-[ "$(id -u)" = 0 ] || {
-    echo "this needs root"
-    exit 1
-}
-work=$(mktemp -d /var/tmp/keelson-nfs-XXXXXX)
+. tests/support/script.bash
+need_programs long linux.uml ganesha.nfsd mount.nfs insmod
+need_root
+make_work /var/tmp/keelson-nfs
 net=knfs-$$
 server=""
-cleanup() {
-    [ -z "$server" ] || kill "$server" 2>/dev/null
-    ip netns del "$net" 2>/dev/null
-    rm -rf "$work"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() {
-    echo "FAILED: $*"
-    [ ! -e "$work/log" ] || tail -n 20 "$work/log"
-    exit 1
-}
+at_exit '[ -z "$server" ] || kill "$server" 2>/dev/null; ip netns del "$net" 2>/dev/null'
+explain_failure() { [ ! -e "$work/log" ] || tail -n 20 "$work/log"; }
 
 mkdir "$work/export" "$work/recovery" && echo "from the server" >"$work/export/there" || fail "folders"
 cat >"$work/ganesha.conf" <<CONF

@@ -32,15 +32,9 @@ if [ -n "${IN_MACHINE:-}" ]; then
     exit
 fi
 
-for program in apparmor_parser mkfs.ext4 /lib/systemd/systemd; do
-    command -v "$program" >/dev/null || {
-        echo "$program is missing: tools/deps.sh long installs it"
-        exit 1
-    }
-done
-work=$(mktemp -d /var/tmp/keelson-node-XXXXXX) || exit 1
-trap 'rm -rf "$work"' EXIT
-trap 'exit 130' INT TERM
+. tests/support/script.bash
+need_programs long apparmor_parser mkfs.ext4 /lib/systemd/systemd
+make_work /var/tmp/keelson-node
 variables=(IN_MACHINE=1)
 mkdir -p "$work/files/kube"
 case ${1:-} in

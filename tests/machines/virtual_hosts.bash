@@ -2,9 +2,7 @@
 # so their network has no way out. This file replaces its `on`, `power_on`, `off`, `cut_power` and `remove_host`.
 . tests/machines/qemu.bash
 [ "$(uname -m)" = x86_64 ] || fail "this is for x86_64"
-for program in "${qemu[0]}" ssh; do
-    command -v "$program" >/dev/null || fail "$program is missing: tools/deps.sh long installs it"
-done
+need_programs long "${qemu[0]}" ssh
 
 # An emulated machine is too slow for the timeouts of its processes. So all its clocks run at a fraction of the real
 # speed. A clock that counts instructions would not do, because it stays behind those of the idle machines.

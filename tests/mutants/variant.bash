@@ -1,8 +1,8 @@
 # Builds the product with faults of faults.txt. Sourcing this file from the repository's root copies the tree to
 # $variant, which is removed on exit. The functions exit if they fail.
+. tests/support/script.bash
 variant=$(mktemp -d) || exit
-trap 'rm -rf "$variant"' EXIT
-trap 'exit 130' INT TERM
+at_exit 'rm -rf "$variant"'
 git clone -q --shared --no-checkout . "$variant" || exit
 git ls-files -zco --exclude-standard | tar -c --null --ignore-failed-read -T - | tar -x -C "$variant" || exit
 

@@ -2,6 +2,7 @@
 # say what they saw. Sourced from the root of the repository; cleans up on any exit.
 set -uo pipefail
 . tests/support/permissions.bash
+. tests/support/script.bash
 # The test starts again in a network namespace without a way out. One that downloads packages sets `online` first.
 [ -n "${KEELSON_ISOLATED:-}${online:-}" ] || exec tests/isolated bash "$0" "$@"
 # A test that covers files of the machine, such as /etc/hosts, sets `own_mounts` first. Its named network namespaces would look broken to others.
@@ -51,7 +52,7 @@ end_helpers() {
         ! is_own_process "$pid" || kill "$pid" 2>/dev/null
     done
 }
-cleanup() {
+cleanup() { # in place of that of script.bash; it exits with the status before it
     local status=$?
     local CLUSTER_DIR=${CLUSTER_DIR:-$work/cluster} # the tutorial unsets it
     trap '' INT TERM PIPE # timeout sends its signal twice, and the output's reader may be gone
@@ -71,7 +72,6 @@ trap cleanup EXIT
 trap 'trap "" INT TERM; exit 130' INT TERM
 
 step() { echo "• $*"; }
-fail() { echo "FAILED: $*"; exit 1; }
 # Below 12 % a node removes the data of deleted volumes, and below 10 % it evicts pods.
 need_space_for_nodes() {
     local free size

@@ -25,7 +25,6 @@ host 5 stop node >/dev/null && host 5 stop balance >/dev/null || fail "a node go
 
 step "requests, from now on"
 touch "$work/load"
-pause() { read -rt "$1" <> <(:) || true; }
 told() { # file, command: one line for each request, and what it said if it failed
     local said
     if said=$("${@:2}" 2>&1); then echo ok; else echo "FAILED at $(date +%T): ${*:2}: $said"; fi >>"$work/$1.told"

@@ -29,7 +29,6 @@ pids >"$work/pids"
 step "$long s of requests"
 begin=$SECONDS
 goes_on() { [ "$((SECONDS - begin))" -lt "$long" ]; }
-pause() { read -rt "$1" <> <(:) || true; }
 told() { # file, command: one line for each request, and what it said if it failed
     local said
     if said=$("${@:2}" 2>&1); then echo ok; else echo "FAILED at $((SECONDS - begin)) s: ${*:2}: $said"; fi >>"$work/$1.told"

@@ -3,11 +3,10 @@
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
+. tests/support/script.bash
 dir=$(mktemp -d)
 export LC_ALL=C
-trap 'rm -rf "$dir"' EXIT
-fail() { echo "FAILED: $*"; exit 1; }
-ok() { echo "ok $*"; }
+at_exit 'rm -rf "$dir"'
 command -v zsh >/dev/null || fail "zsh is missing: run make deps"
 for shell in bash zsh; do
     for program in keelson rsctl; do "$bin/$program" completion $shell >"$dir/$program.$shell" || fail "$program completion $shell"; done

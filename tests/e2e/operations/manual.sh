@@ -4,14 +4,11 @@
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
-fail() {
-    echo "FAILED: $*"
-    exit 1
-}
+. tests/support/script.bash
 command -v man >/dev/null || fail "man is missing: run make deps"
 export LC_ALL=C.UTF-8 MANWIDTH=1000
 dir=$(mktemp -d)
-trap 'rm -rf "$dir"' EXIT
+at_exit 'rm -rf "$dir"'
 
 page() { # file: what a person reads
     man --warnings -l "$1" >"$dir/page" 2>"$dir/said" && [ ! -s "$dir/said" ] || fail "$1: $(cat "$dir/said")"

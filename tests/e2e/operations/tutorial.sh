@@ -41,7 +41,8 @@ in_machine() {
 
 step "a host"
 new_disk_with_package
-cp --parents "$script" tests/e2e/lib/{lib.sh,oom.bash} tests/support/permissions.bash docs/tutorial.md "$root/root/" ||
+cp --parents "$script" tests/e2e/lib/{lib.sh,oom.bash} tests/support/{permissions,script}.bash docs/tutorial.md \
+    "$root/root/" ||
     fail "copy the files"
 install_kubectl
 

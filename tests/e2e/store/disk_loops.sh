@@ -14,28 +14,13 @@ if [ "${KEELSON_DISK_LOOPS:-}" != inside ]; then
 fi
 rounds=${ROUNDS:-6}
 writers=2
-bin=${KEELSON_BIN:-build/release/bin} # or another configuration's
-dir=$(mktemp -d "${TMPDIR:-/tmp}/keelson-disk-XXXXXX")
-declare -A pids
+. tests/e2e/lib/store.bash
 declare -a writing=()
-cleanup() {
-    touch "$dir/enough"
-    for p in "${pids[@]}" "${writing[@]}"; do kill -9 "$p" 2>/dev/null; done
-    wait 2>/dev/null
-    for i in 1 2 3; do if mountpoint -q "$dir/disk$i"; then umount "$dir/disk$i" || umount -l "$dir/disk$i"; fi; done
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() { echo "FAILED: $*"; tail -n 8 "$dir"/*.log 2>/dev/null; exit 1; }
-pause() { read -rt "$1" <> <(:) || true; } # between two looks at a condition
+at_exit 'touch "$dir/enough"; kill -9 "${writing[@]}" "${pids[@]}" 2>/dev/null; wait 2>/dev/null'
 
 powercut=${bin%/bin}/faults/powercut
 [ -x "$powercut" ] || fail "$powercut is missing: run make"
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj /CN=ca -keyout "$dir/ca.key" -out "$dir/ca.crt" 2>/dev/null &&
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=member -keyout "$dir/member.key" -out "$dir/member.csr" 2>/dev/null &&
-    openssl x509 -req -in "$dir/member.csr" -CA "$dir/ca.crt" -CAkey "$dir/ca.key" -CAcreateserial -days 2 -out "$dir/member.crt" \
-        -extfile <(printf 'subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n') 2>/dev/null || fail "certificates"
+authority ca && certificate member ca
 
 cluster=0123456789abcdef0123456789abcd26
 members=00000000000000d1=127.0.0.1:26001,00000000000000d2=127.0.0.1:26002,00000000000000d3=127.0.0.1:26003

@@ -6,12 +6,12 @@ set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
 export KEELSON_BIN=$bin
-work=$(mktemp -d)
+. tests/support/script.bash
+make_work "${TMPDIR:-/tmp}/keelson-jepsen"
 export JEPSEN_RUNS=$work/runs TMPDIR=$work
 run=''
-trap 'status=$?; [ -z "$run" ] || { kill -TERM "$run" && wait "$run"; } 2>/dev/null; rm -rf "$work"; exit $status' EXIT
-trap 'exit 130' INT TERM
-fail() { echo "FAILED: $*"; cat "$JEPSEN_RUNS"/*/verdict "$JEPSEN_RUNS"/*/nemesis.log 2>/dev/null | tail -n 40; exit 1; }
+at_exit '[ -z "$run" ] || { kill -TERM "$run" && wait "$run"; } 2>/dev/null'
+explain_failure() { cat "$JEPSEN_RUNS"/*/verdict "$JEPSEN_RUNS"/*/nemesis.log 2>/dev/null | tail -n 40; }
 valid() { # workload, nemeses, seconds, option…
     local out
     out=$(jepsen/run --workload "$1" --nemesis "$2" --time "$3" --seed 1 --rate 200 "${@:4}") || fail "$1 under $2 ended with $?: $out"

@@ -4,33 +4,9 @@
 # No write fails, every acknowledged one is there at the end. Ports 22601-22699.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=${KEELSON_BIN:-$PWD/build/release/bin}
-dir=$(mktemp -d)
-declare -A pids
-cleanup() {
-    for p in "${pids[@]}"; do kill -CONT "$p" 2>/dev/null; kill -9 "$p" 2>/dev/null; done
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() {
-    echo "FAILED: $*"
-    tail -n 8 "$dir"/m*.log 2>/dev/null
-    rs member list 2>&1
-    exit 1
-}
-ok() { echo "ok $*"; }
-pause() { read -rt 0.05 <> <(:) || true; }
+. tests/e2e/lib/store.bash
+explain_failure() { tail -n 8 "$dir"/m*.log 2>/dev/null; rs member list 2>&1; }
 
-authority() { # name
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" \
-        -keyout "$dir/$1.key" -out "$dir/$1.crt" 2>/dev/null
-}
-certificate() { # name authority
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -keyout "$dir/$1.key" -out "$dir/$1.csr" 2>/dev/null
-    openssl x509 -req -in "$dir/$1.csr" -CA "$dir/$2.crt" -CAkey "$dir/$2.key" -CAcreateserial -days 2 -out "$dir/$1.crt" \
-        -extfile <(printf 'subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n') 2>/dev/null
-}
 authority ca && authority peer-ca && certificate client ca && certificate peer peer-ca && certificate other peer-ca || fail "certificates"
 
 cluster=0123456789abcdef0123456789abcdef
@@ -52,7 +28,7 @@ settle() { # voters: waits until there are so many and no learner
     for _ in $(seq 600); do
         rs member list >"$dir/list" 2>/dev/null
         [ "$(grep -c ', false$' "$dir/list")" = "$1" ] && ! grep -q ', true$' "$dir/list" && return
-        pause
+        pause 0.05
     done
     fail "not $1 voters within 30 s"
 }
@@ -62,14 +38,14 @@ leader() { # the number of the leading member
     for _ in $(seq 200); do
         line=$(rs --endpoints "$alive" endpoint status 2>/dev/null | grep ', true, false,' | head -n 1)
         [ -n "$line" ] && { cut -d, -f1 <<<"$line" | grep -oE '[0-9]$'; return; }
-        pause
+        pause 0.05
     done
     return 1
 }
 alive=127.0.0.1:22611
 
 found 1
-for _ in $(seq 200); do rs put first 1 >/dev/null 2>&1 && break; pause; done
+for _ in $(seq 200); do rs put first 1 >/dev/null 2>&1 && break; pause 0.05; done
 big=$(printf '%02000d' 7)
 for i in $(seq 600); do echo "put big/$i $big"; done | rs shell | grep -c OK | grep -qx 600 || fail "600 writes of 2 kB"
 (
@@ -81,7 +57,7 @@ for i in $(seq 600); do echo "put big/$i $big"; done | rs shell | grep -c OK | g
 ) & writer=$!
 pids[writer]=$writer
 count() { if [ -e "$dir/acknowledged" ]; then wc -l <"$dir/acknowledged"; else echo 0; fi; }
-wait_count() { for _ in $(seq 400); do [ "$(count)" -ge "$1" ] && return; pause; done; fail "no writes"; }
+wait_count() { for _ in $(seq 400); do [ "$(count)" -ge "$1" ] && return; pause 0.05; done; fail "no writes"; }
 wait_count 20
 
 join 2
@@ -130,7 +106,7 @@ kill -CONT "${pids[$old]}"
 gone=$(leader)
 rs member remove "$(id_of "$gone")" >/dev/null || fail "removal of the leader"
 settle 4
-for _ in $(seq 200); do kill -0 "${pids[$gone]}" 2>/dev/null || break; pause; done
+for _ in $(seq 200); do kill -0 "${pids[$gone]}" 2>/dev/null || break; pause 0.05; done
 kill -0 "${pids[$gone]}" 2>/dev/null && fail "the removed member runs on"
 grep -q "was removed from the cluster; to add this machine" "$dir/m$gone.log" || fail "the removed member says $(tail -n 3 "$dir/m$gone.log")"
 follower=
@@ -152,7 +128,7 @@ wait "${pids[$victim]}" 2>/dev/null
 rm -rf "$dir/m$victim"
 began=$(date +%s%N)
 join "$victim"
-for _ in $(seq 600); do rs member list >"$dir/list" && ! grep -q "$before" "$dir/list" && break; pause; done
+for _ in $(seq 600); do rs member list >"$dir/list" && ! grep -q "$before" "$dir/list" && break; pause 0.05; done
 [ "$(rs member list | grep -c "$before")" = 0 ] || fail "the wiped member's old id is there still"
 settle 3
 ok "a wiped member is back under another id after $((($(date +%s%N) - began) / 1000000)) ms"
@@ -173,7 +149,7 @@ kill -9 "${pids[$victim]}"
 wait "${pids[$victim]}" 2>/dev/null
 flip_bit "$dir/m$victim"
 if [ "$victim" = 1 ]; then found 1; else join "$victim"; fi
-for _ in $(seq 600); do rs member list >"$dir/list" && ! grep -q "$before" "$dir/list" && break; pause; done
+for _ in $(seq 600); do rs member list >"$dir/list" && ! grep -q "$before" "$dir/list" && break; pause 0.05; done
 [ "$(rs member list | grep -c "$before")" = 0 ] || fail "the damaged member's old id is there still"
 ls "$dir/m$victim"/damaged-1-log-* >/dev/null || fail "the damaged log was not set aside"
 grep -q "the log is damaged: setting it aside" "$dir/m$victim.log" || fail "it does not say so"
@@ -206,14 +182,14 @@ mkfifo "$dir/commands"
 (exec "$bin/rsctl" --endpoints 127.0.0.1:2261"$sleeper" --command-timeout 20s --print-value-only shell <"$dir/commands" >"$dir/answers" 2>&1) & pids[shell]=$!
 exec 7>"$dir/commands"
 echo "get watched" >&7
-for _ in $(seq 100); do [ -s "$dir/answers" ] && break; pause; done
+for _ in $(seq 100); do [ -s "$dir/answers" ] && break; pause 0.05; done
 [ "$(cat "$dir/answers")" = old ] || fail "the shell says $(cat "$dir/answers")"
 kill -STOP "${pids[$sleeper]}"
 alive_now=$(tr , '\n' <<<"$alive" | grep -v "2261$sleeper" | paste -sd,)
 RSCTL_ENDPOINTS=$alive_now rs put watched new >/dev/null || fail "no write while the leader sleeps"
 echo "get watched" >&7 # on the old connection, before it wakes
 kill -CONT "${pids[$sleeper]}"
-for _ in $(seq 400); do [ "$(wc -l <"$dir/answers")" -ge 2 ] && break; pause; done
+for _ in $(seq 400); do [ "$(wc -l <"$dir/answers")" -ge 2 ] && break; pause 0.05; done
 [ "$(tail -n 1 "$dir/answers")" = new ] || fail "the leader that slept answers $(tail -n 1 "$dir/answers")"
 exec 7>&-
 wait "${pids[shell]}" || fail "the shell ends with an error"
@@ -224,7 +200,7 @@ ok "a leader that slept answers over the old connection with the new value"
 (exec "$bin/raftstore" --cluster-id $cluster --name m9 --listen-peer 127.0.0.1:22609 --listen-client 127.0.0.1:22619 --data "$dir/m9" \
     --join $endpoints --ca "$dir/ca.crt" --cert "$dir/client.crt" --key "$dir/client.key" --learner \
     --peer-ca "$dir/peer-ca.crt" --peer-cert "$dir/other.crt" --peer-key "$dir/other.key" --peer-name peer) >>"$dir/m9.log" 2>&1 & pids[9]=$!
-for _ in $(seq 200); do grep -q "refused a peer's certificate.*name=other" "$dir"/m?.log && break; pause; done
+for _ in $(seq 200); do grep -q "refused a peer's certificate.*name=other" "$dir"/m?.log && break; pause 0.05; done
 grep -q "refused a peer's certificate.*name=other" "$dir"/m?.log || fail "a certificate with another name is accepted"
 kill -9 "${pids[9]}"
 rs member remove "$(id_of 9)" >/dev/null || fail "removal of the impostor"
@@ -241,7 +217,7 @@ rs get k/ --prefix --keys-only | grep . | sort >"$dir/found"
 for _ in $(seq 200); do
     hashes=$(rs --endpoints "$alive" endpoint hashkv | cut -d, -f2,3 | sort -u | wc -l)
     [ "$hashes" = 1 ] && break
-    pause
+    pause 0.05
 done
 [ "$hashes" = 1 ] || fail "hashes differ: $(rs --endpoints "$alive" endpoint hashkv)"
 ok "$(count) writes, none failed, all there, hashes equal"

@@ -3,8 +3,7 @@
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
-fail() { echo "FAILED: $*"; exit 1; }
-ok() { echo "ok $*"; }
+. tests/support/script.bash
 rs() { env -u RSCTL_ENDPOINTS -u RSCTL_CACERT -u RSCTL_CERT -u RSCTL_KEY timeout 20 "$bin/rsctl" "$@"; }
 refused() { # what, code, pattern, then the command
     local what=$1 code=$2 pattern=$3 out got

@@ -3,17 +3,7 @@
 # arguments. Ports 25101-25109.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=${KEELSON_BIN:-$PWD/build/release/bin}
-dir=$(mktemp -d)
-pid=
-cleanup() {
-    if [ -n "$pid" ]; then kill -9 "$pid"; wait "$pid"; fi 2>/dev/null
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() { echo "FAILED: $*"; tail -n 5 "$dir/log" 2>/dev/null; exit 1; }
-ok() { echo "ok $*"; }
+. tests/e2e/lib/store.bash
 rs() { timeout 20 "$bin/rsctl" --endpoints 127.0.0.1:25102 "$@"; }
 refused() { # exit code, words, arguments
     local code=$1 words=$2 got
@@ -25,9 +15,9 @@ refused() { # exit code, words, arguments
 
 id=00000000000000a1
 "$bin/raftstore" --member-id $id --cluster-id 0123456789abcdef0123456789abcdef --members $id=127.0.0.1:25101 --clients $id=127.0.0.1:25102 \
-    --listen-peer 127.0.0.1:25101 --listen-client 127.0.0.1:25102 --data "$dir/m" >"$dir/log" 2>&1 &
-pid=$!
-for _ in $(seq 200); do rs --command-timeout 1s get x >/dev/null 2>&1 && break; kill -0 $pid || fail "the member ended"; done
+    --listen-peer 127.0.0.1:25101 --listen-client 127.0.0.1:25102 --data "$dir/m" >"$dir/member.log" 2>&1 &
+pids[member]=$!
+for _ in $(seq 200); do rs --command-timeout 1s get x >/dev/null 2>&1 && break; kill -0 "${pids[member]}" || fail "the member ended"; done
 pod=/registry/pods/default/web
 revision() { rs get "$pod" -w fields | sed -n 's/^"Revision" : //p'; }
 rs put $pod '{"metadata":{"name":"web","creationTimestamp":"2026-01-01T00:00:00Z"},"spec":{"replicas":1,"ports":[80]}}' >/dev/null || fail put

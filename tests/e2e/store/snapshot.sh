@@ -4,27 +4,9 @@
 # Ports 25001-25099.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=${KEELSON_BIN:-$PWD/build/release/bin}
-dir=$(mktemp -d)
-declare -A pids
-cleanup() {
-    for p in "${pids[@]}"; do kill -9 "$p" 2>/dev/null; done
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() {
-    echo "FAILED: $*"
-    tail -n 8 "$dir"/*.log 2>/dev/null
-    exit 1
-}
-ok() { echo "ok $*"; }
-pause() { read -rt 0.05 <> <(:) || true; }
+. tests/e2e/lib/store.bash
 
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=ca" -keyout "$dir/ca.key" -out "$dir/ca.crt" 2>/dev/null
-openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=member" -keyout "$dir/member.key" -out "$dir/member.csr" 2>/dev/null
-openssl x509 -req -in "$dir/member.csr" -CA "$dir/ca.crt" -CAkey "$dir/ca.key" -CAcreateserial -days 2 -out "$dir/member.crt" \
-    -extfile <(printf 'subjectAltName=IP:127.0.0.1\nextendedKeyUsage=serverAuth,clientAuth\n') 2>/dev/null || fail "certificates"
+authority ca && certificate member ca
 
 # Two clusters, a and b; the members of each are 1 to 3.
 declare -A base=([a]=25000 [b]=25050) cluster=([a]=0123456789abcdef0123456789abcdef [b]=fedcba9876543210fedcba9876543210)
@@ -45,7 +27,7 @@ ready() { # cluster, number
     for _ in $(seq 200); do
         curl -fs "http://127.0.0.1:$((base[$1] + 20 + $2))/readyz" >/dev/null && return
         kill -0 "${pids[$1$2]}" 2>/dev/null || return 1
-        pause
+        pause 0.05
     done
     return 1
 }
@@ -82,7 +64,7 @@ old=$(rs get fixed/1 -w fields | grep '"Revision"' | cut -d' ' -f3)
         echo "put moving/$n $n"
     done | rs shell >"$dir/writer" 2>&1
 ) & writer=$!
-for _ in $(seq 200); do [ "$(grep -c OK "$dir/writer")" -gt 50 ] && break; pause; done
+for _ in $(seq 200); do [ "$(grep -c OK "$dir/writer")" -gt 50 ] && break; pause 0.05; done
 rs snapshot save "$dir/backup" >"$dir/out" 2>"$dir/err" || fail "save: $(cat "$dir/err")"
 [ "$(cat "$dir/out")" = "Snapshot saved at $dir/backup" ] || fail "save says $(cat "$dir/out")"
 touch "$dir/enough"
@@ -118,7 +100,7 @@ rs lease timetolive "$lease" --keys | grep -q "attached keys(\[fixed/leased\])" 
 for _ in $(seq 100); do
     hashes=$(rs endpoint hashkv | cut -d, -f2,3 | sort -u | wc -l)
     [ "$hashes" = 1 ] && break
-    pause
+    pause 0.05
 done
 [ "$hashes" = 1 ] || fail "hashes differ: $(rs endpoint hashkv)"
 kill -TERM "${pids[b1]}" && wait "${pids[b1]}"

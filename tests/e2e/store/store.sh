@@ -4,27 +4,8 @@
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/support/permissions.bash
-bin=${KEELSON_BIN:-build/release/bin}
-dir=$(mktemp -d)
-declare -A pids
-cleanup() {
-    for p in "${pids[@]}"; do kill -9 "$p" 2>/dev/null; done
-    if mountpoint -q "$dir/small"; then umount "$dir/small"; fi
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-fail() { echo "FAILED: $*"; tail -n 20 "$dir"/*.log 2>/dev/null; exit 1; }
-ok() { echo "ok $*"; }
+. tests/e2e/lib/store.bash
 
-authority() { # name
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" \
-        -keyout "$dir/$1.key" -out "$dir/$1.crt" 2>/dev/null
-}
-certificate() { # name authority
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -keyout "$dir/$1.key" -out "$dir/$1.csr" 2>/dev/null
-    openssl x509 -req -in "$dir/$1.csr" -CA "$dir/$2.crt" -CAkey "$dir/$2.key" -CAcreateserial -days 2 -out "$dir/$1.crt" \
-        -extfile <(printf 'subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n') 2>/dev/null
-}
 authority ca && authority other-ca && certificate member ca && certificate stranger other-ca || fail "certificates"
 
 cluster=0123456789abcdef0123456789abcdef

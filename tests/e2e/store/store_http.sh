@@ -2,26 +2,8 @@
 # The store's keys over HTTP: with client certificates, refused without, and plain on loopback by flag only. Ports 24221-24223.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=${KEELSON_BIN:-build/release/bin}
-dir=$(mktemp -d)
-pid=
-cleanup() {
-    [ -z "$pid" ] || kill -9 "$pid" 2>/dev/null
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-fail() { echo "FAILED: $*"; tail -n 20 "$dir/log" 2>/dev/null; exit 1; }
-ok() { echo "ok $*"; }
+. tests/e2e/lib/store.bash
 
-authority() { # name
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=$1" \
-        -keyout "$dir/$1.key" -out "$dir/$1.crt" 2>/dev/null
-}
-certificate() { # name authority
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -keyout "$dir/$1.key" -out "$dir/$1.csr" 2>/dev/null
-    openssl x509 -req -in "$dir/$1.csr" -CA "$dir/$2.crt" -CAkey "$dir/$2.key" -CAcreateserial -days 2 -out "$dir/$1.crt" \
-        -extfile <(printf 'subjectAltName=IP:127.0.0.1,DNS:localhost\nextendedKeyUsage=serverAuth,clientAuth\n') 2>/dev/null
-}
 authority ca && authority other-ca && certificate member ca && certificate stranger other-ca || fail "certificates"
 
 run() { # flags
@@ -33,19 +15,19 @@ run() { # flags
 start() { # url, then flags
     local url=$1
     shift
-    (run "$@") >>"$dir/log" 2>&1 &
-    pid=$!
+    (run "$@") >>"$dir/member.log" 2>&1 &
+    pids[member]=$!
     for _ in $(seq 200); do
         curl -fs --cacert "$dir/ca.crt" "$url/readyz" >/dev/null && return
-        kill -0 "$pid" 2>/dev/null || fail "the member ended"
+        kill -0 "${pids[member]}" 2>/dev/null || fail "the member ended"
         read -rt 0.05 <> <(:) || true
     done
     fail "the member does not get ready"
 }
 stop() {
-    kill -TERM "$pid"
-    wait "$pid" || fail "no clean end: $?"
-    pid=
+    kill -TERM "${pids[member]}"
+    wait "${pids[member]}" || fail "no clean end: $?"
+    pids=()
 }
 rs() { "$bin/rsctl" --endpoints 127.0.0.1:24222 --cacert "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" "$@"; }
 get() { curl -s --cacert "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" "$url/v2/keys$1"; }

@@ -5,17 +5,7 @@ set -uo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/support/permissions.bash
 needs mounts
-bin=${KEELSON_BIN:-build/release/bin}
-dir=$(mktemp -d)
-pid=
-cleanup() {
-    [ -z "$pid" ] || kill -9 "$pid" 2>/dev/null
-    if mountpoint -q "$dir/small"; then umount "$dir/small"; fi
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-fail() { echo "FAILED: $*"; tail -n 20 "$dir/log" 2>/dev/null; exit 1; }
-ok() { echo "ok $*"; }
+. tests/e2e/lib/store.bash
 export RSCTL_ENDPOINTS=127.0.0.1:24212
 rs() { "$bin/rsctl" "$@"; }
 refusal="etcdserver: mvcc: database space exceeded"
@@ -23,8 +13,8 @@ refusal="etcdserver: mvcc: database space exceeded"
 start() { # further flags
     "$bin/raftstore" --member-id 00000000000000c1 --cluster-id 0123456789abcdef0123456789abcdef \
         --members 00000000000000c1=127.0.0.1:24211 --clients 00000000000000c1=127.0.0.1:24212 --listen-peer 127.0.0.1:24211 \
-        --listen-client 127.0.0.1:24212 --listen-http 127.0.0.1:24213 "$@" >>"$dir/log" 2>&1 &
-    pid=$!
+        --listen-client 127.0.0.1:24212 --listen-http 127.0.0.1:24213 "$@" >>"$dir/member.log" 2>&1 &
+    pids[member]=$!
     await "the member is ready" curl -fs http://127.0.0.1:24213/readyz
 }
 await() { # what, command: until it succeeds, 10 s at most
@@ -32,7 +22,7 @@ await() { # what, command: until it succeeds, 10 s at most
     shift
     for _ in $(seq 200); do
         "$@" >/dev/null 2>&1 && return
-        kill -0 "$pid" 2>/dev/null || fail "the member ended: $what"
+        kill -0 "${pids[member]}" 2>/dev/null || fail "the member ended: $what"
         read -rt 0.05 <> <(:) || true
     done
     fail "$what: not within 10 s"
@@ -76,8 +66,8 @@ ok "full at $stored MiB: puts and grants are refused, reads go on"
 empty
 await "writes are taken again" put_big again
 rs get big/again --keys-only | grep -q big/again || fail "the write after"
-kill -9 "$pid"
-wait "$pid" 2>/dev/null
+kill -9 "${pids[member]}"
+wait "${pids[member]}" 2>/dev/null
 start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
 rs get big/again --keys-only | grep -q big/again || fail "after a restart"
 ok "deletions and a compaction make room, and it is used at once; nothing has to be cleared"
@@ -93,13 +83,13 @@ for n in $(seq 15); do
 done
 rm "$dir/small/ballast"
 for n in 1 2 3 4; do await "writes are accepted again" put_big "after-$n"; done
-kill -9 "$pid"
-wait "$pid" 2>/dev/null
+kill -9 "${pids[member]}"
+wait "${pids[member]}" 2>/dev/null
 start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
 [ "$(rs get big/after --prefix --keys-only | grep -c .)" = 4 ] || fail "the log after a full disk"
 ok "the member outlasts a disk with no byte free"
-kill -TERM "$pid"
-wait "$pid" || fail "no clean end"
+kill -TERM "${pids[member]}"
+wait "${pids[member]}" || fail "no clean end"
 
 start --data "$dir/quota" --quota-bytes 8m
 fill

@@ -6,18 +6,7 @@ set -uo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/support/permissions.bash
 needs mounts
-bin=${KEELSON_BIN:-$PWD/build/release/bin}
-dir=$(mktemp -d)
-pids=()
-cleanup() {
-    [ ${#pids[@]} = 0 ] || kill -9 "${pids[@]}" 2>/dev/null
-    for i in 1 2 3; do if mountpoint -q "$dir/$i"; then umount "$dir/$i" || umount -l "$dir/$i"; fi; done
-    rm -rf "$dir"
-}
-trap cleanup EXIT
-trap 'exit 130' INT TERM
-fail() { echo "FAILED: $*"; tail -n 5 "$dir"/log.* 2>/dev/null; exit 1; }
-ok() { echo "ok $*"; }
+. tests/e2e/lib/store.bash
 refusal="etcdserver: mvcc: database space exceeded"
 rs() { timeout 20 "$bin/rsctl" "$@"; }
 await() { # what, command: until it succeeds, 15 s at most
@@ -37,8 +26,8 @@ for i in 1 2 3; do
     mount -t tmpfs -o size=96m tmpfs "$dir/$i" || fail "cannot mount a small tmpfs"
     "$bin/raftstore" --member-id 00000000000000d$i --cluster-id 0123456789abcdef0123456789abcdef --members $members --clients $clients \
         --listen-peer 127.0.0.1:2431$i --listen-client 127.0.0.1:2432$i --listen-http 127.0.0.1:2433$i --data "$dir/$i/data" \
-        --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m >>"$dir/log.$i" 2>&1 &
-    pids+=($!)
+        --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m >>"$dir/$i.log" 2>&1 &
+    pids[$i]=$!
     disown
 done
 export RSCTL_ENDPOINTS=$all
@@ -60,7 +49,7 @@ for i in 1 2 3; do [ $i = "$leader" ] || followers+=("$i"); done
 for n in $(seq 20); do put $all "before/$n" || fail "a write: $(cat "$dir/err")"; done
 
 ballast "${followers[0]}"
-await "the leader has heard of it" grep -q "a member's disk is nearly full" "$dir/log.$leader"
+await "the leader has heard of it" grep -q "a member's disk is nearly full" "$dir/$leader.log"
 for n in $(seq 20); do put $all "one/$n" || fail "a write while one of three is low: $(cat "$dir/err")"; done
 ok "one member of three is low: writes go on"
 
@@ -77,7 +66,7 @@ rs compact "$(rs get one/ --prefix -w fields | grep '"Revision"' | cut -d' ' -f3
 ok "two of three are low: puts and grants are refused everywhere, reads, deletions and compactions go on"
 
 # A member with a full disk hands its leadership over, so it leads for long only when the roomy one is dead.
-kill -9 "${pids[leader - 1]}" # of the two that are left both are low; deletions still go on
+kill -9 "${pids[$leader]}" # of the two that are left both are low; deletions still go on
 await "a deletion without the third" rs del one/1
 refused $all || fail "two members that are low take a write: $(cat "$dir/err")"
 ok "the same under another leader, with the roomy member dead"
