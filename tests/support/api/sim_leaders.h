@@ -1,6 +1,6 @@
-/* Controllers and scheduler beside an apiserver in virtual time, and what may happen to them: requests and answers are
- * lost, watches are cut, leaders crash. Included by the simulations. SEEDS=n: so many histories; SEED=n: that one
- * alone, or with SEEDS from there on. */
+/* The driver of the simulations with one API server in virtual time: a user's requests, seeds, and controllers and
+ * schedulers that lead, stand by and crash. direct_http.h has the faults of requests. SEEDS=n runs so many histories,
+ * and SEED=n names the first or only one. */
 #ifndef TESTS_SUPPORT_API_SIM_LEADERS_H
 #define TESTS_SUPPORT_API_SIM_LEADERS_H
 
@@ -38,20 +38,28 @@ struct sim {
 
 static UNUSED uint64_t below(struct sim *s, uint64_t bound) { return random_below(&s->f->d.env.random, bound); }
 
+static char *with_double_quotes(char *text)
+{
+    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    return text;
+}
+
 /* The status of a request whose body has ' for ". */
 static UNUSED int tell(struct sim *s, const char *line, const char *format, ...)
 {
     va_list args;
-    char text[2048];
+    char *text = NULL;
     va_start(args, format);
-    int size = vsnprintf(text, sizeof text, format, args);
+    const int size = vasprintf(&text, format, args);
     va_end(args);
-    assert_true(size >= 0 && (size_t)size < sizeof text);
-    for (char *c = text; *c != '\0'; c++)
-        *c = *c == '\'' ? '"' : *c;
+    assert_true(size >= 0);
+
     struct client c = {.status = 0};
     client_send(s->f, &c, line, "application/json",
-                strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL, slice_str(text));
+                strncmp(line, "PATCH", 5) == 0 ? "application/merge-patch+json" : NULL,
+                slice_str(with_double_quotes(text)));
+    free(text);
     for (int i = 0; i < 1000 && !c.answered; i++) /* a pod waits for its account */
         direct_run_ms(&s->f->d, 10);
     if (!c.answered)
@@ -65,6 +73,23 @@ static UNUSED void must(struct sim *s, int status, const char *what)
 {
     if (status != 200 && status != 201)
         broken(s, "%s: %d", what, status);
+}
+
+#define must_tell(s, line, ...) must(s, tell(s, line, __VA_ARGS__), line)
+
+static UNUSED struct json *must_get(struct sim *s, struct json_doc *d, const char *line)
+{
+    struct json *object = NULL;
+    must(s, ask(s->f, line, "", d, &object), line);
+    return object;
+}
+
+static UNUSED uint64_t stored_version(struct sim *s, const char *line)
+{
+    struct json_doc *d = json_doc_new();
+    const uint64_t version = strtoull(json_string_at(must_get(s, d, line), "metadata.resourceVersion").data, NULL, 10);
+    json_doc_free(d);
+    return version;
 }
 
 /* --- the history, as a watch tells it --- */
@@ -121,21 +146,25 @@ static UNUSED void begin_leaders(struct sim *s)
 
 static void closed(void *arg) { ((struct sim *)arg)->open--; }
 
+/* After so many calls of a close function with `closed`. */
+static void await_closed(struct sim *s, unsigned count)
+{
+    s->open += count;
+    direct_run_ms(&s->f->d, 200);
+    assert_int_equal(s->open, 0);
+}
+
 /* What they had asked for may still happen, and its answers reach nobody. */
 static UNUSED void end_leaders(struct sim *s)
 {
-    s->open = 2;
     controller_runtime_close(s->controllers, closed, s);
     scheduler_session_close(s->scheduler, closed, s);
-    direct_run_ms(&s->f->d, 200);
-    assert_int_equal(s->open, 0);
+    await_closed(s, 2);
     if (s->standby_scheduler == NULL)
         scheduler_config_release(&s->scheduling);
-    s->open = 2;
     kube_client_close(s->clients[0], closed, s);
     kube_client_close(s->clients[1], closed, s);
-    direct_run_ms(&s->f->d, 200);
-    assert_int_equal(s->open, 0);
+    await_closed(s, 2);
 }
 
 /* They fill their caches beside the leaders, until http.standby_lags is set. */
@@ -155,12 +184,8 @@ static UNUSED void begin_standbys(struct sim *s)
 /* The leaders crash. The version of a list stands for that of the write that acquires the Lease. */
 static UNUSED void promote_standbys(struct sim *s)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *list = NULL;
     end_leaders(s);
-    must(s, ask(s->f, "GET /api/v1/namespaces?limit=1", "", d, &list), "a list");
-    const uint64_t version = strtoull(json_string_at(list, "metadata.resourceVersion").data, NULL, 10);
-    json_doc_free(d);
+    const uint64_t version = stored_version(s, "GET /api/v1/namespaces?limit=1");
     s->http.standby[0] = '\0';
     s->http.standby_lags = false;
     memcpy(s->clients, s->standby_clients, sizeof s->clients);
@@ -183,16 +208,14 @@ static UNUSED void check_resync(struct sim *s)
 /* Another one leads from now on. */
 static UNUSED void change_scheduler(struct sim *s)
 {
-    s->open = 1;
     scheduler_session_close(s->scheduler, closed, s);
-    direct_run_ms(&s->f->d, 200);
-    assert_int_equal(s->open, 0);
+    await_closed(s, 1);
     s->scheduler = scheduler_session_new(&s->f->d.env, s->clients[1], &s->scheduling);
 }
 
 /* --- seeds --- */
 
-static void sim_init(struct sim *s, struct fixture *f, uint64_t seed)
+static UNUSED void sim_init(struct sim *s, struct fixture *f, uint64_t seed)
 {
     *s = (struct sim){.f = f, .seed = seed};
     (void)snprintf(s->name, sizeof s->name, "SEED=%llu", (unsigned long long)seed);

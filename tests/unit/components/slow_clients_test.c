@@ -1,6 +1,6 @@
 /* Slow is not dead: calls, watches, leaders, the node's Lease and the data of pods, with a slow API server in virtual
  * time. */
-#include "tests/support/api/slow_http.h"
+#include "tests/support/api/sim_leaders.h"
 
 #include "common/http/connect_timeouts.h"
 #include "common/kube/client/elect.h"
@@ -29,8 +29,7 @@ struct user {
 };
 
 static struct world {
-    struct fixture *f;
-    struct slow_http http;
+    struct sim sim;
     struct json_doc *doc;
     struct kube_client *client, *clients[2]; /* of both endpoints; of one each */
     struct kube_call call;
@@ -47,22 +46,23 @@ static struct world {
     struct user users[PODS];
 } w;
 
-static void run(uint64_t ms) { direct_run_ms(&w.f->d, ms); }
+static void run(uint64_t ms) { direct_run_ms(&w.sim.f->d, ms); }
 
 static struct kube_client *client_new(size_t first, size_t count)
 {
     static const char *const endpoints[] = {A, B};
     const struct kube_client_options o = {
         .endpoints = endpoints + first, .endpoint_count = count, .user_agent = "test", .calls_max = 32};
-    return kube_client_new(&w.f->d.env, &o);
+    return kube_client_new(&w.sim.f->d.env, &o);
 }
 
 static int world_setup(void **state)
 {
     assert_ok(setup(state));
-    w = (struct world){.f = *state, .doc = json_doc_new()};
-    w.f->d.log.level = LOG_ERROR;
-    slow_http_init(&w.http, w.f);
+    w = (struct world){.doc = json_doc_new()};
+    sim_init(&w.sim, *state, 1);
+    w.sim.f->d.log.level = LOG_ERROR;
+    w.sim.http.has_timeouts = true;
 
     w.client = w.objects.client = client_new(0, 2);
     for (size_t i = 0; i < 2; i++)
@@ -93,27 +93,9 @@ static int world_teardown(void **state)
     return teardown(state);
 }
 
-static char *unquote(char *text)
-{
-    for (char *c = text; (c = strchr(c, '\'')) != NULL;)
-        *c = '"';
-    return text;
-}
-
-/* Takes `body`, which has ' for ". */
-static void must_take(const char *line, char *body)
-{
-    assert_in_range(ask(w.f, line, unquote(body), NULL, NULL), 200, 202);
-    mem_free(body);
-}
-
-#define must(line, ...) must_take(line, mem_printf(__VA_ARGS__))
-
 static const struct json *stored(const char *line, const char *path)
 {
-    struct json *object = NULL;
-    assert_int_equal(ask(w.f, line, "", w.doc, &object), 200);
-    return json_at(object, path);
+    return json_at(must_get(&w.sim, w.doc, line), path);
 }
 
 /* --- calls and watches --- */
@@ -136,15 +118,15 @@ static int create_within(struct kube_client *client, uint64_t ms)
 static void a_write_waits_for_three_hanging_webhooks(void **state)
 {
     (void)state;
-    w.http.held = MAPS;
-    w.http.held_ms = 90000;
+    w.sim.http.held = MAPS;
+    w.sim.http.held_ms = 90000;
     assert_ok(create_within(w.client, 91000));
 }
 
 static void a_call_leaves_a_frozen_server_after_ten_seconds(void **state)
 {
     (void)state;
-    w.http.frozen = A;
+    w.sim.http.frozen = A;
     assert_int_equal(create_within(w.client, 10010), ERR_TIMEOUT);
     assert_ok(create_within(w.client, 10));
 }
@@ -152,26 +134,26 @@ static void a_call_leaves_a_frozen_server_after_ten_seconds(void **state)
 static void timeouts_lengthen_and_shorten_again(void **state)
 {
     (void)state;
-    w.http.delayed = A;
-    w.http.delayed_ms = 14000;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 14000;
     assert_int_equal(create_within(w.clients[0], 20000), ERR_TIMEOUT);
     assert_ok(create_within(w.clients[0], 20000));
 
-    w.http.delayed = NULL;
+    w.sim.http.delayed = NULL;
     assert_ok(create_within(w.clients[0], 10));
-    w.http.frozen = A;
+    w.sim.http.frozen = A;
     assert_int_equal(create_within(w.clients[0], 10010), ERR_TIMEOUT);
 }
 
 static void an_informer_works_with_a_delay_of_fourteen_seconds(void **state)
 {
     (void)state;
-    w.http.held = A;
-    w.http.held_ms = 14000;
+    w.sim.http.held = A;
+    w.sim.http.held_ms = 14000;
     struct informer *informer = informer_new(w.clients[0], &(struct informer_options){.path = MAPS});
     run(60000);
 
-    must("POST " MAPS, "{'metadata':{'name':'new'}}");
+    must_tell(&w.sim, "POST " MAPS, "{'metadata':{'name':'new'}}");
     assert_non_null(informer_get(informer, SLICE("default/new")));
     informer_close(informer, NULL, NULL);
 }
@@ -239,7 +221,7 @@ static void a_lease_follows_the_speed_of_writes(void **state)
 {
     (void)state;
     start_electors();
-    for (w.http.write_ms = 2000; w.http.write_ms <= 8000; w.http.write_ms += 3000) {
+    for (w.sim.http.write_ms = 2000; w.sim.http.write_ms <= 8000; w.sim.http.write_ms += 3000) {
         run(60000);
         w.terms = 0;
         run(120000);
@@ -247,7 +229,7 @@ static void a_lease_follows_the_speed_of_writes(void **state)
         assert_int_equal(w.terms, 0);
     }
 
-    w.http.write_ms = 0;
+    w.sim.http.write_ms = 0;
     run(30000);
     assert_int_equal(w.terms, 0);
     assert_int_equal(lease_seconds(), 5);
@@ -257,7 +239,7 @@ static void a_leader_survives_a_sudden_slowdown(void **state)
 {
     (void)state;
     start_electors();
-    w.http.write_ms = 3500;
+    w.sim.http.write_ms = 3500;
     run(60000);
     assert_int_equal(w.terms, 1);
     assert_true(elector_leads(w.electors[0]));
@@ -267,11 +249,11 @@ static void a_changed_annotation_costs_a_renewal_no_second_write(void **state)
 {
     (void)state;
     start_electors();
-    w.http.counted = A LEASE;
-    must("PATCH " LEASE, "{'metadata':{'annotations':{'owner':'operations'}}}");
+    w.sim.http.counted = A LEASE;
+    must_tell(&w.sim, "PATCH " LEASE, "{'metadata':{'annotations':{'owner':'operations'}}}");
     run(1500);
 
-    assert_int_equal(w.http.count, 1);
+    assert_int_equal(w.sim.http.count, 1);
     assert_non_null(stored("GET " LEASE, "metadata.annotations.owner"));
 }
 
@@ -280,13 +262,13 @@ static void a_new_standby_leaves_an_overdue_renewal_alone(void **state)
     (void)state;
     start_elector(0);
     run(5000);
-    w.http.frozen = "PUT " A LEASE;
-    w.http.counted = "PATCH " B LEASE;
+    w.sim.http.frozen = "PUT " A LEASE;
+    w.sim.http.counted = "PATCH " B LEASE;
     start_elector(1);
     run(2600);
-    assert_int_equal(w.http.count, 0);
+    assert_int_equal(w.sim.http.count, 0);
 
-    w.http.frozen = NULL;
+    w.sim.http.frozen = NULL;
     run(10000);
     assert_true(elector_leads(w.electors[0]));
     assert_true(elector_stands_by(w.electors[1]));
@@ -296,7 +278,7 @@ static void distant_masters_get_a_longer_lease(void **state)
 {
     (void)state;
     start_electors();
-    w.http.write_ms = 600;
+    w.sim.http.write_ms = 600;
     run(10000);
     assert_int_equal(lease_seconds(), 10);
 }
@@ -305,13 +287,13 @@ static void a_slow_leader_stops_before_its_successor_starts(void **state)
 {
     (void)state;
     start_electors();
-    w.http.write_ms = 2000;
+    w.sim.http.write_ms = 2000;
     run(30000);
     assert_int_equal(lease_seconds(), 10);
     assert_int_equal(w.terms, 1);
 
-    w.http.frozen = A;
-    run(10000 + 2 * w.http.write_ms);
+    w.sim.http.frozen = A;
+    run(10000 + 2 * w.sim.http.write_ms);
     assert_true(elector_leads(w.electors[1]));
 }
 
@@ -320,8 +302,8 @@ static void a_quick_standby_replaces_a_leader_that_alone_is_slow(void **state)
     (void)state;
     start_electors();
     w.may_overlap = true;
-    w.http.delayed = A;
-    w.http.delayed_ms = 2000;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 2000;
     run(9000);
     assert_true(elector_leads(w.electors[1]));
 
@@ -336,16 +318,16 @@ static void slowness_that_follows_the_leader_moves_the_lease_once(void **state)
     (void)state;
     start_electors();
     w.may_overlap = true;
-    w.http.delayed_ms = 2000;
+    w.sim.http.delayed_ms = 2000;
     for (int i = 0; i < 1800; i++) {
-        w.http.delayed = elector_leads(w.electors[1]) ? B : A;
+        w.sim.http.delayed = elector_leads(w.electors[1]) ? B : A;
         run(100);
     }
     assert_int_equal(w.terms, 2);
 
-    w.http.delayed = NULL;
+    w.sim.http.delayed = NULL;
     run(60000);
-    w.http.delayed = B;
+    w.sim.http.delayed = B;
     run(9000);
     assert_true(elector_leads(w.electors[0]));
 }
@@ -354,8 +336,8 @@ static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(vo
 {
     (void)state;
     start_elector(0);
-    w.http.delayed = A;
-    for (w.http.delayed_ms = 2000; w.http.delayed_ms <= 5000; w.http.delayed_ms += 1500)
+    w.sim.http.delayed = A;
+    for (w.sim.http.delayed_ms = 2000; w.sim.http.delayed_ms <= 5000; w.sim.http.delayed_ms += 1500)
         run(30000);
     assert_int_equal(lease_seconds(), 40);
 
@@ -363,11 +345,11 @@ static void a_quick_standby_does_not_wait_for_the_long_lease_of_a_sick_leader(vo
     start_elector(1);
     for (int i = 0; i < 300 && !elector_stands_by(w.electors[1]); i++)
         run(100);
-    w.http.frozen = A;
+    w.sim.http.frozen = A;
     run(4000);
     assert_true(elector_leads(w.electors[1]));
 
-    w.http.frozen = w.http.delayed = NULL;
+    w.sim.http.frozen = w.sim.http.delayed = NULL;
     assert_true(elector_leads(w.electors[0]));
     assert_int_equal(create_within(w.clients[0], 100), ERR_CONFLICT);
     assert_ok(create_within(w.clients[1], 100));
@@ -378,14 +360,14 @@ static void a_leader_survives_stalls_of_the_store(void **state)
 {
     (void)state;
     start_electors();
-    w.http.counted = "PATCH " B LEASE;
+    w.sim.http.counted = "PATCH " B LEASE;
     for (unsigned i = 0; i < 40; i++) {
-        for (w.http.write_ms = 1500 + 20 * i; w.http.write_ms > 0;
-             w.http.write_ms -= 20) /* all responses end together */
+        for (w.sim.http.write_ms = 1500 + 20 * i; w.sim.http.write_ms > 0;
+             w.sim.http.write_ms -= 20) /* all responses end together */
             run(20);
         run(2000 + 1370 * (i % 7));
     }
-    assert_true(w.http.count > 10);
+    assert_true(w.sim.http.count > 10);
     assert_int_equal(w.terms, 1);
     assert_true(elector_stands_by(w.electors[1]));
 }
@@ -394,10 +376,10 @@ static void roll_calls_pause_while_all_writes_are_slow(void **state)
 {
     (void)state;
     start_electors();
-    w.http.write_ms = 2000;
-    w.http.counted = "PATCH " B LEASE;
+    w.sim.http.write_ms = 2000;
+    w.sim.http.counted = "PATCH " B LEASE;
     run(240000);
-    assert_in_range(w.http.count, 2, 2 + 240 / 24); /* one roll call, and then a write in the time of twelve */
+    assert_in_range(w.sim.http.count, 2, 2 + 240 / 24); /* one roll call, and then a write in the time of twelve */
     assert_int_equal(w.terms, 1);
 }
 
@@ -406,13 +388,13 @@ static void roll_calls_resume_when_only_the_leader_stays_slow(void **state)
     (void)state;
     start_electors();
     w.may_overlap = true;
-    w.http.write_ms = 450;
+    w.sim.http.write_ms = 450;
     run(40000);
     assert_true(elector_leads(w.electors[0]) && elector_stands_by(w.electors[1]));
 
-    w.http.write_ms = 0;
-    w.http.delayed = A;
-    w.http.delayed_ms = 700;
+    w.sim.http.write_ms = 0;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 700;
     run(15000);
     assert_true(elector_leads(w.electors[1]));
 }
@@ -422,13 +404,13 @@ static void an_earlier_slow_period_does_not_delay_roll_calls(void **state)
     (void)state;
     start_electors();
     w.may_overlap = true;
-    w.http.write_ms = 450;
+    w.sim.http.write_ms = 450;
     run(60000);
-    w.http.write_ms = 0;
+    w.sim.http.write_ms = 0;
     run(120000);
 
-    w.http.delayed = A;
-    w.http.delayed_ms = 700;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 700;
     run(6000);
     assert_true(elector_leads(w.electors[1]));
 }
@@ -437,15 +419,15 @@ static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
 {
     (void)state;
     start_electors();
-    w.http.write_ms = 2000;
+    w.sim.http.write_ms = 2000;
     run(30000);
 
-    w.http.write_ms = 0;
-    w.http.delayed = A;
-    w.http.delayed_ms = 100;
+    w.sim.http.write_ms = 0;
+    w.sim.http.delayed = A;
+    w.sim.http.delayed_ms = 100;
     for (int i = 0; i < 2000 && lease_seconds() != 5; i++) /* 10 ms each */
         continue;
-    w.http.frozen = A;
+    w.sim.http.frozen = A;
     run(5000);
     assert_true(elector_leads(w.electors[1]));
 }
@@ -453,13 +435,13 @@ static void a_shorter_lease_binds_a_leader_that_gets_no_response(void **state)
 static void a_distant_leader_survives_roll_calls(void **state)
 {
     (void)state;
-    w.http.direct.latency_ms = 300;
-    w.http.held = A;
-    w.http.held_ms = 600;
+    w.sim.http.latency_ms = 300;
+    w.sim.http.held = A;
+    w.sim.http.held_ms = 600;
     start_electors();
 
     for (int i = 0; i < 20; i++) {
-        must("PATCH " LEASE, "{'metadata':{'annotations':{'keelson.io/standby':null}}}");
+        must_tell(&w.sim, "PATCH " LEASE, "{'metadata':{'annotations':{'keelson.io/standby':null}}}");
         run(10100);
     }
     assert_int_equal(w.terms, 1);
@@ -469,10 +451,11 @@ static void a_distant_leader_survives_roll_calls(void **state)
 static void create_pod(const char *namespace, int number, const char *spec)
 {
     char *line = mem_printf("POST /api/v1/namespaces/%s/pods", namespace);
-    must(line,
-         "{'metadata':{'name':'p%d'},'spec':{%s'tolerations':[{'operator':'Exists'}],'containers':[{'name':'c','image':"
-         "'i'}]}}",
-         number, spec);
+    must_tell(
+        &w.sim, line,
+        "{'metadata':{'name':'p%d'},'spec':{%s'tolerations':[{'operator':'Exists'}],'containers':[{'name':'c','image':"
+        "'i'}]}}",
+        number, spec);
     mem_free(line);
 }
 
@@ -480,16 +463,17 @@ static void create_pod(const char *namespace, int number, const char *spec)
 static void a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease(void **state)
 {
     (void)state;
-    must("POST /api/v1/nodes",
-         "{'metadata':{'name':'n'},'status':{'allocatable':{'pods':'200','cpu':'1','memory':'1Gi'}}}");
-    (void)ask(w.f, "POST /api/v1/namespaces/default/serviceaccounts", "{\"metadata\":{\"name\":\"default\"}}", NULL,
+    must_tell(&w.sim, "POST /api/v1/nodes",
+              "{'metadata':{'name':'n'},'status':{'allocatable':{'pods':'200','cpu':'1','memory':'1Gi'}}}");
+    (void)ask(w.sim.f, "POST /api/v1/namespaces/default/serviceaccounts", "{\"metadata\":{\"name\":\"default\"}}", NULL,
               NULL); /* it may exist */
-    must("POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
-    struct scheduler *s = scheduler_new(&w.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
+    must_tell(&w.sim, "POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
+    struct scheduler *s =
+        scheduler_new(&w.sim.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
     run(1000);
 
-    w.http.held = "/api/v1/namespaces/kube-system/";
-    w.http.held_ms = 30000;
+    w.sim.http.held = "/api/v1/namespaces/kube-system/";
+    w.sim.http.held_ms = 30000;
     for (int i = 0; i < 150; i++)
         create_pod("kube-system", i, i % 2 == 0 ? "" : "'nodeSelector':{'no':'node'},");
     create_pod("default", 0, "");
@@ -507,21 +491,22 @@ static void a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease(void *
 static void a_pending_pod_has_one_report_at_a_time(void **state)
 {
     (void)state;
-    must("POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
-    struct scheduler *s = scheduler_new(&w.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
-    w.http.held = w.http.counted = "/pods/p0/status";
-    w.http.held_ms = 30000;
+    must_tell(&w.sim, "POST /api/v1/namespaces/kube-system/serviceaccounts", "{'metadata':{'name':'default'}}");
+    struct scheduler *s =
+        scheduler_new(&w.sim.f->d.env, &(struct scheduler_options){.client = w.client, .identity = "s"});
+    w.sim.http.held = w.sim.http.counted = "/pods/p0/status";
+    w.sim.http.held_ms = 30000;
     create_pod("kube-system", 0, "'nodeSelector':{'no':'node'},");
 
     for (int i = 0; i < 4; i++) {
         run(6000);
-        must("POST /api/v1/nodes", "{'metadata':{'name':'n%d'},'status':{'allocatable':{'pods':'9'}}}", i);
+        must_tell(&w.sim, "POST /api/v1/nodes", "{'metadata':{'name':'n%d'},'status':{'allocatable':{'pods':'9'}}}", i);
     }
     run(60000);
 
     const struct json *conditions = stored("GET /api/v1/namespaces/kube-system/pods/p0", "status.conditions");
     assert_true(slice_has_prefix(json_string_at(json_element(conditions, 0), "message"), SLICE("0/4 nodes")));
-    assert_int_equal(w.http.count, 2);
+    assert_int_equal(w.sim.http.count, 2);
     scheduler_close(s, NULL, NULL);
 }
 
@@ -554,7 +539,7 @@ static struct report *start_report(const char *labels)
                                        .labels = labels,
                                        .volumes_id = labels,
                                        .host = {.architecture = "amd64", .boot_id = "new"}};
-    struct report *r = report_new(&(struct report_options){.env = &w.f->d.env,
+    struct report *r = report_new(&(struct report_options){.env = &w.sim.f->d.env,
                                                            .client = w.client,
                                                            .facts = facts,
                                                            .images = no_images,
@@ -578,12 +563,12 @@ static void a_node_renews_while_its_writes_are_refused(void **state)
 {
     (void)state;
     report_close(start_report(NULL), NULL, NULL);
-    must("DELETE " NODE_LEASE, "{}");
-    w.http.refused = "PATCH " A NODE;
+    must_tell(&w.sim, "DELETE " NODE_LEASE, "{}");
+    w.sim.http.refused = "PATCH " A NODE;
     struct report *r = start_report("disk=ssd");
     assert_node_renews();
 
-    w.http.refused = NULL;
+    w.sim.http.refused = NULL;
     run(12000);
     assert_non_null(stored("GET " NODE, "metadata.labels.disk"));
     assert_int_equal(json_size(stored("GET " NODE, "metadata.annotations")), 1);
@@ -594,7 +579,7 @@ static void a_node_renews_while_responses_are_late(void **state)
 {
     (void)state;
     struct report *r = start_report(NULL);
-    w.http.write_ms = 60000;
+    w.sim.http.write_ms = 60000;
     assert_node_renews();
     report_close(r, NULL, NULL);
 }
@@ -603,13 +588,13 @@ static void a_restarted_agent_writes_only_its_status(void **state)
 {
     (void)state;
     report_close(start_report("disk=ssd"), NULL, NULL);
-    w.http.counted = "PATCH " A NODE;
+    w.sim.http.counted = "PATCH " A NODE;
     struct report *r = start_report("disk=ssd");
     run(60000);
-    assert_int_equal(w.http.count, 1);
+    assert_int_equal(w.sim.http.count, 1);
 
-    must("DELETE " NODE, "{}");
-    must("DELETE " NODE_LEASE, "{}");
+    must_tell(&w.sim, "DELETE " NODE, "{}");
+    must_tell(&w.sim, "DELETE " NODE_LEASE, "{}");
     run(10100);
     const struct json *owner = json_element(stored("GET " NODE_LEASE, "metadata.ownerReferences"), 0);
     assert_true(json_equal(json_get(owner, "uid"), stored("GET " NODE, "metadata.uid")));
@@ -620,11 +605,11 @@ static void a_node_reports_its_status_after_a_partition(void **state)
 {
     (void)state;
     struct report *r = start_report(NULL);
-    w.http.frozen = "/";
+    w.sim.http.frozen = "/";
     run(REPORT_STATUS_MS - 60000);
-    must("PATCH " NODE "/status", "{'status':{'conditions':null}}");
+    must_tell(&w.sim, "PATCH " NODE "/status", "{'status':{'conditions':null}}");
 
-    w.http.frozen = NULL;
+    w.sim.http.frozen = NULL;
     run(10100);
     assert_non_null(stored("GET " NODE, "status.conditions"));
     report_close(r, NULL, NULL);
@@ -643,12 +628,13 @@ static bool has_event(const char *reason)
 static void a_new_agent_continues_the_stored_status(void **state)
 {
     (void)state;
-    w.events = events_new(&w.f->d.env, w.client, "kubelet", "n");
-    must("POST /api/v1/nodes",
-         "{'metadata':{'name':'n'},'status':{'capacity':{'hugepages-3Mi':'3Mi'},'volumesAttached':[{'name':'v'}],"
-         "'nodeInfo':{'bootID':'old','swap':{'capacity':1}},'addresses':[{'type':'ExternalIP','address':'192.0.2.9'}],"
-         "'conditions':[{'type':'KernelDeadlock','status':'True'},"
-         "{'type':'Ready','status':'True','lastTransitionTime':'2001-01-01T00:00:00Z'}]}}");
+    w.events = events_new(&w.sim.f->d.env, w.client, "kubelet", "n");
+    must_tell(
+        &w.sim, "POST /api/v1/nodes",
+        "{'metadata':{'name':'n'},'status':{'capacity':{'hugepages-3Mi':'3Mi'},'volumesAttached':[{'name':'v'}],"
+        "'nodeInfo':{'bootID':'old','swap':{'capacity':1}},'addresses':[{'type':'ExternalIP','address':'192.0.2.9'}],"
+        "'conditions':[{'type':'KernelDeadlock','status':'True'},"
+        "{'type':'Ready','status':'True','lastTransitionTime':'2001-01-01T00:00:00Z'}]}}");
     report_close(start_report(NULL), NULL, NULL);
 
     assert_slice_equal(node_condition("KernelDeadlock", "status"), "True");
@@ -663,26 +649,26 @@ static void a_new_agent_continues_the_stored_status(void **state)
 static void an_agent_repairs_its_node(void **state)
 {
     (void)state;
-    w.events = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    w.events = events_new(&w.sim.f->d.env, w.client, "kubelet", "n");
     w.nodes = informer_new(w.client, &(struct informer_options){.path = "/api/v1/nodes", .changed = ignore_change});
     struct report *r = start_report(NULL);
     const struct slice first_ready = node_condition("Ready", "lastTransitionTime");
     assert_int_equal(json_size(stored("GET " NODE, "status.addresses")), 3);
-    w.http.counted = "PATCH " A NODE;
+    w.sim.http.counted = "PATCH " A NODE;
 
-    must("PATCH " NODE "/status", "{'status':{'conditions':[{'type':'Ready','status':'False'}]}}");
+    must_tell(&w.sim, "PATCH " NODE "/status", "{'status':{'conditions':[{'type':'Ready','status':'False'}]}}");
     run(30000);
     assert_slice_equal(node_condition("Ready", "status"), "True");
     assert_false(slice_equal(node_condition("Ready", "lastTransitionTime"), first_ready));
 
-    must("PATCH " NODE, "{'metadata':{'labels':{'kubernetes.io/os':null}}}");
+    must_tell(&w.sim, "PATCH " NODE, "{'metadata':{'labels':{'kubernetes.io/os':null}}}");
     run(30000);
     assert_non_null(json_get(stored("GET " NODE, "metadata.labels"), "kubernetes.io/os"));
 
-    must("PATCH " NODE, "{'spec':{'unschedulable':true}}");
+    must_tell(&w.sim, "PATCH " NODE, "{'spec':{'unschedulable':true}}");
     run(30000);
     assert_true(has_event("NodeReady") && has_event("NodeNotSchedulable") && !has_event("Rebooted"));
-    assert_int_equal(w.http.count, 2);
+    assert_int_equal(w.sim.http.count, 2);
 
     w.trouble = "one cause";
     run(11000);
@@ -695,9 +681,9 @@ static void an_agent_repairs_its_node(void **state)
 static void events_pass_those_of_a_hanging_namespace(void **state)
 {
     (void)state;
-    struct events *e = events_new(&w.f->d.env, w.client, "kubelet", "n");
-    w.http.held = "/kube-system/";
-    w.http.held_ms = 30000;
+    struct events *e = events_new(&w.sim.f->d.env, w.client, "kubelet", "n");
+    w.sim.http.held = "/kube-system/";
+    w.sim.http.held_ms = 30000;
     for (int i = 0; i < EVENTS_QUEUED_MAX; i++)
         events_post(e, &(struct events_subject){"Pod", "kube-system", "p", "1", NULL}, false, "Started", "%d",
                     i % EVENTS_BURST);
@@ -705,14 +691,14 @@ static void events_pass_those_of_a_hanging_namespace(void **state)
     run(100);
     assert_int_equal(json_size(stored("GET /api/v1/namespaces/default/events", "items")), 1);
 
-    w.http.held = NULL;
+    w.sim.http.held = NULL;
     run(31000);
     events_free(e);
 }
 
 static void a_flood_of_events_is_limited(UNUSED void **state)
 {
-    struct events *e = events_new(&w.f->d.env, w.client, "kubelet", "n");
+    struct events *e = events_new(&w.sim.f->d.env, w.client, "kubelet", "n");
     const struct events_subject pod = {"Pod", "default", "p", "1", NULL};
     for (int i = 0; i < 100; i++) {
         events_post(e, &pod, true, "BackOff", "again");
@@ -736,17 +722,17 @@ static void a_flood_of_events_is_limited(UNUSED void **state)
 /* The annotation is as large as that of kubectl apply. */
 static void write_content(const char *line, char first)
 {
-    must(line, "{'metadata':{'name':'m','annotations':{'a':'%*s'}},'data':{'k':'%c%*s'}}", CONTENT_BYTES / 2, "", first,
-         CONTENT_BYTES / 2, "");
+    must_tell(&w.sim, line, "{'metadata':{'name':'m','annotations':{'a':'%*s'}},'data':{'k':'%c%*s'}}",
+              CONTENT_BYTES / 2, "", first, CONTENT_BYTES / 2, "");
 }
 
 static void create_content(void)
 {
     char text[] = "{'metadata':{'namespace':'default','name':'p','uid':'u'},"
                   "'spec':{'containers':[{'name':'c','envFrom':[{'configMapRef':{'name':'m'}}]}]}}";
-    assert_ok(pod_parse(slice_str(unquote(text)), &w.pod, NULL));
+    assert_ok(pod_parse(slice_str(with_double_quotes(text)), &w.pod, NULL));
     write_content("POST " MAPS, '1');
-    w.http.counted = w.http.delayed = MAPS;
+    w.sim.http.counted = w.sim.http.delayed = MAPS;
 }
 
 static void on_fetched(struct pod_fetch *f)
@@ -772,7 +758,7 @@ static void fetch(size_t user, bool is_patient, uint64_t run_ms)
     u->is_done = false;
     u->fetch =
         (struct pod_fetch){.done = on_fetched, .keeps_waiting = is_patient ? always : NULL, .services = &w.services};
-    pod_fetch_start(&u->fetch, &w.f->d.env, &w.objects, w.pod, wanted, u->data);
+    pod_fetch_start(&u->fetch, &w.sim.f->d.env, &w.objects, w.pod, wanted, u->data);
     run(run_ms);
 }
 
@@ -788,7 +774,7 @@ static void pods_share_one_download(void **state)
 {
     (void)state;
     create_content();
-    w.http.delayed_ms = 20000;
+    w.sim.http.delayed_ms = 20000;
     for (int round = 0; round < 3; round++) {
         for (size_t i = 0; i < PODS; i++)
             fetch(i, true, 10);
@@ -796,7 +782,7 @@ static void pods_share_one_download(void **state)
         for (size_t i = 0; i < PODS; i++)
             assert_int_equal(content_of(i), '1');
     }
-    assert_in_range(w.http.bytes, CONTENT_BYTES, CONTENT_BYTES * 11 / 10);
+    assert_in_range(w.sim.http.bytes, CONTENT_BYTES, CONTENT_BYTES * 11 / 10);
 }
 
 static void ignore(struct deferred *d) { (void)d; }
@@ -805,7 +791,7 @@ static void on_fetched_alone(struct pod_fetch *f)
 {
     struct deferred *next_iteration = f->data;
     assert_true(list_empty(&next_iteration->link));
-    loop_defer(&w.f->d.env.loop, next_iteration);
+    loop_defer(&w.sim.f->d.env.loop, next_iteration);
     on_fetched(f);
 }
 
@@ -816,7 +802,7 @@ static void waiting_pods_continue_in_separate_iterations(void **state)
     deferred_init(&next_iteration, ignore);
     create_content();
 
-    w.http.delayed_ms = 2000;
+    w.sim.http.delayed_ms = 2000;
     for (size_t i = 0; i < PODS; i++) {
         fetch(i, true, 10);
         w.users[i].fetch.done = on_fetched_alone;
@@ -830,7 +816,7 @@ static void a_new_pod_sees_a_change_during_a_download(void **state)
 {
     (void)state;
     create_content();
-    w.http.delayed_ms = 8000;
+    w.sim.http.delayed_ms = 8000;
     fetch(0, true, 1000);
     write_content("PUT " MAPS "/m", '2');
     fetch(1, true, 30000);
@@ -843,9 +829,9 @@ static void a_pod_that_joins_a_download_needs_no_further_round_trip(void **state
 {
     (void)state;
     create_content();
-    w.http.delayed_ms = 8000;
+    w.sim.http.delayed_ms = 8000;
     fetch(0, true, 1000);
-    w.http.delayed_ms = 2000;
+    w.sim.http.delayed_ms = 2000;
     fetch(1, true, 7100);
 
     assert_int_equal(content_of(1), '1');
@@ -855,7 +841,7 @@ static void a_download_outlasts_the_fetch_of_a_running_pod(void **state)
 {
     (void)state;
     create_content();
-    w.http.delayed_ms = 20000;
+    w.sim.http.delayed_ms = 20000;
     fetch(0, false, 45000);
     assert_int_equal(content_of(0), ERR_TIMEOUT);
 
@@ -869,14 +855,14 @@ static void an_error_is_neither_absence_nor_a_current_copy(void **state)
     create_content();
     fetch(0, true, 100);
 
-    w.http.refused = MAPS;
+    w.sim.http.refused = MAPS;
     fetch(0, true, 100);
     fetch(1, true, 100);
     assert_int_equal(content_of(0), '1');
     assert_true(content_of(1) < 0 && content_of(1) != ERR_NOT_FOUND);
 
-    w.http.refused = NULL;
-    must("DELETE " MAPS "/m", "{}");
+    w.sim.http.refused = NULL;
+    must_tell(&w.sim, "DELETE " MAPS "/m", "{}");
     fetch(0, true, 100);
     assert_int_equal(content_of(0), ERR_NOT_FOUND);
 

@@ -182,7 +182,7 @@ static const char *because(struct world *w, const char *format, ...)
 
 /* --- the user; his requests always arrive --- */
 
-#define post(w, path, ...) must(&(w)->sim, tell(&(w)->sim, "POST " path, __VA_ARGS__), path)
+#define post(w, path, ...) must_tell(&(w)->sim, "POST " path, __VA_ARGS__)
 
 /* PATCH or DELETE of what may be gone, or POST of what may be there or not be allowed. */
 static int try(struct world *w, const char *body, const char *format, ...)

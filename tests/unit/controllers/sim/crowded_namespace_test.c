@@ -21,17 +21,10 @@ static void create_all(struct sim *s)
              "a Deployment");
 }
 
-static struct json *get(struct sim *s, struct json_doc *d, const char *line)
-{
-    struct json *o = NULL;
-    must(s, ask(s->f, line, "", d, &o), line);
-    return o;
-}
-
 static size_t count_items(struct sim *s, const char *line)
 {
     struct json_doc *d = json_doc_new();
-    const size_t count = json_size(json_get(get(s, d, line), "items"));
+    const size_t count = json_size(json_get(must_get(s, d, line), "items"));
     json_doc_free(d);
     return count;
 }
@@ -46,7 +39,7 @@ static void assert_deployments_are_final(struct sim *s)
 {
     struct json_doc *d = json_doc_new();
     size_t refused = 0;
-    for (struct json_iterator i = json_iterate(json_get(get(s, d, "GET " APPS "/deployments"), "items"));
+    for (struct json_iterator i = json_iterate(json_get(must_get(s, d, "GET " APPS "/deployments"), "items"));
          json_next(&i);) {
         const bool fails = json_find(json_at(i.value, "status.conditions"), "type", SLICE("ReplicaFailure")) != NULL;
         refused += fails;
