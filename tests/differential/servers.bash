@@ -16,7 +16,6 @@ bin=${KEELSON_BIN:-$PWD/build/release/bin}
 make_work "${TMPDIR:-/tmp}/keelson-differential"
 servers=()
 keelson_tls=() # flags by which a test makes the keelson apiserver serve TLS
-# shellcheck disable=SC2317 # runs at the exit
 at_exit 'kill "${servers[@]}" 2>/dev/null; wait'
 server() { # name, command…
     "${@:2}" >"$work/$1.log" 2>&1 &
