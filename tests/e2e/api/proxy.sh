@@ -43,7 +43,7 @@ CGI
 script slow <<'CGI'
 #!/bin/sh
 printf 'Content-Type: text/plain\r\n\r\n'
-echo first; sleep 4; echo second
+echo first; until [ -e /www/go ]; do sleep 0.1; done; echo second
 CGI
 script big <<'CGI'
 #!/bin/sh
@@ -87,9 +87,11 @@ expect "to the root" "^Location: /api/v1/namespaces/default/pods/web/proxy/\?a=b
 
 step "streams"
 coproc ask -N "$server$prefix/cgi-bin/slow"
-read -rt 3 line <&"${COPROC[0]}" || fail "the first line waits for the rest"
+read -rt 20 line <&"${COPROC[0]}" || fail "the first line waits for the rest"
 [ "$line" = first ] || fail "the first line: $line"
-read -rt 10 line <&"${COPROC[0]}" || fail "the second line"
+exec {rest}<&"${COPROC[0]}" # bash closes its own descriptor when curl exits
+kubectl exec cgi -- touch /www/go || fail "release the second line"
+read -rt 20 line <&"$rest" || fail "the second line"
 [ "$line" = second ] || fail "the second line: $line"
 memory_kb() { ps -o rss= --sid "$(awk 'NR==1{print $1}' "$CLUSTER_DIR/pids/master-1.apiserver")" | awk '{sum += $1} END {print sum}'; }
 before=$(memory_kb)

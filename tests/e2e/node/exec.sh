@@ -253,9 +253,9 @@ status=$?
 [ $status = 137 ] || fail "exit $status, wanted 137: $(cat "$work/out")"
 
 step "an agent killed during exec"
-bounded "$client" exec p -- sleep 3 >"$work/out" 2>&1 &
+bounded "$client" exec p -- sleep 54324 >"$work/out" 2>&1 &
 waiting=$!
-until_true 10 "it runs" runs_with "^sleep 3$"
+until_true 10 "it runs" runs_with "^sleep 54324"
 keelson kill node-1 >/dev/null 2>&1 || fail "kill"
 wait "$waiting" && fail "the client did not hear of it"
 keelson start node-1 >/dev/null 2>&1 || fail "start"

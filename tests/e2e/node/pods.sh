@@ -88,7 +88,7 @@ kubectl create -f - >/dev/null <<POD || fail "create"
    "volumeMounts": [{"name": "h", "mountPath": "/h"}],
    "startupProbe": {"tcpSocket": {"port": "web"}, "periodSeconds": 1},
    "livenessProbe": {"exec": {"command": ["sh", "-c", "if [ -e /h/sick ]; then rm /h/sick; echo it is sick; exit 1; fi"]},
-                     "periodSeconds": 1, "failureThreshold": 1},
+                     "periodSeconds": 1, "timeoutSeconds": 60, "failureThreshold": 1},
    "readinessProbe": {"exec": {"command": ["test", "-e", "/h/open"]}, "periodSeconds": 1, "failureThreshold": 1}}]}}
 POD
 ready_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].started} {.status.containerStatuses[0].ready} {.status.conditions[?(@.type=="Ready")].status}')" = "$2" ]; }

@@ -41,7 +41,10 @@ stop 1
 stop 2
 until_true 20 "writes fail" eval '! rs put probe x --command-timeout 1s >/dev/null 2>&1'
 pause 1.5
+kill -STOP "${pids[check]}" # it needs a majority to remove its keys, however long the election takes
 start 1
+until_true 60 "a majority" eval 'rs put probe x >/dev/null 2>&1'
+kill -CONT "${pids[check]}"
 wait "${pids[check]}"
 is "a check without a majority for a while" 1 $?
 unset "pids[check]"
