@@ -70,10 +70,40 @@ static void a_refusal_quotes_no_secret(UNUSED void **state)
     assert_false(secret_is_path("/api/v1/namespaces/secrets/configmaps/secrets"));
 }
 
+static void respond_with(void *status, struct http_call *c)
+{
+    const int code = *(int *)status;
+    c->http_status = MAX(code, 0);
+    c->done(c, MIN(code, 0), &(struct err){.code = code});
+}
+
+static void only_a_404_is_absence(UNUSED void **state)
+{
+    static const int rows[][2] = {{200, 0},
+                                  {404, ERR_NOT_FOUND},
+                                  {403, ERR_UNAVAILABLE},
+                                  {410, ERR_UNAVAILABLE},
+                                  {503, ERR_UNAVAILABLE},
+                                  {ERR_CONNECT, ERR_CONNECT}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        int status = rows[i][0];
+        struct env env = {.http = {&(struct http_client_ops){.start = respond_with}, &status}};
+        struct api *a = api_open(&(struct api_options){.address = "a:1", .loop = &(struct api_loop){.env = &env}});
+        struct json_doc *d = json_doc_new();
+        struct json *response;
+        struct err why = {0};
+
+        assert_int_equal(api_get(a, "/api/v1/nodes/n", d, &response, &why), rows[i][1]);
+        assert_int_equal(why.code, rows[i][1]);
+        json_doc_free(d);
+        api_close(a);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_error_starts_at_the_first_failed_check),
-                                       cmocka_unit_test(a_deletion_needs_its_evidence),
-                                       cmocka_unit_test(a_refusal_quotes_no_secret)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_error_starts_at_the_first_failed_check), cmocka_unit_test(a_deletion_needs_its_evidence),
+        cmocka_unit_test(only_a_404_is_absence), cmocka_unit_test(a_refusal_quotes_no_secret)};
     return RUN_TESTS(tests);
 }

@@ -292,7 +292,10 @@ int api_probe(struct api *a, const char *path, struct buf *out, struct err *why)
 
 int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
 {
-    return api_result(api_request(a, "GET", path, NULL, d, ret, why), why);
+    const int status = api_request(a, "GET", path, NULL, d, ret, why);
+    if (status == 404)
+        why->code = ERR_NOT_FOUND;
+    return api_result(status, why);
 }
 
 int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why)

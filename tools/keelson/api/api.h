@@ -79,7 +79,7 @@ static inline int api_result(int status, const struct err *why)
 {
     return status < 0 ? status : status < 300 ? 0 : why->code;
 }
-/* api_result of a GET. */
+/* api_result of a GET. ERR_NOT_FOUND only for a 404. */
 int api_get(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
 /* api_request for a caller that does not read the response. */
 int api_send(struct api *a, const char *method, const char *path, const struct json *body, struct err *why);

@@ -21,10 +21,10 @@
 /* *ret is NULL after an error. */
 static int ask(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    const int status = api_request(a, "GET", path, NULL, d, ret, reterr);
-    if (status != 200)
+    const int rv = api_get(a, path, d, ret, reterr);
+    if (rv != 0)
         *ret = NULL;
-    return status == 404 ? ERR_NOT_FOUND : api_result(status, reterr);
+    return rv;
 }
 
 /* Leaves *ret NULL for an event without a decision. */

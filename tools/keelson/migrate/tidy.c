@@ -24,9 +24,7 @@ static bool is_same_minor(const char *one, const char *other)
 static int record(struct move_host *h, struct api *a, const char *field, const char *value, struct err *reterr)
 {
     struct json *map, *configuration;
-    const int status = api_request(a, "GET", KUBEADM_CONFIG, NULL, h->doc, &map, reterr);
-    int rv = status == 404 ? err_set(reterr, ERR_NOT_FOUND, "the ConfigMap kubeadm-config is missing")
-                           : api_result(status, reterr);
+    int rv = api_get(a, KUBEADM_CONFIG, h->doc, &map, reterr);
     if (rv == 0)
         rv = config_file_parse(h->doc, json_string_at(map, "data.ClusterConfiguration"), &configuration, reterr);
     if (rv != 0)
