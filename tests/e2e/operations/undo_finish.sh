@@ -19,6 +19,9 @@ mentions() { # pattern of a change that `out` names without a command
     expect "a change that stays" "^not undone: $1" "$out"
     refuse "the result" '^verified|^to (finish|undo more)' "$out"
 }
+all_are_older() { # arguments of kubectl get. A creation's time has whole seconds
+    kubectl get "$@" -o json | jq -e 'all(.items[]; .metadata.creationTimestamp < (now | todate))'
+}
 merge() { as "$1" patch "${@:3}" --type merge -p "$2"; } # user, patch, object
 crd() {                                                  # plural, kind
     must apply -f - <<END
@@ -226,7 +229,7 @@ spare_claim() {
     printf '%s\n' "$out" >"$work/set"
     must -n spare delete statefulset db --cascade=orphan
     must -n spare delete pod db-0
-    sleep 1 # a creation's time has whole seconds
+    until_true 10 "a second has begun since the claim" all_are_older -n spare pvc
 
     local began
     began=$(now)
@@ -281,7 +284,7 @@ stale_token() {
         --overrides "{\"spec\": {$spec, \"automountServiceAccountToken\": false}}"
     has_rows tokens
     until_true 60 "the pod has a token" token_is_valid bare
-    sleep 1 # a creation's time has whole seconds
+    until_true 10 "a second has begun since the last pod" all_are_older -n tokens pods
 
     must -n tokens delete serviceaccount app
     fails_with 3 '^LEFT: pods/db-0 -n tokens: .*deleted ServiceAccount' serviceaccount/app -n tokens --yes
