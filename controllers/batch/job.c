@@ -207,8 +207,7 @@ static void manage(struct job *j)
         job_pods_create(j, missing);
 }
 
-/* Releases the pods that will not be counted: all of a finished or deleted Job, and those that still run when it has
- * succeeded. */
+/* Releases the pods that will not be counted: all of a deleted Job, and those that still run when it has succeeded. */
 static void release_uncounted(struct job *j, bool all)
 {
     for (size_t i = 0; i < j->count; i++)
@@ -218,10 +217,6 @@ static void release_uncounted(struct job *j, bool all)
 
 static void reconcile(struct job *j)
 {
-    if (has(j, "Complete") || has(j, "Failed")) {
-        release_uncounted(j, true);
-        return;
-    }
     if (!j->suspended && (json_get(j->status, "startTime") == NULL || has(j, "Suspended")))
         json_set_time(j->plan->doc, j->status, "startTime", j->view->wall_us);
     job_pods_note_results(j);
@@ -253,6 +248,8 @@ static void release_if_relabeled(void *arg, struct object *pod)
         job_pod_release(j->plan, pod);
 }
 
+static void release_pod(void *plan, struct object *pod) { job_pod_release(plan, pod); }
+
 static void job_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     if (slice_has_prefix(key, SLICE(ORPHAN))) {
@@ -266,7 +263,10 @@ static void job_reconcile(const struct view *v, struct slice key, struct plan *p
     size_t claims;
     j.tree = object_tree(j.object, plan->doc);
     read_spec(&j);
-    if (!is_managed_elsewhere(j.spec)) {
+    const bool is_ours = !is_managed_elsewhere(j.spec);
+    if (is_ours && (has(&j, "Complete") || has(&j, "Failed"))) { /* it adopts no pod, which would be deleted with it */
+        claim_each_controlled(v, "pods", j.object, release_pod, plan);
+    } else if (is_ours) {
         job_pods_collect(&j, selector, &claims);
         if (j.object->deleting)
             claim_each_controlled(v, "pods", j.object, release_if_relabeled, &j);

@@ -176,6 +176,22 @@ static void runs_to_completion(void **state)
     assert_false(pod->finalizers); /* it may go now */
 }
 
+/* The pod would be deleted with the Job. */
+static void a_finished_job_adopts_no_pod(void **state)
+{
+    struct fixture *f = *state;
+    add_job(f, "\"completions\":1,");
+    assert_string_equal(run(f), "+p0 ");
+    end_pod(f, "p0", 0);
+    assert_string_equal(run(f), "");
+
+    fake_view_add(&f->v, "pods",
+                  "{\"metadata\":{\"name\":\"q\",\"namespace\":\"ns\",\"uid\":\"q\",\"labels\":{\"job\":\"pi\"}}}");
+    struct plan *p = fake_view_reconcile(&f->v, &controller_job, "ns/pi");
+    assert_int_equal(p->count, 0);
+    plan_free(p);
+}
+
 /* A pod is named before its finalizer goes, and counted after: a crash anywhere between repeats nothing. */
 static void counts_once(void **state)
 {
@@ -387,6 +403,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(counts_once, setup, teardown),
         cmocka_unit_test_setup_teardown(a_listed_failure_is_no_success_too, setup, teardown),
         cmocka_unit_test_setup_teardown(fails_after_the_limit, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_finished_job_adopts_no_pod, setup, teardown),
         cmocka_unit_test_setup_teardown(indexed, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_for_failures, setup, teardown),
         cmocka_unit_test_setup_teardown(waits_while_suspended, setup, teardown),
