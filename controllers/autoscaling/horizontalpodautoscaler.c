@@ -417,8 +417,26 @@ static bool want(struct autoscaler *a, struct recommendations *w)
 
 /* --- the step --- */
 
-static void scale(struct autoscaler *a, int64_t replicas, const char *reason)
+/* A failed action holds back the status, so the refusal gets a plan of its own. The next plan scales again. */
+static bool report_refusal(struct autoscaler *a)
 {
+    const struct slice why = last_failure(a->view, "PATCH");
+    const struct json *stored = condition_find(json_get(a->tree, "status"), "AbleToScale");
+    if (why.size == 0 || slice_is(json_string_at(stored, "reason"), "FailedUpdateScale"))
+        return false;
+
+    set(a, "AbleToScale", false, "FailedUpdateScale",
+        arena_printf(&a->plan->arena, "the HPA controller was unable to update the target scale: %.*s",
+                     SLICE_ARGS(why)));
+    return true;
+}
+
+/* Returns `replicas`, or -1 if the plan only reports a refusal. */
+static int64_t scale(struct autoscaler *a, int64_t replicas, const char *reason)
+{
+    if (report_refusal(a))
+        return -1;
+
     struct arena *arena = &a->plan->arena;
     char *text = arena_printf(arena, "New size: %" PRId64 "; reason: %s", replicas, reason);
     plan_scale(a->plan, a->resource, a->target, replicas);
@@ -428,6 +446,7 @@ static void scale(struct autoscaler *a, int64_t replicas, const char *reason)
         arena_printf(arena, "the HPA controller was able to update the target scale to %" PRId64, replicas));
     json_set_time(a->plan->doc, a->status, "lastScaleTime", a->view->wall_us);
     autoscaler_moved(&a->pace, replicas);
+    return replicas;
 }
 
 static int64_t follow(struct autoscaler *a, const struct recommendations *w)
@@ -437,14 +456,14 @@ static int64_t follow(struct autoscaler *a, const struct recommendations *w)
     autoscaler_move(&a->pace, w->most.replicas, &step);
     set(a, "AbleToScale", true, step.able_reason, step.able_message);
     set(a, "ScalingLimited", step.limited, step.limited_reason, step.limited_message);
-    if (step.replicas != now)
-        scale(a, step.replicas,
-              step.replicas < now ? "All metrics below target"
-                                  : arena_printf(&a->plan->arena, "%s above target", w->most.name));
-    return step.replicas;
+    if (step.replicas == now)
+        return now;
+    return scale(a, step.replicas,
+                 step.replicas < now ? "All metrics below target"
+                                     : arena_printf(&a->plan->arena, "%s above target", w->most.name));
 }
 
-/* Returns the wanted number of replicas, or -1 if it is unknown. */
+/* Returns the wanted number of replicas, or -1 if it is unknown or was refused. */
 static int64_t decide(struct autoscaler *a, struct recommendations *w)
 {
     const struct autoscaler_pace *p = &a->pace;
@@ -457,11 +476,9 @@ static int64_t decide(struct autoscaler *a, struct recommendations *w)
     if (p->replicas >= p->least && p->replicas <= p->most)
         return want(a, w) ? follow(a, w) : -1;
     bool above = p->replicas > p->most;
-    int64_t replicas = above ? p->most : p->least;
-    scale(a, replicas,
-          above ? "Current number of replicas above Spec.MaxReplicas"
-                : "Current number of replicas below Spec.MinReplicas");
-    return replicas;
+    return scale(a, above ? p->most : p->least,
+                 above ? "Current number of replicas above Spec.MaxReplicas"
+                       : "Current number of replicas below Spec.MinReplicas");
 }
 
 static void read_notes(const struct autoscaler *a, const char *annotation, struct autoscaler_notes *ret)

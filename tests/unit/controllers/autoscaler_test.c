@@ -357,6 +357,35 @@ static void plans_a_step_and_says_so(void **state)
     plan_free(p);
 }
 
+static void reports_a_refused_scale_and_tries_again(void **state)
+{
+    struct fake_view *v = *state;
+    struct buf stored = {0};
+    add_deployment(v, 2);
+    add_pods(v, "rr", 100);
+    add_autoscaler(v, CPU_HALF, "");
+    v->view.failures = SLICE("PATCH /apis/apps/v1/namespaces/ns/deployments/web/scale: 403: frozen\n");
+
+    struct plan *p = fake_view_reconcile(v, &controller_horizontalpodautoscaler, "ns/h");
+    const struct plan_action *status = fake_plan_find(p, PLAN_UPDATE, 0);
+    assert_int_equal(fake_plan_count(p, PLAN_PATCH), 0); /* its failure would hold back the status */
+    assert_string_equal(reason_of(status, "AbleToScale"), "FailedUpdateScale");
+    assert_string_equal(reason_of(status, "ScalingActive"), "ValidMetricFound");
+    assert_int_equal(json_int_at(status->body, "status.currentReplicas", 0), 2);
+    assert_null(json_at(status->body, "status.desiredReplicas"));
+    assert_null(json_at(status->body, "status.lastScaleTime"));
+    json_print(status->body, &stored);
+    assert_non_null(strstr(stored.data, "unable to update the target scale: frozen"));
+    plan_free(p);
+
+    fake_view_add(v, HPA, "%s", stored.data);
+    p = fake_view_reconcile(v, &controller_horizontalpodautoscaler, "ns/h");
+    assert_int_equal(fake_plan_count(p, PLAN_PATCH), 1);
+    assert_string_equal(reason_of(fake_plan_find(p, PLAN_UPDATE, 0), "AbleToScale"), "SucceededRescale");
+    plan_free(p);
+    buf_release(&stored);
+}
+
 static void says_why_it_does_nothing(void **state)
 {
     struct fake_view *v = *state;
@@ -640,6 +669,7 @@ int main(void)
         cmocka_unit_test(numbers_move_by_rules),
         cmocka_unit_test_setup_teardown(plans_a_step_and_says_so, setup, teardown),
         cmocka_unit_test_setup_teardown(says_why_it_does_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(reports_a_refused_scale_and_tries_again, setup, teardown),
         cmocka_unit_test_setup_teardown(sidecars_count, setup, teardown),
         cmocka_unit_test_setup_teardown(missing_metrics_are_reported_before_missing_requests, setup, teardown),
         cmocka_unit_test_setup_teardown(scales_workloads_of_four_kinds, setup, teardown),
