@@ -32,6 +32,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     const int code = me->config_file == NULL ? 0 : read_config(me, reterr);
     if (code != 0)
         return code;
+    if (me->config.unknown_keys.size > 0)
+        log_warn(p->env->log, "the profiles of --config have unknown keys, which are ignored", "keys=%s", me->config.unknown_keys.data);
     if (me->check_config)
         _Exit(0); /* the loop has not run, so there is nothing to close */
     kube_client_multiplex(p->client); /* a takeover restarts every watch, and must not wait for as many handshakes */

@@ -6,6 +6,7 @@
 #include "common/kube/fields.h"
 #include "common/kube/flags/flag_table.h"
 #include "common/mem.h"
+#include "common/separated.h"
 #include "common/encoding/yaml.h"
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/plugins/plugins.h"
@@ -38,6 +39,7 @@ void scheduler_config_release(struct scheduler_config *c)
     for (size_t i = 0; i < c->extender_count; i++)
         extender_release(&c->extenders[i]);
     c->count = c->extender_count = 0;
+    buf_release(&c->unknown_keys);
 }
 
 const struct profile *scheduler_config_find(const struct scheduler_config *c, struct slice name)
@@ -233,6 +235,40 @@ static int read_profile(struct scheduler_config *c, const struct json *json, str
     return code;
 }
 
+/* The keys of an object, by the key under which it or its list stands. Any other object is an extension point. */
+static const char *keys_below(struct slice parent)
+{
+    static const char *const rows[][2] = {
+        {"profiles", "schedulerName percentageOfNodesToScore plugins pluginConfig"},
+        {"plugins", "multiPoint preEnqueue queueSort preFilter filter postFilter preScore score reserve permit preBind "
+                    "bind postBind placementGenerate placementScore"},
+        {"enabled disabled resources", "name weight"},
+        {"pluginConfig", "name args"},
+        {"args",
+         "apiVersion kind scoringStrategy hardPodAffinityWeight ignorePreferredTermsOfExistingPods bindingTimeout"},
+        {"scoringStrategy", "type resources requestedToCapacityRatio"},
+        {"requestedToCapacityRatio", "shape"},
+        {"shape", "utilization score"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (separated_has(slice_str(rows[i][0]), ' ', parent))
+            return rows[i][1];
+    return "enabled disabled";
+}
+
+/* The depth is bounded by the parser's. */
+static void find_unknown_keys(const struct json *value, struct slice parent, struct buf *out)
+{
+    for (struct json_iterator i = json_iterate(value); json_next(&i);) {
+        if (json_type(value) == JSON_ARRAY)
+            find_unknown_keys(i.value, parent, out);
+        else if (separated_has(slice_str(keys_below(parent)), ' ', i.key))
+            find_unknown_keys(i.value, i.key, out);
+        else
+            buf_printf(out, "%s%.*s.%.*s", out->size > 0 ? "," : "", SLICE_ARGS(parent), SLICE_ARGS(i.key));
+    }
+}
+
 /* The connection, leader election and addresses are set by flags. All nodes are scored, whatever
  * percentageOfNodesToScore says. */
 static int check_members(const struct json *tree, struct err *reterr)
@@ -255,6 +291,7 @@ static int read_tree(const struct json *tree, struct scheduler_config *ret, stru
     int code = check_members(tree, reterr);
     if (json_size(profiles) > 0)
         scheduler_config_release(ret);
+    find_unknown_keys(profiles, SLICE("profiles"), &ret->unknown_keys);
     struct json_iterator i = json_iterate(profiles);
     while (code == 0 && json_next(&i))
         code = read_profile(ret, i.value, reterr);

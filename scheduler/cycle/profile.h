@@ -4,6 +4,7 @@
 #define SCHEDULER_CYCLE_PROFILE_H
 
 #include "common/base.h"
+#include "common/buf.h"
 #include "common/err.h"
 #include "scheduler/cycle/extender.h"
 
@@ -31,6 +32,7 @@ struct scheduler_config {
     struct profile profiles[PROFILES_MAX];
     size_t count;
     unsigned backoff_min_ms, backoff_max_ms; /* for unschedulable pods */
+    struct buf unknown_keys;                 /* in the profiles; only a warning, because released files may have some */
 };
 
 /* One profile with Kubernetes' defaults. */

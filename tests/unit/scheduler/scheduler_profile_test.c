@@ -48,6 +48,31 @@ static void what_is_not_honoured_is_refused(void **state)
         "profile default-scheduler: pluginConfig: this scoringStrategy.type of NodeResourcesFit is not supported");
 }
 
+static void misspelled_keys_are_named(UNUSED void **state)
+{
+    static const char *const rows[][2] = {
+        {"{schedulername: a, plugin: {}}", "profiles.schedulername,profiles.plugin"},
+        {"{plugins: {score: {disable: [{name: '*'}]}}}", "score.disable"},
+        {"{plugins: {score: {enabled: [{name: ImageLocality, wieght: 3}]}}}", "enabled.wieght"},
+        {"{pluginConfig: [{name: NodeResourcesFit, arg: {}}]}", "pluginConfig.arg"},
+        {"{pluginConfig: [{name: InterPodAffinity, args: {hardPodAffinity: 3}}]}", "args.hardPodAffinity"},
+        {"{pluginConfig: [{name: NodeResourcesFit, args: {scoringStrategy: {typ: MostAllocated}}}]}",
+         "scoringStrategy.typ"},
+        {"{schedulerName: a, percentageOfNodesToScore: 5, plugins: {bind: {}, score: {disabled: [{name: '*'}]}}, "
+         "pluginConfig: [{name: NodeResourcesFit, args: {kind: NodeResourcesFitArgs, scoringStrategy: "
+         "{type: MostAllocated, resources: [{name: cpu, weight: 1}]}}}]}",
+         ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct scheduler_config c;
+        char *text = mem_printf(HEAD "profiles: [%s]\n", rows[i][0]);
+        assert_ok(scheduler_config_read(slice_str(text), &c, NULL));
+        assert_slice_equal(buf_slice(&c.unknown_keys), rows[i][1]);
+        scheduler_config_release(&c);
+        mem_free(text);
+    }
+}
+
 static size_t place_of(const char *name)
 {
     size_t i = 0;
@@ -200,7 +225,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_is_not_honoured_is_refused),  cmocka_unit_test(profiles_choose_plugins),
         cmocka_unit_test(points_change_only_their_plugins), cmocka_unit_test(only_listed_resources_are_scored),
-        cmocka_unit_test(profiles_decide_differently),
+        cmocka_unit_test(profiles_decide_differently),      cmocka_unit_test(misspelled_keys_are_named),
     };
     return RUN_TESTS(tests);
 }
