@@ -56,6 +56,12 @@ if can_check "a port that no other test takes" namespaces; then
     expect "keelson up" "127.0.0.1:$port of master-1 is in use" \
         "$(python3 -c "$listen" "$port" "$bin/keelson" up --dir "$CLUSTER_DIR" 2>&1)"
 fi
+
+step "a stopped cluster names the flags that it cannot follow"
+for member in node-1 master-1 balance; do as docker kill "$member" >/dev/null; done
+out=$(as docker up --masters 1 --nodes 2 --keep=false --apiserver-arguments "--event-ttl 10m") ||
+    fail "keelson up: $out"
+expect "keelson up" "warning: .* ignored: --nodes --apiserver-arguments\. " "$out"
 expect "down" "nothing is left" "$(as docker down)"
 
 step "root of a user namespace, whose loopback interface is down"

@@ -196,6 +196,41 @@ static void take_down(const struct cluster *c)
     buf_release(&left);
 }
 
+static bool is_other(const char *given, const char *stored) { return given[0] != '\0' && strcmp(given, stored) != 0; }
+
+/* Scripts repeat their command, so this is no error, and flags that agree with the cluster are not named. */
+static void warn_of_ignored_flags(const struct cluster *given, int64_t masters, int64_t nodes, const struct cluster *c)
+{
+    const struct {
+        bool differs;
+        const char *name;
+    } flags[] = {{masters != NOT_GIVEN && masters != c->masters, "masters"},
+                 {nodes != NOT_GIVEN && nodes != c->nodes, "nodes"},
+                 {!given->kept && c->kept, "keep"},
+                 {given->static_masters && !c->static_masters, "static-masters"},
+                 {given->balances && !c->balances, "load-balancer"},
+                 {given->dual_stack && !c->dual_stack, "dual-stack"},
+                 {given->ipv6 && !c->ipv6, "ipv6"},
+                 {given->ingress && !c->ingress, "ingress"},
+                 {given->ingress_nginx && !c->ingress_nginx, "nginx"},
+                 {given->gateway_api && !c->gateway_api, "gateway-api"},
+                 {is_other(given->ingress_arguments, c->ingress_arguments), "ingress-arguments"},
+                 {is_other(given->store_roles, c->store_roles), "store-roles"},
+                 {is_other(given->store_arguments, c->store_arguments), "store-arguments"},
+                 {is_other(given->apiserver_arguments, c->apiserver_arguments), "apiserver-arguments"}};
+    struct buf names = {0};
+    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
+        if (flags[i].differs)
+            buf_printf(&names, " --%s", flags[i].name);
+
+    if (names.size > 0)
+        (void)fprintf(stderr,
+                      "keelson: warning: the cluster exists, so these flags are ignored:%s. For a new cluster, "
+                      "run keelson down first, which deletes this one\n",
+                      names.data);
+    buf_release(&names);
+}
+
 static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, struct err *reterr)
 {
     int rv = known ? privileges_require(c, reterr) : 0;
@@ -349,6 +384,7 @@ int keelson_up(struct keelson_args a)
                       "keelson: --kubeconfig requires --ephemeral; other clusters have admin.kubeconfig in --dir\n");
         return 2;
     }
+    const int64_t given_masters = masters, given_nodes = nodes;
     masters = ephemeral ? 1 : masters == NOT_GIVEN ? 3 : masters;
     nodes = ephemeral ? 0 : nodes == NOT_GIVEN ? 2 : nodes;
     if (stray || strlen(roles) >= sizeof c.store_roles || strlen(arguments) >= sizeof c.store_arguments ||
@@ -389,6 +425,8 @@ int keelson_up(struct keelson_args a)
     if (rv < 0)
         return complain(&err);
     rv = cluster_load(c.directory, &old, &err);
+    if (rv == 0)
+        warn_of_ignored_flags(&c, given_masters, given_nodes, &old);
     if (rv == 0 && anything_runs(&old)) {
         if (old.networked && privileges_require(&old, NULL) == 0)
             uplink_open(&old); /* a firewall may have been flushed or installed since */
