@@ -68,6 +68,7 @@ struct hook_call {
     struct webhook_server server;
     struct buf body;
     uint64_t began_ms;
+    bool is_hurried; /* the request's timeout ends before the webhook's */
 };
 
 static const struct kind *kind_of(bool mutating)
@@ -197,13 +198,21 @@ static void note_failure(struct api_request *r, const struct hook *h, const char
         webhook_failed(name_of(h), why, &r->failure);
 }
 
+/* Whatever the failurePolicy is, because a client must not skip a webhook with a short timeout. */
+static void fail_timed_out(struct api_request *r)
+{
+    (void)failure_set(&r->failure, ERR_TIMEOUT, "Timeout: request did not complete within requested timeout");
+}
+
 static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct hook_call *c = container_of(http, struct hook_call, http);
     struct api_request *r = c->request;
     struct webhook_response a;
     struct err bad;
-    if (r->x != NULL) {
+    if (r->x != NULL && c->is_hurried && status == ERR_TIMEOUT) {
+        fail_timed_out(r);
+    } else if (r->x != NULL) {
         struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
         if (status != 0)
@@ -238,6 +247,12 @@ static struct webhook_users *users_of(const struct api_request *r)
 /* If no call can be started, the error is recorded. */
 static void call(struct api_request *r, const struct review *q, struct hook *h, const struct kind *as)
 {
+    const uint64_t left_ms = write_left_ms(r);
+    if (left_ms == 0) {
+        fail_timed_out(r);
+        return;
+    }
+
     struct hook_call *c = NEW(struct hook_call);
     struct err why;
     list_init(&c->link);
@@ -264,6 +279,8 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     c->exchange = (struct webhook_exchange){h->config, c->uid, r->write->hooks->mutating || r->api->release.lenient};
     webhook_question(q, as, &c->exchange, &c->body);
     webhook_server_call(&c->server, buf_slice(&c->body), timeout_s, &c->http);
+    c->is_hurried = left_ms < c->http.timeout_ms;
+    c->http.timeout_ms = (unsigned)MIN(left_ms, (uint64_t)c->http.timeout_ms);
     c->http.body_bytes_max = WEBHOOK_RESPONSE_MAX;
     c->http.done = responded;
     c->began_ms = clock_monotonic_ms(&r->api->env->clock);

@@ -168,6 +168,7 @@ int write_authorize_create(struct api_request *r);
 
 /* write_retry.c. True if the write may be retried after a conflict. Otherwise the request has failed. */
 bool write_tries_again(struct api_request *r);
+uint64_t write_left_ms(const struct api_request *r); /* until the parameter `timeout` ends; huge without it */
 /* Frees the trees and lookups of the last attempt, and gives the next one its own r->doc, which uses no pool. */
 void write_attempt_renew(struct api_request *r);
 void write_attempt_release(struct api_request *r); /* r->doc is the request's first document again */

@@ -5,6 +5,7 @@
 #include "apiserver/write/write_parts.h"
 #include "common/duration.h"
 
+/* The parameter `timeout`; UINT64_MAX: there is none. */
 static uint64_t timeout_ms(const struct api_request *r)
 {
     struct buf text = {0};
@@ -12,7 +13,13 @@ static uint64_t timeout_ms(const struct api_request *r)
     const bool is_given = request_query(r, "timeout", &text) && duration_parse_ns(buf_slice(&text), &ns) && ns > 0;
 
     buf_release(&text);
-    return is_given ? MIN((uint64_t)ns / 1000000, (uint64_t)WRITE_RETRY_MS) : WRITE_RETRY_MS;
+    return is_given ? (uint64_t)ns / 1000000 : UINT64_MAX;
+}
+
+uint64_t write_left_ms(const struct api_request *r)
+{
+    const uint64_t all_ms = timeout_ms(r);
+    return all_ms - MIN(all_ms, clock_monotonic_ms(&r->api->env->clock) - r->began_ms);
 }
 
 bool write_tries_again(struct api_request *r)
@@ -21,7 +28,7 @@ bool write_tries_again(struct api_request *r)
     metric_add(r->api->count.conflicts, 1);
     w->conflicts++;
     r->work_spent = r->bytes_spent = 0;
-    if (clock_monotonic_ms(&r->api->env->clock) - w->began_ms < timeout_ms(r))
+    if (clock_monotonic_ms(&r->api->env->clock) - w->began_ms < MIN(timeout_ms(r), (uint64_t)WRITE_RETRY_MS))
         return true;
 
     failure_limit(&r->failure, LIMIT_UPDATE_ATTEMPTS);

@@ -211,6 +211,7 @@ struct script {
     struct direct *d;
     struct http_call *calls[16];
     size_t count, asked;
+    unsigned timeout_ms; /* of the last call */
     struct deferred answer;
 };
 
@@ -307,6 +308,7 @@ static void start(void *impl, struct http_call *c)
     assert_true(s->count < ARRAY_LEN(s->calls));
     s->calls[s->count++] = c;
     s->asked++;
+    s->timeout_ms = c->timeout_ms;
     loop_defer(&s->d->env.loop, &s->answer);
 }
 
@@ -852,10 +854,31 @@ static void a_refusal_has_the_warnings_of_admission(void **state)
         {"POST " MAPS, MAP("m", ""), 409, "Warning: Validation failed"});
 }
 
+#define IGNORED ",'failurePolicy':'Ignore'"
+
+static void a_requests_timeout_ends_its_webhooks(void **state)
+{
+    struct script s;
+    script_begin(*state, &s);
+    RUN(*state, MAKE_JUDGES(HOOK("slow", "/slow", ",'timeoutSeconds':3")),
+        {DRY "&timeout=4s", MAP("m", "'a':'1'"), 500, "context deadline exceeded"});
+    assert_int_equal(s.timeout_ms, 3000);
+    RUN(*state, {DRY "&timeout=2s", MAP("m", "'a':'1'"), 504, "request did not complete within requested timeout"});
+    assert_in_range(s.timeout_ms, 1900, 2000);
+
+    /* A client must not skip a webhook that way. */
+    RUN(*state, DROP_JUDGES, MAKE_JUDGES(HOOK("slow", "/slow", IGNORED)),
+        {DRY "&timeout=11s", MAP("m", "'a':'1'"), 201, ""},
+        {DRY "&timeout=2s", MAP("m", "'a':'1'"), 504, "requested timeout"},
+        {DRY "&timeout=1ns", MAP("m", "'a':'1'"), 504, "requested timeout"}, DROP_JUDGES,
+        MAKE_JUDGES(HOOK("gone", "/gone", IGNORED)), {DRY "&timeout=2s", MAP("m", "'a':'1'"), 201, ""});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(policies, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_requests_timeout_ends_its_webhooks, setup, teardown),
         cmocka_unit_test_setup_teardown(webhooks, setup, teardown),
         cmocka_unit_test_setup_teardown(responses_of_webhooks, setup, teardown),
         cmocka_unit_test_setup_teardown(webhooks_see_bindings_and_blocked_evictions, setup, teardown),
