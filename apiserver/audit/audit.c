@@ -343,6 +343,13 @@ static void set_request(struct api_request *r)
     failure_release(&r->failure); /* the handler reports the error itself */
 }
 
+void audit_credential(struct api_request *r, const struct user *u)
+{
+    struct audit_event *e = r->audit;
+    for (struct json_iterator i = json_iterate(u->remarks); e != NULL && json_next(&i);)
+        json_set_slice(e->doc, json_ensure_object(e->doc, e->event, "annotations"), i.key, json_copy(e->doc, i.value));
+}
+
 /* As in Kubernetes, a client may choose the ID with Audit-Id, to follow one request through several servers. */
 static void event_make(struct api_request *r, const struct audit_choice *choice, struct slice name)
 {
@@ -376,6 +383,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice,
     if (r->route.is_resource)
         json_set(e->doc, e->event, "objectRef", object_reference(e->doc, &r->route, name));
     json_set_str(e->doc, e->event, "requestReceivedTimestamp", when);
+    audit_credential(r, &r->user);
     buf_release(&uri);
 }
 
@@ -474,10 +482,9 @@ void audit_decided(struct api_request *r, bool allowed, struct slice reason)
     struct audit_event *e = r->audit;
     if (e == NULL)
         return;
-    struct json *notes = json_new_object(e->doc);
+    struct json *notes = json_ensure_object(e->doc, e->event, "annotations");
     json_set_str(e->doc, notes, "authorization.k8s.io/decision", allowed ? "allow" : "forbid");
     json_set_string(e->doc, notes, "authorization.k8s.io/reason", reason.size == 0 ? SLICE("") : reason);
-    json_set(e->doc, e->event, "annotations", notes);
 }
 
 struct remarks audit_remarks(const struct api_request *r)

@@ -38,6 +38,7 @@ void audit_close(struct audit *a, void (*closed)(void *arg), void *arg); /* afte
 void audit_received(struct api_request *r); /* authenticated, or r->failure has the reason */
 void audit_acts_as(struct api_request *r);  /* impersonation may have changed r->user */
 void audit_decided(struct api_request *r, bool allowed, struct slice reason); /* the latest decision counts */
+void audit_credential(struct api_request *r, const struct user *u);           /* adds u->remarks */
 void audit_started(struct api_request *r, int status);                        /* a stream begins */
 void audit_answered(struct api_request *r, int status, struct slice body);    /* a complete response */
 void audit_over(struct api_request *r);                                       /* the request is freed next */

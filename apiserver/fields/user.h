@@ -18,6 +18,7 @@ struct user {
     size_t group_count;
     const struct json *extra;     /* an object of lists of strings; NULL: none */
     const struct json *audiences; /* a service account token's list or string; NULL: only this API server */
+    const struct json *remarks;   /* audit annotations about the credential; NULL: none */
     struct pending_webhooks
         *asked; /* the request's webhook responses (request/pending_webhooks.h); NULL: webhooks are not called */
     struct basis *basis; /* records what the authorizers read for the request (cache/basis.h) */

@@ -1,6 +1,7 @@
 /* Reviews: questions about users and access. A body comes, its status is filled in, nothing is stored. */
 #include "common/base.h"
 
+#include "apiserver/audit/audit.h"
 #include "apiserver/auth/authn/authn.h"
 #include "apiserver/auth/auth.h"
 #include "apiserver/auth/authz/modes.h"
@@ -263,6 +264,7 @@ static int token_review(struct api_request *r, struct json *o)
         json_set(r->doc, o, "status", status);
         return 0;
     }
+    audit_credential(r, &u);
     json_set_bool(r->doc, status, "authenticated", true);
     user_json(r->doc, &u, json_ensure_object(r->doc, status, "user"));
     json_set(r->doc, status, "audiences", authn_common_audiences(r, u.audiences, json_at(o, "spec.audiences")));

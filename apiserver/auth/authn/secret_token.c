@@ -5,6 +5,7 @@
 #include "apiserver/request/request.h"
 #include "common/encoding/base64.h"
 #include "common/crypto/jwt.h"
+#include "common/kube/fields.h"
 
 #define TYPE "kubernetes.io/service-account-token"
 #define NAME_ANNOTATION "kubernetes.io/service-account.name"
@@ -71,7 +72,8 @@ int secret_token_check(struct api_request *r, struct slice token, const struct j
     const struct json *stored = find(r, &kind_secret, namespace, secret);
     if (!holds(stored, token))
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its Secret no longer contains it");
-    if (find_account(r, namespace, name, uid) == NULL)
+    const struct json *owner = find_account(r, namespace, name, uid);
+    if (owner == NULL)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its serviceaccount no longer exists");
     if (json_string(json_get(json_at(stored, "metadata.labels"), INVALID_LABEL)).size > 0)
         return err_set(
@@ -84,6 +86,9 @@ int secret_token_check(struct api_request *r, struct slice token, const struct j
     json_set_string(r->doc, own, "namespace", namespace);
     json_set_string(r->doc, account, "name", name);
     json_set_string(r->doc, account, "uid", uid);
+    struct json *source = json_ensure_object(r->doc, own, "secret");
+    json_set_string(r->doc, source, "name", secret);
+    json_set_bool(r->doc, source, "isListed", json_find(json_get(owner, "secrets"), "name", secret) != NULL);
     *ret = own;
     return 0;
 }

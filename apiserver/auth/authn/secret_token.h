@@ -18,7 +18,7 @@ struct api_request;
 bool secret_token_make(struct api_request *r, const struct json *secret, struct buf *ret_token);
 
 /* Checks the claims of a `token` that this apiserver signed. *ret gets its ServiceAccount in the form of the claim
- * "kubernetes.io". ERR_UNAUTHORIZED with the reason. */
+ * "kubernetes.io", with secret.isListed if the ServiceAccount names the Secret. ERR_UNAUTHORIZED with the reason. */
 int secret_token_check(struct api_request *r, struct slice token, const struct json *claims, struct json **ret,
                        struct err *reterr);
 
