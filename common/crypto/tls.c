@@ -771,6 +771,10 @@ static void names_of(X509 *certificate, struct net_peer *ret)
     if (at >= 0)
         copy_entry(subject, at, ret->common_name);
     copy_uid(subject, ret);
+    uint8_t hash[EVP_MAX_MD_SIZE];
+    unsigned size;
+    if (X509_digest(certificate, EVP_sha256(), hash, &size) == 1)
+        hex_print(hash, size, ret->fingerprint);
     struct tm end;
     ret->expires_s = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? timegm(&end) : 0;
     ret->organization_count = 0;

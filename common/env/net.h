@@ -30,6 +30,7 @@ struct net_conn_callbacks {
 struct net_peer {
     char common_name[NET_PEER_NAME_MAX];
     char uid[NET_PEER_NAME_MAX]; /* Kubernetes' attribute of the subject; empty: none */
+    char fingerprint[65];        /* SHA-256 of the certificate, in hex; empty: none */
     char organizations[NET_PEER_GROUPS_MAX][NET_PEER_NAME_MAX];
     size_t organization_count;
     int64_t expires_s; /* Unix time at which its certificate expires; 0: it has none */

@@ -108,6 +108,16 @@ static const struct rule rules[] = {
     {.verbs = "get", .paths = "/ui,/ui/*"}, /* static files without cluster data */
 };
 
+static struct json *credential_id(const struct net_peer *peer, struct json_doc *d)
+{
+    char text[sizeof "X509SHA256=" + sizeof peer->fingerprint] = "X509SHA256=";
+    struct json *extra = json_new_object(d), *list = json_new_array(d);
+    memcpy(text + strlen(text), peer->fingerprint, sizeof peer->fingerprint);
+    json_append(list, json_new_str(d, text));
+    json_set(d, extra, "authentication.kubernetes.io/credential-id", list);
+    return extra;
+}
+
 void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user *ret)
 {
     bool named = peer != NULL && peer->common_name[0] != '\0';
@@ -118,6 +128,8 @@ void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user
         user_add_group(ret, d, slice_str(peer->organizations[i]));
     if (!named)
         user_add_group(ret, d, SLICE("system:unauthenticated"));
+    if (named && peer->fingerprint[0] != '\0')
+        ret->extra = credential_id(peer, d);
 }
 
 void attributes_resource(const struct attributes *a, struct buf *out)

@@ -41,6 +41,9 @@ kubectl certificate approve "$ns-jane" >/dev/null || fail "approve"
 until_true 10 "the certificate" issued jane
 expect "the row" ' Approved,Issued$' "$(kubectl get csr "$ns-jane" --no-headers)"
 expect "who it is" 'jane.*devs' "$(as jane auth whoami -o 'jsonpath={.status.userInfo.username} {.status.userInfo.groups}' 2>&1)"
+fingerprint=$(openssl x509 -in "$work/jane.crt" -outform der | sha256sum)
+expect "its credential" "credential-id\":\[\"X509SHA256=${fingerprint%% *}\"\]" \
+    "$(as jane auth whoami -o 'jsonpath={.status.userInfo.extra}' 2>&1)"
 expect "no rights yet" 'User "jane" cannot list' "$(as jane get pods 2>&1)"
 kubectl create rolebinding devs --clusterrole=view --group=devs >/dev/null || fail "rolebinding"
 until_true 10 "her rights" as jane get pods
