@@ -13,6 +13,7 @@ struct process {
     int64_t finished_pods;
     unsigned node_grace_ms, node_startup_grace_ms;
     bool allocates;
+    const char *service_cidrs;
     struct pod_network_sizes node_parts;
 };
 
@@ -35,6 +36,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     pool.unannounced = c->unannounced;
     if (code == 0 && c->allocates)
         code = pod_networks_parse(c->cluster_cidr, &c->node_parts, &pods, reterr);
+    pods.excluded = c->service_cidrs;
     if (code == 0)
         c->controllers = controllers_new(p->env, &(struct controllers_options){
             .client = p->client, .identity = p->identity, .root_ca = buf_slice(&ca), .signer = signs ? &signer : NULL,
@@ -86,6 +88,7 @@ int main(int argc, char **argv)
         {"load-balancer-unannounced", FLAG_BOOL, &c.unannounced, "assign the addresses of LoadBalancer Services, but let no node take them, as in a trial restore", 0, NULL},
         {"allocate-node-cidrs", FLAG_BOOL, &c.allocates, "allocate a pod CIDR from --cluster-cidr to each Node", 0, NULL},
         {"cluster-cidr", FLAG_TEXT, &c.cluster_cidr, "CIDR of the pod network; for dual-stack, two separated by a comma", 0, NULL},
+        {"service-cluster-ip-range", FLAG_TEXT, &c.service_cidrs, "CIDRs of the Services, separated by a comma; no Node gets a pod CIDR that overlaps them", 0, NULL},
         {"node-cidr-mask-size", FLAG_INT, &c.node_parts.bits, "prefix length of a Node's pod CIDR in a single-stack cluster (default 24 for IPv4, 64 for IPv6)", 0, NULL},
         {"node-cidr-mask-size-ipv4", FLAG_INT, &c.node_parts.family_bits[IP_V4], "prefix length of a Node's IPv4 pod CIDR (default 24)", 0, NULL},
         {"node-cidr-mask-size-ipv6", FLAG_INT, &c.node_parts.family_bits[IP_V6], "prefix length of a Node's IPv6 pod CIDR (default 64)", 0, NULL},

@@ -15,6 +15,7 @@ struct pod_networks {
         unsigned node_bits; /* the prefix length of a node's pod CIDR */
     } list[IP_FAMILIES];
     size_t count;
+    const char *excluded; /* the Services' CIDRs, separated by commas; borrowed; may be NULL */
 };
 
 /* Prefix lengths of a node's pod CIDR; 0: unset. `bits` is only for single-stack clusters. */

@@ -176,6 +176,8 @@ static void ipam_reconcile(const struct view *v, struct slice key, struct plan *
         p->taken = arena_alloc(&plan->arena, p->count * sizeof p->taken[0]);
         memset(p->taken, 0, p->count * sizeof p->taken[0]);
     }
+    for (struct slice rest = slice_str(v->pod_networks->excluded); rest.size > 0;)
+        take_part(&n, slice_trim(slice_cut(&rest, ',')));
     view_each(v, "nodes", take, &n);
     struct giving g = {.view = v, .plan = plan, .networks = &n};
     view_each(v, "nodes", give_if_requested, &g);

@@ -43,6 +43,18 @@ static void assert_given(struct fake_view *v, const char *expected)
     plan_free(p);
 }
 
+static void the_services_range_is_left_out(void **state)
+{
+    struct fake_view *v = *state;
+    struct pod_networks n = *networks("10.96.0.0/22");
+    n.excluded = "fd00::/112,10.96.0.0/23";
+    v->view.pod_networks = &n;
+    add(v, "a", NULL);
+    assert_given(v, "a=10.96.2.0/24 ");
+    n.excluded = "10.96.0.128/25";
+    assert_given(v, "a=10.96.1.0/24 ");
+}
+
 static void lowest_free(void **state)
 {
     struct fake_view *v = *state;
@@ -156,6 +168,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(lowest_free, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(the_services_range_is_left_out, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(both_families, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(requested, fake_view_setup, fake_view_teardown),
         cmocka_unit_test(flags),
