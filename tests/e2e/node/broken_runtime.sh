@@ -60,3 +60,14 @@ step "a full disk"
 in_node mount -t tmpfs -o nr_inodes=1 full "$node/run"
 kill_agent
 until_output 60 "Ready" "^True" ready
+
+step "a restart does not count the Ready condition of the last run"
+in_node umount "$node/run" "$node/run"
+out=$(keelson down 2>&1 && keelson up --masters 1 --nodes 1 --keep=false 2>&1) || fail "a new cluster: $out"
+for member in node-1 master-1 balance; do keelson kill "$member" >/dev/null || fail "kill $member"; done
+stopped=$EPOCHSECONDS
+is_later() { [ "$EPOCHSECONDS" -gt "$stopped" ]; } # a condition's time has whole seconds
+until_true 10 "the next second" is_later
+echo "out of order" >"$work/refusal"
+out=$(keelson up 2>&1) && fail "keelson up succeeded: $out"
+expect "the reason" "node-1 is not Ready: .*out of order" "$out"

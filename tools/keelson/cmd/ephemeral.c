@@ -375,7 +375,7 @@ static int run(struct cluster *c, struct inherited *inherited, struct source *fr
     if (rv == 0)
         rv = start(c, STAGE_API, inherited, reterr);
     if (rv == 0)
-        rv = wait_ready(c, reterr);
+        rv = wait_ready(c, 0, reterr);
     if (rv == 0)
         rv = start(c, STAGE_CONTROLLERS, inherited, reterr);
 

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
@@ -169,11 +170,12 @@ static int start_all(const struct cluster *c, struct err *reterr)
 {
     (void)printf("starting %u master%s and %u node%s\n", c->masters, plural_s(c->masters), c->nodes,
                  plural_s(c->nodes));
+    const int64_t began_s = time(NULL); /* a stopped cluster still has its Nodes' last reports */
     int rv = network_make(c, reterr);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         rv = member_start(c, &c->members[i], reterr);
     if (rv == 0)
-        rv = wait_ready(c, reterr);
+        rv = wait_ready(c, began_s, reterr);
     if (rv == 0) {
         bridge_filtering_check(c);
         free_space_check(c);

@@ -50,7 +50,7 @@ struct waiting {
     const struct cluster *c;
     struct api *api;
     uint64_t end_ms;
-    char began[TIME_TEXT_MAX];
+    char began[TIME_TEXT_MAX], since[TIME_TEXT_MAX];
     size_t ready;
     struct err last;    /* why the last request has failed */
     struct err failure; /* ends the wait; code 0: none */
@@ -101,7 +101,8 @@ static int count_nodes(struct waiting *w, struct request r)
     size_t ready = 0;
     const int rv = api_get(r.api, r.path, d, &list, &w->last);
     for (struct json_iterator node = json_iterate(json_get(list, "items")); json_next(&node);) {
-        ready += node_has_started(node.value);
+        const struct slice at = json_string_at(condition_of(node.value, "Ready"), "lastHeartbeatTime");
+        ready += node_has_started(node.value) && slice_compare(at, slice_str(w->since)) >= 0;
         note_broken_runtime(w, node.value);
     }
     json_doc_free(d);
@@ -167,7 +168,7 @@ static void await_proxy(struct waiting *w, const struct member *m, const char *n
     api_close(a);
 }
 
-int wait_ready(const struct cluster *c, struct err *reterr)
+int wait_ready(const struct cluster *c, int64_t since_s, struct err *reterr)
 {
     struct waiting w = {c, cluster_api(c, "admin", NULL, PROBE_TIMEOUT_MS, reterr),
                         .end_ms = monotonic_ms() + READY_WAIT_MS};
@@ -175,6 +176,7 @@ int wait_ready(const struct cluster *c, struct err *reterr)
         return ERR_TLS;
 
     time_format(clock_wall_ms(api_clock(w.api)) * 1000, 0, w.began);
+    time_format(since_s * 1000000, 0, w.since);
     repeat(&w, count_nodes, (struct request){w.api, .path = c->inherited != NULL ? "/readyz" : "/api/v1/nodes"});
     create_first_objects(&w);
     repeat(&w, probe, (struct request){w.api, .path = "/readyz"}); /* it may still be creating the default roles */

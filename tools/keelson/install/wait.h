@@ -4,8 +4,9 @@
 
 #include "tools/keelson/settings/plan.h"
 
-/* Returns when the API responds, and all nodes and their proxies are ready. Fails as soon as a process exits. */
-int wait_ready(const struct cluster *c, struct err *reterr);
+/* Returns when the API responds, and all nodes and their proxies are ready. Fails as soon as a process exits.
+ * A Node's report counts only if it is from `since_s` or later, by the wall clock. */
+int wait_ready(const struct cluster *c, int64_t since_s, struct err *reterr);
 /* Appends the JSON of the Service kube-dns. */
 void dns_service_print(const struct cluster *c, struct buf *out);
 

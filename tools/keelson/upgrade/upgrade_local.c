@@ -97,7 +97,7 @@ int upgrade_local(struct cluster *c, const char *to, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(order); i++)
         rv = upgrade_members(c, order[i], reterr);
     if (rv == 0)
-        rv = wait_ready(c, reterr);
+        rv = wait_ready(c, 0, reterr);
     if (rv == 0)
         (void)printf("all members run the programs in %s\n", c->programs);
     return rv;
