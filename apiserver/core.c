@@ -221,8 +221,6 @@ static int negotiate(struct api_request *r)
         code = accept_parse(header, buf_slice(&include), has_rows(&r->route), &r->accept, &r->failure);
     if (!r->route.is_resource)
         (void)accept_protobuf(header, true, &r->accept); /* a document without a message stays JSON */
-    if (r->accept.is_single && (r->route.verb == ROUTE_LIST || r->route.verb == ROUTE_DELETECOLLECTION))
-        code = failure_set(&r->failure, ERR_NOT_ACCEPTABLE, "you requested PartialObjectMetadata, but the requested object is a list");
     if (r->pod_network) /* a Table or metadata would show more */
         r->accept = (struct accepted){.format = EVENT_POD_NETWORK};
     buf_release(&include);

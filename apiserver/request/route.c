@@ -193,7 +193,6 @@ int accept_parse(struct slice header, struct slice include, bool tables, struct 
         if ((slice_is(m.as, "PartialObjectMetadata") || slice_is(m.as, "PartialObjectMetadataList")) &&
             slice_is(m.group, "meta.k8s.io")) {
             ret->format = EVENT_PARTIAL;
-            ret->is_single = slice_is(m.as, "PartialObjectMetadata");
             return 0;
         }
     }
@@ -212,7 +211,6 @@ bool accept_protobuf(struct slice header, bool built_in, struct accepted *ret)
             return false;
         if (slice_is(m.type, PROTOBUF_TYPE) && (partial || (built_in && m.as.size == 0))) {
             *ret = (struct accepted){.format = partial ? EVENT_PARTIAL : EVENT_JSON, .protobuf = true};
-            ret->is_single = slice_is(m.as, "PartialObjectMetadata");
             return true;
         }
     }

@@ -62,8 +62,7 @@ void route_set_kind(struct route *r, const struct kind *k);
 struct accepted {
     enum event_format format;
     bool table;
-    bool is_single; /* it names PartialObjectMetadata, which a list cannot be */
-    bool yaml;      /* JSON is valid YAML, so only the content type changes */
+    bool yaml; /* JSON is valid YAML, so only the content type changes */
     bool protobuf;
     bool stream;
 };

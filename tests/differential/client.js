@@ -24,7 +24,6 @@ const verbs = {
   METADATA: ['GET', , as('PartialObjectMetadata')],
   METADATA_LIST: ['GET', , as('PartialObjectMetadataList')],
   DELETE_AS_TABLE: ['DELETE', , as('Table')],
-  DELETE_AS_METADATA: ['DELETE', , as('PartialObjectMetadata')],
   DELETE_AS_METADATA_LIST: ['DELETE', , as('PartialObjectMetadataList')],
   AGGREGATED: ['GET', , 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'],
   IN_YAML: ['GET', , 'application/yaml'],

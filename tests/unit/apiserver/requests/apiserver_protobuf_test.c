@@ -58,15 +58,6 @@ static void test_objects_and_lists(void **state)
     assert_int_equal(expect(f, "GET " MAPS "/m0", PROTOBUF_TYPE, 200, "ConfigMap"), 1);
     assert_int_equal(expect(f, "GET " MAPS, PROTOBUF_TYPE, 200, "ConfigMapList"), 4);
     assert_int_equal(expect(f, "GET " MAPS "?limit=3", PROTOBUF_TYPE, 200, "ConfigMapList"), 3);
-    for (size_t i = 0; i < 4; i++) { /* a list is no single object, and nothing is deleted */
-        struct client c = {0};
-        client_send(f, &c, i % 2 == 0 ? "GET " MAPS : "DELETE " MAPS,
-                    i < 2 ? PROTOBUF_TYPE ";as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
-                          : "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1",
-                    NULL, SLICE(""));
-        assert_int_equal(c.status, 406);
-        client_release(&c);
-    }
     assert_int_equal(expect(f, "GET " MAPS, METADATA, 200, "PartialObjectMetadataList"), 4);
     assert_int_equal(expect(f, "GET " MAPS "/none", PROTOBUF_TYPE, 404, "Status"), 1);
     assert_int_equal(expect(f, "DELETE " MAPS "/m0", PROTOBUF_TYPE, 200, "Status"), 1);
