@@ -47,18 +47,34 @@ TOML
             mount -t tmpfs none /run/netns &&
             mount --bind '$networks' /etc/cni/net.d && echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
     fi
-    until alive "$folder/mounts.pid"; do sleep 0.02; done
+    until alive "$folder/mounts.pid"; do
+        kill -0 "$!" # set -e ends the wait for a process that has failed
+        sleep 0.02
+    done
 fi
 if ! alive "$folder/pid"; then
     nsenter -t "$(cat "$folder/mounts.pid")" -m containerd --config "$folder/config.toml" >>"$folder/log" 2>&1 &
     echo "$!" >"$folder/pid"
-    until ctr --address "$folder/sock" version >/dev/null 2>&1; do kill -0 "$!" && sleep 0.05; done
+    until ctr --address "$folder/sock" version >/dev/null 2>&1; do
+        kill -0 "$!" 2>/dev/null || { echo "containerd has exited: $(tail -n 3 "$folder/log")" >&2 && exit 1; }
+        sleep 0.05
+    done
 fi
+blobs_of() { # the file of an index or a manifest
+    local blob
+    jq -r '(.config // empty, .layers[]?).digest | "blobs/" + sub(":"; "/")' "$1"
+    for blob in $(jq -r '.manifests[]?.digest | "blobs/" + sub(":"; "/")' "$1"); do
+        echo "$blob" && blobs_of "$images/$blob"
+    done
+}
+# `keelson up` is waiting meanwhile. Other tests add PostgreSQL to the layout at any time, which is 450 MB to unpack.
 if [ ! -e "$folder/imported" ]; then
     mkdir -p "$folder/layout"
-    jq '.manifests |= map(.annotations["io.containerd.image.name"] = "docker.io/" + .annotations["org.opencontainers.image.ref.name"])' \
+    jq '.manifests |= map(.annotations["org.opencontainers.image.ref.name"] as $name |
+        select($name != "keelson/postgres:1") | .annotations["io.containerd.image.name"] = "docker.io/" + $name)' \
         "$images/index.json" >"$folder/layout/index.json"
-    tar -cC "$folder/layout" index.json -C "$images" oci-layout blobs | ctr --address "$folder/sock" --namespace k8s.io images import - >/dev/null
+    blobs_of "$folder/layout/index.json" | sort -u | tar -cC "$folder/layout" index.json -C "$images" oci-layout -T - |
+        ctr --address "$folder/sock" --connect-timeout 10m --namespace k8s.io images import - >/dev/null
     touch "$folder/imported"
 fi
 # The imported images cannot be pulled again, so a full disk of the machine must not cost them.
