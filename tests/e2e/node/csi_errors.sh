@@ -86,6 +86,10 @@ expect "the calls" "^Stage Publish Unpublish Unstage$" "$(story stale)"
 
 step "a refused volume is unstaged, although the next agent's staging fails for good"
 stop_agent_at_refusal restaged
+# Staging need not mount anything. A mount would keep the agent from forgetting the volume.
+staging=$(grep -m 1 '^NodeStageVolume handle-restaged ' "$work/data/calls" | grep -oE '/var/lib/kubelet/[^"]*/globalmount')
+kill -CONT "$agent" && kubectl exec driver -- umount "$staging" || fail "unmount $staging"
+until_true 20 "the agent is between two attempts" stopped_at_refusal
 fails NodeStageVolume "$final"
 kill_agent
 until_true 20 "the second staging" grep -q "^NodeStageVolume handle-restaged" "$work/data/refused"
