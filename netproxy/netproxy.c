@@ -234,7 +234,7 @@ static void choose_node_ports(struct netproxy *n, struct slice key, const struct
 static void update_service(struct netproxy *n, struct slice key, const struct changed_service *s)
 {
     struct json_doc *d = json_doc_new_in(&n->pool);
-    const struct json *service = s->service == NULL ? NULL : object_tree(s->service, d);
+    const struct json *service = s->service == NULL ? NULL : model_adopt_source_ranges(d, object_tree(s->service, d));
     const struct json **slices = mem_alloc((s->slice_count + 1) * sizeof *slices);
     for (size_t i = 0; i < s->slice_count; i++)
         slices[i] = object_tree(s->slices[i], d);
@@ -421,7 +421,7 @@ static void warn_of_excess(struct netproxy *n, const struct object *service)
                                            "The Service has too many external addresses or source ranges for its number of ports, "
                                            "so only the first ones are served. Split it into several Services."};
     struct json_doc *d = json_doc_new();
-    if (model_service_exceeds(object_tree(service, d))) {
+    if (model_service_exceeds(model_adopt_source_ranges(d, object_tree(service, d)))) {
         log_warn(n->env->log, "only the first external addresses of a Service are served", "service=%s", service->key);
         warnings_post(&n->warnings, service, &warning);
     }
@@ -540,6 +540,7 @@ static void service_changed(void *arg, struct object *old, struct object *new)
     changed_services_put_service(&n->watched, old, new);
     learn_node_for(n, new, NODE_BALANCER_CONDITION);
     learn_node_for(n, new, "\"loadBalancerSourceRanges\"");
+    learn_node_for(n, new, MODEL_RANGES_ANNOTATION);
     start_update(n);
 }
 

@@ -14,7 +14,6 @@
 #include <stdio.h>
 
 #define LABEL "lo:balanced"
-#define NODE_ANNOTATION "keelson.io/load-balancer-node"
 #define COMMAND_WAIT_MS 10000
 #define ANNOUNCE_MS 1000 /* between two announcements; neighbors ignore earlier ones */
 #define ANNOUNCE_TIMES 3 /* for each new address, because one may be lost */
@@ -57,7 +56,7 @@ struct slice announced_address(const struct json *service, struct slice node_nam
     const struct json *first = json_element(json_at(service, "status.loadBalancer.ingress"), 0);
     if (slice_is(json_string_at(first, "ipMode"), "Proxy")) /* such as a node's own address */
         return (struct slice){NULL, 0};
-    struct slice node = json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION)),
+    struct slice node = json_string(json_get(json_at(service, "metadata.annotations"), MODEL_NODE_ANNOTATION)),
                  ip = json_string_at(first, "ip");
     bool here =
         node.size > 0 && slice_equal(node, node_name) && slice_is(json_string_at(service, "spec.type"), "LoadBalancer");

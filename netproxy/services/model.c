@@ -1,5 +1,7 @@
 #include "common/base.h"
 
+#include "common/kube/condition.h"
+#include "common/kube/network_parts.h"
 #include "common/kube/service_limits.h"
 #include "common/map.h"
 #include "netproxy/services/model.h"
@@ -429,6 +431,23 @@ static size_t balancers_max(const struct json *service)
     const size_t ports = json_size(json_at(service, "spec.ports"));
     const size_t ranges = json_size(json_at(service, "spec.loadBalancerSourceRanges"));
     return MIN(service_addresses_max(ports), MAX(service_ranges_max(ports * ranges), (size_t)IP_FAMILIES));
+}
+
+/* kube-proxy ignores the annotation and leaves it to the load balancer. Another's may hide the clients' addresses. */
+struct json *model_adopt_source_ranges(struct json_doc *d, struct json *service)
+{
+    const struct json *annotations = json_at(service, "metadata.annotations");
+    struct slice rest = slice_trim(json_string(json_get(annotations, MODEL_RANGES_ANNOTATION)));
+    const bool is_ours = json_get(annotations, MODEL_NODE_ANNOTATION) != NULL ||
+                         condition_find(json_get(service, "status"), NODE_BALANCER_CONDITION) != NULL;
+    if (rest.size == 0 || !is_ours || json_size(json_at(service, "spec.loadBalancerSourceRanges")) > 0)
+        return service;
+
+    struct json *ranges = json_new_array(d);
+    while (rest.size > 0)
+        json_append(ranges, json_new_string(d, slice_cut(&rest, ',')));
+    json_set(d, json_ensure_object(d, service, "spec"), "loadBalancerSourceRanges", ranges);
+    return service;
 }
 
 bool model_service_exceeds(const struct json *service)

@@ -10,6 +10,8 @@
 #include "common/mem.h"
 
 #define MODEL_ENDPOINTS_MAX 65536 /* per rule: as many as a /16 network of pods holds */
+#define MODEL_NODE_ANNOTATION "keelson.io/load-balancer-node"
+#define MODEL_RANGES_ANNOTATION "service.beta.kubernetes.io/load-balancer-source-ranges"
 
 enum rule_protocol { RULE_TCP, RULE_UDP, RULE_SCTP };
 
@@ -113,6 +115,9 @@ void model_range_print(const struct ip_range *r, char text[MODEL_RANGE_TEXT_MAX]
 struct slice model_cluster_address(const struct json *service, enum ip_family family);
 /* The proxy leaves headless, external-name and foreign services alone: true when it does. */
 bool model_service_ignored(const struct json *service);
+/* Fills an empty spec.loadBalancerSourceRanges from the annotation, if a built-in load balancer serves the Service.
+ * Returns `service`. */
+struct json *model_adopt_source_ranges(struct json_doc *d, struct json *service);
 /* True if some of its external addresses or source ranges get no rules (common/kube/service_limits.h). */
 bool model_service_exceeds(const struct json *service);
 #define MODEL_SMALL_SERVICE_BYTES 1024 /* no shorter JSON has enough ports, addresses and ranges for that */

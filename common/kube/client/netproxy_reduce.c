@@ -26,7 +26,8 @@ static const struct reduce_field condition_fields[] = {{.path = "type"}};
 static const struct reduction condition_table = {REDUCE_FIELDS(condition_fields)};
 
 static const char *const service_labels[] = {"service.kubernetes.io/service-proxy-name", NULL};
-static const char *const service_annotations[] = {"keelson.io/load-balancer-node", NULL};
+static const char *const service_annotations[] = {"keelson.io/load-balancer-node",
+                                                  "service.beta.kubernetes.io/load-balancer-source-ranges", NULL};
 static const struct reduce_field service_fields[] = {
     IDENTITY,
     {.path = "metadata.labels", .keys = service_labels},

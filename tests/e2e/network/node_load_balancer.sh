@@ -58,6 +58,16 @@ for i in 1 2 3; do
     ! serves "$network.$i:83" --interface "$network.254" || fail "host $i admits others"
 done
 
+step "the annotation for source ranges"
+balancer annotated '' 86
+for i in 1 2 3; do until_true 10 "host $i admits all" serves "$network.$i:86" --interface "$network.254"; done
+kubectl annotate service annotated "service.beta.kubernetes.io/load-balancer-source-ranges=$network.253/32" >/dev/null ||
+    fail "annotate"
+for i in 1 2 3; do
+    until_true 10 "host $i refuses others" not serves "$network.$i:86" --interface "$network.254"
+    until_true 10 "and admits the range" serves "$network.$i:86" --interface "$network.253"
+done
+
 step "conflicts"
 balancer greedy '' 22 80 84 6443 10250
 until_output 10 "the condition" 'False PortConflict Port 22/TCP is reserved for ssh. Port 80/TCP is used by the Service default/web. Port 6443/TCP' condition greedy

@@ -1,6 +1,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json.h"
+#include "common/kube/network_parts.h"
 #include "netproxy/services/model.h"
 
 #include <stdio.h>
@@ -297,6 +298,39 @@ static void clients_of_a_load_balancer(void **state)
     end(&in, &r);
 }
 
+/* The rules of GetLoadBalancerSourceRanges in Kubernetes. */
+static void the_annotation_restricts_only_built_in_load_balancers(void **state)
+{
+    static const char pool[] = ",\"" MODEL_NODE_ANNOTATION "\":\"n2\"";
+    static const struct {
+        const char *ranges, *annotations, *field, *condition;
+        size_t clients; /* 0: all */
+    } rows[] = {
+        {" 192.0.2.0/24 , 10.0.0.0/8", pool, "", "Other", 2},
+        {"192.0.2.0/24", "", "", NODE_BALANCER_CONDITION, 1},
+        {"192.0.2.0/24,10.0.0.0/8", pool, "\"198.51.100.0/24\"", "Other", 1},
+        {" ", pool, "", "Other", 0},
+        {"192.0.2.0/24", "", "", "Other", 0},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct input in;
+        struct rules r;
+        char *text = mem_printf("{\"metadata\":{\"name\":\"web\",\"namespace\":\"ns\",\"annotations\":{\"%s\":\"%s\"%s}},"
+                                "\"spec\":{" WEB ",\"loadBalancerSourceRanges\":[%s]},\"status\":{\"conditions\":["
+                                "{\"type\":\"%s\"}],\"loadBalancer\":{\"ingress\":[{\"ip\":\"203.0.113.9\"}]}}}",
+                                MODEL_RANGES_ANNOTATION, rows[i].ranges, rows[i].annotations, rows[i].field, rows[i].condition);
+        begin(&in);
+        in.services[in.service_count++] = model_adopt_source_ranges(in.doc, json_copy(in.doc, parsed(&in, text)));
+        model(&in, &r);
+        assert_string_equal(r.rules[2].address, "203.0.113.9");
+        assert_int_equal(r.rules[2].restricted, rows[i].clients > 0);
+        assert_int_equal(r.rules[2].client_count, rows[i].clients);
+        end(&in, &r);
+        mem_free(text);
+    }
+}
+
 static void a_load_balancers_own_address_is_allowed_if_the_node_is(void **state)
 {
     (void)state;
@@ -442,6 +476,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(endpoints_of_the_zone),
         cmocka_unit_test(clients_of_a_load_balancer),
+        cmocka_unit_test(the_annotation_restricts_only_built_in_load_balancers),
         cmocka_unit_test(a_load_balancers_own_address_is_allowed_if_the_node_is),
         cmocka_unit_test(udp_rules_name_the_serving_endpoints_that_they_bypass),
         cmocka_unit_test(cluster_address_and_node_port),
