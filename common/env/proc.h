@@ -18,9 +18,10 @@ struct proc_run {
     struct slice input;            /* written to its standard input; borrowed until done. Without data that is /dev/null */
     int stdout_fd, stderr_fd;      /* inherited when >= 0 (0 is not a valid value here); -1 captures into output / errors */
     unsigned timeout_ms;           /* SIGKILL after it; 0 means none */
+    size_t output_bytes_max;       /* of `output`; 0 means PROC_OUTPUT_MAX */
     void (*done)(struct proc_run *run, int status, const struct proc_exit *exit); /* status: 0 or why it did not start */
     void *data;                    /* of the caller */
-    struct buf output, errors;     /* captured, each cut at PROC_OUTPUT_MAX; released by the caller */
+    struct buf output, errors;     /* captured, by default cut at PROC_OUTPUT_MAX; released by the caller */
     int pid;                       /* while running; 0 also before it has begun */
     bool is_unwanted;              /* by proc_run_kill, before it has begun */
     struct err err;                /* why it did not start */

@@ -162,7 +162,9 @@ static struct buf *capture_of(struct run *r, int which)
 static void capture(struct run *r, int which, const char *bytes, size_t size)
 {
     struct buf *into = capture_of(r, which);
-    buf_append(into, bytes, MIN(size, PROC_OUTPUT_MAX - MIN(into->size, (size_t)PROC_OUTPUT_MAX)));
+    const size_t wanted = which == PIPE_OUT ? r->request->output_bytes_max : 0;
+    const size_t limit = wanted > 0 ? wanted : PROC_OUTPUT_MAX;
+    buf_append(into, bytes, MIN(size, limit - MIN(into->size, limit)));
 }
 
 static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)

@@ -13,6 +13,7 @@
 #include "common/mem.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/firewall.h"
+#include "netproxy/services/iptables.h"
 
 #define COMMAND_WAIT_MS 30000
 #define RETRY_MIN_MS 200
@@ -98,6 +99,7 @@ static void command(struct firewall *f, enum firewall_state state)
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
                                    .timeout_ms = COMMAND_WAIT_MS,
+                                   .output_bytes_max = IPTABLES_LISTING_BYTES_MAX,
                                    .done = f->removes ? removal_commanded : commanded,
                                    .data = f};
     proc_run(&f->env->proc, &f->command);

@@ -161,6 +161,7 @@ static void command(struct iptables *t, enum iptables_state state, const char *c
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
                                    .timeout_ms = COMMAND_WAIT_MS,
+                                   .output_bytes_max = IPTABLES_LISTING_BYTES_MAX,
                                    .done = commanded,
                                    .data = t};
     proc_run(&t->options.env->proc, &t->command);
@@ -198,9 +199,9 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     if (status == 0 && !good)
         (void)err_set(&why, ERR_IO, "iptables refused the rules: %.*s", (int)MIN(run->errors.size, (size_t)WHY_BYTES),
                       run->errors.size == 0 ? "no reason given" : run->errors.data);
-    if (good && was == IPTABLES_PREPARING && run->output.size == PROC_OUTPUT_MAX)
+    if (good && was == IPTABLES_PREPARING && run->output.size == IPTABLES_LISTING_BYTES_MAX)
         log_warn(t->options.env->log, "the earlier rules are too many to read, so some may stay: use the mode nftables",
-                 "bytes=%d", PROC_OUTPUT_MAX);
+                 "bytes=%d", IPTABLES_LISTING_BYTES_MAX);
     if (good && was == IPTABLES_PREPARING && t->options.scheduler != NULL)
         ipvs_rules_adopt(&t->servers, buf_slice(&run->output));
     else if (good && was == IPTABLES_PREPARING)

@@ -9,6 +9,8 @@
 #include "common/uv/uv_netfilter.h"
 #include "netproxy/services/rule_table.h"
 
+#define IPTABLES_LISTING_BYTES_MAX (64 * 1024 * 1024) /* about a million rules or endpoints */
+
 struct iptables;
 
 extern const char iptables_remove_script[];    /* a shell script that removes the rules of all three modes */

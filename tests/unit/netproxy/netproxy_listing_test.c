@@ -7,6 +7,7 @@
 #include "common/uv/uv_env.h"
 #include "netproxy/policy/nft.h"
 #include "netproxy/services/backend.h"
+#include "netproxy/services/firewall.h"
 #include "netproxy/services/rule_table.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/iptables_rules.h"
@@ -199,6 +200,28 @@ static void userspace(void **state)
     relays_free(relays);
     uv_env_free(uv);
     rule_table_release(&book);
+}
+
+static void shell(const char *script)
+{
+    FILE *to = popen(script, "we");
+    assert_non_null(to);
+    assert_int_equal(pclose(to), 0);
+}
+
+/* Our rule comes after the first MiB of the listing. */
+static void large_firewall(void **state)
+{
+    (void)state;
+    own_network();
+    struct uv_env *uv = uv_env_new("listing", LOG_ERROR);
+    uv_env_add_proc(uv);
+    shell("{ echo '*filter' && seq -f '-A FORWARD -m comment --comment %0250.0f' 4000 && echo '-N KEELSON-FORWARD' &&"
+          " echo '-A FORWARD -j KEELSON-FORWARD' && echo COMMIT; } | iptables-nft-restore --noflush");
+    firewall_remove(uv_env_env(uv), is_closed, uv);
+    uv_env_run(uv, NULL, NULL);
+    shell("! iptables-nft -S | grep -q KEELSON-FORWARD");
+    uv_env_free(uv);
 }
 
 /* What the kernel is told, also where it has no ipvs. */
@@ -402,6 +425,7 @@ int main(void)
         cmocka_unit_test(ipvs_serves_the_cluster_without_a_local_endpoint),
         cmocka_unit_test(ipvs),
         cmocka_unit_test(userspace),
+        cmocka_unit_test(large_firewall),
         cmocka_unit_test(whose_turn),
         cmocka_unit_test(names),
         cmocka_unit_test(a_saved_ruleset_can_be_loaded),

@@ -93,6 +93,12 @@ static void output_is_bounded(void **state)
     assert_int_equal(f->exit.code, 0);
     assert_int_equal(run.output.size, PROC_OUTPUT_MAX);
     buf_release(&run.output);
+
+    f->done = 0;
+    run = (struct proc_run){.argv = argv, .stdout_fd = -1, .stderr_fd = -1, .output_bytes_max = 2000000};
+    run_it(f, &run);
+    assert_int_equal(run.output.size, 2000000);
+    buf_release(&run.output);
 }
 
 struct watched {
