@@ -26,6 +26,7 @@ struct process {
 };
 
 static bool ready(void *component) { return runner_ready(((struct process *)component)->runner); }
+static bool leaves(void *component) { return runner_node_is_leaving(((struct process *)component)->runner); }
 static void waits(void *component, struct buf *out) { runner_waits(((struct process *)component)->runner, out); }
 static void metrics(void *component, struct buf *out) { runner_metrics(((struct process *)component)->runner, out); }
 
@@ -168,6 +169,7 @@ int main(int argc, char **argv)
         .start = start,
         .ready = ready,
         .waits = waits,
+        .leaves = leaves,
         .metrics = metrics,
         .close = close_proxy,
     };

@@ -35,6 +35,7 @@ struct runner {
 };
 
 bool runner_ready(const struct runner *r) { return r->stopping == 0 && netproxy_ready(r->proxy); }
+bool runner_node_is_leaving(struct runner *r) { return r->stopping == 0 && netproxy_node_is_leaving(r->proxy); }
 
 void runner_waits(const struct runner *r, struct buf *out)
 {

@@ -19,6 +19,7 @@ struct runner_options {
 int runner_new(const struct runner_options *o, struct runner **ret, struct err *reterr);
 /* As those of netproxy.h. */
 bool runner_ready(const struct runner *r);
+bool runner_node_is_leaving(struct runner *r);
 void runner_waits(const struct runner *r, struct buf *out);
 void runner_metrics(const struct runner *r, struct buf *out);
 void runner_close(struct runner *r, void (*closed)(void *arg), void *arg);

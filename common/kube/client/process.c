@@ -33,6 +33,12 @@ static bool is_ready(void *arg)
     return !r->stopping && (r->spec->ready == NULL || r->spec->ready(r->component));
 }
 
+static bool is_leaving(void *arg)
+{
+    struct running *r = arg;
+    return !r->stopping && r->spec->leaves != NULL && r->spec->leaves(r->component);
+}
+
 static void write_waits(void *arg, struct buf *out)
 {
     struct running *r = arg;
@@ -73,7 +79,8 @@ int kube_process_move_health(struct kube_process *p, bool spare, struct err *ret
         return 0;
     char *address = spare ? mem_printf("%.*s:%u", (int)(strrchr(p->listen_http, ':') - p->listen_http), p->listen_http, r->spec->spare_port)
                           : mem_strdup(p->listen_http);
-    struct health_options o = {.address = address, .ready = is_ready, .waits = write_waits, .metrics = write_metrics, .arg = r};
+    struct health_options o = {
+        .address = address, .ready = is_ready, .waits = write_waits, .leaves = is_leaving, .metrics = write_metrics, .arg = r};
     const int rv = health_new(p->uv, &o, &r->health, reterr);
     mem_free(address);
     if (rv != 0)

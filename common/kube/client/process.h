@@ -36,6 +36,7 @@ struct kube_process_spec {
     void (*credentials_changed)(void *component, struct kube_process *p);
     bool (*ready)(void *component);                    /* NULL: always, as a standby is as ready as the leader */
     void (*waits)(void *component, struct buf *out);   /* appends why it is not ready; NULL: it does not tell */
+    bool (*leaves)(void *component);                   /* as in struct health_options; may be NULL */
     void (*metrics)(void *component, struct buf *out); /* appends Prometheus text; NULL: none */
     void (*close)(void *component, void (*closed)(void *arg), void *arg);
 };

@@ -99,8 +99,12 @@ status_of() { on_node curl -s -w ' %{http_code}' "http://127.0.0.1:10256/$1"; }
 kubectl taint node node-1 ToBeDeletedByClusterAutoscaler=1:PreferNoSchedule >/dev/null || fail "taint"
 until_output 10 "a node that is to be deleted" '"nodeEligible":false.* 503$' status_of healthz
 expect "it is still alive" ' 200$' "$(status_of livez)"
+node_address=$(kubectl get pod web -o 'jsonpath={.status.hostIP}')
+public_statuses() { curl -so "$work/#1" -w '%{http_code} ' "http://$node_address:10256/{healthz,livez,readyz}"; }
+expect "a load balancer sees that at the node's address" '^503 200 200 $' "$(public_statuses)"
 kubectl taint node node-1 ToBeDeletedByClusterAutoscaler- >/dev/null || fail "remove the taint"
 until_output 10 "the node stays" '"nodeEligible":true.* 200$' status_of healthz
+expect "also there" '^200 200 200 $' "$(public_statuses)"
 expect "the mode" '^nftables$' "$(on_node curl -sf http://127.0.0.1:10249/proxyMode)"
 read -r proxy _ <"$CLUSTER_DIR/pids/node-1.netproxy"
 kill "$proxy" && until_true 10 "netproxy exits" test ! -e "/proc/$proxy/fd/0"
