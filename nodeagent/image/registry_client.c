@@ -184,7 +184,8 @@ static void bearer_send(struct registry_request *r, struct slice token)
  * not take its token along a redirect. */
 static void other_token_get(struct registry_request *r, const struct registry_response *response)
 {
-    buf_append_slice(&r->other_url, response->other_url);
+    buf_append_slice(&r->other_url, response->other_origin);
+    buf_append_slice(&r->other_url, response->other_path);
     buf_reset(&r->input);
     buf_append_str(&r->input, "fail\n");
     registry_http_token_request(&r->input, response->other_challenge, NULL, NULL, false);
@@ -257,7 +258,7 @@ static bool retry(struct registry_request *r, const struct registry_response *re
 static void on_response(struct registry_request *r, int code)
 {
     struct registry_client *c = r->client;
-    const struct registry_response response = registry_http_response(buf_slice(&r->run.output), host_of(c));
+    const struct registry_response response = registry_http_response(buf_slice(&r->run.output), buf_slice(&r->url));
     const bool had_all_bytes = response.code == 416 && r->received_bytes > 0;
     c->has_responded |= response.code != 0;
 
@@ -265,7 +266,7 @@ static void on_response(struct registry_request *r, int code)
         if (image_digest_valid(response.digest))
             memcpy(r->digest, response.digest.data, response.digest.size);
         finish(r, 0);
-    } else if (response.code == 401 && response.other_url.size > 0 && r->other_url.size == 0) {
+    } else if (response.code == 401 && response.other_origin.size > 0 && r->other_url.size == 0) {
         other_token_get(r, &response);
     } else if (response.code == 401 && response.challenge.size > 0 && !r->has_logged_in && r->other_url.size == 0) {
         buf_reset(&r->challenge);

@@ -106,14 +106,14 @@ void registry_http_token_request(struct buf *out, struct slice challenge, const 
 
 /* --- responses --- */
 
-static bool stays_at(struct slice location, const char *host)
+/* "https://host:port" of a URL; empty for any other form. */
+static struct slice origin_of(struct slice url)
 {
-    if (begins(location, "/") && !begins(location, "//"))
-        return true;
-    if (!begins(location, "https://"))
-        return false;
-    location = slice_from(location, strlen("https://"));
-    return slice_is(slice_cut(&location, '/'), host);
+    if (!begins(url, "https://") && !begins(url, "http://"))
+        return (struct slice){0};
+
+    const size_t host = slice_find(url, '/') + strlen("//");
+    return slice_of(url.data, host + slice_find(slice_from(url, host), '/'));
 }
 
 static unsigned number_of(struct slice text) { return text.size == 0 ? 0 : (unsigned)strtoul(text.data, NULL, 10); }
@@ -127,10 +127,10 @@ static void challenge_note(struct registry_response *r, struct slice challenge, 
         r->challenge = challenge;
 }
 
-struct registry_response registry_http_response(struct slice headers, const char *host)
+struct registry_response registry_http_response(struct slice headers, struct slice url)
 {
     struct registry_response r = {0};
-    struct slice location = {0};
+    struct slice origin = origin_of(url), path = {0}; /* where the last redirect led */
     bool is_elsewhere = false;
     while (headers.size > 0) {
         struct slice line = slice_cut(&headers, '\n'), value = slice_of(line.data, slice_find(line, '\r'));
@@ -140,8 +140,10 @@ struct registry_response registry_http_response(struct slice headers, const char
         if (begins(line, "HTTP/")) {
             r = (struct registry_response){.code = (int)(number_of(value) % 1000)};
         } else if (begins(line, "location:") && r.code / 100 == 3) {
-            is_elsewhere |= !stays_at(value, host);
-            location = value;
+            const bool is_path = begins(value, "/") && !begins(value, "//");
+            origin = is_path ? origin : origin_of(value);
+            path = is_path ? value : slice_from(value, origin.size);
+            is_elsewhere |= !slice_equal(origin, origin_of(url));
         } else if (begins(line, "docker-content-digest:")) {
             r.digest = value;
         } else if (begins(line, "retry-after:")) {
@@ -151,7 +153,9 @@ struct registry_response registry_http_response(struct slice headers, const char
         }
     }
 
-    if (r.other_challenge.size > 0 && (begins(location, "https://") || begins(location, "http://")))
-        r.other_url = location;
+    if (r.other_challenge.size > 0) {
+        r.other_origin = origin;
+        r.other_path = path;
+    }
     return r;
 }

@@ -19,13 +19,14 @@ void registry_http_token_request(struct buf *out, struct slice challenge, const 
 struct registry_response {
     int code; /* 0: there was none */
     struct slice digest;
-    struct slice challenge; /* empty after a redirect to another server, which must not get the login */
-    struct slice other_url, other_challenge; /* where the last redirect led, and that server's Bearer challenge */
+    struct slice challenge;                /* empty after a redirect to another server, which must not get the login */
+    struct slice other_origin, other_path; /* where the last redirect led; without an origin, that is not known */
+    struct slice other_challenge;          /* that server's Bearer challenge */
     unsigned retry_after_s;
 };
 
-/* Reads the last of the responses whose headers are in the terminated text. `host` is the registry's HOST:PORT. */
-struct registry_response registry_http_response(struct slice headers, const char *host);
+/* Reads the last of the responses whose headers are in the terminated text. `url` is the one at the registry. */
+struct registry_response registry_http_response(struct slice headers, struct slice url);
 bool registry_http_is_bearer(struct slice challenge);
 
 #endif

@@ -64,21 +64,33 @@ static void registries_conf_gives_the_sources(void **state)
 static void only_the_registry_may_ask_for_the_login(void **state)
 {
     (void)state;
-    static const char *const rows[][2] = {{"/v2/b", "Bearer realm=x"},
-                                          {"https://r.test/b", "Bearer realm=x"},
-                                          {"http://r.test/b", ""},
-                                          {"https://r.test.other/b", ""},
-                                          {"//other/b", ""}};
+    static const struct {
+        const char *url, *first, *second, *challenge, *other_url;
+    } rows[] = {
+        {"https://r.test/v2/a", "/x", "/v2/b", "Bearer realm=x", ""},
+        {"https://r.test/v2/a", "/x", "https://r.test/b", "Bearer realm=x", ""},
+        {"https://r.test/v2/a", "/x", "http://r.test/b", "", "http://r.test/b"},
+        {"https://r.test/v2/a", "/x", "https://r.test.other/b", "", "https://r.test.other/b"},
+        {"https://r.test/v2/a", "//other/x", "/b", "", ""},
+        {"https://r.test/v2/a", "https://other:5000/x", "/b", "", "https://other:5000/b"},
+        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", "", "https://r.test/b"},
+        {"http://r.test/v2/a", "/x", "http://r.test/b", "Bearer realm=x", ""},
+        {"http://r.test/v2/a", "/x", "http://r.test:81/b", "", "http://r.test:81/b"},
+    };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct buf text = {0};
+        struct buf text = {0}, other_url = {0};
         buf_printf(&text,
-                   "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/2 401 \r\n"
-                   "www-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
-                   rows[i][0]);
-        const struct registry_response r = registry_http_response(buf_slice(&text), "r.test");
+                   "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\n"
+                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
+                   rows[i].first, rows[i].second);
+        const struct registry_response r = registry_http_response(buf_slice(&text), slice_str(rows[i].url));
+        if (r.other_origin.size > 0)
+            buf_printf(&other_url, "%.*s%.*s", SLICE_ARGS(r.other_origin), SLICE_ARGS(r.other_path));
+
         assert_int_equal(r.code, 401);
-        assert_slice_equal(r.challenge, rows[i][1]);
-        assert_slice_equal(r.other_url, *rows[i][1] == '\0' && *rows[i][0] == 'h' ? rows[i][0] : "");
+        assert_slice_equal(r.challenge, rows[i].challenge);
+        assert_slice_equal(buf_slice(&other_url), rows[i].other_url);
+        buf_release(&other_url);
         buf_release(&text);
     }
 }
