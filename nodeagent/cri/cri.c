@@ -1083,7 +1083,6 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
     rt->default_handler = mem_strdup(o->default_handler == NULL ? "" : o->default_handler);
     rt->node = mem_strdup(o->node);
     rt->place.mounts_of = mounts_of;
-    rt->place.needs_mount_points = true;
     list_init(&rt->watches);
     list_init(&rt->calls);
     list_init(&rt->streams);

@@ -493,7 +493,6 @@ struct volumes runtime_work_volumes(struct runtime_work *w)
                             .pod_directory = runtime_work_pod_directory(w, ""),
                             .sandbox = sandbox,
                             .only_new = sandbox > 0 && w->request->verb == RUNTIME_VOLUMES_WRITE,
-                            .needs_mount_points = w->place->needs_mount_points,
                             .metrics = w->request->metrics,
                             .clock = &w->place->env->clock,
                             .arena = &w->arena};
@@ -510,6 +509,7 @@ int runtime_work_volumes_put(struct runtime_work *w)
         if (strchr("-:TZ", *at) != NULL)
             *at = '_';
     v.stamp = stamp;
+    v.needs_mount_points = w->place->needs_mount_points == NULL || w->place->needs_mount_points(w->place, v.pod->uid);
     v.memory = runtime_memory_of(w->place, w->request->pod->uid, &w->arena);
     return volumes_mount(&v, &w->err);
 }

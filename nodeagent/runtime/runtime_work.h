@@ -32,11 +32,11 @@ struct runtime_place {
     struct host_facts facts;
     struct runtime_features features;
     bool shares_images;               /* see runtime_policy */
-    bool needs_mount_points;          /* as in struct volumes */
     bool shims_expose;                /* a container's shim calls host_expose, which saves the start of a helper */
     struct node_reservation reserved; /* not available to pods */
     /* Returns a process in the mount namespace that has the pod's tmpfs and private mounts; 0: there is none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
+    bool (*needs_mount_points)(const struct runtime_place *p, const char *uid); /* as in struct volumes; NULL: always */
 };
 
 struct runtime_place_options {
