@@ -851,7 +851,8 @@ static void container_exec(struct call *c)
 {
     const char *uid = c->w.request->pod->uid, *config;
     c->id = container_name_of(c);
-    c->folder = arena_printf(&c->w.arena, "%s/exec-%llu", runtime_memory_of(&c->rt->place, uid, &c->w.arena),
+    const char *attempt = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
+    c->folder = arena_printf(&c->w.arena, "%s/exec-%llu", runtime_oci_memory(c->rt, uid, attempt, &c->w.arena),
                              (unsigned long long)c->rt->exec_count++);
     config = runtime_oci_config(c->rt, uid, runtime_work_container(&c->w)->name, c->w.request->attempt, &c->w.arena);
     int64_t oom_score = 0;

@@ -61,6 +61,9 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
 /* The 4 words that come before the runtime program when it runs that process. */
 size_t runtime_oci_exec_argv(int64_t oom_score, const char **argv, struct arena *arena);
 
+/* Like runtime_memory_of. Once the sandbox has died, the path leads through the shim of the container whose attempt
+ * has `folder`, which may be NULL. */
+char *runtime_oci_memory(const struct runtime_oci *rt, const char *uid, const char *folder, struct arena *arena);
 /* runtime_oci_shims.c: the shim of a pod's sandbox; 0: none lives. */
 int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid);
 /* runtime_oci_shims.c: watches the shim `pid` until its container has ended; texts are copied. `container` NULL: the sandbox */

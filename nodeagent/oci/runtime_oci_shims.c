@@ -7,6 +7,7 @@
 
 #include "common/mem.h"
 #include "common/process/oom_score.h"
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/runtime/container_id.h"
 #include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
@@ -104,13 +105,32 @@ void runtime_oci_shims_give_up(struct runtime_oci *rt, const char *uid)
     mem_free(containers);
 }
 
+char *runtime_oci_memory(const struct runtime_oci *rt, const char *uid, const char *folder, struct arena *arena)
+{
+    const int sandbox = runtime_oci_sandbox_shim(&rt->place, uid);
+    const int shim = sandbox > 0 || folder == NULL ? sandbox : recovery_shim(folder);
+    const char *path = arena_printf(arena, "%s/run/%s/" HOST_MEMORY, rt->place.root, uid);
+    return host_path_in_mounts_of(shim, rt->place.root, path, arena);
+}
+
+static const char *folder_of(const struct runtime_oci *rt, const char *id)
+{
+    LIST_FOR_EACH (at, (struct list *)&rt->shims) {
+        const struct shim_watch *w = container_of(at, struct shim_watch, link);
+        if (strcmp(w->id, id) == 0)
+            return w->folder;
+    }
+    return NULL;
+}
+
 char *runtime_oci_config(const struct runtime_oci *rt, const char *uid, const char *container, unsigned attempt, struct arena *arena)
 {
     struct host_stat st;
-    char *older = arena_printf(arena, "%s/run/%s/containers/%s/%u/config.json", rt->place.root, uid, container, attempt);
+    const char *folder = arena_printf(arena, "%s/run/%s/containers/%s/%u", rt->place.root, uid, container, attempt);
+    char *older = arena_printf(arena, "%s/config.json", folder);
     if (host_stat(older, &st) == 0) /* of an older agent; ours is a link into memory that we do not see */
         return older;
-    return arena_printf(arena, "%s/config/%s.json", runtime_memory_of(&rt->place, uid, arena), container);
+    return arena_printf(arena, "%s/config/%s.json", runtime_oci_memory(rt, uid, folder, arena), container);
 }
 
 /* The sandbox's state is on disk, as is that of containers that an older agent has started. */
@@ -118,7 +138,7 @@ static const char *state_of(const struct runtime_oci *rt, const char *uid, const
 {
     struct host_stat st;
     bool on_disk = strcmp(uid, id) == 0 || host_stat(arena_printf(arena, "%s/%s", rt->state, id), &st) == 0;
-    return on_disk ? rt->state : arena_printf(arena, "%s/runtime", runtime_memory_of(&rt->place, uid, arena));
+    return on_disk ? rt->state : arena_printf(arena, "%s/runtime", runtime_oci_memory(rt, uid, folder_of(rt, id), arena));
 }
 
 const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, struct arena *arena)

@@ -60,4 +60,12 @@ next_agent
 until_output 60 "the next agent sees it too" '^failed failed$' marks failed
 expect "its readiness" '^false$' "$(get pod/failed '.status.containerStatuses[0].ready')"
 
+step "a preStop hook runs although the sandbox has died"
+pod lost "$(container main "volumeMounts: [{name: m, mountPath: /m}],
+    lifecycle: {preStop: {exec: {command: [sh, -c, 'echo stopping >/m/lost']}}}" 'sleep 1000')" \
+    "volumes: [{name: m, hostPath: {path: $work/marks}}]"
+runs lost
+kill -9 "$(<"$CLUSTER_DIR/data/node-1/run/$(get pod/lost .metadata.uid)/sandbox/pid")" || fail "end the sandbox"
+until_output 60 "the hook" '^stopping$' marks lost
+
 expect "a finished hook does not run again" '^begun begun ended$' "$(marks during)"
