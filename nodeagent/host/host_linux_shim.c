@@ -404,9 +404,6 @@ static int container_start(struct shim *s)
     const char *create[] = {"create", "--bundle", bundle, "--pid-file", pid_file, s->id, NULL};
     const char *create_tty[] = {"create", "--console-socket", bundle == s->folder ? CONSOLE_SOCKET : console, "--bundle", bundle, "--pid-file", pid_file,
                                 s->id, NULL};
-    /* The pause process needs nothing between `create` and `start`, and one call of crun saves 5 % of a pod's start. */
-    const bool runs_at_once = s->memory != NULL && strcmp(s->runtime, "crun") == 0;
-    const char *run[] = {"run", "--detach", "--bundle", bundle, "--pid-file", pid_file, s->id, NULL};
     const char *start[] = {"start", s->id, NULL}, *cleanup[] = {"delete", "--force", s->id, NULL};
     int opened = io_open(s, &io);
     if (opened == 0)
@@ -420,14 +417,14 @@ static int container_start(struct shim *s)
     char *state SCOPED_TEXT = mem_printf("%s/%s", s->state, s->id);
     if (host_stat(state, &stale) == 0) /* of a container that ended together with its shim */
         (void)runtime_run(s, cleanup, NULL, HOST_SHIM_CLEAR_MS);
-    int rv = runtime_run(s, runs_at_once ? run : s->tty ? create_tty : create, io.theirs, s->limit_ms);
+    int rv = runtime_run(s, s->tty ? create_tty : create, io.theirs, s->limit_ms);
     if (rv == 0 && (io_take(s, &io) < 0 || pid_read(s) < 0))
         rv = -1;
     if (io.console >= 0)
         (void)close(io.console);
     if (rv == 0 && s->seals_root)
         rv = root_seal(s);
-    if (rv == 0 && !runs_at_once)
+    if (rv == 0)
         rv = runtime_run(s, start, NULL, MAX(until_ms - monotonic_ms(), 0));
     if (rv != 0) {
         char *words SCOPED_TEXT = runtime_words();
