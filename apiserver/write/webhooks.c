@@ -68,7 +68,6 @@ struct hook_call {
     struct webhook_server server;
     struct buf body;
     uint64_t began_ms;
-    bool is_hurried; /* the request's timeout ends before the webhook's */
 };
 
 static const struct kind *kind_of(bool mutating)
@@ -210,7 +209,7 @@ static void responded(struct http_call *http, int status, const struct err *why)
     struct api_request *r = c->request;
     struct webhook_response a;
     struct err bad;
-    if (r->x != NULL && c->is_hurried && status == ERR_TIMEOUT) {
+    if (r->x != NULL && status == ERR_TIMEOUT && write_left_ms(r) == 0) {
         fail_timed_out(r);
     } else if (r->x != NULL) {
         struct buf text = {0};
@@ -263,6 +262,7 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     h->seen = r->write->hooks->made.changes;
     log_mutation(r, h, false);
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
+    timeout_s = (unsigned)MIN((uint64_t)timeout_s, (left_ms - 1) / 1000 + 1);
     if (webhook_server_find(r->api, &r->basis, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
         webhook_users_apply(users_of(r), &c->server, &why) != 0) {
         struct buf text = {0};
@@ -279,7 +279,6 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     c->exchange = (struct webhook_exchange){h->config, c->uid, r->write->hooks->mutating || r->api->release.lenient};
     webhook_question(q, as, &c->exchange, &c->body);
     webhook_server_call(&c->server, buf_slice(&c->body), timeout_s, &c->http);
-    c->is_hurried = left_ms < c->http.timeout_ms;
     c->http.timeout_ms = (unsigned)MIN(left_ms, (uint64_t)c->http.timeout_ms);
     c->http.body_bytes_max = WEBHOOK_RESPONSE_MAX;
     c->http.done = responded;

@@ -212,6 +212,7 @@ struct script {
     struct http_call *calls[16];
     size_t count, asked;
     unsigned timeout_ms; /* of the last call */
+    char url[200];
     struct deferred answer;
 };
 
@@ -288,7 +289,7 @@ static void respond(struct http_call *c)
         c->done(c, 0, NULL);
         return;
     }
-    int code = strncmp(path, "/slow", 5) == 0 ? ERR_TIMEOUT : ERR_CONNECT;
+    int code = strncmp(path, "/slow", 5) == 0 || strncmp(path, "/dark", 5) == 0 ? ERR_TIMEOUT : ERR_CONNECT;
     (void)err_set(&why, code, "POST %s: connect: connection refused", c->url);
     c->done(c, code, &why);
 }
@@ -298,8 +299,11 @@ static void answer_all(struct deferred *turn)
     struct script *s = container_of(turn, struct script, answer);
     size_t n = s->count;
     s->count = 0;
-    for (size_t i = 0; i < n; i++)
+    for (size_t i = 0; i < n; i++) {
+        if (strstr(s->calls[i]->url, "/slow") != NULL) /* "/dark" times out earlier, while it connects */
+            s->d->now_ms += s->calls[i]->timeout_ms;
         respond(s->calls[i]);
+    }
 }
 
 static void start(void *impl, struct http_call *c)
@@ -309,6 +313,7 @@ static void start(void *impl, struct http_call *c)
     s->calls[s->count++] = c;
     s->asked++;
     s->timeout_ms = c->timeout_ms;
+    (void)snprintf(s->url, sizeof s->url, "%s", c->url);
     loop_defer(&s->d->env.loop, &s->answer);
 }
 
@@ -865,6 +870,7 @@ static void a_requests_timeout_ends_its_webhooks(void **state)
     assert_int_equal(s.timeout_ms, 3000);
     RUN(*state, {DRY "&timeout=2s", MAP("m", "'a':'1'"), 504, "request did not complete within requested timeout"});
     assert_in_range(s.timeout_ms, 1900, 2000);
+    assert_string_equal(s.url, "https://10.0.0.9/slow?timeout=2s");
 
     /* A client must not skip a webhook that way. */
     RUN(*state, DROP_JUDGES, MAKE_JUDGES(HOOK("slow", "/slow", IGNORED)),
@@ -872,6 +878,8 @@ static void a_requests_timeout_ends_its_webhooks(void **state)
         {DRY "&timeout=2s", MAP("m", "'a':'1'"), 504, "requested timeout"},
         {DRY "&timeout=1ns", MAP("m", "'a':'1'"), 504, "requested timeout"}, DROP_JUDGES,
         MAKE_JUDGES(HOOK("gone", "/gone", IGNORED)), {DRY "&timeout=2s", MAP("m", "'a':'1'"), 201, ""});
+    RUN(*state, DROP_JUDGES, MAKE_JUDGES(HOOK("dark", "/dark", IGNORED)),
+        {DRY "&timeout=5s", MAP("m", "'a':'1'"), 201, ""});
 }
 
 int main(void)
