@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Builds the packages and tarballs of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
 # It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
-# This machine's architecture is optimized with a profile, which varies. It is part of the release: PROFILE=FILE takes it again.
+# This machine's architecture is optimized with a profile, which varies. By default it is the one that this clone's optimized
+# build was tested with. It is part of the release: PROFILE=FILE takes it again.
 # A checked release also has the container image, which is not reproducible.
 #   tools/release.sh             for amd64 and arm64; refuses local changes, a failed part, and an unfinished release tier
 #   tools/release.sh --unchecked ARCHITECTURE…     into build/keelson-VERSION-unchecked, to reproduce a release
@@ -26,6 +27,11 @@ SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH LC_ALL=C.UTF-8 TZ=UTC
 mkdir "$work/source" "$work/out"
 git -c tar.umask=022 archive HEAD | tar -x -C "$work/source"
+if [ -z "$profile" ] && [ -e build/profile/complete ]; then
+    profile=$work/profile.tar.gz
+    tar -C build/profile -czf "$profile" .
+fi
+[ -n "$profile" ] || echo "release: warning: this clone has no tested profile, so the build trains a new one" >&2
 for architecture in "${architectures[@]}"; do
     needs=$architecture options=()
     if [ "$architecture" = "$(dpkg --print-architecture)" ]; then
