@@ -361,6 +361,23 @@ static int history_of_store(struct history *h, struct slice key)
     return code == RSCTL_OK && h->status != ERR_CANCELED ? rsctl_complain(h->status, h->why.message) : code;
 }
 
+/* The key of a namespaced object ends with its namespace and its name. */
+static void note_no_history(const struct rsctl *r, struct slice key)
+{
+    const char *kind = r->flags.kind, *name = r->arguments[0];
+    const char *namespace = r->flags.object_namespace != NULL ? r->flags.object_namespace : "default";
+    struct buf end = {0};
+    buf_printf(&end, "/%s/%s", namespace, name);
+
+    if (kind == NULL)
+        rsctl_note("there is no history of the key %s", name);
+    else if (slice_has_suffix(key, buf_slice(&end)))
+        rsctl_note("there is no history of %s %s in the namespace %s; -n selects another", kind, name, namespace);
+    else
+        rsctl_note("there is no history of %s %s", kind, name);
+    buf_release(&end);
+}
+
 int rsctl_history(struct rsctl *r)
 {
     struct history h = {.watch = {.on_events = history_events, .on_progress = history_progress, .on_closed = history_closed}, .r = r, .until = INT64_MAX};
@@ -381,6 +398,8 @@ int rsctl_history(struct rsctl *r)
         code = rsctl_past_history(r, key, see_change, &h);
     if (code == RSCTL_OK && h.seen == 0 && !r->is_offline) /* there is no archive, or it leaves the key out */
         code = history_of_store(&h, key);
+    if (code == RSCTL_OK && h.seen == 0)
+        note_no_history(r, key);
     if (code == RSCTL_OK && r->format == RSCTL_JSON)
         buf_append_str(&r->out, h.printed > 0 ? "]\n" : "[]\n");
     buf_release(&h.value);

@@ -37,6 +37,13 @@ ok "get -k"
 
 put /registry/deployments/default/web '{"spec":{"replicas":3}}'
 is "history" '    spec.replicas: 1 → 3' "$(rs history -k deploy web | tail -n 1)"
+first=$(rs history -k deploy web | awk 'NR == 1 { print $1 }')
+is "a version" '{"spec":{"replicas":1}}' "$(rs get -k deploy web --at "$first" --print-value-only)"
+no_history() { "$bin/rsctl" history "$@" 2>&1 >/dev/null || echo failed; }
+is "another namespace" "rsctl: there is no history of deploy api in the namespace default; -n selects another" \
+    "$(no_history -k deploy api)"
+is "no namespace" "rsctl: there is no history of nodes n2" "$(no_history -k nodes n2)"
+is "the right namespace" "" "$(no_history -k deploy api -n prod)"
 (exec "$bin/rsctl" watch -k deploy -n default --rev 2 -w lines >"$dir/lines") & pids[w1]=$!
 (exec "$bin/rsctl" watch -k services -A --rev 2 -w lines >"$dir/services") & pids[w2]=$!
 until_true 10 "lines of a kind" grep -q "MODIFIED  deployments default/web" "$dir/lines"
