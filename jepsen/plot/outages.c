@@ -103,12 +103,36 @@ struct outage plot_worst_outage(const struct plot *p, double from, double to)
     return worst;
 }
 
+/* The fault that covers most of the outage, with its aftermath. NULL: none covers any of it. */
+static const struct window *fault_of(const struct plot *p, struct outage o)
+{
+    const struct window *found = NULL;
+    double most = 0;
+    for (size_t i = 0; i < p->fault_count; i++) {
+        const double covered = fmin(plot_aftermath_end_s(p, i), o.from + o.seconds) - fmax(p->faults[i].from, o.from);
+        if (covered > most) {
+            found = &p->faults[i];
+            most = covered;
+        }
+    }
+    return found;
+}
+
+static void print_worst(const struct plot *p, struct outage worst, struct buf *out)
+{
+    const struct window *fault = fault_of(p, worst);
+    buf_printf(out, "worst outage of a healthy master or shared address: %.3f s, from %.1f s on (%.*s)", worst.seconds,
+               worst.from, SLICE_ARGS(worst.probe->name));
+    if (fault != NULL)
+        buf_printf(out, "; fault: %.*s", SLICE_ARGS(fault->name));
+    buf_append_str(out, "\n\n");
+}
+
 void plot_probe_figures(const struct plot *p, struct buf *out)
 {
     const struct outage worst = plot_worst_outage(p, 0, INFINITY);
     if (worst.probe != NULL)
-        buf_printf(out, "worst outage of a healthy master or shared address: %.3f s, from %.1f s on (%.*s)\n\n",
-                   worst.seconds, worst.from, SLICE_ARGS(worst.probe->name));
+        print_worst(p, worst, out);
 
     for (size_t i = 0; i < p->probes.count; i++) {
         const struct outage o = plot_probe_outage(p, &p->probes.list[i], 0, INFINITY);

@@ -98,7 +98,8 @@ static void worst_healthy_client_counts(UNUSED void **state)
 {
     const char *fault = "2 2 7 7 x\n", *recovery = "address: 2.000 s, from 7.0 s on (a)";
     expect_worst(fault, "target 2 a", "a", recovery);
-    expect_worst(fault, "target 2 a", "ab", "address: 7.000 s, from 2.0 s on (b)");
+    expect_worst(fault, "target 2 a", "ab", "address: 7.000 s, from 2.0 s on (b); fault: x\n");
+    expect_worst("1 1 2.5 2.5 y\n3 3 7 7 x\n", "target 1 a\ntarget 3 a", "b", "from 2.0 s on (b); fault: x\n");
     expect_worst(fault, "target 2 a", "aL", "client<b>7.00 s</b><small>no write succeeded through L from 2.0 s");
     expect_worst(fault, "target 2 a\ntarget 2 b", "abcL", recovery);
 
