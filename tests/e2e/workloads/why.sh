@@ -79,6 +79,46 @@ pod stores 1m '"tolerations":[{"operator":"Exists"}],
 until_true 20 "the claim" says stores "claim data waits for a volume from the provisioner rancher.io/local-path"
 refuse_output "expired decisions" "No decision" keelson why stores
 
+step "taints that mirror a Node's conditions"
+condition() { # type, status
+    kubectl patch node small --subresource=status -p "{\"status\":{\"conditions\":[
+        {\"type\":\"$1\",\"status\":\"$2\"}]}}" >/dev/null || fail "the condition $1"
+}
+has_taints() { [ "$(kubectl get node small -o json | jq '.spec.taints | length')" = "$1" ]; }
+# Equal pods would share an explanation. The toleration keeps the default one away, so both effects of a taint count.
+helps() { # pod, number of taints, change
+    until_true 30 "the taints" has_taints "$2"
+    pod "$1" "$2m" '"nodeSelector":{"disk":"hdd"},"tolerations":[{"key":"node.kubernetes.io/unreachable",
+        "operator":"Equal","value":"other"}],'
+    until_output 20 "the remedy" "^  $3 on small\$" keelson why "$1"
+}
+condition DiskPressure True
+helps full 1 "more free disk space"
+warning='^warning: the node small has DiskPressure'
+out=$(keelson status) || fail "a warning changes the exit code: $out"
+expect "status" "$warning" "$out"
+expect "doctor" "$warning" "$(keelson doctor)"
+condition DiskPressure False
+until_true 30 "no taint" has_taints 0
+condition Ready Unknown
+helps silent 2 "starting or reconnecting the node agent"
+
+step "a volume on a lost node"
+kubectl label node small kubernetes.io/hostname=small >/dev/null || fail "the label"
+kubectl create -f - >/dev/null <<'YAML' || fail "a volume and its claim"
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: tied},
+  spec: {capacity: {storage: 1Gi}, accessModes: [ReadWriteOnce], local: {path: /data}, nodeAffinity: {required:
+    {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [small]}]}]}}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: tied},
+  spec: {storageClassName: "", volumeName: tied, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+YAML
+pod tied 1m '"volumes":[{"name":"v","persistentVolumeClaim":{"claimName":"tied"}}],'
+expect "the node" "claim tied is on the node small, which is not Ready" "$(keelson why tied)"
+kubectl delete node small >/dev/null || fail "delete the Node"
+expect "the node" "claim tied is on the node small, which is not in the cluster" "$(keelson why tied)"
+
 step "a pod behind a gate, and none"
 pod gated 1 '"schedulingGates":[{"name":"example.com/quota"}],'
 expect "the gate" 'scheduling gates are removed: example.com/quota$' "$(keelson why gated)"

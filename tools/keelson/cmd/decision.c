@@ -73,6 +73,45 @@ static void print_refused(const struct json *decision, struct buf *out)
     buf_release(&names);
 }
 
+/* The node controller adds such a taint again while the Node has its condition, so removing it does not help. The
+ * scheduler's text goes on with " on NODE". */
+#define REMOVING "removing the taint node.kubernetes.io/"
+static const struct {
+    const char *change, *remedy;
+} remedies[] = {
+    {REMOVING "disk-pressure ", "more free disk space "},
+    {REMOVING "memory-pressure ", "more free memory "},
+    {REMOVING "pid-pressure ", "fewer processes "},
+    {REMOVING "network-unavailable ", "a working pod network "},
+    {REMOVING "not-ready ", "fixing the cause of NotReady (keelson doctor) "},
+    {REMOVING "unreachable ", "starting or reconnecting the node agent "},
+    {REMOVING "unschedulable ", "removing the cordon (kubectl uncordon) "},
+    {"removing the cordon ", "removing the cordon (kubectl uncordon) "},
+};
+
+static void print_change(struct slice rest, struct buf *out)
+{
+    bool is_named[ARRAY_LEN(remedies)] = {false};
+    buf_append_str(out, "  ");
+    while (rest.size > 0) {
+        size_t at = 0;
+        while (at < ARRAY_LEN(remedies) && !slice_has_prefix(rest, slice_str(remedies[at].change)))
+            at++;
+
+        const size_t used = at < ARRAY_LEN(remedies) ? strlen(remedies[at].change) : 1;
+        if (at == ARRAY_LEN(remedies)) {
+            buf_append_char(out, rest.data[0]);
+        } else if (!is_named[at]) {
+            buf_append_str(out, remedies[at].remedy);
+            is_named[at] = true;
+        } else if (slice_has_suffix(buf_slice(out), SLICE("and "))) { /* the same taint with another effect */
+            out->size -= strlen("and ");
+        }
+        rest = slice_of(rest.data + used, rest.size - used);
+    }
+    buf_append_char(out, '\n');
+}
+
 static void print_changes(const struct json *decision, struct buf *out)
 {
     const struct json *changes = json_get(decision, "changes"), *preemption = json_get(decision, "makesRoom");
@@ -84,7 +123,7 @@ static void print_changes(const struct json *decision, struct buf *out)
         buf_append_str(out, json_size(changes) > 1 ? "\nAny of these changes would help, smallest first:\n"
                                                    : "\nThis would help:\n");
     while (preemption == NULL && json_next(&i))
-        buf_printf(out, "  %.*s\n", SLICE_ARGS(json_string(i.value)));
+        print_change(json_string(i.value), out);
 }
 
 /* Prints one row per plugin and one column per node. */
@@ -226,6 +265,15 @@ static bool print_awaited_volumes(const struct json *claims, struct buf *out)
     return out->size > before;
 }
 
+static void print_lost_volumes(const struct json *volume_nodes, struct buf *out)
+{
+    for (struct json_iterator i = json_iterate(volume_nodes); json_next(&i);)
+        if (!json_bool_at(i.value, "ready", false))
+            buf_printf(out, "The volume of its claim %.*s is on the node %.*s, which %s.\n", SLICE_ARGS(i.key),
+                       SLICE_ARGS(json_string_at(i.value, "name")),
+                       json_bool_at(i.value, "exists", false) ? "is not Ready" : "is not in the cluster");
+}
+
 void decision_print(const struct decision_facts *f, int64_t now_us, struct buf *out)
 {
     const struct json *pod = f->pod, *event = f->event, *decision = f->decision;
@@ -236,6 +284,7 @@ void decision_print(const struct decision_facts *f, int64_t now_us, struct buf *
         buf_printf(out, "is on %.*s.\n", SLICE_ARGS(node));
     else
         buf_append_str(out, "has no node.\n");
+    print_lost_volumes(f->volume_nodes, out);
     const bool awaits_volume = print_awaited_volumes(f->volume_claims, out);
     if (event == NULL) {
         print_without_event(pod, awaits_volume, now_us, out);

@@ -13,6 +13,7 @@ struct decision_facts {
     const struct json *pod;
     const struct json *event, *decision; /* each may be NULL */
     const struct json *volume_claims;    /* an array of the pod's PersistentVolumeClaims, while it has no node */
+    const struct json *volume_nodes;     /* by claim, the one node of its volume: {"name", "exists", "ready"} */
 };
 void decision_print(const struct decision_facts *f, int64_t now_us, struct buf *out);
 /* Prints the devices and consumers of a ResourceClaim. False if it is not allocated. */

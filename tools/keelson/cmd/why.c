@@ -9,6 +9,7 @@
 #include "common/process/flags.h"
 #include "common/encoding/json.h"
 #include "common/kube/decision.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/kube/resource_claim.h"
 #include "common/mem.h"
@@ -17,6 +18,7 @@
 #include "tools/keelson/state/files.h"
 
 #define REQUEST_MS 5000
+#define HOSTNAME_LABEL "kubernetes.io/hostname"
 
 /* *ret is NULL after an error. */
 static int ask(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
@@ -25,6 +27,18 @@ static int ask(struct api *a, const char *path, struct json_doc *d, struct json 
     if (rv != 0)
         *ret = NULL;
     return rv;
+}
+
+/* Frees `path`. NULL: there is no such object, or a warning names the error. */
+static struct json *ask_or_warn(struct api *a, char *path, struct json_doc *d)
+{
+    struct json *object;
+    struct err why;
+    const int rv = ask(a, path, d, &object, &why);
+    if (rv != 0 && rv != ERR_NOT_FOUND)
+        (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
+    mem_free(path);
+    return object;
 }
 
 /* Leaves *ret NULL for an event without a decision. */
@@ -61,18 +75,60 @@ static char *claim_path(const struct json *pod, const struct json *volume)
 /* The scheduler's event names a claim that is missing. */
 static struct json *read_volume_claims(struct api *a, const struct json *pod, struct json_doc *d)
 {
-    struct json *claims = json_new_array(d), *claim = NULL;
+    struct json *claims = json_new_array(d);
     for (struct json_iterator i = json_iterate(json_at(pod, "spec.volumes")); json_next(&i);) {
-        struct err why;
         char *path = claim_path(pod, i.value);
-        const int rv = path == NULL ? ERR_NOT_FOUND : ask(a, path, d, &claim, &why);
-        if (rv == 0)
+        struct json *claim = path == NULL ? NULL : ask_or_warn(a, path, d);
+        if (claim != NULL)
             json_append(claims, claim);
-        else if (rv != ERR_NOT_FOUND)
-            (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
-        mem_free(path);
     }
     return claims;
+}
+
+/* Empty unless the volume is tied to one node, as a local-path volume is. */
+static struct slice host_of(const struct json *volume)
+{
+    const struct json *terms = json_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
+    const struct json *rule =
+        json_find(json_get(json_element(terms, 0), "matchExpressions"), "key", SLICE(HOSTNAME_LABEL));
+    const struct json *values = json_get(rule, "values");
+    const bool is_tied =
+        json_size(terms) == 1 && json_size(values) == 1 && slice_is(json_string_at(rule, "operator"), "In");
+    return is_tied ? json_string(json_element(values, 0)) : SLICE("");
+}
+
+/* NULL: the claim's volume is not tied to a node, or that is unknown. */
+static struct json *read_volume_node(struct api *a, const struct json *claim, struct json_doc *d)
+{
+    const struct slice volume = json_string_at(claim, "spec.volumeName");
+    if (volume.size == 0)
+        return NULL;
+    const struct slice host =
+        host_of(ask_or_warn(a, kube_path("/api/v1/persistentvolumes/%.*s", SLICE_ARGS(volume)), d));
+    if (host.size == 0)
+        return NULL;
+    const struct json *list =
+        ask_or_warn(a, kube_path("/api/v1/nodes?labelSelector=" HOSTNAME_LABEL "%%3D%.*s", SLICE_ARGS(host)), d);
+    if (list == NULL)
+        return NULL;
+
+    const struct json *node = json_element(json_get(list, "items"), 0);
+    struct json *found = json_new_object(d);
+    json_set_string(d, found, "name", host);
+    json_set_bool(d, found, "exists", node != NULL);
+    json_set_bool(d, found, "ready", node_is_ready(node));
+    return found;
+}
+
+static struct json *read_volume_nodes(struct api *a, const struct json *claims, struct json_doc *d)
+{
+    struct json *all = json_new_object(d);
+    for (struct json_iterator i = json_iterate(claims); json_next(&i);) {
+        struct json *node = read_volume_node(a, i.value, d);
+        if (node != NULL)
+            json_set_slice(d, all, json_string_at(i.value, "metadata.name"), node);
+    }
+    return all;
 }
 
 static int look(struct api *a, struct slice namespace, struct slice name)
@@ -96,6 +152,7 @@ static int look(struct api *a, struct slice namespace, struct slice name)
         struct decision_facts facts = {.pod = pod, .event = event, .decision = decision};
         if (json_string_at(pod, "spec.nodeName").size == 0)
             facts.volume_claims = read_volume_claims(a, pod, d);
+        facts.volume_nodes = read_volume_nodes(a, facts.volume_claims, d);
         decision_print(&facts, (int64_t)clock_wall_ms(api_clock(a)) * 1000, &text);
         (void)fputs(text.data, stdout);
     }
