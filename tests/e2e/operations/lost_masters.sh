@@ -32,7 +32,10 @@ expect "status" "PROBLEM: the store has no quorum and accepts no writes: 1 of 3 
 expect "a master without a response" "^alpha .* no answer +-$" "$said"
 expect "status" "the API does not respond, so nodes, backups and idle objects are unknown" "$said"
 expect "status for programs" "no answer|ended|timed out|connection closed" "$(host 3 status -o json | jq -r .apiProblem)"
+echo "timed out" >"$work/3/pids/failing-task.example" # as the supervisor records it after three attempts
 said=$(host 3 doctor)
+rm "$work/3/pids/failing-task.example"
+refuse "a consequence" "fails at its task" "$said"
 expect "doctor" "if a quorum cannot return, on host-3: keelson recover" "$said"
 refuse "doctor" "master remove" "$said"
 [ $((SECONDS - begun)) -lt 30 ] || fail "status, twice, and doctor have taken $((SECONDS - begun)) s" # 5 s each; 75 s when each question waits

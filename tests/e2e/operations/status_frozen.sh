@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # check-all: operations
 # On a local cluster, keelson status names each master whose API server, controllers or scheduler is frozen. It does not
-# name a process that runs or was stopped.
+# name a process that runs or was stopped. The commands work without the first master.
 . tests/e2e/lib/lib.sh
 
 signal_three() { # signal
@@ -24,5 +24,12 @@ until_true 90 "status names them" \
 
 step "they run again, and a master is stopped"
 signal_three CONT
-keelson stop master-2 >/dev/null || fail "stop"
+keelson stop master-1 >/dev/null || fail "stop"
 until_true 60 "status names nothing" names ""
+for command in "master list" status; do
+    # shellcheck disable=SC2086 # two words
+    expect "$command" '^master-1 +[0-9.:]+ +no answer' "$(keelson $command 2>&1)"
+done
+out=$(keelson doctor)
+expect "doctor" "keelson start master-1" "$out"
+refuse "doctor" "master remove" "$out"

@@ -9,9 +9,9 @@
 
 /* These four do no I/O, but their files do. */
 const char *member_needed(const struct members_state *s) { return s->needed == 0 ? NULL : s->list[s->needed - 1].name; }
-const struct json *condition_of(const struct json *object, const char *type UNUSED)
+const struct json *condition_of(const struct json *object, const char *type)
 {
-    return json_get(object, "ready");
+    return json_get(object, strcmp(type, "Ready") == 0 ? "ready" : type);
 }
 bool node_has_kubelet(const struct json *node) { return json_get(node, "kubelet") != NULL; }
 bool node_is_ready(const struct json *node) { return json_get(node, "ready") == NULL; }
@@ -51,6 +51,7 @@ static void check(const struct health_probe *f, const char *part, const char *ab
     verdict_give(f, &(struct verdict){append, &text});
     verdict_on_delays(f, &(struct verdict){append, &text});
     verdict_on_hosts(f, &(struct verdict){append, &text});
+    verdict_on_pressure(f, &(struct verdict){append, &text});
     if (part == NULL ? text.size > 1 : strstr(text.data, part) == NULL)
         fail_msg("wanted %s, got:%s", part == NULL ? "nothing" : part, text.data);
     if (absent != NULL && strstr(text.data, absent) != NULL)
@@ -120,6 +121,19 @@ static void quorum(void **state UNUSED)
     json_doc_free(f.d);
 }
 
+static void local_remedies(void **state UNUSED)
+{
+    struct health_probe f = healthy(3);
+    f.is_local = true;
+    f.masters.list[2].responds = false;
+    check(&f, "keelson start h3\n", "master remove");
+    f.masters.list[1].responds = false;
+    check(&f, "are needed\non h1: keelson start h2\non h1: keelson start h3\n", "recover");
+    f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"b\"},\"ready\":{\"message\":\"off\"}}]");
+    check(&f, "keelson start b\n", "delete node");
+    json_doc_free(f.d);
+}
+
 static void disks(void **state UNUSED)
 {
     struct health_probe f = healthy(3);
@@ -128,6 +142,12 @@ static void disks(void **state UNUSED)
     check(&f, "the disk of the master h2 is nearly full: 8 MiB are free\nfree disk space on h2", "refuses");
     (void)err_set(&f.write, ERR_NO_SPACE, "database space exceeded");
     check(&f, "the store refuses writes: database space exceeded\nfree disk space on a majority", NULL);
+    f.masters.list[1].state_bytes = 130 << 20;
+    check(&f, "\n530 MiB should be free, or 2 % of the disk plus 130 MiB", "delete objects");
+    f.masters.list[1].state_bytes = 900 << 20;
+    check(&f, "of the masters, or delete objects", "quota");
+    f.masters.list[0].is_over_quota = true;
+    check(&f, "delete objects, or raise the store's --quota-bytes", "a majority");
     f.alarms[2].corrupt = true;
     check(&f, "on h3: keelson stop master && keelson start master", NULL);
     json_doc_free(f.d);
@@ -204,18 +224,17 @@ static void rotation_and_nodes(void **state UNUSED)
     check(&f, "the node b is not Ready: off\nonce it is up, on b: keelson doctor", "node a");
     f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"b\"},\"ready\":{\"message\":\"off\"},\"kubelet\":true}]");
     check(&f, "once it is up, on b: journalctl -u kubelet", "doctor");
+    f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"a\"},\"DiskPressure\":{\"status\":\"True\"},"
+                         "\"PIDPressure\":{\"status\":\"False\"}}]");
+    check(&f, "the node a has DiskPressure, and takes no new pods\nfree disk space there", "PID");
     json_doc_free(f.d);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum),
-                                       cmocka_unit_test(sick_master),
-                                       cmocka_unit_test(local_leader_out_of_reach),
-                                       cmocka_unit_test(disks),
-                                       cmocka_unit_test(delays),
-                                       cmocka_unit_test(backups),
-                                       cmocka_unit_test(other_masters),
-                                       cmocka_unit_test(rotation_and_nodes)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(quorum),         cmocka_unit_test(sick_master),   cmocka_unit_test(local_leader_out_of_reach),
+        cmocka_unit_test(local_remedies), cmocka_unit_test(disks),         cmocka_unit_test(delays),
+        cmocka_unit_test(backups),        cmocka_unit_test(other_masters), cmocka_unit_test(rotation_and_nodes)};
     return RUN_TESTS(tests);
 }

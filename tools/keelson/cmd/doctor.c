@@ -2,8 +2,6 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 
-#include <stdio.h>
-
 #include "tools/keelson/doctor/doctor.h"
 
 int keelson_doctor(struct keelson_args a)
@@ -12,8 +10,5 @@ int keelson_doctor(struct keelson_args a)
     int rv = cluster_args(a, KEELSON_DOCTOR_USAGE, &c, NULL);
     if (rv >= 0)
         return rv;
-    if (doctor_run(&c) > 0)
-        return 3;
-    (void)printf("nothing is wrong\n");
-    return 0;
+    return doctor_run(&c) > 0 ? 3 : 0;
 }

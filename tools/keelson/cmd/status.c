@@ -280,7 +280,7 @@ static void print_nodes(const struct json *nodes)
     }
 }
 
-static void print_verdict(const struct json *problems)
+static void print_verdict(const struct json *problems, bool has_pressure)
 {
     struct json_iterator i = json_iterate(problems);
     while (json_next(&i)) {
@@ -288,7 +288,7 @@ static void print_verdict(const struct json *problems)
         remedy_print(json_string_at(i.value, "remedy").data);
     }
     if (json_size(problems) == 0)
-        (void)printf("the cluster is healthy\n");
+        (void)puts(has_pressure ? "the control plane is healthy" : "the cluster is healthy");
 }
 
 static void print_text(const struct cluster *c, const struct row *rows, size_t count, bool died,
@@ -320,7 +320,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         (void)printf("%-12s %-*s %-12s %-8s %-8s %u\n", r->member->name, (int)width, r->member->address, r->name,
                      states[r->state], number, r->restarts);
     }
-    if (api->judges_all && api->facts.store.code == 0)
+    if (api->facts.masters.count > 0)
         members_print(&api->facts.masters);
     if (c->installed)
         print_nodes(api->facts.nodes);
@@ -354,8 +354,9 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
     kubelets_warn_of_expiry(c);
     removed_early_print(c, &api->facts);
     slow_responses_print(c, &api->facts);
+    const bool has_pressure = pressure_print(&api->facts);
     if (api->judges_all || json_size(api->problems) > 0)
-        print_verdict(api->problems);
+        print_verdict(api->problems, has_pressure);
 }
 
 int keelson_status(struct keelson_args a)

@@ -69,6 +69,19 @@ void doctor_note(const char *advice, const char *format, ...)
     (void)printf("\n    %s\n", advice);
 }
 
+static void warn(void *has_warned, const char *remedy, const char *problem)
+{
+    (void)printf("warning: %s; %s\n", problem, remedy);
+    *(bool *)has_warned = true;
+}
+
+bool pressure_print(const struct health_probe *f)
+{
+    bool has_warned = false;
+    verdict_on_pressure(f, &(struct verdict){warn, &has_warned});
+    return has_warned;
+}
+
 /* --- the machine --- */
 
 static bool on_path(const char *program)
@@ -239,10 +252,29 @@ static void report_problem(void *arg, const char *remedy, const char *problem)
     doctor_report(arg, remedy, "%s", problem);
 }
 
+static const struct health_probe *facts_of(struct doctor *d)
+{
+    if (d->facts == NULL) {
+        d->facts = NEW(struct health_probe);
+        health_probe_collect(d->c, d->api, d->facts);
+    }
+    return d->facts;
+}
+
+/* All that needs the API fails then, and would hide the cause, which `cluster` reports. */
+static bool lacks_quorum(struct doctor *d)
+{
+    return cluster_has_store(d->c) && facts_of(d)->store.code == 0 && !verdict_has_quorum(&facts_of(d)->masters);
+}
+
 static void certificates_and_tasks(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
-    verdict_on_report(d->c->installed ? d->c->host : "this machine", report_make(d->c, doc), time(NULL),
+    struct json *report = report_make(d->c, doc);
+    if (json_size(json_get(report, "failures")) > 0 && lacks_quorum(d))
+        json_set(doc, report, "failures", json_new_object(doc));
+
+    verdict_on_report(d->c->installed ? d->c->host : "this machine", report, time(NULL),
                       &(struct verdict){report_problem, d});
     json_doc_free(doc);
 }
@@ -256,7 +288,7 @@ static void proxy_readiness(struct doctor *d, const struct member *m, const char
         return;
     const int status = is_ingress ? api_probe(api_open_plain(m->address, 10254, 0), "/readyz", NULL, &err)
                                   : netproxy_probe(m->address, 0, &err);
-    if (status != 200)
+    if (status != 200 && !lacks_quorum(d))
         doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
                       "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
                       is_ingress               ? "requests for Ingresses may fail there"
@@ -331,22 +363,21 @@ static void no_master(struct doctor *d, const struct err *why)
 static void cluster(struct doctor *d)
 {
     const struct verdict v = {report_problem, d};
-    struct health_probe f;
-    health_probe_collect(d->c, d->api, &f);
+    const struct health_probe *f = facts_of(d);
     if (cluster_has_store(d->c))
-        verdict_give(&f, &v);
-    else if (f.api.code == 0)
-        verdict_on_nodes(&f, &v);
+        verdict_give(f, &v);
+    else if (f->api.code == 0)
+        verdict_on_nodes(f, &v);
     else
-        no_master(d, &f.api);
-    second_master(&f.masters);
-    removed_early_print(d->c, &f);
-    slow_responses_print(d->c, &f);
-    if (f.api.code != 0) { /* the remaining checks would only time out */
+        no_master(d, &f->api);
+    second_master(&f->masters);
+    removed_early_print(d->c, f);
+    slow_responses_print(d->c, f);
+    d->has_pressure = pressure_print(f);
+    if (f->api.code != 0) { /* the remaining checks would only time out */
         api_close(d->api);
         d->api = NULL;
     }
-    health_probe_release(&f);
 }
 
 /* --- objects in the API --- */
@@ -516,5 +547,11 @@ unsigned doctor_run(const struct cluster *c)
         if (checks[i].scope <= scope)
             checks[i].run(&d);
     api_close(d.api);
+    if (d.facts != NULL)
+        health_probe_release(d.facts);
+    mem_free(d.facts);
+
+    if (d.found == 0)
+        (void)puts(d.has_pressure ? "nothing else is wrong" : "nothing is wrong");
     return d.found;
 }

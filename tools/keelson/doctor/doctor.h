@@ -5,16 +5,22 @@
 #include "common/base.h"
 #include "tools/keelson/api/api.h"
 
+struct health_probe;
+
 struct doctor {
     const struct cluster *c;
-    struct api *api; /* NULL: the API is unreachable */
+    struct api *api;            /* NULL: the API is unreachable */
+    struct health_probe *facts; /* NULL until a check needs them */
     unsigned found;
+    bool has_pressure; /* a warning has named a node's condition */
 };
 
-/* Runs all checks, and returns the number of problems that they have printed. */
+/* Runs all checks, and returns the number of problems that they have printed. If there is none, it says so. */
 unsigned doctor_run(const struct cluster *c);
 /* Prints each step of a remedy (health/verdict.h) as an indented line. */
 void remedy_print(const char *remedy);
+/* Prints a warning for each condition of verdict_on_pressure. False: there is none. */
+bool pressure_print(const struct health_probe *f);
 /* Prints a problem and its remedy. */
 void doctor_report(struct doctor *d, const char *remedy, const char *format, ...) PRINTF_ARGS(3, 4);
 /* Prints a note and advice. It does not change the exit code. */

@@ -50,18 +50,6 @@ static void probe_write(const struct cluster *c, struct err *ret)
         *ret = why;
 }
 
-/* Any master of a local cluster may be stopped. */
-static int fetch_members(const struct cluster *c, struct members_state *ret, struct err *reterr)
-{
-    int rv = members_fetch(c, ret, reterr);
-    for (unsigned i = 1; rv != 0 && !c->installed && i < c->masters; i++) {
-        char address[80];
-        plan_store_address(&c->members[i], address, sizeof address);
-        rv = members_fetch_at(c, address, ret, reterr);
-    }
-    return rv;
-}
-
 static bool may_be_settling(const struct members_state *s)
 {
     size_t responding = 0;
@@ -78,7 +66,7 @@ static int fetch_settled_members(const struct cluster *c, struct members_state *
 {
     const uint64_t end_ms = monotonic_ms() + SETTLE_MS;
     int rv;
-    while ((rv = fetch_members(c, ret, reterr)) == 0 && may_be_settling(ret) && monotonic_ms() < end_ms)
+    while ((rv = members_fetch(c, ret, reterr)) == 0 && may_be_settling(ret) && monotonic_ms() < end_ms)
         sleep_ms(POLL_MS);
     return rv;
 }
@@ -152,6 +140,7 @@ void health_probe_collect(const struct cluster *c, struct api *a, struct health_
 {
     int64_t created_us;
     *ret = (struct health_probe){.host = c->installed ? c->host : "this machine",
+                                 .is_local = !c->installed,
                                  .backup_s = c->installed && cluster_has_master(c) ? c->backup_s : 0,
                                  .disk_is_full = report_disk_is_full(c),
                                  .link_is_slow = slow_responses_here(c),

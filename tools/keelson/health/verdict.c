@@ -21,6 +21,8 @@
 #define SLOW_ROUND_TRIP_MS 200
 #define BACKUP_GRACE_S 300
 #define NODES_NAMED_MAX 10
+#define SPARE_MIB 400 /* the store's default floor with its margin, and a segment of the log */
+#define REMEDY_HEAL "keelson chaos heal ends a partition or a pause"
 #define REMEDY_FREE_SPACE "free disk space on %s, for example by deleting logs or old backups"
 
 /* Takes ownership of both texts. */
@@ -48,6 +50,12 @@ static struct votes votes_of(const struct members_state *s)
     return n;
 }
 
+bool verdict_has_quorum(const struct members_state *s)
+{
+    const struct votes n = votes_of(s);
+    return n.responding >= n.needed;
+}
+
 /* The responding master with the most data. NULL: only a witness responds. */
 static const struct member_state *best_survivor(const struct members_state *s)
 {
@@ -59,10 +67,22 @@ static const struct member_state *best_survivor(const struct members_state *s)
     return best;
 }
 
-static void lost_quorum(const struct health_probe *f, struct votes n, const struct verdict *v)
+static char *remedy_by_starts(const struct health_probe *f)
+{
+    struct buf remedy = {0};
+    for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
+        if (!m->responds)
+            buf_printf(&remedy, "on %s: keelson start %s\n", f->host, m->name);
+    buf_append_str(&remedy, REMEDY_HEAL);
+
+    char *text = mem_strdup(remedy.data);
+    buf_release(&remedy);
+    return text;
+}
+
+static char *remedy_by_recovery(const struct members_state *s)
 {
     static const char lost[] = "if a quorum cannot return";
-    const struct members_state *s = &f->masters;
     const struct member_state *best = best_survivor(s);
     struct buf remedy = {0};
     for (const struct member_state *m = s->list; m < s->list + s->count; m++)
@@ -76,11 +96,18 @@ static void lost_quorum(const struct health_probe *f, struct votes n, const stru
                    lost, best->name);
     else
         buf_printf(&remedy, "%s, restore a backup with keelson snapshot restore", lost);
+
+    char *text = mem_strdup(remedy.data);
+    buf_release(&remedy);
+    return text;
+}
+
+static void lost_quorum(const struct health_probe *f, struct votes n, const struct verdict *v)
+{
     report(v,
            mem_printf("the store has no quorum and accepts no writes: %zu of %zu masters respond, and %zu are needed",
                       n.responding, n.voters, n.needed),
-           mem_strdup(remedy.data));
-    buf_release(&remedy);
+           f->is_local ? remedy_by_starts(f) : remedy_by_recovery(&f->masters));
 }
 
 /* A witness cannot remove a member. */
@@ -99,16 +126,49 @@ static void stopped_by_disk(const char *name, const struct verdict *v)
            mem_printf(REMEDY_FREE_SPACE, name));
 }
 
+static char *remedy_for_silent(const struct health_probe *f, const struct member_state *m)
+{
+    if (f->is_local)
+        return mem_printf("on %s: keelson start %s\n" REMEDY_HEAL, f->host, m->name);
+    return mem_printf("once it is up, on %s: keelson doctor\n"
+                      "if %s is permanently lost, on %s: keelson master remove %016" PRIx64,
+                      m->name, m->name, a_master(f), m->id);
+}
+
+static uint64_t state_mib(const struct member_state *m) { return (m->state_bytes + (1 << 20) - 1) >> 20; }
+
+/* A member does not report the size of its disk, on which its floor depends. */
+static char *remedy_for_disk(const struct member_state *m)
+{
+    return mem_printf(REMEDY_FREE_SPACE "\n%" PRIu64 " MiB should be free, or 2 %% of the disk plus %" PRIu64
+                                        " MiB if that is more",
+                      m->name, SPARE_MIB + state_mib(m), state_mib(m));
+}
+
+/* Deleting objects gains about the size of the state, so it cannot make up for a small store's floor. */
+static const char *remedy_for_refusal(const struct health_probe *f)
+{
+    bool is_over_quota = false, is_large = false;
+    for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++) {
+        is_over_quota |= m->is_over_quota;
+        is_large |= state_mib(m) >= SPARE_MIB;
+    }
+
+    if (f->write.code != ERR_NO_SPACE)
+        return "check that the masters reach each other on port 2380";
+    if (is_over_quota)
+        return "delete objects, or raise the store's --quota-bytes; writes then resume";
+    return is_large ? "free disk space on a majority of the masters, or delete objects; writes then resume"
+                    : "free disk space on a majority of the masters; writes then resume";
+}
+
 static void judge_master(const struct health_probe *f, size_t at, bool quorum, const struct verdict *v)
 {
     const struct member_state *m = &f->masters.list[at];
     if (!m->responds && json_bool_at(health_probe_report(f, m), "diskFull", false))
         stopped_by_disk(m->name, v);
     if (!m->responds && quorum)
-        report(v, mem_printf("the master %s (%s) does not respond", m->name, m->address),
-               mem_printf("once it is up, on %s: keelson doctor\n"
-                          "if %s is permanently lost, on %s: keelson master remove %016" PRIx64,
-                          m->name, m->name, a_master(f), m->id));
+        report(v, mem_printf("the master %s (%s) does not respond", m->name, m->address), remedy_for_silent(f, m));
     if (m->responds && m->lag > BEHIND_MAX)
         report(v, mem_printf("the master %s is %" PRIu64 " entries behind", m->name, m->lag),
                mem_strdup("it should catch up automatically; otherwise its disk or network is too slow"));
@@ -116,7 +176,7 @@ static void judge_master(const struct health_probe *f, size_t at, bool quorum, c
         report(v,
                mem_printf("the disk of the master %s is nearly full: %" PRIu64 " MiB are free", m->name,
                           m->disk_free_bytes >> 20),
-               mem_printf(REMEDY_FREE_SPACE, m->name));
+               remedy_for_disk(m));
     if (f->alarms[at].corrupt)
         report(v, mem_printf("the state of the master %s is damaged, and it serves no clients", m->name),
                mem_printf("on %s: keelson stop master && keelson start master\n"
@@ -158,7 +218,8 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
     if (f->store.code != 0) {
         if (f->disk_is_full)
             stopped_by_disk(f->host, v);
-        report(v, mem_strdup(f->store.message), mem_printf("on %s: keelson doctor", f->host));
+        report(v, mem_strdup(f->store.message),
+               mem_printf("on %s: keelson %s", f->host, f->is_local ? "start MEMBER" : "doctor"));
         return false;
     }
     if (!quorum)
@@ -170,10 +231,7 @@ static bool judge_store(const struct health_probe *f, const struct verdict *v)
         report(v, mem_printf("writes are blocked until %s is back: only that master has the latest entries", needed),
                mem_printf("once it is up, on %s: keelson doctor", needed));
     else if (quorum && f->write.code != 0)
-        report(v, mem_printf("the store refuses writes: %s", f->write.message),
-               mem_strdup(f->write.code == ERR_NO_SPACE
-                              ? "free disk space on a majority of the masters, or delete objects; writes then resume"
-                              : "check that the masters reach each other on port 2380"));
+        report(v, mem_printf("the store refuses writes: %s", f->write.message), mem_strdup(remedy_for_refusal(f)));
     return quorum && needed == NULL;
 }
 
@@ -216,6 +274,17 @@ void verdict_on_hosts(const struct health_probe *f, const struct verdict *v)
 
 /* --- objects in the API --- */
 
+static char *remedy_for_node(const struct health_probe *f, const struct json *node)
+{
+    const struct slice name = json_string_at(node, "metadata.name");
+    if (f->is_local)
+        return mem_printf("if it is stopped, on %s: keelson start %.*s\n" REMEDY_HEAL, f->host, SLICE_ARGS(name));
+    return mem_printf("once it is up, on %.*s: %s\n"
+                      "if %.*s is permanently lost, on %s: kubectl delete node %.*s",
+                      SLICE_ARGS(name), node_has_kubelet(node) ? "journalctl -u kubelet" : "keelson doctor",
+                      SLICE_ARGS(name), f->masters.count > 0 ? f->host : "a master", SLICE_ARGS(name));
+}
+
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v)
 {
     struct json_iterator i = json_iterate(f->nodes);
@@ -227,14 +296,38 @@ void verdict_on_nodes(const struct health_probe *f, const struct verdict *v)
         report(v,
                mem_printf("the node %.*s is not Ready: %.*s", SLICE_ARGS(name),
                           SLICE_ARGS(json_string_at(condition_of(i.value, "Ready"), "message"))),
-               mem_printf("once it is up, on %.*s: %s\n"
-                          "if %.*s is permanently lost, on %s: kubectl delete node %.*s",
-                          SLICE_ARGS(name), node_has_kubelet(i.value) ? "journalctl -u kubelet" : "keelson doctor",
-                          SLICE_ARGS(name), f->masters.count > 0 ? f->host : "a master", SLICE_ARGS(name)));
+               remedy_for_node(f, i.value));
     }
     if (count > NODES_NAMED_MAX)
         report(v, mem_printf("%u more nodes are not Ready", count - NODES_NAMED_MAX),
                mem_strdup("kubectl get nodes lists them"));
+}
+
+static const struct {
+    const char *type, *effect, *remedy;
+} pressures[] = {
+    {"DiskPressure", "takes no new pods", "free disk space there"},
+    {"MemoryPressure", "takes no new pods without requests", "free memory there"},
+    {"PIDPressure", "takes no new pods", "end processes there"},
+    {"NetworkUnavailable", "takes no new pods", "repair its pod network"},
+};
+
+void verdict_on_pressure(const struct health_probe *f, const struct verdict *v)
+{
+    unsigned count = 0;
+    for (struct json_iterator i = json_iterate(f->nodes); json_next(&i);)
+        for (size_t p = 0; p < ARRAY_LEN(pressures) && node_is_ready(i.value); p++) {
+            const struct json *condition = condition_of(i.value, pressures[p].type);
+            if (slice_is(json_string_at(condition, "status"), "True") && ++count <= NODES_NAMED_MAX)
+                report(v,
+                       mem_printf("the node %.*s has %s, and %s", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                                  pressures[p].type, pressures[p].effect),
+                       mem_strdup(pressures[p].remedy));
+        }
+
+    if (count > NODES_NAMED_MAX)
+        report(v, mem_printf("the nodes have %u more such conditions", count - NODES_NAMED_MAX),
+               mem_strdup("kubectl describe nodes shows them"));
 }
 
 /* Returns true if it reports a problem. */
@@ -399,8 +492,7 @@ static bool knows_leader(const struct members_state *s)
 
 void verdict_on_local(const struct health_probe *f, const struct verdict *v)
 {
-    const struct votes n = votes_of(&f->masters);
-    if (n.responding < n.needed)
+    if (!verdict_has_quorum(&f->masters))
         report(v, mem_strdup("the store has no quorum and accepts no writes: too few masters respond"),
                mem_strdup("keelson start MEMBER starts a stopped master"));
     else if (!knows_leader(&f->masters))

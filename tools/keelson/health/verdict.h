@@ -31,6 +31,7 @@ struct timing { /* a request, by the monotonic clock */
 
 struct health_probe {
     const char *host;         /* this one */
+    bool is_local;            /* a cluster of keelson up, which cannot replace or recover a member */
     int64_t now_s, created_s; /* created_s: when the cluster was created; 0: unknown */
     unsigned backup_s;
     struct err store;  /* why this host's store does not respond; code 0: it does */
@@ -82,6 +83,9 @@ void verdict_on_local(const struct health_probe *f, const struct verdict *v);
 /* Judges only the nodes, or only the report of this host (report.h), which may not be published yet. */
 void verdict_on_nodes(const struct health_probe *f, const struct verdict *v);
 void verdict_on_report(const char *host, const struct json *report, int64_t now_s, const struct verdict *v);
+bool verdict_has_quorum(const struct members_state *s);
+/* Reports the Ready nodes that a condition keeps from taking pods. verdict_give does not count them as problems. */
+void verdict_on_pressure(const struct health_probe *f, const struct verdict *v);
 /* Reports the masters' slow disks and links, which verdict_give does not count as problems. */
 void verdict_on_delays(const struct health_probe *f, const struct verdict *v);
 /* The same for unsteady responses, wrong clocks and processes that do not run. */

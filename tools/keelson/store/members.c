@@ -117,6 +117,8 @@ static void on_status(struct store_call *call, int status, const struct err *why
         q->member->applied = call->status.applied_index;
         q->member->last = call->status.last_index;
         q->member->disk_free_bytes = call->status.disk_free_bytes;
+        q->member->state_bytes = call->status.state_bytes;
+        q->member->is_over_quota = call->status.over_quota;
         q->member->formats = call->status.formats_logged;
         q->term = call->header.term;
         q->needed = call->status.needed;
@@ -217,10 +219,16 @@ int members_fetch_at(const struct cluster *c, const char *address, struct member
 
 static int fetch_through_own(const struct cluster *c, bool serializable, struct members_state *ret, struct err *reterr)
 {
-    char own[80];
-    plan_store_address(&c->members[0], own, sizeof own);
-    const int rv = fetch_through(c, own, serializable, ret, reterr);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "the store on this host");
+    const unsigned count = c->installed ? 1 : c->masters; /* any master of a local cluster may be stopped */
+    unsigned at = 0;
+    int rv;
+    do {
+        char own[80];
+        plan_store_address(&c->members[at], own, sizeof own);
+        rv = fetch_through(c, own, serializable, ret, reterr);
+    } while (rv != 0 && ++at < count);
+
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "%s", count > 1 ? "no master responds" : "the store on this host");
 }
 
 int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)

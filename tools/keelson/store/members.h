@@ -18,7 +18,8 @@ struct member_state {
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* in log entries; lag: behind the most advanced member */
     uint64_t last;         /* the last entry in its log */
-    uint64_t disk_free_bytes;
+    uint64_t disk_free_bytes, state_bytes;
+    bool is_over_quota;
     uint64_t formats; /* the newest generation that its log may hold (docs/internals/formats.md) */
 };
 
@@ -46,7 +47,7 @@ void members_ask(const struct cluster *c, const struct store_addresses *all, boo
                  struct members_state *ret);
 /* members_fetch through the store at `address`. */
 int members_fetch_at(const struct cluster *c, const char *address, struct members_state *ret, struct err *reterr);
-/* ERR_UNAVAILABLE: the store on this host does not respond. */
+/* ERR_UNAVAILABLE: the store on this host does not respond; in a local cluster, none of them does. */
 int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr);
 /* The same with a list that a quorum confirms. The others may lack a new member. */
 int members_fetch_confirmed(const struct cluster *c, struct members_state *ret, struct err *reterr);
