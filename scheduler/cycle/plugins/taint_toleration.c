@@ -56,6 +56,23 @@ static int64_t miss(struct cycle *c, void *state, const struct node_info *node, 
     return sum;
 }
 
+/* The node controller adds such a taint again while the Node has its condition, so removing it would not help. */
+static const char *remedy_for(struct slice key)
+{
+    static const char *const rows[][2] = {
+        {"node.kubernetes.io/disk-pressure", "more free disk space"},
+        {"node.kubernetes.io/memory-pressure", "more free memory"},
+        {"node.kubernetes.io/pid-pressure", "fewer processes"},
+        {"node.kubernetes.io/network-unavailable", "a working pod network"},
+        {"node.kubernetes.io/not-ready", "fixing the cause of NotReady (keelson doctor)"},
+        {"node.kubernetes.io/unreachable", "starting or reconnecting the node agent"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (slice_is(key, rows[i][0]))
+            return rows[i][1];
+    return NULL;
+}
+
 /* A pod may tolerate what people taint nodes with; a node that is not ready should rather become so. */
 static void explain(struct cycle *c, void *state, const struct node_info *node, struct refusal *ret)
 {
@@ -71,9 +88,12 @@ static void explain(struct cycle *c, void *state, const struct node_info *node, 
             continue;
         buf_printf(&ret->says, "%s%.*s%s%.*s", ret->says.size > 0 ? ", " : "has an untolerated taint: ",
                    SLICE_ARGS(key), value.size > 0 ? "=" : "", SLICE_ARGS(value));
-        buf_printf(&ret->change, "%s%s %.*s%s%.*s", ret->change.size > 0 ? " and " : "",
-                   of_node ? "removing the taint" : "a toleration of", SLICE_ARGS(key), value.size > 0 ? "=" : "",
-                   SLICE_ARGS(value));
+        const char *remedy = remedy_for(key), *joint = ret->change.size > 0 ? " and " : "";
+        if (remedy == NULL)
+            buf_printf(&ret->change, "%s%s %.*s%s%.*s", joint, of_node ? "removing the taint" : "a toleration of",
+                       SLICE_ARGS(key), value.size > 0 ? "=" : "", SLICE_ARGS(value));
+        else if (ret->change.size == 0 || strstr(ret->change.data, remedy) == NULL) /* a taint may have two effects */
+            buf_printf(&ret->change, "%s%s", joint, remedy);
         ret->of_pod &= !of_node;
     }
     tolerations_release(&tolerations);

@@ -73,45 +73,6 @@ static void print_refused(const struct json *decision, struct buf *out)
     buf_release(&names);
 }
 
-/* The node controller adds such a taint again while the Node has its condition, so removing it does not help. The
- * scheduler's text goes on with " on NODE". */
-#define REMOVING "removing the taint node.kubernetes.io/"
-static const struct {
-    const char *change, *remedy;
-} remedies[] = {
-    {REMOVING "disk-pressure ", "more free disk space "},
-    {REMOVING "memory-pressure ", "more free memory "},
-    {REMOVING "pid-pressure ", "fewer processes "},
-    {REMOVING "network-unavailable ", "a working pod network "},
-    {REMOVING "not-ready ", "fixing the cause of NotReady (keelson doctor) "},
-    {REMOVING "unreachable ", "starting or reconnecting the node agent "},
-    {REMOVING "unschedulable ", "removing the cordon (kubectl uncordon) "},
-    {"removing the cordon ", "removing the cordon (kubectl uncordon) "},
-};
-
-static void print_change(struct slice rest, struct buf *out)
-{
-    bool is_named[ARRAY_LEN(remedies)] = {false};
-    buf_append_str(out, "  ");
-    while (rest.size > 0) {
-        size_t at = 0;
-        while (at < ARRAY_LEN(remedies) && !slice_has_prefix(rest, slice_str(remedies[at].change)))
-            at++;
-
-        const size_t used = at < ARRAY_LEN(remedies) ? strlen(remedies[at].change) : 1;
-        if (at == ARRAY_LEN(remedies)) {
-            buf_append_char(out, rest.data[0]);
-        } else if (!is_named[at]) {
-            buf_append_str(out, remedies[at].remedy);
-            is_named[at] = true;
-        } else if (slice_has_suffix(buf_slice(out), SLICE("and "))) { /* the same taint with another effect */
-            out->size -= strlen("and ");
-        }
-        rest = slice_of(rest.data + used, rest.size - used);
-    }
-    buf_append_char(out, '\n');
-}
-
 static void print_changes(const struct json *decision, struct buf *out)
 {
     const struct json *changes = json_get(decision, "changes"), *preemption = json_get(decision, "makesRoom");
@@ -123,7 +84,7 @@ static void print_changes(const struct json *decision, struct buf *out)
         buf_append_str(out, json_size(changes) > 1 ? "\nAny of these changes would help, smallest first:\n"
                                                    : "\nThis would help:\n");
     while (preemption == NULL && json_next(&i))
-        print_change(json_string(i.value), out);
+        buf_printf(out, "  %.*s\n", SLICE_ARGS(json_string(i.value)));
 }
 
 /* Prints one row per plugin and one column per node. */
