@@ -11,6 +11,7 @@
 #include "common/uv/uv_seed.h"
 #include "common/process/version.h"
 #include "raftstore/api/formats.h"
+#include "raftstore/log/wal_segment.h"
 #include "raftstore/raftstore.h"
 
 #include <stdio.h>
@@ -81,12 +82,53 @@ static void failed(void *arg, const struct err *why)
     _Exit(1);
 }
 
+struct last_segment {
+    struct uv_env *uv;
+    char name[WAL_NAME_MAX];
+    struct disk_job sync;
+};
+
+/* The recovery reports a header that cannot be read. */
+static void note_segment(void *arg, const char *name)
+{
+    struct last_segment *s = arg;
+    char block[WAL_BLOCK_BYTES] = {0};
+    struct wal_header header;
+    uint64_t number;
+    size_t got;
+    if (wal_segment_number(name, &number) && disk_read(&uv_env_env(s->uv)->disk, name, 0, block, sizeof block, &got, NULL) == 0 &&
+        wal_header_decode(block, &header, NULL) == 1)
+        wal_segment_name(number, s->name);
+}
+
+static void segment_synced(struct disk_job *job, UNUSED int status, UNUSED const struct err *why)
+{
+    uv_env_stop(container_of(job, struct last_segment, sync)->uv);
+}
+
+/* Without O_DIRECT, a kill can leave a batch only in the page cache, and the recovery takes all that it reads for durable. A
+ * segment is begun only after the sync of the previous one. Call this while the loop has nothing else to do. */
+static int sync_last_segment(struct uv_env *uv, struct err *reterr)
+{
+    struct last_segment s = {.uv = uv};
+    const int status = disk_list(&uv_env_env(uv)->disk, note_segment, &s, reterr);
+    if (status != 0 || s.name[0] == '\0')
+        return status;
+
+    s.sync = (struct disk_job){.kind = DISK_WRITE, .name = s.name, .sync = true, .done = segment_synced};
+    disk_submit(&uv_env_env(uv)->disk, &s.sync);
+    uv_env_run(uv, NULL, NULL);
+    return s.sync.status == 0 ? 0 : err_set(reterr, s.sync.status, "log: %s", s.sync.err.message);
+}
+
 static int start(struct program *p, struct err *err)
 {
     struct tls_options files = {.certificate_file = p->cert, .key_file = p->key, .ca_file = p->ca, .http2 = TLS_HTTP2_ONLY_WANTED}; /* gRPC asks for nothing else */
     int status = uv_env_add_disk(p->uv, p->data, err);
     if (status == 0 && p->unsynced)
         uv_env_disk_scratch(p->uv);
+    if (status == 0)
+        status = sync_last_segment(p->uv, err);
     if (status == 0 && (p->cert != NULL || p->key != NULL || p->ca != NULL))
         status = tls_new(&files, &p->options.tls, err);
     const bool has_peer_pair = p->peer_cert != NULL || p->peer_key != NULL;

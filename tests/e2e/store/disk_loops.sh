@@ -132,4 +132,17 @@ for _ in $(seq 100); do
     pause 0.05
 done
 [ "$hashes" = 1 ] || fail "hashes differ: $(rs endpoint hashkv)"
+
+# Without O_DIRECT, a kill can leave batches that are only in the page cache. Here that is a whole segment.
+kill_members 1 2 3
+wait "${pids[@]}" 2>/dev/null
+segment=$(grep -l KSEGG123 "$dir"/disk1/data/log-* | tail -n 1)
+cp "$segment" "$dir/recovered" && shred -n 0 -z -x "$segment" && sync "$segment" &&
+    dd if="$dir/recovered" of="$segment" bs=1M conv=notrunc status=none || fail "the unsynced segment"
+start 1 # alone, so it writes nothing
+for _ in $(seq 400); do curl -fs http://127.0.0.1:26021/metrics >/dev/null && break; pause 0.05; done
+cut_power 1
+wait "${pids[1]}" 2>/dev/null
+repair 1
+cmp "$segment" "$dir/recovered" || fail "a power cut has taken what the member had recovered"
 echo "ok $rounds rounds, $(count) acknowledged writes are all there, hashes are equal"
