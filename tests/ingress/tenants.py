@@ -91,6 +91,15 @@ def mixed_classes() -> None:
     publish(named("owner", "mixed.test", "/admin", kind="keelson", whitelist_source_range="192.0.2.1"))
     assert [get(f"mixed.test/{path}").status for path in ["x", "admin", "ADMIN", "admin/../x"]] == [200, 403, 403, 403]
 
+    for kind in ["nginx", "keelson"]:  # a guard that has lost its path is closed, and therefore strict
+        host = f"taken-{kind}.test"
+        publish(named("owner", host, kind="nginx"), named("stranger", host, "/admin", kind=kind))
+        await_next_second()
+        assert get(f"{host}/admin/../x").status == 200
+        publish(named("owner", host, "/admin", kind=kind, whitelist_source_range="192.0.2.1"))
+        got = [get(f"{host}/{path}").status for path in ["x", "admin", "admin/../x"]]
+        assert got == [200, 200, 403], (kind, got)
+
 
 def client_authorities() -> None:
     """A host and an older wildcard each accept only the clients of their own CA, with or without certificates."""

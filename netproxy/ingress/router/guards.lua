@@ -136,8 +136,8 @@ local function is_reached(r, level)
 end
 
 --- The class nginx reads a path exactly as nginx does. Other guards, and closed paths, also allow for other readings.
-local function is_strict(r, entry, is_closed)
-    return is_closed or entry.rule.is_strict or entry.level ~= r.chain.nginx_level
+local function is_strict(r, entry)
+    return entry.rule.guard.status or entry.rule.is_strict or entry.level ~= r.chain.nginx_level
 end
 
 --- A closer host of another class matches the path as it was sent, so its rule is no exception to a guard of nginx.
@@ -145,10 +145,9 @@ local function refuse_ambiguous(r)
     local widest = matching.catch_all_level(r) or sites.ANY
     local match
     local function refuses(entry)
-        local is_closed = entry.rule.guard.status and not entry.rule.is_taken
         if entry.level > widest or not sites.admits(r.chain, entry.rule) then
             return false
-        elseif is_strict(r, entry, is_closed) then
+        elseif is_strict(r, entry) then
             return true
         end
 
@@ -192,7 +191,7 @@ local function look_up(r, list)
         local function covers(entry)
             return is_reached(r, entry.level)
                 and sites.admits(r.chain, entry.rule)
-                and (path == r.normal_path or is_strict(r, entry, entry.rule.guard.status))
+                and (path == r.normal_path or is_strict(r, entry))
                 and (#found == 0 or matching.precedes(r, entry, found[1]))
                 and not is_exception(r, match, entry)
         end

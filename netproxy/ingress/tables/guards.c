@@ -68,7 +68,7 @@ static void add_entry(struct model *m, const struct route *r, struct map *hosts)
     struct json *host = host_of(m, r, hosts), *entry = model_rule_of(m, r);
 
     rule_flag(m->doc, entry, "is_taken", r->is_taken);
-    rule_flag(m->doc, entry, "is_strict", !r->is_nginx && !r->is_taken); /* its host may have both classes */
+    rule_flag(m->doc, entry, "is_strict", !r->is_nginx); /* its host may have both classes */
     rule_flag(m->doc, entry, "yields", r->yields || r->is_taken);
     /* A running process of release 1.0.1 reads this. */
     rule_flag(m->doc, host, "has_closed", r->closed_status != 0 && !r->is_taken);
