@@ -330,12 +330,14 @@ static void iptables_committed(void *arg, int status, const struct err *why)
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
-static int commit_nftables(struct stack *s, struct err *reterr)
+static int commit_nftables(const struct netproxy *n, struct stack *s, struct err *reterr)
 {
     if (!backend_loaded(s->backend)) {
         backend_begin(s->backend);
         rule_table_each(&s->book, backend_change, s->backend);
     }
+    if (s->family == IP_V4)
+        backend_set_balancer_ips(s->backend, announcer_added(n->announcer));
     return backend_commit(s->backend, reterr);
 }
 
@@ -347,7 +349,7 @@ static void commit(struct netproxy *n, bool more)
     n->syncs++;
     n->synced_ms = clock_monotonic_ms(&n->env->clock);
     for (size_t i = n->by_iptables ? 1 : 0; rv == 0 && i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
-        rv = commit_nftables(&n->stacks[i], &why);
+        rv = commit_nftables(n, &n->stacks[i], &why);
     if (!n->by_iptables || rv != 0) {
         committed(n, rv, &why, more);
         return;
@@ -746,6 +748,13 @@ void netproxy_confirm(struct netproxy *n, bool covers_node)
     synced(n);
 }
 
+static void addresses_listed(void *arg)
+{
+    struct netproxy *n = arg;
+    if (!n->by_iptables)
+        start_update(n);
+}
+
 static void watch_api(struct netproxy *n)
 {
     const bool needs_slices = has_part(n, PART_SERVICE_PROXY) || has_part(n, PART_DNS);
@@ -767,7 +776,7 @@ static void watch_api(struct netproxy *n)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
     if (!n->is_provisional)
         enforce_policies(n);
-    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device, host_has_address});
+    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device, host_has_address, addresses_listed, n});
     if (n->opens_firewall)
         open_firewall(n);
     n->inspected_ms = clock_monotonic_ms(&n->env->clock);

@@ -2,7 +2,8 @@
  *
  *   listing ──▶ idle ◀──▶ changing
  *
- * The listing finds the addresses of an earlier netproxy by their label. Commands run one at a time, with retries. */
+ * The listing finds the addresses of an earlier netproxy by their label. It is repeated after changes, to tell ours
+ * from the host's own. Commands run one at a time, with retries. */
 #include "common/base.h"
 
 #include "common/closing.h"
@@ -33,6 +34,8 @@ struct announcer {
     struct map services; /* "namespace/name" → its address, a char * */
     struct map wanted;   /* address → number of Services with it; two can overlap in a handover */
     struct map held;     /* address → struct held *: those on the host */
+    struct map added;    /* the set of announcer_added */
+    bool lists_again;
     enum announcer_state state;
     struct proc_run command;
     const char *words[WORDS_MAX];
@@ -127,17 +130,31 @@ static void announce_next(struct timer *t)
 /* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…" or "2: eth0    inet6 fd00::9/128 metric 7777 …". */
 static void read_list(struct announcer *a, struct slice text)
 {
+    const bool had_added = a->added.size > 0;
+    struct map others = {0};
+    map_release(&a->added);
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), word = {NULL, 0};
         (void)slice_cut(&line, ' '); /* the index */
         const struct slice device = slice_cut(&line, ' ');
         while (line.size > 0 && !slice_has_prefix(word, SLICE("inet")))
             word = slice_cut(&line, ' ');
-        const struct slice address = slice_cut(&line, '/'),
+        word = slice_cut(&line, '/'); /* the address of a peer may follow */
+        const struct slice address = slice_cut(&word, ' '),
                            mark = model_ipv4(address) ? SLICE(" " LABEL) : SLICE(" metric " ANNOUNCER_METRIC " ");
-        if (is_address(address) && line.size > 0 && memmem(line.data, line.size, mark.data, mark.size) != NULL)
+        const bool is_ours =
+            is_address(address) && line.size > 0 && memmem(line.data, line.size, mark.data, mark.size) != NULL;
+        if (is_ours && map_get(&a->held, address) == NULL)
             hold(a, address, device, 0);
+        (void)map_put(is_ours && model_ipv4(address) ? &a->added : &others, address, a);
     }
+
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&others, &at)) != NULL;)
+        (void)map_remove(&a->added, map_key(e));
+    map_release(&others);
+    if ((had_added || a->added.size > 0) && !a->close.begun)
+        a->link.listed(a->link.arg);
 }
 
 /* --- one command at a time --- */
@@ -159,6 +176,7 @@ static void end(struct deferred *d)
     release_values(&a->services);
     release_values(&a->held);
     map_release(&a->wanted);
+    map_release(&a->added);
     mem_free(a->node_name);
     closing_free(a->close, a);
 }
@@ -207,6 +225,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
 static void command(struct announcer *a, enum announcer_state state, const char *const words[WORDS_MAX])
 {
     a->state = state;
+    a->lists_again = state == ANNOUNCER_CHANGING;
     memcpy(a->words, words, sizeof a->words);
     a->command = (struct proc_run){.argv = a->words,
                                    .stdout_fd = -1,
@@ -215,6 +234,11 @@ static void command(struct announcer *a, enum announcer_state state, const char 
                                    .done = commanded,
                                    .data = a};
     proc_run(&a->env->proc, &a->command);
+}
+
+static void list(struct announcer *a)
+{
+    command(a, ANNOUNCER_LISTING, (const char *const[WORDS_MAX]){"ip", "-o", "addr", "show"});
 }
 
 /* An address of `from` that is not in `in`. */
@@ -235,8 +259,11 @@ static void next(struct announcer *a)
     if (a->state != ANNOUNCER_IDLE)
         return;
     a->adds = find_missing(&a->wanted, &a->held, &address);
-    if (!a->adds && !find_missing(&a->held, &a->wanted, &address))
+    if (!a->adds && !find_missing(&a->held, &a->wanted, &address)) {
+        if (a->lists_again)
+            list(a);
         return;
+    }
     a->address = mem_slice_dup(address);
     a->with_bits = mem_printf("%s/%d", a->address, model_ipv4(address) ? 32 : 128);
     const struct held *held = map_get(&a->held, address);
@@ -257,9 +284,8 @@ static void next(struct announcer *a)
 
 void announcer_sync(struct announcer *a)
 {
-    static const char *const list[WORDS_MAX] = {"ip", "-o", "addr", "show", "scope", "global"};
     if (a->state == ANNOUNCER_NEW)
-        command(a, ANNOUNCER_LISTING, list);
+        list(a);
     else
         next(a);
 }
@@ -272,10 +298,11 @@ bool announcer_repair(struct announcer *a)
         if (map_get(&a->wanted, map_key(e)) != NULL && !a->link.has(e->key))
             mem_free(map_remove(&a->held, map_key(e)));
 
-    if (a->held.size == before)
+    if (before == 0)
         return false;
+    a->lists_again = true;
     next(a);
-    return true;
+    return a->held.size < before;
 }
 
 static void try_again(struct timer *t) { announcer_sync(container_of(t, struct announcer, again)); }
@@ -295,6 +322,7 @@ struct announcer *announcer_new(struct env *env, const char *node_name, struct a
 }
 
 size_t announcer_held(const struct announcer *a) { return a->held.size; }
+const struct map *announcer_added(const struct announcer *a) { return &a->added; }
 
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg)
 {

@@ -8,17 +8,20 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/encoding/json.h"
+#include "common/map.h"
 #include "common/uv/uv_neighbor.h"
 
 struct announcer;
 
 #define ANNOUNCER_METRIC "7777" /* marks our IPv6 addresses, which cannot have a label */
 
-/* The functions of common/uv/uv_neighbor.h. */
+/* The functions of common/uv/uv_neighbor.h, and a callback. */
 struct announcer_link {
     int (*announce)(const char *address, struct err *reterr);
     bool (*device)(const char *address, char ret[NEIGHBOR_DEVICE_MAX], struct buf *subnets);
     bool (*has)(const char *address);
+    void (*listed)(void *arg); /* announcer_added may have changed */
+    void *arg;
 };
 
 struct announcer *announcer_new(struct env *env, const char *node_name,
@@ -28,7 +31,11 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
 /* Call it once all Services are known. From then on the host's addresses are reconciled, including those of an
  * earlier netproxy. */
 void announcer_sync(struct announcer *a);
-bool announcer_repair(struct announcer *a); /* true: another program had removed an address */
+/* Call it when the host's links or addresses have changed. True: another program had removed an address. */
+bool announcer_repair(struct announcer *a);
+/* The keys are the IPv4 addresses that the host has only from netproxy. IPv6 is left out, because our command also
+ * marks such an address if it was the host's own. */
+const struct map *announcer_added(const struct announcer *a);
 size_t announcer_held(const struct announcer *a);
 /* The addresses stay on the host. */
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg);

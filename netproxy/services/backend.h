@@ -30,6 +30,8 @@ bool backend_is_there(struct backend *b);
 void backend_begin(struct backend *b);
 /* A rule_table_changed_fn; `backend` is the struct backend. */
 void backend_change(void *backend, const struct rule *before, const struct rule *after);
+/* From the next commit on, the host's own servers are unreachable at the keys of `addresses`. */
+void backend_set_balancer_ips(struct backend *b, const struct map *addresses);
 size_t backend_pending(const struct backend *b); /* elements that the next commit adds or removes */
 int backend_commit(struct backend *b, struct err *reterr);
 /* The two steps of backend_commit that need no kernel. */

@@ -35,6 +35,7 @@ struct backend {
     struct map chains;   /* name → backend; those of the next commit too */
     struct map hairpins; /* address → struct hairpin * */
     struct map cluster_ips; /* address → the number of its rules */
+    struct map balancer_ips; /* address → backend */
     bool loaded;         /* the kernel holds what was committed */
     bool hides_pods, other_proxy;
     struct netfilter *kernel;
@@ -428,6 +429,25 @@ static void use_cluster_ip(struct backend *b, const struct rule *r, bool more)
     remove_element(b, slice_str(full));
 }
 
+void backend_set_balancer_ips(struct backend *b, const struct map *addresses)
+{
+    char full[128];
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&b->balancer_ips, &at)) != NULL;) {
+        if (map_get(addresses, map_key(e)) != NULL)
+            continue;
+        (void)snprintf(full, sizeof full, "balancer-ips %s", e->key);
+        remove_element(b, slice_str(full));
+        (void)map_remove(&b->balancer_ips, map_key(e));
+    }
+    for (size_t at = 0; (e = map_next(addresses, &at)) != NULL;) {
+        if (map_put(&b->balancer_ips, map_key(e), b) != NULL)
+            continue;
+        (void)snprintf(full, sizeof full, "balancer-ips %s", e->key);
+        add_element(b, slice_str(full), "");
+    }
+}
+
 /* A node port has none. */
 static struct ip address_of(const char *text)
 {
@@ -520,6 +540,7 @@ static void forget_all(struct backend *b)
     nothing_pending(b);
     release_elements(&b->hairpins);
     map_release(&b->cluster_ips);
+    map_release(&b->balancer_ips);
     map_release(&b->chains);
     b->loaded = false;
     b->elements = 0;

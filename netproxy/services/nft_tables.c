@@ -65,6 +65,7 @@ static void add_sets(struct nft_batch *b)
          .dynamic_max = AFFINITY_CLIENTS_MAX},
         {.name = "hairpin", .key = NFT_KEY(NFT_SADDR, NFT_DADDR)},
         {.name = "cluster-ips", .key = NFT_KEY(NFT_DADDR)},
+        {.name = "balancer-ips", .key = NFT_KEY(NFT_DADDR)},
         {.name = "restricted", .key = ip->service},
         {.name = "clients", .key = CLIENTS_KEY, .ranges = true},
     };
@@ -137,6 +138,17 @@ static void reject_other_ports(struct nft_batch *b, const char *chain)
     nft_then_goto(b, "reject-chain");
 }
 
+/* Servers of the host that bind all addresses would respond on a load balancer's too. Pings still pass. */
+static void hide_host(struct nft_batch *b, const char *chain)
+{
+    nft_rule(b, chain);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_NEW);
+    nft_if_in(b, NFT_KEY(NFT_DADDR), NFT_IS, "balancer-ips");
+    nft_if_bits(b, NFT_CONNECTION_STATUS, NFT_STATUS_DNAT, 0);
+    nft_if_one_of(b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP, NFT_SCTP));
+    nft_then_goto(b, "reject-chain");
+}
+
 static void add_dnat_hook(struct nft_batch *b, enum nft_hook hook, const char *target, int priority)
 {
     const char *chain = hook == NFT_OUTPUT ? "nat-output" : "nat-prerouting";
@@ -192,6 +204,7 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
     add_dnat_hook(b, NFT_OUTPUT, "services", NFT_AT_DSTNAT);
     add_snat_hook(b, masqueraded_pods);
     add_filter_hook(b, "filter-input", NFT_INPUT);
+    hide_host(b, "filter-input");
     add_filter_hook(b, "filter-forward", NFT_FORWARD);
     reject_other_ports(b, "filter-forward");
     add_filter_hook(b, "filter-output", NFT_OUTPUT);

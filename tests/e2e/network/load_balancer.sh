@@ -26,6 +26,21 @@ expect "a node answers for it" '^node-[12]$' "$node"
 on_lo() { ip netns exec "$(tag)-$1" ip -o -4 addr show dev lo | grep -F " $ip/32 "; }
 on_lo "$node" >/dev/null || fail "the address is not on $node"
 
+step "a server of the host responds only on the host's own addresses"
+ip netns exec "$(tag)-$node" python3 -m http.server --directory /var/empty 8022 >/dev/null 2>&1 &
+helpers+=("$!")
+reaches() { curl -s -m 2 -o /dev/null "http://$1:8022"; }
+is_rejected() {
+    reaches "$1"
+    [ $? = 7 ]
+}
+until_true 10 "the node's address" reaches "$(kubectl get node "$node" -o 'jsonpath={.status.addresses[0].address}')"
+until_true 10 "another port of the pool's address is rejected" is_rejected "$ip"
+ip -n "$(tag)-$node" addr add "$ip/32" dev eth0 || fail "ip addr add"
+until_true 15 "unless the host has that address too" reaches "$ip"
+ip -n "$(tag)-$node" addr del "$ip/32" dev eth0 || fail "ip addr del"
+until_true 15 "it is rejected again" is_rejected "$ip"
+
 step "another program removes the address"
 ip -n "$(tag)-$node" addr del "$ip/32" dev lo || fail "ip addr del"
 until_true 15 "it is restored" on_lo "$node"
@@ -50,6 +65,8 @@ until_true 5 "it ended" ended
 answers 20 || fail "no answer while there is no proxy"
 keelson start "$node" >/dev/null || fail "start"
 until_true 10 "it answers" answers
+until_true 10 "another port is rejected" is_rejected "$ip"
+end_helpers
 
 step "the machine of its node dies"
 keelson kill "$node" >/dev/null && ip link set "$(tag)n${node#node-}" down || fail "kill $node"

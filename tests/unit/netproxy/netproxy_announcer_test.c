@@ -15,6 +15,7 @@ struct fixture {
     struct announcer *announcer;
     struct buf log;       /* "add 10.9.0.1/32, " */
     const char *left;     /* what `ip addr show` answers */
+    const char *changed;  /* the same after a change; NULL: nothing */
     unsigned failures;    /* of the next commands */
     struct proc_run *run; /* under way */
     struct deferred answer;
@@ -30,6 +31,8 @@ static void answer(struct deferred *d)
     f->failures -= f->failures > 0;
     if (strcmp(run->argv[1], "-o") == 0)
         buf_append_str(&run->output, f->left);
+    else if (exit.code == 0)
+        f->left = f->changed == NULL ? "" : f->changed;
     run->done(run, 0, &exit);
 }
 
@@ -52,6 +55,8 @@ static int announce(const char *address, struct err *reterr)
     return 0;
 }
 
+static void listed(UNUSED void *arg) {}
+
 static void stop(struct timer *t) { uv_env_stop(container_of(t, struct fixture, limit)->uv); }
 
 static void run_ms(struct fixture *f, unsigned ms)
@@ -72,7 +77,7 @@ static int setup(void **state)
     buf_append(&told, "", 0);
     deferred_init(&f->answer, answer);
     timer_init(&f->limit, stop);
-    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device, NULL});
+    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device, NULL, listed, NULL});
     *state = f;
     return 0;
 }
@@ -140,27 +145,33 @@ static void the_machine_follows(void **state)
               "2: eth0    inet 10.0.0.11/24 scope global eth0\\       valid_lft forever\n"
               "2: eth0    inet6 fd00::11/64 scope global \\       valid_lft forever\n"
               "2: eth0    inet6 fd00::9/128 metric 7777 scope global nodad deprecated \\       valid_lft forever\n";
+    f->changed = "1: lo    inet 10.9.0.1/32 scope global lo:balanced\n"
+                 "1: lo    inet 10.9.0.3/32 scope global lo:balanced\n"
+                 "3: ppp0    inet 10.9.0.3 peer 10.9.0.9/32 scope global ppp0\n";
     put(f, "ns/six", "fd00::9");
     put(f, "ns/a", "10.9.0.1");
     put(f, "ns/b", "10.9.0.3");
     assert_string_equal(f->log.data, ""); /* not before all Services are known */
     announcer_sync(f->announcer);
     run_ms(f, 50);
-    assert_string_equal(f->log.data, "list, replace, 10.9.0.3/32, del, 10.9.0.2/32, ");
+    assert_string_equal(f->log.data, "list, replace, 10.9.0.3/32, del, 10.9.0.2/32, list, ");
+    assert_int_equal(announcer_added(f->announcer)->size, 1); /* the host has 10.9.0.3 itself */
+    assert_non_null(map_get(announcer_added(f->announcer), SLICE("10.9.0.1")));
+    f->changed = NULL;
     assert_string_equal(told.data, "10.9.0.3 ");
     assert_int_equal(announcer_held(f->announcer), 3);
     buf_reset(&f->log);
     put(f, "ns/six", NULL);
     announcer_sync(f->announcer);
     run_ms(f, 50);
-    assert_string_equal(f->log.data, "del, fd00::9/128, ");
+    assert_string_equal(f->log.data, "del, fd00::9/128, list, ");
     buf_reset(&f->log);
     put(f, "ns/c", "10.9.0.1"); /* before the one that had it is seen to go */
     put(f, "ns/a", NULL);
     put(f, "ns/b", NULL);
     announcer_sync(f->announcer);
     run_ms(f, 50);
-    assert_string_equal(f->log.data, "del, 10.9.0.3/32, ");
+    assert_string_equal(f->log.data, "del, 10.9.0.3/32, list, ");
     put(f, "ns/c", NULL);
     announcer_sync(f->announcer);
     run_ms(f, 50);
@@ -174,7 +185,7 @@ static void a_failed_command_is_tried_again(void **state)
     announcer_sync(f->announcer);
     f->failures = 1;
     run_ms(f, 1200);
-    assert_string_equal(f->log.data, "list, list, replace, 10.9.0.1/32, ");
+    assert_string_equal(f->log.data, "list, list, replace, 10.9.0.1/32, list, ");
     f->failures = 1;
     put(f, "ns/a", "10.9.0.2");
     announcer_sync(f->announcer);
