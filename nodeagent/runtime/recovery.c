@@ -15,6 +15,7 @@
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/host/trial.h"
 
+#define HALTED_FILE "halted"
 #define UID_DIGITS 32
 #define STARTS_WAIT_MS 5000 /* for all containers together */
 #define STARTS_POLL_MS 20
@@ -152,6 +153,14 @@ int recovery_exit_write(const char *directory, const struct runtime_exit *exit, 
     return rv;
 }
 
+/* It needs no sync, because a reboot that loses the page cache also changes the boot ID. */
+void recovery_mark_halted(const char *root, const char *uid, const char *container, unsigned attempt)
+{
+    char *path = mem_printf("%s/run/%s/containers/%s/%u/" HALTED_FILE, root, uid, container, attempt);
+    (void)host_write_file(path, SLICE("1"), 0640, NULL); /* the pod's status may still tell it */
+    mem_free(path);
+}
+
 /* --- an earlier agent's pods --- */
 
 struct search {
@@ -244,7 +253,7 @@ static void find_attempt(struct search *s, const char *container, unsigned attem
     f.image_ref = text_at(meta, "imageRef", NULL);
     f.image = text_at(meta, "name", NULL);
     f.attempt = attempt;
-    f.of_earlier_boot = is_of_earlier_boot(s, meta);
+    f.of_earlier_boot = is_of_earlier_boot(s, meta) || recovery_number(directory, HALTED_FILE) != 0;
     find_one(s, &f, directory, id);
 
     const struct log_link link = {s->o->root, f.namespace, f.name, f.uid, container, attempt};

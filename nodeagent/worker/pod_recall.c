@@ -109,7 +109,7 @@ static void add_lost_attempt(struct pod_observed_container *c, unsigned attempts
     c->of_earlier_boot = true;
 }
 
-/* A soft reboot keeps the boot ID, so only the status shows that the shutdown has stopped this attempt. */
+/* A soft reboot keeps the boot ID. Without recovery_mark_halted, only the status shows the shutdown. */
 static bool was_doubted(const struct json *status, const struct pod_observed_container *c)
 {
     return c->state == POD_CONTAINER_ENDED && c->exit->code == 0 && c->attempts == reported_attempts(status) &&

@@ -16,6 +16,7 @@
 #include "common/kube/client/deletion.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "nodeagent/runtime/recovery.h"
 #include "nodeagent/volume/local_resize.h"
 #include "nodeagent/worker/pod_metrics.h"
 #include "nodeagent/worker/pod_recall.h"
@@ -497,6 +498,8 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
             pod_metrics_container_ended(w->o->metrics, spec, exit);
             if (w->observed.halted || (is_losing_sandbox && c->stop_at_ms > 0))
                 pod_doubt_success(spec, c);
+            if (w->observed.halted && c->exit->code != exit->code)
+                recovery_mark_halted(w->o->root, w->uid, container, attempt);
         }
         worker_found_ended(w, container, attempt, exit);
     }

@@ -69,3 +69,14 @@ kill -9 "$(<"$CLUSTER_DIR/data/node-1/run/$(get pod/lost .metadata.uid)/sandbox/
 until_output 60 "the hook" '^stopping$' marks lost
 
 expect "a finished hook does not run again" '^begun begun ended$' "$(marks during)"
+
+step "a shutdown that the API does not see, and a reboot that keeps the boot ID"
+pod halted "$(container main '' 'trap "exit 0" TERM; echo ready; sleep 1000 & wait')" 'restartPolicy: Never'
+until_output 60 "it runs" '^ready$' kubectl logs halted
+kubectl delete pod during term kill failed lost --force >/dev/null 2>&1 || fail "delete" # they would delay it
+keelson stop master-1 >/dev/null || fail "stop master-1"
+agent_signal PWR
+agent_await_exit
+keelson start master-1 >/dev/null && keelson start node-1 >/dev/null || fail "start"
+until_output 60 "the pod ends" '^(Succeeded|Failed)$' get pod/halted .status.phase
+expect "its exit code 0 completes nothing" '^Failed$' "$(get pod/halted .status.phase)"
