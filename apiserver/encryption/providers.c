@@ -270,16 +270,24 @@ static bool names(const char *pattern, struct slice plural, struct slice group)
     return (slice_is(wanted, "*") || slice_equal(wanted, plural)) && (any_group || slice_equal(wanted_group, group));
 }
 
-/* The first entry behind `after` (NULL: of all) that names the key's resource. Later ones only decrypt. */
-static const struct rule *rule_after(const struct providers *p, const struct rule *after, struct slice key)
+/* Returns the plural, which is empty if the key is not an object's. */
+static struct slice resource_of(struct slice key, struct slice *ret_group)
 {
     struct slice plural;
     const struct kind *k = kind_of_key(key, &plural);
     if (plural.size == 0)
+        return plural;
+    *ret_group = k == NULL ? slice_cut(&plural, '/') : slice_str(k->group);
+    return k == NULL ? plural : slice_str(k->plural);
+}
+
+/* The first entry behind `after` (NULL: of all) that names the key's resource. Later ones only decrypt. */
+static const struct rule *rule_after(const struct providers *p, const struct rule *after, struct slice key)
+{
+    struct slice group = {0};
+    const struct slice plural = resource_of(key, &group);
+    if (plural.size == 0)
         return NULL;
-    struct slice group = k == NULL ? slice_cut(&plural, '/') : slice_str(k->group);
-    if (k != NULL)
-        plural = slice_str(k->plural);
     for (size_t i = after == NULL ? 0 : (size_t)(after - p->rules) + 1; i < p->rule_count; i++) {
         for (size_t n = 0; n < p->rules[i].resource_count; n++) {
             if (names(p->rules[i].resources[n], plural, group))
@@ -439,4 +447,19 @@ enum opened providers_open(const struct providers *p, struct slice key, struct s
         }
     }
     return OPENED_NOT;
+}
+
+char *providers_without_identity(const struct providers *p, struct slice key)
+{
+    const struct rule *first = rule_for(p, key);
+    for (const struct rule *r = first; r != NULL; r = rule_after(p, r, key))
+        for (size_t i = 0; i < r->key_count; i++)
+            if (r->keys[i].method == METHOD_IDENTITY)
+                return NULL;
+    if (first == NULL)
+        return NULL;
+
+    struct slice group = SLICE("");
+    const struct slice plural = resource_of(key, &group);
+    return mem_printf("%.*s%s%.*s", SLICE_ARGS(plural), group.size > 0 ? "." : "", SLICE_ARGS(group));
 }

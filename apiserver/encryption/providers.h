@@ -40,5 +40,8 @@ enum opened {
 /* *ret_outdated: providers_seal would now use another key, or would start or stop encrypting it. */
 enum opened providers_open(const struct providers *p, struct slice key, struct slice stored, struct buf *out,
                            bool *ret_outdated);
+/* The key's resource, such as "deployments.apps", if Kubernetes would refuse its plaintext; otherwise NULL. The caller
+ * frees it. */
+char *providers_without_identity(const struct providers *p, struct slice key);
 
 #endif

@@ -6,8 +6,15 @@
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/closing.h"
 #include "common/encoding/json.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "common/process/config_watch.h"
+
+#define WARNED_MAX 1024
+/* Kubernetes counts its refusal of plaintext in this series. */
+#define PLAINTEXT_METRIC                                                                                               \
+    "apiserver_storage_transformation_operations_total{resource=\"%s\",status=\"unknown-non-grpc\","                   \
+    "transformation_type=\"from_storage\",transformer_prefix=\"unknown\"}"
 
 /* A plugin outlives reloads, and keeps its seeds. */
 struct plugin {
@@ -23,6 +30,7 @@ struct vault {
     struct store_codec codec;
     struct list plugins;
     size_t plugins_closing;
+    struct map warned;         /* the set of resources whose plaintext was logged */
     void (*resume)(void *arg); /* may be NULL */
     void *resume_arg;
     struct closing close;
@@ -58,12 +66,35 @@ static void convert_foreign(struct slice key, struct buf *value, bool *ret_outda
     buf_release(&own);
 }
 
+/* Released versions have read such values, so a refusal could lock a cluster out of its objects. */
+static void note_plaintext(struct vault *v, struct slice key)
+{
+    char *resource = providers_without_identity(v->providers, key);
+    if (resource == NULL)
+        return;
+
+    if (v->warned.size < WARNED_MAX && map_put(&v->warned, slice_str(resource), v) == NULL)
+        log_warn(v->env->log, "read an unencrypted object although its resource has no identity provider",
+                 "resource=%s key=%.*s", resource, SLICE_ARGS(key));
+    if (v->file.metrics != NULL && strpbrk(resource, "\"\\\n") == NULL) { /* anyone with the store can choose a key */
+        char *name = mem_printf(PLAINTEXT_METRIC, resource);
+        metric_add(metrics_counter(v->file.metrics, name, "Reads of plaintext without an identity provider."), 1);
+        mem_free(name);
+    }
+    mem_free(resource);
+}
+
 static struct slice open_value(void *data, struct slice key, struct slice stored, struct arena *arena,
                                bool *ret_outdated)
 {
     struct vault *v = data;
     struct buf out = {0};
-    if (providers_open(v->providers, key, stored, &out, ret_outdated) == OPENED) {
+    bool is_outdated = false;
+    const enum opened opened = providers_open(v->providers, key, stored, &out, &is_outdated);
+    *ret_outdated |= is_outdated;
+    if (opened == OPENED_AS_IT_IS && is_outdated)
+        note_plaintext(v, key);
+    if (opened == OPENED) {
         convert_foreign(key, &out, ret_outdated);
         return in_arena(&out, arena);
     }
@@ -146,6 +177,7 @@ static void finish_close(struct vault *v)
     if (!v->close.begun || v->plugins_closing > 0)
         return;
     providers_free(v->providers);
+    map_release(&v->warned);
     closing_free(v->close, v);
 }
 

@@ -351,6 +351,47 @@ static void test_file_changes(void **state)
     direct_release(&d);
 }
 
+static int64_t fixed_time(void *impl UNUSED) { return 0; }
+static void note_line(void *lines, const char *line, size_t size) { buf_append(lines, line, size); }
+
+static void test_plaintext_without_identity(void **state UNUSED)
+{
+    static const char *const keys[] = {"/registry/secrets/default/a", "/registry/secrets/default/b",
+                                       "/registry/configmaps/default/a", "/registry/pods/default/a"};
+    struct direct d;
+    struct vault *v = NULL;
+    struct metrics *m = metrics_new();
+    struct buf lines = {0}, figures = {0};
+    char *name = mem_printf("/tmp/encryption-test-%d", (int)getpid());
+    direct_init(&d);
+    write_file(name, HEAD "- {resources: [secrets, configmaps], providers: [" GCM(
+                         KEY1) "]}\n"
+                               "- {resources: [configmaps], providers: [{identity: {}}]}");
+    assert_ok(vault_new(&d.env, name, false, &v, NULL));
+    vault_metrics(v, m);
+
+    struct log log = {
+        .component = "test", .level = LOG_WARN, .wall_ms = fixed_time, .write = note_line, .impl = &lines};
+    const struct store_codec *codec = vault_codec(v);
+    d.env.log = &log;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        assert_slice_equal(codec->open(codec->data, slice_str(keys[i]), SLICE("{}"), NULL, &(bool){false}), "{}");
+
+    metrics_print(m, &figures);
+    assert_non_null(lines.data);
+    assert_true(slice_has_suffix(buf_slice(&lines), SLICE("resource=secrets key=/registry/secrets/default/a\n")));
+    assert_non_null(strstr(figures.data, "transformer_prefix=\"unknown\"} 2\n"));
+    assert_null(strstr(figures.data, "configmaps"));
+
+    assert_int_equal(unlink(name), 0);
+    vault_close(v, NULL, NULL);
+    direct_release(&d);
+    metrics_free(m);
+    buf_release(&lines);
+    buf_release(&figures);
+    mem_free(name);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration),
@@ -362,6 +403,7 @@ int main(void)
                                        cmocka_unit_test(test_wrong_cbc_key),
                                        cmocka_unit_test(test_known_answers),
                                        cmocka_unit_test(test_file_changes),
+                                       cmocka_unit_test(test_plaintext_without_identity),
                                        cmocka_unit_test(test_envelope)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
