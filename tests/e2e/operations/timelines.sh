@@ -228,6 +228,21 @@ own_configuration() { # resources, names of keys
     ]}]}' --args "${@:2}" >"$work/own.new" && mv "$work/own.new" "$work/own.json" || fail "write the configuration"
 }
 
+drop_own_keys() {
+    jq -n '{apiVersion: "apiserver.config.k8s.io/v1", kind: "EncryptionConfiguration", resources: [
+        {resources: ["secrets"], providers: [{identity: {}}, {aesgcm: {keys: [
+            "key1", "key2" | {name: ., secret: (. * 8 | @base64)}]}}]}]}' >"$work/own.new" &&
+        mv "$work/own.new" "$work/own.json" || fail "write the configuration"
+    echo '{arguments: {apiserver: []}}' >"$work/dropped"
+    is_refused '/registry/secrets/.* is still encrypted.*--accept-changes' 1 config apply "$work/dropped"
+    succeeds 1 config check "$work/dropped" --accept-changes
+
+    until_true 30 "no object needs a key" rewrites_for "$work/dropped"
+    succeeds 1 config apply "$work/dropped"
+    must get secret old
+}
+rewrites_for() { kubectl get secrets -A -o json | kubectl replace -f - && host 1 config check "$1"; } # file
+
 # It begins a new cluster, so it comes last.
 case_own_keys() {
     local before
@@ -255,6 +270,7 @@ case_own_keys() {
     sed -i '1i # only a comment is new' "$work/own.json"
     restore "$work/merged.backup"
     [[ $out != *differs* ]] || fail "a comment counts as another configuration: $out"
+    drop_own_keys
 }
 
 case_old_release_with_differences() {

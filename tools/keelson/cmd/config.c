@@ -14,6 +14,7 @@
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/backup/handover.h"
 #include "tools/keelson/install/configure.h"
+#include "tools/keelson/install/encrypted_values.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/state/unfinished.h"
@@ -121,7 +122,8 @@ static int refuse_dropped_flags(const struct config *g, const struct cluster *c,
 static int refuse_losses(const struct config *g, const struct cluster *c, const struct cluster *wanted,
                          struct err *reterr)
 {
-    if (refuse_dropped_flags(g, c, reterr) == 0 && kubelets_check_network(c, wanted, reterr) == 0)
+    if (refuse_dropped_flags(g, c, reterr) == 0 && encrypted_values_check(c, wanted, reterr) == 0 &&
+        kubelets_check_network(c, wanted, reterr) == 0)
         return 0;
     const struct err why = *reterr;
     return err_set(reterr, why.code, "%s. To continue in spite of this, add --accept-changes", why.message);
