@@ -363,10 +363,16 @@ suspended_sync() {
     merge lea '{"spec": {"path": "bad"}}' application paused
     for round in 1 2 3; do syncs paused "$round"; done
     merge lea '{"spec": {"suspend": true}}' application paused
-    undoes application/paused
+    fails_with 1 'nothing was written: the last change may be a suspension' application/paused --yes
+    has true .spec.suspend application paused
+    fails_with 0 '^CAUTION: .* resumes that controller' application/paused --dry-run
     expect "the mistake" '^    spec.path: "good" → "bad"$' "$out"
     refuse "the controller's writes" '"argo"' "$out"
     mentions 'applications.example.com/paused -n default: changed by "lea"'
+
+    merge lea '{"spec": {"path": "worse"}}' application paused
+    undoes application/paused
+    refuse "another kind of change" '^CAUTION' "$out"
 }
 revision_of() { grep -B1 -m1 "^    $1" <<<"$out" | sed -nE 's/.*\(revision ([0-9]+)\)$/\1/p'; } # field
 # The manual's steps for the Application.
@@ -380,6 +386,7 @@ gitops_steps() {
  status: {resources: [{name: web}, {name: data, requiresPruning: true}]}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"path":"bad"}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"syncPolicy":{"automated":null}}}'
+    fails_with 1 'the last change may be a suspension' application/shop -n argocd --yes
     undoes application/shop -n argocd --dry-run
     mistake=$(revision_of spec.path) suspension=$(revision_of spec.syncPolicy)
     undoes application/shop -n argocd --revision "$mistake"

@@ -10,7 +10,7 @@
 
 #define PLACES_MAX 50         /* with more, all changes are read */
 #define OWNERS_BYTES_MAX 3000 /* the UIDs in one request */
-#define SITTING_MS 3600000    /* one user's changes within this time may be a mistake and a reaction to it */
+#define SITTING_MS 3600000    /* two changes within this time may be a mistake and a reaction to it */
 #define BEYOND_ALL_REVISIONS "576460752303423488"
 
 /* Takes `query`. */
@@ -264,6 +264,19 @@ static bool stays(struct json_doc *d, struct last_change last, const struct undo
     return !json_equal(state, undone);
 }
 
+/* A controller is suspended by a flag, or by the removal of the field that enables it. The parser bounds the depth. */
+static bool only_switches(const struct json *before, const struct json *after)
+{
+    if (json_type(after) != JSON_OBJECT)
+        return json_same(before, after) || json_type(after) == JSON_BOOL || slice_is(json_string(after), "true") ||
+               slice_is(json_string(after), "false");
+
+    for (struct json_iterator i = json_iterate(after); json_next(&i);)
+        if (!only_switches(json_get_slice(before, i.key), i.value))
+            return false;
+    return true;
+}
+
 static int choose(struct undo_session *s, struct last_change last, struct err *reterr)
 {
     struct undo_scope *scope = &s->plan.scope;
@@ -285,12 +298,17 @@ static int choose(struct undo_session *s, struct last_change last, struct err *r
              undo_title(&s->graph, last.object), (int)lines.size - 1, lines.data);
     buf_release(&lines);
 
+    s->undoes_switch = resource_is_custom(last.object->resource) && last.change->event == EVENT_CHANGED &&
+                       only_switches(object_comparable(s->graph.doc, last.change->previous),
+                                     object_comparable(s->graph.doc, last.change->object));
+
     const struct undo_change *earlier = undo_last_change(last.object, scope, scope->until);
     if (earlier == NULL || earlier->event != EVENT_CHANGED)
         return 0;
 
-    if (last.change->event == EVENT_CHANGED && strcmp(earlier->user, last.change->user) == 0 &&
-        last.change->time_ms - earlier->time_ms < SITTING_MS && stays(s->graph.doc, last, earlier))
+    s->follows_mistake = last.change->event == EVENT_CHANGED && last.change->time_ms - earlier->time_ms < SITTING_MS &&
+                         stays(s->graph.doc, last, earlier);
+    if (s->follows_mistake && strcmp(earlier->user, last.change->user) == 0)
         undo_mention(s, last.object, earlier);
 
     const struct undo_scope other = {

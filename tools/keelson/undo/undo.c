@@ -136,6 +136,9 @@ static void print_advice(const struct undo_session *s, struct undo_tally t)
         undo_say(s,
                  "the writes of an earlier undo stay: to continue it, give an earlier --since; to revert it, use the "
                  "command that it printed");
+    if (s->undoes_switch && t.due > 0)
+        undo_say(s, "CAUTION: the chosen change only set flags or removed fields. If it suspended a controller, this "
+                    "plan resumes that controller, which may then repeat a mistake and delete objects");
     if (s->gaps.size > 0)
         undo_say(s, "GAP: the plan may be incomplete, because %s", s->gaps.data);
     if (t.refusals > 0)
@@ -190,6 +193,11 @@ static int check_unattended(struct undo_session *s, bool is_open_ended, struct e
     const int64_t since = s->plan.scope.after, current = s->position;
     if (s->gaps.size > 0 && !s->options->force)
         return err_set(reterr, ERR_CONFLICT, "add --force to accept the gap");
+    if (s->undoes_switch && s->follows_mistake)
+        return err_set(reterr, ERR_CONFLICT,
+                       "the last change may be a suspension after a mistake. To undo the mistake, run the command for "
+                       "the change before it. To undo the last change, add --revision %" PRId64,
+                       s->plan.scope.until);
     if (!is_open_ended || since == 0 || since > AGE_WITHOUT_UNIT_MAX ||
         (since > current / 2 && !deletes_data(&s->graph)))
         return 0;
