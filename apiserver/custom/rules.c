@@ -287,18 +287,47 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
         return r;
     r = mem_zalloc(sizeof *r + json_size(list) * sizeof r->list[0]);
     r->self = type_of(&r->arena, schema, root || custom_embeds(schema));
+    bool skips = false;
     while (json_next(&i)) {
         struct buf errors = {0};
-        (void)rule_compile(&r->arena, i.value, r->self, &r->list[r->count++],
-                           &errors); /* reported when the CRD was written */
+        struct rule *rule = &r->list[r->count++];
+        (void)rule_compile(&r->arena, i.value, r->self, rule, &errors); /* a skipped rule gives a warning */
+        skips |= rule->program == NULL;
         buf_release(&errors);
     }
     if (work_budget_exceeded(work_budget_current())) {
         custom_rules_free(r);
         return NULL;
     }
+    if (skips)
+        compiled->skips_rules = true;
     return shared_map_add(&compiled->rules, key, r, custom_rules_free);
 }
+
+/* The parser bounds the depth. */
+static void find_skipped(const struct json *schema, bool root, struct buf *out)
+{
+    struct custom_compiled compiled = {0};
+    const struct json *list = json_get(schema, "x-kubernetes-validations");
+    const struct custom_rules *rules = json_size(list) == 0 ? NULL : rules_of(&compiled, schema, list, root);
+    for (size_t i = 0; rules != NULL && i < rules->count; i++) {
+        if (rules->list[i].program != NULL)
+            continue;
+        buf_append_str(out, "the validation rule ");
+        json_print_string(json_string_at(rules->list[i].json, "rule"), out);
+        buf_append_str(out, ", which does not compile\n");
+    }
+    custom_compiled_release(&compiled);
+
+    for (struct json_iterator i = json_iterate(json_get(schema, "properties")); json_next(&i);)
+        find_skipped(i.value, false, out);
+    if (json_type(json_get(schema, "items")) == JSON_OBJECT)
+        find_skipped(json_get(schema, "items"), false, out);
+    if (custom_rest(schema) != NULL)
+        find_skipped(custom_rest(schema), false, out);
+}
+
+void custom_skipped_rules(const struct json *schema, struct buf *out) { find_skipped(schema, true, out); }
 
 /* ---- evaluation ---- */
 
@@ -403,6 +432,9 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
     for (size_t i = 0; i < rules->count && !budget->spent; i++) {
         const struct rule *rule = &rules->list[i];
         const bool only_warns = change->unchanged && !rule->needs_old && !rule->optional_old;
+        if (rule->program == NULL && budget->warns)
+            check_fail(c, CHECK_INVALID, NULL, "not checked, because this rule of the CRD does not compile: %.*s",
+                       SLICE_ARGS(json_string_at(rule->json, "rule")));
         if (rule->program == NULL || (rule->needs_old && old == NULL) || only_warns != budget->warns)
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);

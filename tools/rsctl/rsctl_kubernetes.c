@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/rsctl/rsctl_kubernetes.h"
 
+#include "apiserver/custom/custom.h"
 #include "apiserver/encryption/providers.h"
 #include "apiserver/kinds/internal_keys.h"
 #include "apiserver/kinds/kubernetes_storage.h"
@@ -11,6 +12,7 @@
 #include "tools/rsctl/rsctl.h"
 
 #define ENCRYPTED "k8s:enc:"
+#define DEFINITIONS "/registry/apiextensions.k8s.io/customresourcedefinitions/"
 #define EXAMPLES_MAX 10
 #define NAME_BYTES_MAX ((size_t)60)
 
@@ -75,6 +77,16 @@ static int decrypt(struct conversion *c, const struct kv *kv, struct err *reterr
                    SLICE_ARGS(provider), SLICE_ARGS(name));
 }
 
+static void note_skipped_rules(struct slice definition, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree;
+    if (json_parse(d, definition, &tree, NULL) == 0)
+        for (struct json_iterator i = json_iterate(json_at(tree, "spec.versions")); json_next(&i);)
+            custom_skipped_rules(json_at(i.value, "schema.openAPIV3Schema"), out);
+    json_doc_free(d);
+}
+
 /* Returns what kubernetes_stored does. */
 static int convert(struct conversion *c, struct kv *kv, struct err *reterr)
 {
@@ -88,6 +100,8 @@ static int convert(struct conversion *c, struct kv *kv, struct err *reterr)
         buf_printf(&c->lost, "the kind %s", c->value.data);
     if (what == KUBERNETES_CHANGED)
         kubernetes_lost_fields(plain, &c->lost);
+    if (slice_has_prefix(kv->key, SLICE(DEFINITIONS)))
+        note_skipped_rules(what == KUBERNETES_CHANGED ? buf_slice(&c->value) : plain, &c->lost);
 
     if (what == KUBERNETES_CHANGED && !is_encrypted)
         kv->value = buf_slice(&c->value);

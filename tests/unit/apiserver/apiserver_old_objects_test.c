@@ -145,6 +145,32 @@ static void test_old_objects(void **state)
     }
 }
 
+static void test_skipped_rule(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {.status = 0};
+    struct buf body = quoted("{'apiVersion':'example.com/v1','kind':'Widget','metadata':{'name':'w'},'a':1}");
+    struct buf definition = quoted(
+        "{'kind':'CustomResourceDefinition','apiVersion':'apiextensions.k8s.io/v1','metadata':{'uid':'u',"
+        "'name':'widgets.example.com'},'spec':{'group':'example.com','scope':'Cluster','names':{'plural':'widgets',"
+        "'singular':'widget','kind':'Widget','listKind':'WidgetList'},'versions':[{'name':'v1','served':true,"
+        "'storage':true,'schema':{'openAPIV3Schema':{'type':'object','properties':{'a':{'type':'integer',"
+        "'x-kubernetes-validations':[{'rule':'novel(self)'},{'rule':'self > 0'}]}}}}}]}}");
+    direct_put(&f->d, SLICE("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"),
+               buf_slice(&definition));
+    direct_run_ms(&f->d, 1000);
+
+    client_send(f, &c, "POST /apis/example.com/v1/widgets", NULL, NULL, buf_slice(&body));
+    direct_run_ms(&f->d, 3000);
+    assert_int_equal(c.status, 201);
+    assert_int_equal(c.warning_count, 1);
+    assert_non_null(strstr(c.all_warnings.data, "does not compile: novel(self)"));
+
+    buf_release(&body);
+    buf_release(&definition);
+    client_release(&c);
+}
+
 #define AUTHORITY "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
 
 /* Extensions are told whom to believe, also when that is somebody else after a restart. */
@@ -169,6 +195,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_old_objects, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_skipped_rule, setup, teardown),
         cmocka_unit_test_setup_teardown(test_authority, setup, teardown),
     };
     return RUN_TESTS(tests);

@@ -61,11 +61,34 @@ static void k3s_is_described_by_its_nodes(void **state UNUSED)
     conversion_release(&c);
 }
 
+#define DEFINITION(rule)                                                                                               \
+    "{\"apiVersion\":\"apiextensions.k8s.io/v1beta1\",\"kind\":\"CustomResourceDefinition\",\"spec\":{"                \
+    "\"versions\":[{\"name\":\"v1\"}],\"validation\":{\"openAPIV3Schema\":{\"type\":\"object\",\"properties\":{"       \
+    "\"a\":{\"type\":\"array\",\"items\":{\"type\":\"integer\",\"x-kubernetes-validations\":[{\"rule\":\"" rule        \
+    "\"}]}}}}}}}"
+
+static void a_rule_that_does_not_compile_counts_as_dropped(void **state UNUSED)
+{
+    struct conversion c = {0};
+    struct json_doc *d = json_doc_new();
+    assert_true(take(&c, DEFINITIONS "a.example.com", DEFINITION("self > oldSelf")));
+    assert_true(take(&c, DEFINITIONS "b.example.com", DEFINITION("novel(self)")));
+
+    const struct json *dropped = json_get(conversion_survey(&c, d), "dropped");
+    const struct json *group = json_get(dropped, "the validation rule \"novel(self)\", which does not compile");
+    assert_int_equal(json_size(dropped), 1);
+    assert_slice_equal(json_string(json_element(json_get(group, "examples"), 0)), DEFINITIONS "b.example.com");
+
+    json_doc_free(d);
+    conversion_release(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(only_a_live_encrypted_value_is_refused),
         cmocka_unit_test(k3s_is_described_by_its_nodes),
+        cmocka_unit_test(a_rule_that_does_not_compile_counts_as_dropped),
     };
     return RUN_TESTS(tests);
 }
