@@ -129,9 +129,16 @@ timed_move() { # verb
         fail "that is more than $OUTAGE_SECONDS s"
 }
 
+grants() { # of the built-in roles and bindings
+    kubectl get clusterroles,clusterrolebindings,roles,rolebindings -A -l kubernetes.io/bootstrapping -o json |
+        jq -cS '.items[] | select(.aggregationRule == null) | [.kind, .metadata.name, .rules, .subjects]' | sort
+}
+
 stage_trip() {
-    local former before
+    local former before granted
+    local own='{"apiGroups":["example.com"],"resources":["own"],"verbs":["get"]}'
     former=$(etcd_directory)
+    granted=$(grants) && [ -n "$granted" ] || fail "list the built-in roles"
 
     step "keelson migrate from-kubeadm"
     timed_move from-kubeadm
@@ -141,7 +148,14 @@ stage_trip() {
 
     step "keelson migrate back"
     kubectl -n kube-system create configmap keelson-notes >/dev/null || fail "create a ConfigMap"
+    expect "an added rule" '"pods' "$(grants | grep '"ClusterRole","system:node-proxier"')"
+    kubectl patch clusterrole system:node-proxier --type json \
+        -p "[{\"op\": \"add\", \"path\": \"/rules/-\", \"value\": $own}]" >/dev/null || fail "add a rule"
     timed_move back
+    out=$(grants)
+    [[ $out == *",$own"* ]] || fail "an administrator's rule is gone"
+    out=$(comm -23 <(echo "$granted") <(sort <<<"${out/",$own"/}"))
+    [ -z "$out" ] || fail "these built-in roles are not as before: $out"
     kubectl -n kube-system delete configmap keelson-notes >/dev/null || fail "a user's ConfigMap is gone"
     check_kubeadm
     [ -n "$before" ] && [ "$(on_all checksums "$former")" = "$before" ] || fail "etcd's former directory has changed"

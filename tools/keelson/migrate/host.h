@@ -2,7 +2,8 @@
  *
  * MOVE_DIRECTORY has its files:
  *   record      how far this master is (phases.h)
- *   plan        JSON: `masters` with the result of each survey, the own name `self`, the time `began`, and the `handover`
+ *   plan        JSON: `masters` with the result of each survey, the own name `self`, the time `began`, the `handover`,
+ *               and for the built-in roles and bindings their `formerSizes` and keelson's `additions`
  *   NAME.yaml   kubeadm's four manifests
  *   etcdutl     from etcd's container, for the way back
  *   etcd.db     the data on its way, in either direction */
@@ -108,6 +109,10 @@ int master_uninstall(struct move_host *h, struct err *reterr);
 
 /* kubeadm refuses to join or upgrade a node if kubeadm-config names a version two below its own. */
 int move_record_version(struct move_host *h, const char *version, struct err *reterr);
+/* keelson's API server appends rules and subjects to the built-in roles and bindings. These two record them in the plan,
+ * before the move and after that server's first start, so that move_tidy removes nothing of an administrator. */
+int move_note_former_roles(struct move_host *h, struct api *a, struct err *reterr);
+int move_note_additions(struct move_host *h, struct api *a, struct err *reterr);
 int move_tidy(struct move_host *h, struct err *reterr);
 
 /* --- survey.c: both change nothing, and give `out` the arrays `notes` and `refusals` --- */

@@ -158,10 +158,12 @@ int master_start_store(struct move_host *h, struct err *reterr)
 }
 
 /* cluster-info stays as it is, because it has the address of the operator's load balancer. */
-static int publish(const struct cluster *c, struct err *reterr)
+static int publish(struct move_host *h, struct err *reterr)
 {
-    struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : install_publish_permissions(a, c, reterr);
+    struct api *a = cluster_admin(&h->cluster, reterr);
+    int rv = a == NULL ? ERR_TLS : move_note_additions(h, a, reterr);
+    if (rv == 0)
+        rv = install_publish_permissions(a, &h->cluster, reterr);
 
     api_close(a);
     return rv;
@@ -205,7 +207,7 @@ int master_start(struct move_host *h, struct err *reterr)
         rv = install_await_vote(c, reterr);
     if (rv == 0)
         rv = forget_secrets(h, reterr);
-    return rv == 0 && move_is_first(h) ? publish(c, reterr) : rv;
+    return rv == 0 && move_is_first(h) ? publish(h, reterr) : rv;
 }
 
 /* --- back --- */

@@ -377,7 +377,14 @@ static int seal_plan(struct migration *m, struct err *reterr)
     json_set_str(h->doc, h->plan, "began", now);
     json_set_str(h->doc, h->plan, "self", m->hosts[0].name);
 
-    const int rv = backup_key_make(&h->cluster, key, reterr);
+    struct user_api admin;
+    int rv = user_api_open(&(struct user_api_options){.kubeconfig = KUBEADM_ADMIN_KUBECONFIG}, &admin, reterr);
+    if (rv == 0)
+        rv = move_note_former_roles(h, admin.api, reterr);
+    user_api_close(&admin);
+
+    if (rv == 0)
+        rv = backup_key_make(&h->cluster, key, reterr);
     return rv == 0 ? backup_key_print(&h->cluster, h->doc, json_get(h->plan, "handover"), reterr) : rv;
 }
 

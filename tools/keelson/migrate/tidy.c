@@ -1,4 +1,4 @@
-/* Keeps kubeadm-config true, and deletes keelson's own objects once kube-apiserver serves again. */
+/* Keeps kubeadm-config true, and removes keelson's own objects and rules once kube-apiserver serves again. */
 #include "common/base.h"
 #include "tools/keelson/migrate/host.h"
 
@@ -64,6 +64,7 @@ static int record_return(struct move_host *h, struct api *a, struct err *reterr)
     return rv == 0 ? record(h, a, "etcd.local.dataDir", static_pod_file(&h->pods[KUBE_ETCD], "data-dir"), reterr) : rv;
 }
 
+#define BUILT_IN "kubernetes.io/bootstrapping"
 #define OWN_MAPS                                                                                                       \
     BACKUPS_NAME " " CLUSTER_NETWORK_NAME " " CLUSTER_SETTINGS_NAME " " HOST_NODE_NAMES " " HOST_RESERVED_NAMES        \
                  " " INGRESS_CLAIMS_NAME " " NETWORK_PARTS_NAME " " REPORTS_NAME " " ROTATION_NAME " keelson-masters"
@@ -111,6 +112,76 @@ static int delete_own(struct move_host *h, struct api *a, const struct collectio
     return rv;
 }
 
+/* --- built-in roles and bindings --- */
+
+static struct json *grants_of(const struct json *object)
+{
+    return json_get(object, json_get(object, "roleRef") != NULL ? "subjects" : "rules");
+}
+
+/* Sets each one in `out` by its path. An aggregated role is left out, because it follows its parts. */
+static int read_built_in(struct move_host *h, struct api *a, struct json *out, struct err *reterr)
+{
+    int rv = 0;
+    for (const struct collection *c = collections; rv == 0 && c < collections + ARRAY_LEN(collections); c++) {
+        struct json *list = NULL;
+        if (c->names == NULL)
+            rv = api_get(a, arena_printf(&h->memory, "%s?labelSelector=" BUILT_IN, c->path), h->doc, &list, reterr);
+
+        for (struct json_iterator i = json_iterate(json_get(list, "items")); json_next(&i);) {
+            char *path = api_object_path(c->path, i.value);
+            if (json_get(i.value, "aggregationRule") == NULL)
+                json_set_slice(h->doc, out, slice_str(path), json_copy(h->doc, i.value));
+            mem_free(path);
+        }
+    }
+    return rv;
+}
+
+int move_note_former_roles(struct move_host *h, struct api *a, struct err *reterr)
+{
+    struct json *all = json_new_object(h->doc), *sizes = json_ensure_object(h->doc, h->plan, "formerSizes");
+    const int rv = read_built_in(h, a, all, reterr);
+    for (struct json_iterator i = json_iterate(all); json_next(&i);)
+        json_set_int(h->doc, sizes, i.key.data, (int64_t)json_size(grants_of(i.value)));
+    return rv;
+}
+
+int move_note_additions(struct move_host *h, struct api *a, struct err *reterr)
+{
+    if (json_get(h->plan, "additions") != NULL)
+        return 0;
+
+    struct json *all = json_new_object(h->doc), *additions = json_ensure_object(h->doc, h->plan, "additions");
+    const int rv = read_built_in(h, a, all, reterr);
+    for (struct json_iterator i = json_iterate(json_get(h->plan, "formerSizes")); json_next(&i);) {
+        struct json *added = json_new_array(h->doc);
+        for (struct json_iterator g = json_iterate(grants_of(json_get_slice(all, i.key))); json_next(&g);)
+            if ((int64_t)g.position > json_int_or(i.value, INT64_MAX))
+                json_append(added, json_copy(h->doc, g.value));
+        json_set_slice(h->doc, additions, i.key, added);
+    }
+    return rv == 0 ? move_plan_write(h, reterr) : rv;
+}
+
+static int remove_additions(struct move_host *h, struct api *a, struct err *reterr)
+{
+    struct json *all = json_new_object(h->doc);
+    int rv = read_built_in(h, a, all, reterr);
+    for (struct json_iterator i = json_iterate(all); rv == 0 && json_next(&i);) {
+        const struct json *added = json_get_slice(json_get(h->plan, "additions"), i.key);
+        const size_t size = json_size(grants_of(i.value));
+        for (struct json_iterator one = json_iterate(added); json_next(&one);)
+            for (struct json_iterator g = json_iterate(grants_of(i.value)); json_next(&g);)
+                if (json_equal(g.value, one.value))
+                    json_iterator_remove(&g);
+
+        if (json_size(grants_of(i.value)) < size)
+            rv = api_result(api_send(a, "PUT", i.key.data, i.value, reterr), reterr);
+    }
+    return rv;
+}
+
 int move_tidy(struct move_host *h, struct err *reterr)
 {
     int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr);
@@ -125,6 +196,8 @@ int move_tidy(struct move_host *h, struct err *reterr)
     rv = a == NULL ? ERR_TLS : record_return(h, a, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(collections); i++)
         rv = delete_own(h, a, &collections[i], reterr);
+    if (rv == 0)
+        rv = remove_additions(h, a, reterr);
 
     api_close(a);
     return rv;
