@@ -99,6 +99,14 @@ refuses_another_key() {
     expect "the refusal of another key" 'signing-key-file differ on host-1 and host-2' "$out"
 }
 
+warns_of_other_encryption() {
+    { cat "$root/etc/kubernetes/api/encryption.yaml" && echo "# edited"; } | put /root/encryption.yaml
+    out=$(on unshare --mount sh -c "mount --bind /root/encryption.yaml /etc/kubernetes/api/encryption.yaml &&
+        keelson migrate from-kubeadm --dry-run" 2>&1) || fail "a dry run with another encryption configuration: $out"
+
+    expect "the warning" 'warning: .*encryption-provider-config differ on host-1 and host-2' "$out"
+}
+
 stage_refusals() {
     step "refusals and a dry run change nothing"
     local before
@@ -109,8 +117,10 @@ stage_refusals() {
     refuses_flag --admission-control-config-file=/config/audit.yaml 'AdmissionConfiguration'
     [ "$masters" = 1 ] || refuses_flag --event-ttl=2h 'host-1 has --event-ttl=2h, and host-2 does not'
     [ "$masters" = 1 ] || refuses_another_key
+    [ "$masters" = 1 ] || warns_of_other_encryption
 
     migrate 0 from-kubeadm --dry-run --yes
+    refuse "equal encryption configurations" 'encryption-provider-config differ' "$out"
     migrate 2 from-kubeadm
     [ "$(on_all checksums /etc/kubernetes)" = "$before" ] || fail "/etc/kubernetes has changed"
     refuse_output "keelson's files" 'cluster.json|etcd.db' on_all on ls -R "$state"

@@ -216,6 +216,16 @@ static int describe_keys(struct survey *s, struct err *reterr)
     return 0;
 }
 
+/* Each master keeps its own file, so a difference is no obstacle. */
+static int describe_encryption(struct survey *s, struct err *reterr)
+{
+    struct slice text = SLICE("");
+    const bool encrypts = static_pod_flag(s->api, "encryption-provider-config")[0] != '\0';
+    const int rv = encrypts ? read_file_of(s, "encryption-provider-config", &text, reterr) : 0;
+    json_set_str(s->h->doc, s->out, "encryption", kubeadm_checksum(s->h, text));
+    return rv;
+}
+
 static int check_settings(struct survey *s, struct err *reterr)
 {
     struct err why;
@@ -349,8 +359,9 @@ static void describe(const struct survey *s)
 int survey_for_keelson(struct move_host *h, const char *endpoint, struct json *out, struct err *reterr)
 {
     static int (*const checks[])(struct survey *, struct err *) = {
-        check_keelson,  check_kubelet, check_copies,  check_running, check_credentials, check_way_back,
-        check_settings, try_apiserver, try_scheduler, read_endpoint, read_names,        describe_keys};
+        check_keelson,  check_kubelet,  check_copies,       check_running, check_credentials,
+        check_way_back, check_settings, try_apiserver,      try_scheduler, read_endpoint,
+        read_names,     describe_keys,  describe_encryption};
     const int rv = kubeadm_read(h, KUBEADM_MANIFESTS, reterr);
     if (rv != 0)
         return rv;

@@ -179,6 +179,18 @@ static int check_alike(struct planning *p, struct err *reterr)
     return 0;
 }
 
+static int compare_encryption(struct planning *p, UNUSED struct err *reterr)
+{
+    const struct json *first = json_element(p->masters, 0);
+    for (struct json_iterator i = json_iterate(p->masters); json_next(&i);)
+        if (!json_same(json_get(first, "encryption"), json_get(i.value, "encryption")))
+            (void)fprintf(stderr,
+                          "keelson: warning: the files of kube-apiserver --encryption-provider-config differ on %s and "
+                          "%s. A master cannot read the objects whose key it lacks: finish a key rotation first\n",
+                          json_string_at(first, "name").data, json_string_at(i.value, "name").data);
+    return 0;
+}
+
 static int give(struct planning *p, const char *key, struct slice value, struct err *reterr)
 {
     if (setting_check(setting_find(key), value, reterr) != 0)
@@ -345,9 +357,9 @@ static void print_settings(const struct cluster *c)
 
 static int make_plan(struct migration *m, struct err *reterr)
 {
-    static int (*const stages[])(struct planning *, struct err *) = {read_cluster,    find_masters, survey_masters,
-                                                                     check_strangers, check_alike,  merge_settings,
-                                                                     add_keys,        add_store_ca, rehearse};
+    static int (*const stages[])(struct planning *, struct err *) = {
+        read_cluster,       find_masters,   survey_masters, check_strangers, check_alike,
+        compare_encryption, merge_settings, add_keys,       add_store_ca,    rehearse};
     struct move_host *h = &m->self;
     h->plan = json_new_object(h->doc);
     struct planning p = {m, h, .masters = json_new_array(h->doc), json_ensure_object(h->doc, h->plan, "handover")};
