@@ -179,6 +179,17 @@ unlinked_deletions() {
     undoes deployment/web -n unlinked
     mentions 'services/entrance -n unlinked: deleted by "ida"'
 }
+unlinked_changes() {
+    local command
+    must create configmap left --from-literal v=old
+    must create configmap right --from-literal v=old
+    merge ivo '{"data": {"v": "new"}}' configmap left right
+    undoes configmap/right
+    command=$(sed -n 's/^the same user changed 1 more object at about that time: \(.*\) --dry-run$/\1/p' <<<"$out")
+    expect "the hint in $out" '^keelson undo --user ivo --since ' "$command"
+    eval "$command"
+    has old .data.v configmap left
+}
 retained_volume() {
     local began volume
     database retained
@@ -508,7 +519,7 @@ succeeds 1 init --host h1 --pods --config "$work/config"
 use 1
 all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync wrong_path finalizer refused_owner"
 all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
-all+=" unlinked_deletions retained_volume"
+all+=" unlinked_deletions unlinked_changes retained_volume"
 all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync gitops_steps healed_namespace"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"

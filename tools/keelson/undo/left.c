@@ -293,6 +293,28 @@ static void name_missing(struct undo_session *s, const struct search *x, bool is
     buf_release(&each[1]);
 }
 
+/* One command can change objects that do not name each other. */
+static void hint_at_unlinked(struct undo_session *s, const struct search *x)
+{
+    const int64_t own = s->mistake.first_revision, end_ms = x->user.plan.scope.since_ms + 2 * LOOK_BACK_MS;
+    struct undo_scope span = {
+        "", "", "", x->user.plan.scope.user, .after = own - 1, .until = own, .until_ms = INT64_MAX};
+    size_t count = 0;
+    UNDO_EACH (o, &x->user.graph) {
+        const struct undo_change *c = x->findings[at_o].first;
+        if (c == NULL || x->findings[at_o].verdict != UNRELATED || (x->is_around && c->time_ms > end_ms))
+            continue;
+
+        count++;
+        span.after = MIN(span.after, c->revision - 1);
+        span.until = MAX(span.until, c->revision);
+    }
+
+    if (count > 0)
+        undo_say(s, "the same user changed %zu more %s at about that time: %s --dry-run", count,
+                 count == 1 ? "object" : "objects", undo_command(s, x->is_around ? span : x->user.plan.scope));
+}
+
 static void examine(struct undo_session *s, struct search *x, bool is_only_user)
 {
     x->findings = arena_alloc(&x->user.graph.memory, (x->user.graph.count + 1) * sizeof *x->findings);
@@ -301,8 +323,10 @@ static void examine(struct undo_session *s, struct search *x, bool is_only_user)
         const bool is_missing = x->is_follower && first != NULL && undo_loss(o) != NULL;
         x->findings[at_o] = (struct finding){first, is_missing ? MISSING : UNRELATED};
     }
-    if (!x->is_follower)
+    if (!x->is_follower) {
         judge(s, x);
+        hint_at_unlinked(s, x);
+    }
 
     name_missing(s, x, is_only_user);
     UNDO_EACH (o, &x->user.graph) {
