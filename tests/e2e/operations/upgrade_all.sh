@@ -86,6 +86,18 @@ step "refusals change nothing"
 on 1 dpkg -i "${new[0]}" >"$work/log" 2>&1 || fail "dpkg -i: $(<"$work/log")"
 upgrade_all 2 older
 expect "an older package" "0.0.0 is older than $version: add --roll-back" "$out"
+policy='{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicy, metadata: {name: frozen}, spec: {
+  validations: [{expression: "false"}], matchConstraints: {resourceRules: [
+    {apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE], resources: [rolebindings]}]}}}
+---
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionPolicyBinding, metadata: {name: frozen},
+ spec: {policyName: frozen, validationActions: [Deny]}}'
+kubectl create -f - <<<"---"$'\n'"$policy" >/dev/null || fail "create the policy"
+until_output 30 "the policy applies" frozen kubectl create rolebinding b --role r --user u --dry-run=server
+upgrade_all 1 new
+expect "a policy" "nothing was changed: .*Exempt the group system:masters.*'frozen'" "$out"
+expect "a policy on one host" "Exempt the group system:masters.*'frozen'" "$(installed 1 upgrade 2>&1)"
+kubectl delete validatingadmissionpolicybinding frozen >/dev/null || fail "delete the policy's binding"
 only_deb=("${new[0]}" "${new[0]}")
 upgrade_all 2 only_deb
 expect "no archive" "no --package fits echo, which was installed as: archive $architecture" "$out"

@@ -28,6 +28,8 @@ int identities_run(const struct cluster *c, struct err *reterr);
 
 /* --- permissions.c: masters; `a` is an administrator --- */
 int permissions_publish(struct api *a, const struct cluster *c, struct err *reterr);
+/* Fails if admission refuses a dry run of its roles, bindings or ConfigMap. Other failures are left to that call. */
+int permissions_try(struct api *a, struct err *reterr);
 /* The supervisor's tasks: permissions_publish at its start, and then the bindings of older nodes. */
 int64_t permissions_due_s(const struct cluster *c);
 int permissions_publish_run(const struct cluster *c, struct err *reterr);

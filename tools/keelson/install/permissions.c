@@ -234,6 +234,35 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
     return rv;
 }
 
+/* The requests of api_ensure. */
+static int try_object(struct api *a, const char *collection, const struct json *object, struct err *reterr)
+{
+    char *own = api_object_path(collection, object);
+    char *paths[] = {mem_printf("%s?dryRun=All", collection), mem_printf("%s?dryRun=All", own)};
+    int status = api_send(a, "POST", paths[0], object, reterr);
+    if (status == 409)
+        status = api_send(a, "PATCH", paths[1], object, reterr);
+
+    mem_free(own);
+    mem_free(paths[0]);
+    mem_free(paths[1]);
+    if (status != 400 && status != 403 && status != 422)
+        return 0;
+    return err_wrap(reterr, ERR_FORBIDDEN,
+                    "admission refuses an object that keelson needs. Exempt the group system:masters from this policy "
+                    "or webhook, and run the command again");
+}
+
+int permissions_try(struct api *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    int rv = try_object(a, BINDINGS, object_of(d, forward_binding), reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(objects); i++)
+        rv = try_object(a, objects[i].path, object_of(d, objects[i].object), reterr);
+    json_doc_free(d);
+    return rv;
+}
+
 int64_t permissions_due_s(const struct cluster *c) { return cluster_has_master(c) ? time(NULL) : 0; }
 
 static int run(const struct cluster *c, bool all, struct err *reterr)

@@ -19,6 +19,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/health/host_health.h"
 #include "tools/keelson/install/configure.h"
+#include "tools/keelson/install/identities.h"
 #include "tools/keelson/upgrade/package.h"
 
 #define PROGRESS "pids/upgrade"
@@ -196,6 +197,15 @@ static int check_health(const struct upgrade *u, const struct target *t, struct 
     return err_set(reterr, ERR_UNAVAILABLE, "stopped at %s: %s. See keelson doctor there", t->host->name, why.message);
 }
 
+/* A master would find this only after its package is installed. */
+static int check_admission(const struct upgrade *u, struct err *reterr)
+{
+    struct api *a = cluster_admin(u->c, reterr);
+    const int rv = a == NULL ? ERR_TLS : permissions_try(a, reterr);
+    api_close(a);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "nothing was changed");
+}
+
 /* --- a rollback --- */
 
 static int check_arguments(struct upgrade *u, const struct target *t, const char *tree, struct err *reterr)
@@ -285,6 +295,8 @@ static int make_plan(struct upgrade *u, struct err *reterr)
         rv = check_health(u, &u->targets[i], reterr);
     if (rv == 0 && u->o->rolls_back && u->package_count > 0)
         rv = check_rollback(u, reterr);
+    if (rv == 0 && !u->o->rolls_back && !resumes(u))
+        rv = check_admission(u, reterr);
     if (rv != 0)
         return rv;
 

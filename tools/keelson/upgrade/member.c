@@ -90,6 +90,12 @@ static int await_apis(struct restart *r, struct err *reterr)
 
 /* --- an installed host --- */
 
+static int publish_permissions(struct restart *r, struct err *reterr)
+{
+    const int rv = permissions_try(r->turn.api, reterr);
+    return rv == 0 ? permissions_publish(r->turn.api, r->c, reterr) : rv;
+}
+
 static int note(struct restart *r, struct err *reterr)
 {
     char *record = mem_printf("upgrade\n%s", r->m->name);
@@ -188,7 +194,7 @@ static int act(struct procedure *p, const struct phase_step *step, struct err *r
     case UPGRADE_TAKE_TURN: return turn_take(&r->turn, reterr);
     case UPGRADE_CHECK_MASTERS: return masters_check_health(r->c, reterr);
     case UPGRADE_CHECK_FORMATS: return formats_check(r->c, r->c->programs, reterr);
-    case UPGRADE_PUBLISH_PERMISSIONS: return permissions_publish(r->turn.api, r->c, reterr);
+    case UPGRADE_PUBLISH_PERMISSIONS: return publish_permissions(r, reterr);
     case UPGRADE_NOTE: return note(r, reterr);
     case UPGRADE_STOP: return stop(r, reterr);
     case UPGRADE_START: return start(r, reterr);
