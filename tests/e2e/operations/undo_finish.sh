@@ -374,9 +374,8 @@ suspended_sync() {
     merge lea '{"spec": {"path": "bad"}}' application paused
     for round in 1 2 3; do syncs paused "$round"; done
     merge lea '{"spec": {"suspend": true}}' application paused
-    fails_with 1 'nothing was written: the last change may be a suspension' application/paused --yes
-    has true .spec.suspend application paused
-    fails_with 0 '^CAUTION: .* resumes that controller' application/paused --dry-run
+    undoes application/paused
+    expect "the warning" '^CAUTION: .* resumes that controller' "$out"
     expect "the mistake" '^    spec.path: "good" → "bad"$' "$out"
     refuse "the controller's writes" '"argo"' "$out"
     mentions 'applications.example.com/paused -n default: changed by "lea"'
@@ -397,8 +396,8 @@ gitops_steps() {
  status: {resources: [{name: web}, {name: data, requiresPruning: true}]}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"path":"bad"}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"syncPolicy":{"automated":null}}}'
-    fails_with 1 'the last change may be a suspension' application/shop -n argocd --yes
     undoes application/shop -n argocd --dry-run
+    expect "the warning" '^CAUTION' "$out"
     mistake=$(revision_of spec.path) suspension=$(revision_of spec.syncPolicy)
     undoes application/shop -n argocd --revision "$mistake"
     has 'good ' '.spec.path} {.spec.syncPolicy.automated' -n argocd application shop

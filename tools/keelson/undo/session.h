@@ -27,8 +27,7 @@ struct undo_session {
     bool lacks_states;  /* an API server of an earlier release has responded */
     bool lacks_hidden;  /* likewise, to a question about dependents that the caller may not list */
 
-    bool undoes_switch;   /* the last change, which the command does not name, may have suspended a controller */
-    bool follows_mistake; /* a recent change before that one still has an effect */
+    bool undoes_switch; /* the last change, which the command does not name, may have suspended a controller */
 
     struct map forbidden; /* "RESOURCE/NAMESPACE" of each list that was refused; no namespace stands for all */
 
