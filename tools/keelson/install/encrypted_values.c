@@ -9,11 +9,14 @@
 #include "tools/keelson/state/files.h"
 
 #define FLAG "encryption-provider-config"
-#define SCAN_MS 60000
+#define PAGE_MS 15000
+#define PAGE_OBJECTS 16 /* a member holds a whole page in memory, and an object may have 1.5 MB */
 
 struct scan {
     struct store_call call;
     struct uv_env *uv;
+    struct buf next_key;
+    bool has_more;
     struct err result;
 };
 
@@ -24,6 +27,12 @@ static void on_part(struct store_call *call, const struct kv *kvs, size_t count)
         if (slice_has_prefix(kvs[i].value, SLICE("k8s:enc:")))
             (void)err_set(&s->result, ERR_CONFLICT, "%.*s is still encrypted, so rewrite the objects of its kind first",
                           SLICE_ARGS(kvs[i].key));
+
+    if (count > 0) {
+        buf_reset(&s->next_key);
+        buf_append_slice(&s->next_key, kvs[count - 1].key);
+        buf_append_char(&s->next_key, '\0');
+    }
 }
 
 static void on_closed(void *uv) { uv_env_stop(uv); }
@@ -31,11 +40,29 @@ static void on_closed(void *uv) { uv_env_stop(uv); }
 static void on_done(struct store_call *call, int status, const struct err *why)
 {
     struct scan *s = container_of(call, struct scan, call);
+    s->has_more = status == 0 && call->range.more;
     if (status == 0)
         on_part(call, call->range.kvs, call->range.kv_count);
     else
         (void)err_set(&s->result, status, "the store does not show whether there are any: %s", why->message);
     uv_env_stop(s->uv);
+}
+
+static void read_pages(struct store_client *client, struct scan *s)
+{
+    struct buf from = {0};
+    buf_append_str(&s->next_key, "/registry/");
+    do {
+        buf_reset(&from);
+        buf_append_slice(&from, buf_slice(&s->next_key));
+        const struct kv_range page = {.span = {buf_slice(&from), SLICE("/registry0")}, .limit = PAGE_OBJECTS};
+        s->call = (struct store_call){.done = on_done, .part = on_part};
+        store_range(client, &s->call, &page, PAGE_MS);
+        uv_env_run(s->uv, NULL, NULL);
+    } while (s->has_more && s->result.code == 0);
+
+    buf_release(&from);
+    buf_release(&s->next_key);
 }
 
 int encrypted_values_check(const struct cluster *c, const struct cluster *wanted, struct err *reterr)
@@ -51,10 +78,9 @@ int encrypted_values_check(const struct cluster *c, const struct cluster *wanted
     if (o.tls == NULL)
         return ERR_TLS;
 
-    struct scan s = {.call = {.done = on_done, .part = on_part}, .uv = uv_env_new("keelson", LOG_ERROR + 1)};
+    struct scan s = {.uv = uv_env_new("keelson", LOG_ERROR + 1)};
     struct store_client *client = store_client_new(uv_env_env(s.uv), &o);
-    store_range(client, &s.call, &(struct kv_range){.span = {SLICE("/registry/"), SLICE("/registry0")}}, SCAN_MS);
-    uv_env_run(s.uv, NULL, NULL);
+    read_pages(client, &s);
     store_client_close(client, on_closed, s.uv);
     uv_env_run(s.uv, NULL, NULL);
     uv_env_free(s.uv);
