@@ -16,6 +16,7 @@
 
 #define LABEL "lo:balanced"
 #define COMMAND_WAIT_MS 10000
+#define LISTING_BYTES_MAX (64 * 1024 * 1024) /* over half a million addresses */
 #define ANNOUNCE_MS 1000 /* between two announcements; neighbors ignore earlier ones */
 #define ANNOUNCE_TIMES 3 /* for each new address, because one may be lost */
 #define WORDS_MAX 12
@@ -231,6 +232,7 @@ static void command(struct announcer *a, enum announcer_state state, const char 
                                    .stdout_fd = -1,
                                    .stderr_fd = -1,
                                    .timeout_ms = COMMAND_WAIT_MS,
+                                   .output_bytes_max = LISTING_BYTES_MAX,
                                    .done = commanded,
                                    .data = a};
     proc_run(&a->env->proc, &a->command);
