@@ -27,7 +27,7 @@ SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH LC_ALL=C.UTF-8 TZ=UTC
 mkdir "$work/source" "$work/out"
 git -c tar.umask=022 archive HEAD | tar -x -C "$work/source"
-if [ -z "$profile" ] && [ -e build/profile/complete ]; then
+if [ -z "$profile" ] && [ build/profile/complete -nt VERSION ]; then # an older one is of another release
     profile=$work/profile.tar.gz
     tar -C build/profile -czf "$profile" .
 fi

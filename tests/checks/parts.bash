@@ -63,12 +63,12 @@ group_sanitizers() {
 group_sim() {
     local seconds=${SIM_SECONDS:-300}
     builds build/release/{sim,explore,cluster-sim}
-    builds "CONFIG=$config" "build/$config/sim"
+    builds CONFIG=san build/san/sim
     shown step busy $((seconds / 4 + 30)) "new seeds" tests/sim/search "$seconds"
     shown step busy $((seconds / 4 + 60)) "new seeds of clusters" tests/sim/search "$seconds" build/release/cluster-sim
     shown step busy 900 "1000 seeds of an undo" build/release/cluster-sim --undo --seeds 1-1000 --reach
     shown step busy 60 "new seeds under valgrind" tests/sim/search 60 valgrind -q --error-exitcode=1 build/release/sim
-    shown step busy 60 "new seeds under the sanitizers" tests/sim/search 30 "build/$config/sim"
+    shown step busy 60 "new seeds under the sanitizers" tests/sim/search 30 build/san/sim
     step busy 90 "100 seeds of lost records" build/release/sim --seeds 1-100 --scenario lost_record --members 3
     shown step busy 120 "every state within four deviations" build/release/explore 4
     shown step busy 180 "planted faults are found, and contained" sh -c 'tests/sim/planted && tests/sim/planted critical'
