@@ -98,4 +98,5 @@ static void run(const struct attempt *attempts, size_t count, const struct check
 }
 
 const struct check checker_replicas = {
-    "replicas", "an acknowledged deciding object applies on every API server; lists are exact; no watch stays silent", run};
+    "replicas", "an acknowledged deciding object applies on every API server; lists are exact; no watch stays silent",
+    run};

@@ -76,7 +76,8 @@ void replicas_check_guards(const struct attempt *attempts, size_t count, struct 
     struct changes *guards = mem_zalloc((count + 1) * sizeof guards[0]);
     for (const struct attempt *a = attempts; a < attempts + count; a++) {
         if ((attempt_is(a, "change") || attempt_is(a, "prepare")) && attempt_outcome(a) == OPERATION_FAIL) {
-            replicas_anomaly(r, "refused-change", "all earlier steps of this deciding object were acknowledged", NULL, a);
+            replicas_anomaly(r, "refused-change", "all earlier steps of this deciding object were acknowledged", NULL,
+                             a);
         } else if (attempt_is(a, "change")) {
             struct changes *c = &guards[a->invoke->value.items[1].number];
             ARRAY_GROW(c->list, c->count, c->capacity, 4);

@@ -536,7 +536,7 @@ static int await_process(const struct cluster *c, const struct api_options *o, c
 {
     const unsigned limit_ms = o->plain ? LISTENS_MS : SERVES_MS;
     struct api *a = api_open(o);
-    uint64_t exits_ms = monotonic_ms(); /* of the next look at them, which runs systemctl for each unit */
+    uint64_t exits_ms = monotonic_ms(); /* when check_exits is due; it runs systemctl for each unit */
     int rv = 0;
     for (const uint64_t end_ms = monotonic_ms() + limit_ms; rv == 0; sleep_ms(START_LOOK_MS)) {
         const int status = api_text(a, "/readyz", NULL, reterr);
