@@ -31,8 +31,8 @@ UNLINKED(api_close, api_list_metadata, api_open, api_probe, api_text, ask_to_con
          members_do, members_fetch_confirmed, migration_lead, migration_open, migration_reach, migration_survey,
          monotonic_ms, move_phase_length, move_phase_towards, move_record_version, plan_api_address, plan_domain,
          plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env, plan_store_address,
-         plan_warnings, sleep_ms, source_admit, source_close, source_open, source_restore, unit_end_quickly,
-         unit_start_quickly);
+         move_note_additions, plan_warnings, sleep_ms, source_admit, source_close, source_open, source_restore,
+         unit_end_quickly, unit_start_quickly);
 
 #define NEW_ETCD "etcd-keelson-2"
 
