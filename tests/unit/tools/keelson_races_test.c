@@ -24,7 +24,7 @@
 
 UNLINKED(ca_make_successor, cluster_admin, cluster_load, cluster_open, cluster_settings_fetch,
          cluster_settings_take_newer, complain, complain_usage, controller_of, dns_service_print, documents_is_crd,
-         ingress_objects_publish, install_publish_ca, kubeadm_await, kubeadm_read, object_comparable,
+         ingress_objects_publish, install_publish_ca, kubeadm_await, kubeadm_read, move_plan_write, object_comparable,
          object_desired_state, object_is_managed_by_undo, object_is_same, object_is_unfinished, object_merge_patch,
          object_reborn, object_remove, object_role, object_set_owners, object_set_unfinished, path_replace, pki_read,
          plan_domain, plan_ranges, procedure_run, resource_admits, resource_is_custom, rotation_ca, rotation_fetch,
