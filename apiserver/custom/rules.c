@@ -307,7 +307,7 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
 /* The parser bounds the depth. */
 static void find_skipped(const struct json *schema, bool root, struct buf *out)
 {
-    struct custom_compiled compiled = {0};
+    struct custom_compiled compiled = {.metadata = NULL};
     const struct json *list = json_get(schema, "x-kubernetes-validations");
     const struct custom_rules *rules = json_size(list) == 0 ? NULL : rules_of(&compiled, schema, list, root);
     for (size_t i = 0; rules != NULL && i < rules->count; i++) {
