@@ -217,6 +217,7 @@ group_migration() {
 
 group_package() {
     e2e 45 installed_cluster RELEASE=7aa37fe2
+    e2e 45 installed_cluster RELEASE=7dbbd076
     step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
     step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \
         env FILE_SYSTEM=btrfs KUBECTL_FROM=bookworm bash tests/e2e/operations/tutorial.sh
