@@ -114,13 +114,15 @@ pod wide "$registry/wide:1" | kubectl create -f - >/dev/null || fail "create"
 until_true 60 "wide is being unpacked" is_unpacking
 kill_agent
 kill "$tracer" 2>/dev/null # it may have ended with the agent
-rm "$work/registry/held-large"
 
-for name in large wide; do
+# One after the other: while a download fills the disk, the index cannot be written, so "wide" would keep its blobs
+# until its next attempt.
+for name in wide large; do
+    rm -f "$work/registry/held-$name"
     until_true 30 "$name: an event says why" tells "Failed +pod/$name +Failed to pull image .*no space left on device"
     until_true 10 "$name waits" state_is "$name" '^Pending 0 .*(ErrImagePull|ImagePullBackOff)'
 done
-until_true 5 "nothing stays of them" is_clear
+until_true 30 "nothing stays of them" is_clear # their retries may overlap too
 mount -o remount,size=1g "$node" || fail "remount"
 runs late large wide
 kill -0 "$process" || fail "who was there has ended"
