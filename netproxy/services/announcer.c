@@ -17,8 +17,8 @@
 #define LABEL "lo:balanced"
 #define COMMAND_WAIT_MS 10000
 #define LISTING_BYTES_MAX (64 * 1024 * 1024) /* over half a million addresses */
-#define ANNOUNCE_MS 1000 /* between two announcements; neighbors ignore earlier ones */
-#define ANNOUNCE_TIMES 3 /* for each new address, because one may be lost */
+#define ANNOUNCE_MS 1000                     /* between two announcements; neighbors ignore earlier ones */
+#define ANNOUNCE_TIMES 3                     /* for each new address, because one may be lost */
 #define WORDS_MAX 12
 
 enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
