@@ -49,8 +49,8 @@ HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack
 DEBUG_FLAGS := -g
 CFLAGS_release := -O2 $(DEBUG_FLAGS) $(HARDEN)
 # What a release ships: the same flags, link-time optimization, and a profile of the build `training` (tools/train.sh).
-# Code that the training has not reached is optimized as usual. After inlining across files, gcc warns of impossible paths.
-CFLAGS_training := $(CFLAGS_release) -g0 -fprofile-generate
+# Code that the training has not reached is optimized as usual. Both builds inline differently, so gcc warns of impossible paths.
+CFLAGS_training := $(CFLAGS_release) -g0 -fprofile-generate -Wno-error
 CFLAGS_optimized := $(CFLAGS_release) -flto=auto -fprofile-use -fprofile-partial-training \
     -Wno-missing-profile -Wno-maybe-uninitialized -Wno-error
 # gcc identifies a static function in a profile by this name, so it must be equal in both builds.
