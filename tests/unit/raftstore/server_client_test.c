@@ -843,6 +843,15 @@ static int write_status(struct cluster *k, struct store_client *c, const struct 
     return status_for(k, c, op, STORE_FOR_ANYTHING);
 }
 
+static bool is_told_to_delete(struct cluster *k, struct store_client *c, const struct kv_op *op)
+{
+    struct call call = {.call = {.done = finish_txn}};
+    store_txn(c, &call.call, &(struct kv_txn){.success = op, .success_count = 1}, 0);
+    wait_for(k, is_set, &call.done);
+    assert_non_null(strstr(call.message, "free disk space"));
+    return strstr(call.message, "delete keys") != NULL;
+}
+
 /* Below the floor what grows is refused, at the leader and through others; what shrinks passes; room ends it. */
 static void disk_floor(void **state)
 {
@@ -873,6 +882,7 @@ static void disk_floor(void **state)
         wait_for(k, is_set, &compact.done);
         assert_true(grant.status == ERR_NO_SPACE && compact.status == 0);
     }
+    assert_false(is_told_to_delete(k, clients[0], &write));
     space.free_bytes = 10ull << 30;
     wait_for(k, has_space, &k->nodes[0]);
     space.free_bytes = 0;
