@@ -13,7 +13,7 @@
 #include "common/decimal.h"
 #include "common/kube/condition.h"
 #include "common/kube/host_names.h"
-#include "common/kube/metadata_patch.h"
+#include "common/kube/merge_patch.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/kube/reverse_tunnel.h"

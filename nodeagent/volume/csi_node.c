@@ -14,7 +14,7 @@
 #include <stdlib.h>
 
 #include "common/closing.h"
-#include "common/kube/metadata_patch.h"
+#include "common/kube/merge_patch.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 

@@ -94,6 +94,7 @@ policy='{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingAdmissionP
  spec: {policyName: frozen, validationActions: [Deny]}}'
 kubectl create -f - <<<"---"$'\n'"$policy" >/dev/null || fail "create the policy"
 until_output 30 "the policy applies" frozen kubectl create rolebinding b --role r --user u --dry-run=server
+kubectl delete rolebinding -n kube-public keelson:network --ignore-not-found >/dev/null || fail "delete a binding"
 upgrade_all 1 new
 expect "a policy" "nothing was changed: .*Exempt the group system:masters.*'frozen'" "$out"
 expect "a policy on one host" "Exempt the group system:masters.*'frozen'" "$(installed 1 upgrade 2>&1)"

@@ -11,6 +11,7 @@
 #include "common/ip.h"
 #include "common/kube/client/deletion.h"
 #include "common/kube/fields.h"
+#include "common/kube/merge_patch.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -353,13 +354,14 @@ int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct
     return rv;
 }
 
-static bool exists(struct api *a, const char *collection, const struct json *object)
+int api_create(struct api *a, const char *collection, const struct json *object, struct json_doc *d, struct json **ret,
+               struct err *why)
 {
-    struct err why;
-    char *path = api_object_path(collection, object);
-    const int status = api_text(a, path, NULL, &why);
-    mem_free(path);
-    return status == 200;
+    char *own = api_object_path(collection, object);
+    const bool exists = api_text(a, own, NULL, &(struct err){0}) == 200; /* the write reports an error */
+    mem_free(own);
+    *ret = NULL;
+    return exists ? 409 : api_request(a, "POST", collection, object, d, ret, why);
 }
 
 int api_make(struct api *a, const char *path, const char *body, struct err *why)
@@ -368,9 +370,7 @@ int api_make(struct api *a, const char *path, const char *body, struct err *why)
     struct json *object, *response;
     int status = json_parse(d, slice_str(body), &object, why);
     if (status == 0)
-        status = api_request(a, "POST", path, object, d, &response, why);
-    if (status >= 400 && status != 409 && exists(a, path, object)) /* admission precedes the conflict */
-        status = 409;
+        status = api_create(a, path, object, d, &response, why);
     json_doc_free(d);
     return status == 409 ? 0 : api_result(status, why);
 }
@@ -383,14 +383,36 @@ char *api_object_path(const char *collection, const struct json *object)
     return path;
 }
 
+static int send_with(struct api *a, const char *method, const char *path, const char *query, const struct json *body,
+                     struct err *why)
+{
+    char *target = mem_printf("%s%s", path, query);
+    const int status = api_send(a, method, target, body, why);
+    mem_free(target);
+    return status;
+}
+
+int api_merge(struct api *a, const char *collection, const char *query, const struct json *object, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *stored;
+    char *own = api_object_path(collection, object);
+
+    int status = api_request(a, "GET", own, NULL, d, &stored, why);
+    const bool is_outdated = status == 200 && merge_patch_changes(object, stored);
+    if (status == 404)
+        status = send_with(a, "POST", collection, query, object, why);
+    if (is_outdated || status == 409)
+        status = send_with(a, "PATCH", own, query, object, why);
+
+    mem_free(own);
+    json_doc_free(d);
+    return status;
+}
+
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
 {
-    char *own = api_object_path(path, object);
-    int status = api_send(a, "POST", path, object, why);
-    if (status == 409)
-        status = api_send(a, "PATCH", own, object, why);
-    mem_free(own);
-    return api_result(status, why);
+    return api_result(api_merge(a, path, "", object, why), why);
 }
 
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)

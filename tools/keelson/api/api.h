@@ -91,11 +91,20 @@ int api_ensure_key(struct api *a, const char *name, const char *key, struct slic
 /* Calls `see` for the items of all pages, until it returns an error. `path` ends with a query that has a limit. */
 int api_each(struct api *a, const char *path, int (*see)(void *arg, const struct json *item, struct err *why),
              void *arg, struct err *why);
-/* Creates an object. Returns 0 if it was created or already exists. */
-int api_make(struct api *a, const char *path, const char *body, struct err *why);
 char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */
-/* Creates the object, or merges it into the one that exists: 0, or an error. */
+
+/* The next four read first, and send no needless write, which a policy or a webhook that is down could refuse. */
+/* Returns what api_request does: 409 if the object exists. */
+int api_create(struct api *a, const char *collection, const struct json *object, struct json_doc *d, struct json **ret,
+               struct err *why);
+/* Returns 0 if the object was created or already exists. */
+int api_make(struct api *a, const char *path, const char *body, struct err *why);
+/* Creates the object, or merges it into the one that exists. `query` is empty or begins with "?". Returns what
+ * api_request does. */
+int api_merge(struct api *a, const char *collection, const char *query, const struct json *object, struct err *why);
+/* The same without a query: 0, or an error. */
 int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why);
+
 /* Sets a label with an empty value, or removes it. */
 int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
 

@@ -43,7 +43,7 @@ static int init(const struct install_options *o, struct err *reterr)
         rv = create(&c, reterr);
     if (rv >= 0)
         rv = install_start(&c, reterr);
-    return rv == 0 ? install_finish(&c, reterr) : rv;
+    return rv == 0 ? install_finish(&c, false, reterr) : rv;
 }
 
 int keelson_init(struct keelson_args a)

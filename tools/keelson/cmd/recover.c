@@ -192,7 +192,7 @@ int keelson_recover(struct keelson_args a)
     if (rv == 0)
         rv = recover(&r, &err);
     if (rv == 0)
-        rv = install_finish(&c, &err);
+        rv = install_finish(&c, true, &err);
     if (rv == 0)
         unfinished_end(&c);
     mem_free(r.rsctl);

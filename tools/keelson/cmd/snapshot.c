@@ -224,7 +224,7 @@ static int run_restore(struct restoring *r, struct err *reterr)
     mem_free(r->store);
     mem_free(r->half);
     if (rv == 0)
-        rv = install_finish(r->c, reterr);
+        rv = install_finish(r->c, true, reterr);
     if (rv != 0)
         return rv;
     unfinished_end(r->c);

@@ -11,14 +11,6 @@
 #define SYSTEM_MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define PUBLIC_MAPS "/api/v1/namespaces/kube-public/configmaps"
 
-/* The apiserver may just have restarted. Only a read is sent again if it finds its connection closed, so one goes
- * first. */
-static int put_entry(struct api *a, const char *key, struct slice value, struct err *reterr)
-{
-    (void)api_text(a, "/readyz", NULL, &(struct err){0}); /* the write reports an error */
-    return api_ensure_key(a, CLUSTER_SETTINGS_NAME, key, value, reterr);
-}
-
 static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc *d, struct json **ret,
                    struct err *reterr)
 {
@@ -62,7 +54,7 @@ int cluster_settings_publish(struct api *a, const struct cluster *c, struct err 
     if (rv == 0)
         rv = rotation_encrypt(slice_of(key, sizeof key), buf_slice(&text), &sealed, reterr);
     if (rv == 0)
-        rv = put_entry(a, "settings", buf_slice(&sealed), reterr);
+        rv = api_ensure_key(a, CLUSTER_SETTINGS_NAME, "settings", buf_slice(&sealed), reterr);
     buf_release(&text);
     buf_release(&sealed);
     json_doc_free(d);
@@ -77,7 +69,7 @@ int cluster_settings_confirm(struct api *a, const struct cluster *c, unsigned ge
     struct slice text = slice_str(value);
     while (!json_utf8(text)) /* the message may be cut within a character */
         text.size--;
-    const int rv = put_entry(a, key, text, reterr);
+    const int rv = api_ensure_key(a, CLUSTER_SETTINGS_NAME, key, text, reterr);
     mem_free(key);
     mem_free(value);
     return rv;

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/ingress_objects.h"
 
+#include "common/kube/merge_patch.h"
 #include "common/encoding/yaml.h"
 #include "common/kube/ingress_nginx.h"
 
@@ -18,7 +19,9 @@ static int set_nginx_class(struct api *a, bool is_served, struct json_doc *d, st
     struct json *class = json_new_object(d), *response;
     json_set(d, json_ensure_object(d, class, "metadata.annotations"), NGINX_CLASS_ANNOTATION,
              is_served ? json_new_str(d, "true") : json_new_null(d));
-    int status = api_request(a, "PATCH", CLASSES "/nginx", class, d, &response, reterr);
+    int status = api_request(a, "GET", CLASSES "/nginx", NULL, d, &response, reterr);
+    if (status == 200 && merge_patch_changes(class, response))
+        status = api_request(a, "PATCH", CLASSES "/nginx", class, d, &response, reterr);
     if (status == 200 && is_served && !slice_is(json_string_at(response, "spec.controller"), NGINX_CONTROLLER))
         return err_set(reterr, ERR_CONFLICT, "ingress.nginx: the IngressClass nginx belongs to %.*s: delete it",
                        SLICE_ARGS(json_string_at(response, "spec.controller")));

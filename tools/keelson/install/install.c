@@ -447,11 +447,10 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
-    static const char *const stale[] = {"/api/v1/namespaces/kube-public/configmaps/cluster-info",
-                                        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade"};
-    const struct api_deletion evidence = {.exception = "every version describes the former masters"};
-    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stale); i++) {
-        int status = api_delete(a, stale[i], evidence, d, &response, reterr);
+    if (rv == 0) {
+        const struct api_deletion evidence = {.exception = "every version describes the former masters"};
+        const int status = api_delete(a, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade",
+                                      evidence, d, &response, reterr);
         rv = status == 404 ? 0 : api_result(status, reterr);
     }
     if (rv == 0)

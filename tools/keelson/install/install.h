@@ -65,8 +65,9 @@ int install_start_alone(struct cluster *c, struct err *reterr);
 /* Keeps rsctl from loading another cluster's certificates when it only works on local files. */
 void install_clear_rsctl_env(void);
 
-/* Publishes what other hosts need to join, and prints their join commands. */
-int install_finish(struct cluster *c, struct err *reterr);
+/* Publishes what other hosts need to join, and prints their join commands. `is_repair`: after a restore or a
+ * recovery, which only warn if there are none. */
+int install_finish(struct cluster *c, bool is_repair, struct err *reterr);
 
 /* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);

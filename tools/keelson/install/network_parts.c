@@ -36,7 +36,7 @@ static int keep(struct api *a, const struct cluster *c, bool takes_back, struct 
     dns_service_print(c, &text);
     int status = json_parse(d, buf_slice(&text), &service, reterr);
     if (status == 0)
-        status = api_request(a, "POST", SERVICES, service, d, &response, reterr);
+        status = api_create(a, SERVICES, service, d, &response, reterr);
     if (status == 409 && takes_back) {
         json_set(d, json_get(service, "spec"), "selector", json_new_null(d));
         status = api_request(a, "PATCH", SERVICES "/kube-dns", service, d, &response, reterr);

@@ -127,7 +127,7 @@ int node_labels_create_node(struct api *a, const struct cluster *c, const char *
         if (c->taints[0] != '\0')
             json_set(d, json_ensure_object(d, node, "spec"), "taints", taints_of(d, c->taints));
         put_cloud(d, node, c);
-        status = api_request(a, "POST", "/api/v1/nodes", node, d, &response, reterr);
+        status = api_create(a, "/api/v1/nodes", node, d, &response, reterr);
     }
     json_doc_free(d);
     if (status != 409)

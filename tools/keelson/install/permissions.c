@@ -66,6 +66,8 @@ struct json *object_of(struct json_doc *d, const char *yaml)
     ASSERT(parses); /* the text is a constant */
     if (json_get(object, "roleRef") != NULL)
         json_set_str(d, json_get(object, "roleRef"), "apiGroup", "rbac.authorization.k8s.io");
+    for (struct json_iterator i = json_iterate(json_get(object, "subjects")); json_next(&i);)
+        json_set_str(d, i.value, "apiGroup", "rbac.authorization.k8s.io"); /* as stored, so that they compare equal */
     buf_release(&text);
     return object;
 }
@@ -234,18 +236,9 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
     return rv;
 }
 
-/* The requests of api_ensure. */
 static int try_object(struct api *a, const char *collection, const struct json *object, struct err *reterr)
 {
-    char *own = api_object_path(collection, object);
-    char *paths[] = {mem_printf("%s?dryRun=All", collection), mem_printf("%s?dryRun=All", own)};
-    int status = api_send(a, "POST", paths[0], object, reterr);
-    if (status == 409)
-        status = api_send(a, "PATCH", paths[1], object, reterr);
-
-    mem_free(own);
-    mem_free(paths[0]);
-    mem_free(paths[1]);
+    const int status = api_merge(a, collection, "?dryRun=All", object, reterr);
     if (status != 400 && status != 403 && status != 422)
         return 0;
     return err_wrap(reterr, ERR_FORBIDDEN,

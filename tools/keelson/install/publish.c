@@ -66,7 +66,7 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
 {
     struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
-    struct buf ca = {0}, kubeconfig = {0}, text = {0};
+    struct buf ca = {0}, kubeconfig = {0};
     char address[320];
     plan_public_endpoint(c, address, sizeof address);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
@@ -79,15 +79,10 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
     char first[PKI_HASH_TEXT];
     lineage_read(c, first);
     json_set_str(d, json_ensure_object(d, map, "metadata.annotations"), LINEAGE_ANNOTATION, first);
-    json_print(map, &text);
     if (rv == 0)
-        rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
-    if (rv == 0) /* an existing one may have an old CA or address */
-        rv = api_result(api_send(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, reterr),
-                        reterr);
+        rv = api_ensure(a, "/api/v1/namespaces/kube-public/configmaps", map, reterr);
     buf_release(&ca);
     buf_release(&kubeconfig);
-    buf_release(&text);
     json_doc_free(d);
     return rv;
 }
@@ -109,7 +104,7 @@ static int grant(struct api *a, const struct permission *p, bool warns, struct e
     struct json *object, *created = NULL;
     int status = json_parse(d, slice_str(p->object), &object, reterr);
     if (status == 0)
-        status = api_request(a, "POST", p->path, object, d, &created, reterr);
+        status = api_create(a, p->path, object, d, &created, reterr);
 
     if (status == 201 && warns)
         warn_of_grant(created);
@@ -194,7 +189,28 @@ static int publish_all_permissions(struct api *a, const struct cluster *c, struc
     return rv;
 }
 
-int install_finish(struct cluster *c, struct err *reterr)
+/* A webhook whose pods cannot run yet refuses the tokens, but the repaired cluster works without them. */
+static int print_joins(struct api *a, const struct cluster *c, bool is_repair, struct err *reterr)
+{
+    (void)printf("With three masters, the cluster survives the loss of one. To add a master, run this on it within an "
+                 "hour:\n");
+    int rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
+    if (rv == 0) {
+        (void)printf("To add a node, run this on it within a day:\n");
+        rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
+    }
+    if (rv == 0 || rv == ERR_CANCELED || !is_repair)
+        return rv;
+
+    (void)fflush(stdout);
+    (void)fprintf(stderr,
+                  "keelson: warning: the cluster runs, but has refused a token: %s\n"
+                  "Once it accepts one, keelson token --master and keelson token print the commands\n",
+                  reterr->message);
+    return 0;
+}
+
+int install_finish(struct cluster *c, bool is_repair, struct err *reterr)
 {
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
@@ -227,15 +243,8 @@ int install_finish(struct cluster *c, struct err *reterr)
         c->exists = true;
         rv = cluster_save(c, reterr);
     }
-    if (rv == 0) {
-        (void)printf("With three masters, the cluster survives the loss of one. To add a master, run this on it within "
-                     "an hour:\n");
-        rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
-    }
-    if (rv == 0) {
-        (void)printf("To add a node, run this on it within a day:\n");
-        rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
-    }
+    if (rv == 0)
+        rv = print_joins(a, c, is_repair, reterr);
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);
