@@ -60,14 +60,23 @@ static uint64_t capacity_blocks(struct sim_node *n)
     return used_blocks(n) + log_bytes / WAL_BLOCK_BYTES + 2 * SNAPSHOT_JOBS;
 }
 
+/* A leader keeps those for a member that it has sent a snapshot. The scenario abandoned_transfer checks their limit. */
+static uint64_t entries_for_catching_up(const struct driver *d)
+{
+    for (size_t i = 0; i < ARRAY_LEN(d->contacts); i++)
+        if (d->contacts[i].is_catching_up)
+            return d->snapshot.index + 1 - wal_first_index(d->wal);
+    return 0;
+}
+
 /* A witness keeps what others lack, and large or split batches have no such simple limit. */
 static void check_space(const struct lasting *l, struct sim_node *n)
 {
     if (n->options.witness || n->options.batch_bytes != 0 || l->burst_max > 1 || l->value_bytes_max > 0)
         return;
 
-    const uint64_t unapplied = wal_last_index(n->driver->wal) - n->driver->applied;
-    if (used_blocks(n) > l->capacity_blocks[n->index] + ENTRY_BLOCKS * unapplied)
+    const uint64_t needed = wal_last_index(n->driver->wal) - n->driver->applied + entries_for_catching_up(n->driver);
+    if (used_blocks(n) > l->capacity_blocks[n->index] + ENTRY_BLOCKS * needed)
         sim_violation(l->sim, "member %zu has filled its disk of %" PRIu64 " blocks", n->index,
                       l->capacity_blocks[n->index]);
 }
