@@ -624,13 +624,17 @@ static void incoming_drop(struct driver *d)
     in->epoch++;
 }
 
+static void incoming_abandon(struct driver *d)
+{
+    incoming_drop(d);
+    remove_file(d, SNAPFILE_INCOMING); /* the bulk thread does so after its writes, and before the next transfer's */
+}
+
 /* The leader abandons a transfer without notice when its log suffices. */
 static void drop_overtaken(struct driver *d)
 {
-    if (d->incoming.state != INCOMING_STAGING || d->incoming.index > d->applied)
-        return;
-    incoming_drop(d);
-    remove_file(d, SNAPFILE_INCOMING); /* the bulk thread does so after its writes, and before the next transfer's */
+    if (d->incoming.state == INCOMING_STAGING && d->incoming.index <= d->applied)
+        incoming_abandon(d);
 }
 
 static int verify_work(struct disk_job *job);
@@ -665,7 +669,7 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     if (status != 0) { /* a full disk, perhaps: the leader offers it again */
         log_warn(d->env->log, "cannot store an incoming snapshot", "index=%llu why=\"%s\"", (unsigned long long)in->index,
                  why->message);
-        incoming_drop(d);
+        incoming_abandon(d);
         return;
     }
     in->written = end;
@@ -745,7 +749,7 @@ static void verified(struct driver *d)
     struct consensus_update u;
     bool as_offered = info->index == in->index && info->term == in->index_term && info->file_id == in->file_id;
     if (!as_offered || in->index <= d->applied) {
-        incoming_drop(d);
+        incoming_abandon(d);
         return;
     }
     m.install_snapshot.term = in->term;
@@ -755,7 +759,7 @@ static void verified(struct driver *d)
     ack(d, in->from, in->index, in->file_id, in->file_bytes, false);
     (void)consensus_receive(d->consensus, driver_now_ms(d), &m, &u); /* a refusal shows in u.install */
     if (!u.install)
-        incoming_drop(d);
+        incoming_abandon(d);
     driver_carry_out(d, &u);
 }
 
@@ -786,7 +790,7 @@ static void verify_done(struct disk_job *job, int status, const struct err *why)
         driver_settle(d);
     } else if (status != 0) {
         log_warn(d->env->log, "a received snapshot is damaged", "from=%016llx why=\"%s\"", (unsigned long long)in->from, why->message);
-        incoming_drop(d);
+        incoming_abandon(d);
     } else if (in->work_over) {
         verified(d);
     } else {

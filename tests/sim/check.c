@@ -218,6 +218,9 @@ void check_converged(struct sim *s)
             continue;
         if (!n->options.witness && sim_node_hash(n) != hash)
             sim_violation(s, "hashes: member %zu differs at the end", n->index);
+        if (n->driver->incoming.state == INCOMING_IDLE && n->driver->jobs == 0 &&
+            fake_disk_bytes(&n->disk, SNAPFILE_INCOMING) != NULL)
+            sim_violation(s, "space: member %zu keeps the file of an abandoned transfer", n->index);
         for (uint64_t j = wal_first_index(n->driver->wal); j <= wal_last_index(n->driver->wal); j++) {
             uint64_t other = wal_term_of(leader->driver->wal, j);
             if (other != 0 && other != wal_term_of(n->driver->wal, j))

@@ -22,6 +22,7 @@
  * slow_voters          a candidate with a fast disk waits for the votes of members with slow ones
  * slow_transfer        a follower catches up from the log after one slow transfer of a snapshot (slow_transfer.c)
  * abandoned_transfer   the leader does not keep that log for a dead member, or on a disk that fills
+ * transfer_to_full_disk a member removes the part of a snapshot that it cannot store
  * deaf_leader          a leader that receives nothing is replaced as soon as it steps down (deaf.c)
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
  * slow_minority        one slow member of five does not delay the replacement of a leader
@@ -381,6 +382,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"slow_voters", scenario_slow_voters},
         {"slow_transfer", scenario_slow_transfer},
         {"abandoned_transfer", scenario_abandoned_transfer},
+        {"transfer_to_full_disk", scenario_transfer_to_full_disk},
         {"deaf_leader", scenario_deaf_leader},
         {"deaf_candidate", scenario_deaf_candidate},
         {"slow_minority", scenario_slow_minority},

@@ -388,6 +388,7 @@ void scenario_slow_disks(struct sim *s); /* slow_disks.c */
 void scenario_slow_voters(struct sim *s);
 void scenario_slow_transfer(struct sim *s); /* slow_transfer.c */
 void scenario_abandoned_transfer(struct sim *s);
+void scenario_transfer_to_full_disk(struct sim *s);
 void scenario_deaf_leader(struct sim *s); /* deaf.c */
 void scenario_deaf_candidate(struct sim *s);
 void scenario_slow_minority(struct sim *s);

@@ -98,3 +98,23 @@ void scenario_abandoned_transfer(struct sim *s)
     sim_node_revive(t.follower);
     scenario_converge(s, 3ULL * TRANSFER_MS);
 }
+
+static bool has_incoming_file(struct sim_node *n) { return fake_disk_bytes(&n->disk, SNAPFILE_INCOMING) != NULL; }
+
+void scenario_transfer_to_full_disk(struct sim *s)
+{
+    struct transfer t;
+    if (!begin(s, &t))
+        return;
+
+    for (int i = 0; i < 100000 && !has_incoming_file(t.follower); i++)
+        sim_run_until(s, s->now_us + MS / 100);
+    expect(&t, has_incoming_file(t.follower), "the scenario did not come about: no transfer");
+
+    t.follower->disk.is_full = true;
+    write_for(&t, 1000);
+    expect(&t, !has_incoming_file(t.follower), "a part of a snapshot stays on a full disk");
+
+    t.follower->disk.is_full = false;
+    scenario_converge(s, 3ULL * TRANSFER_MS);
+}
