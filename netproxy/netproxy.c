@@ -336,8 +336,7 @@ static int commit_nftables(const struct netproxy *n, struct stack *s, struct err
         backend_begin(s->backend);
         rule_table_each(&s->book, backend_change, s->backend);
     }
-    if (s->family == IP_V4)
-        backend_set_balancer_ips(s->backend, announcer_added(n->announcer));
+    backend_set_balancer_ips(s->backend, announcer_added(n->announcer, s->family));
     return backend_commit(s->backend, reterr);
 }
 
@@ -751,7 +750,7 @@ void netproxy_confirm(struct netproxy *n, bool covers_node)
 static void addresses_listed(void *arg)
 {
     struct netproxy *n = arg;
-    if (!n->by_iptables)
+    if (!n->by_iptables || n->stack_count > 1)
         start_update(n);
 }
 

@@ -24,18 +24,18 @@
 enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
 
 struct held {
-    unsigned left; /* remaining announcements */
-    char device[NEIGHBOR_DEVICE_MAX];
+    unsigned left;                    /* remaining announcements */
+    char device[NEIGHBOR_DEVICE_MAX]; /* empty: the address is the host's own */
 };
 
 struct announcer {
     struct env *env;
     char *node_name;
     struct announcer_link link;
-    struct map services; /* "namespace/name" → its address, a char * */
-    struct map wanted;   /* address → number of Services with it; two can overlap in a handover */
-    struct map held;     /* address → struct held *: those on the host */
-    struct map added;    /* the set of announcer_added */
+    struct map services;           /* "namespace/name" → its address, a char * */
+    struct map wanted;             /* address → number of Services with it; two can overlap in a handover */
+    struct map held;               /* address → struct held *: those on the host */
+    struct map added[IP_FAMILIES]; /* the sets of announcer_added */
     bool lists_again;
     enum announcer_state state;
     struct proc_run command;
@@ -128,12 +128,25 @@ static void announce_next(struct timer *t)
         loop_timer_start(&a->env->loop, &a->announce_next, ANNOUNCE_MS);
 }
 
+static struct map *added_of(struct announcer *a, struct slice address)
+{
+    return &a->added[model_ipv4(address) ? IP_V4 : IP_V6];
+}
+
+static bool has_added(const struct announcer *a) { return a->added[IP_V4].size + a->added[IP_V6].size > 0; }
+
+static void release_added(struct announcer *a)
+{
+    map_release(&a->added[IP_V4]);
+    map_release(&a->added[IP_V6]);
+}
+
 /* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…" or "2: eth0    inet6 fd00::9/128 metric 7777 …". */
 static void read_list(struct announcer *a, struct slice text)
 {
-    const bool had_added = a->added.size > 0;
+    const bool had_added = has_added(a);
     struct map others = {0};
-    map_release(&a->added);
+    release_added(a);
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), word = {NULL, 0};
         (void)slice_cut(&line, ' '); /* the index */
@@ -147,14 +160,14 @@ static void read_list(struct announcer *a, struct slice text)
             is_address(address) && line.size > 0 && memmem(line.data, line.size, mark.data, mark.size) != NULL;
         if (is_ours && map_get(&a->held, address) == NULL)
             hold(a, address, device, 0);
-        (void)map_put(is_ours && model_ipv4(address) ? &a->added : &others, address, a);
+        (void)map_put(is_ours ? added_of(a, address) : &others, address, a);
     }
 
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&others, &at)) != NULL;)
-        (void)map_remove(&a->added, map_key(e));
+        (void)map_remove(added_of(a, map_key(e)), map_key(e));
     map_release(&others);
-    if ((had_added || a->added.size > 0) && !a->close.begun)
+    if ((had_added || has_added(a)) && !a->close.begun)
         a->link.listed(a->link.arg);
 }
 
@@ -177,7 +190,7 @@ static void end(struct deferred *d)
     release_values(&a->services);
     release_values(&a->held);
     map_release(&a->wanted);
-    map_release(&a->added);
+    release_added(a);
     mem_free(a->node_name);
     closing_free(a->close, a);
 }
@@ -255,11 +268,25 @@ static bool find_missing(const struct map *from, const struct map *in, struct sl
     return false;
 }
 
+/* A device has an IPv6 address only once, so our commands would take over the host's own, and later delete it. */
+static void follow_own_addresses(struct announcer *a)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&a->wanted, &at)) != NULL;)
+        if (!model_ipv4(map_key(e)) && map_get(&a->held, map_key(e)) == NULL && a->link.has(e->key))
+            hold(a, map_key(e), SLICE(""), 0);
+
+    for (size_t at = 0; (e = map_next(&a->held, &at)) != NULL;)
+        if (((const struct held *)e->value)->device[0] == '\0' && map_get(&a->wanted, map_key(e)) == NULL)
+            mem_free(map_remove(&a->held, map_key(e)));
+}
+
 static void next(struct announcer *a)
 {
     struct slice address;
     if (a->state != ANNOUNCER_IDLE)
         return;
+    follow_own_addresses(a);
     a->adds = find_missing(&a->wanted, &a->held, &address);
     if (!a->adds && !find_missing(&a->held, &a->wanted, &address)) {
         if (a->lists_again)
@@ -324,7 +351,7 @@ struct announcer *announcer_new(struct env *env, const char *node_name, struct a
 }
 
 size_t announcer_held(const struct announcer *a) { return a->held.size; }
-const struct map *announcer_added(const struct announcer *a) { return &a->added; }
+const struct map *announcer_added(const struct announcer *a, enum ip_family family) { return &a->added[family]; }
 
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg)
 {

@@ -8,6 +8,7 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/encoding/json.h"
+#include "common/ip.h"
 #include "common/map.h"
 #include "common/uv/uv_neighbor.h"
 
@@ -33,9 +34,8 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
 void announcer_sync(struct announcer *a);
 /* Call it when the host's links or addresses have changed. True: another program had removed an address. */
 bool announcer_repair(struct announcer *a);
-/* The keys are the IPv4 addresses that the host has only from netproxy. IPv6 is left out, because our command also
- * marks such an address if it was the host's own. */
-const struct map *announcer_added(const struct announcer *a);
+/* The keys are the addresses that the host has only from netproxy. */
+const struct map *announcer_added(const struct announcer *a, enum ip_family family);
 size_t announcer_held(const struct announcer *a);
 /* The addresses stay on the host. */
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg);

@@ -62,6 +62,19 @@ kubectl label node "$holder" node.kubernetes.io/exclude-from-external-load-balan
 until_output 10 "the neighbors learn the new holder unasked" "lladdr $(on "$next" ip -j link show eth0 | jq -r '.[0].address')" ip neigh show "$six:1:0"
 until_output 10 "it responds again" "keelson demo" curl -gsf -m 1 "http://[$six:1:0]/"
 
+step "a server of the host responds only on the host's own address"
+nsenter --net="/run/netns/$name-$next" python3 -m http.server --bind :: --directory /var/empty 8022 >/dev/null 2>&1 &
+helpers+=("$!")
+reaches() { curl -gs -m 2 -o /dev/null "http://[$1]:8022"; }
+is_rejected() {
+    reaches "$1"
+    [ $? = 7 ]
+}
+until_true 10 "the node's address" reaches "$six:$next"
+until_true 10 "another port of the pool's address is rejected" is_rejected "$six:1:0"
+until_output 10 "the Service still responds" "keelson demo" curl -gsf -m 1 "http://[$six:1:0]/"
+kill "${helpers[-1]}"
+
 step "leaving removes addresses, devices and rules"
 for i in 3 2 1; do
     out=$(host "$i" down --break-quorum 2>&1) || fail "down: $out"

@@ -55,6 +55,8 @@ static int announce(const char *address, struct err *reterr)
     return 0;
 }
 
+static bool has(const char *address) { return strcmp(address, "fd00::11") == 0; }
+
 static void listed(UNUSED void *arg) {}
 
 static void stop(struct timer *t) { uv_env_stop(container_of(t, struct fixture, limit)->uv); }
@@ -77,7 +79,7 @@ static int setup(void **state)
     buf_append(&told, "", 0);
     deferred_init(&f->answer, answer);
     timer_init(&f->limit, stop);
-    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device, NULL, listed, NULL});
+    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device, has, listed, NULL});
     *state = f;
     return 0;
 }
@@ -155,8 +157,8 @@ static void the_machine_follows(void **state)
     announcer_sync(f->announcer);
     run_ms(f, 50);
     assert_string_equal(f->log.data, "list, replace, 10.9.0.3/32, del, 10.9.0.2/32, list, ");
-    assert_int_equal(announcer_added(f->announcer)->size, 1); /* the host has 10.9.0.3 itself */
-    assert_non_null(map_get(announcer_added(f->announcer), SLICE("10.9.0.1")));
+    assert_int_equal(announcer_added(f->announcer, IP_V4)->size, 1); /* the host has 10.9.0.3 itself */
+    assert_non_null(map_get(announcer_added(f->announcer, IP_V4), SLICE("10.9.0.1")));
     f->changed = NULL;
     assert_string_equal(told.data, "10.9.0.3 ");
     assert_int_equal(announcer_held(f->announcer), 3);
@@ -176,6 +178,26 @@ static void the_machine_follows(void **state)
     announcer_sync(f->announcer);
     run_ms(f, 50);
     assert_int_equal(announcer_held(f->announcer), 0);
+}
+
+static void an_ipv6_address_of_the_host_is_left_alone(void **state)
+{
+    struct fixture *f = *state;
+    f->changed = "2: eth0    inet6 fd00::11/64 scope global\n2: eth0    inet6 fd00::9/128 metric 7777 scope global\n";
+    put(f, "ns/own", "fd00::11");
+    put(f, "ns/pool", "fd00::9");
+    announcer_sync(f->announcer);
+    run_ms(f, 50);
+    assert_string_equal(f->log.data, "list, replace, fd00::9/128, list, ");
+    assert_int_equal(announcer_added(f->announcer, IP_V6)->size, 1);
+    assert_non_null(map_get(announcer_added(f->announcer, IP_V6), SLICE("fd00::9")));
+
+    buf_reset(&f->log);
+    put(f, "ns/own", NULL);
+    announcer_sync(f->announcer);
+    run_ms(f, 50);
+    assert_string_equal(f->log.data, "");
+    assert_int_equal(announcer_held(f->announcer), 1);
 }
 
 static void a_failed_command_is_tried_again(void **state)
@@ -222,6 +244,7 @@ int main(void)
         cmocka_unit_test(who_answers),
         cmocka_unit_test(a_frame),
         cmocka_unit_test_setup_teardown(the_machine_follows, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_ipv6_address_of_the_host_is_left_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(a_failed_command_is_tried_again, setup, teardown),
         cmocka_unit_test_setup_teardown(neighbours_are_told_more_than_once, setup, teardown),
     };
