@@ -60,6 +60,7 @@ echo 'manifests: {prune: true, confirmData: false}' >"$work/config" # as in an u
 succeeds 1 init --host h1 --config "$work/config"
 use 1
 until_true 30 "the namespaces" active_are 10
+expect "doctor" "note: manifests.prune can delete .* without a confirmation" "$(host 1 doctor 2>&1)"
 
 step "a refused Secret's value is not reported"
 secret number 'stringData: {pin: 73914628}'

@@ -278,4 +278,8 @@ void doctor_release(struct doctor *d)
             note_lenient(d);
     }
     buf_release(&metrics);
+
+    if (d->c->prune_manifests && !d->c->confirm_pruned_data)
+        doctor_note("apply manifests.confirmData: true, as new clusters have",
+                    "manifests.prune can delete Namespaces and claims without a confirmation");
 }
