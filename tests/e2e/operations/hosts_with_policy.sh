@@ -5,11 +5,9 @@ hosts=2
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
 
-echo 'ingress: {nginx: true}' >"$work/config.yaml"
-succeeds 1 init --host h1 --config "$work/config.yaml"
-take_lines "$out"
-use 1
-kubectl create -f - >/dev/null <<END || fail "the policy"
+# Prints a policy that refuses all writes of these resources, except those of ConfigMaps in kube-system.
+policy() { # resources
+    cat <<END
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata: {name: frozen}
@@ -18,17 +16,21 @@ spec:
   - expression: request.resource.resource == 'configmaps' && request.namespace == 'kube-system'
     message: nothing new
   matchConstraints:
-    resourceRules:
-    - apiGroups: ["*"]
-      apiVersions: ["*"]
-      operations: [CREATE, UPDATE]
-      resources: [roles, rolebindings, clusterroles, clusterrolebindings, services, configmaps, ingressclasses]
+    resourceRules: [{apiGroups: ["*"], apiVersions: ["*"], operations: [CREATE, UPDATE], resources: [$1]}]
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: frozen}
 spec: {policyName: frozen, validationActions: [Deny]}
 END
+}
+
+echo 'ingress: {nginx: true}' >"$work/config.yaml"
+succeeds 1 init --host h1 --config "$work/config.yaml"
+take_lines "$out"
+use 1
+policy 'roles, rolebindings, clusterroles, clusterrolebindings, services, configmaps, ingressclasses' |
+    kubectl apply -f - >/dev/null || fail "the policy"
 until_output 30 "the policy applies" "nothing new" kubectl create rolebinding b --role r --user u --dry-run=server
 succeeds 1 snapshot save "$work/saved"
 cp "$work/1/backup.key" "$work/key" || fail "copy the key"
@@ -51,3 +53,16 @@ new_lines 1
 succeeds 2 "${master[@]}" --host h2
 expect "the binding" '^system:bootstrappers:keelson:nodes$' \
     "$(kubectl get rolebinding -n kube-public keelson:network -o 'jsonpath={.subjects[*].name}')"
+
+step "a restore at another address names the way out of a policy for Endpoints"
+policy endpoints | kubectl apply -f - >/dev/null || fail "the policy for Endpoints"
+succeeds 1 snapshot save "$work/later"
+succeeds 2 down --break-quorum
+succeeds 1 down --break-quorum
+restore=(snapshot restore "$work/later" --key "$work/key" --host h2)
+is_refused "exempt the group system:masters from it with kubectl --kubeconfig $work/2/admin.kubeconfig" 2 "${restore[@]}"
+expect "the log" "cannot write .* endpoints.*Policy 'frozen'" "$(host 2 logs apiserver 2>&1)"
+use 2
+kubectl patch validatingadmissionpolicy frozen --type merge >/dev/null -p '{"spec": {"matchConditions": [
+    {"name": "others", "expression": "!(\"system:masters\" in request.userInfo.groups)"}]}}' || fail "the exemption"
+succeeds 2 "${restore[@]}"

@@ -358,10 +358,12 @@ int api_create(struct api *a, const char *collection, const struct json *object,
                struct err *why)
 {
     char *own = api_object_path(collection, object);
-    const bool exists = api_text(a, own, NULL, &(struct err){0}) == 200; /* the write reports an error */
+    const int status = api_text(a, own, NULL, why);
     mem_free(own);
     *ret = NULL;
-    return exists ? 409 : api_request(a, "POST", collection, object, d, ret, why);
+    if (status < 0 || status == 200)
+        return status == 200 ? 409 : status;
+    return api_request(a, "POST", collection, object, d, ret, why); /* also for a caller that may not read it */
 }
 
 int api_make(struct api *a, const char *path, const char *body, struct err *why)

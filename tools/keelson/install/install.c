@@ -417,7 +417,11 @@ static size_t master_count(const struct json *endpoints)
     return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
 }
 
-static bool names_one_master(const struct json *endpoints) { return master_count(endpoints) == 1; }
+static bool names_only(const struct json *endpoints, const char *address)
+{
+    const struct json *addresses = json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses");
+    return json_size(addresses) == 1 && slice_is(json_string_at(json_element(addresses, 0), "ip"), address);
+}
 
 static bool names_any_master(const struct json *endpoints) { return master_count(endpoints) > 0; }
 
@@ -432,13 +436,15 @@ static int await_only_master(struct api *a, const struct cluster *c, struct json
 {
     struct json *endpoints;
     for (const uint64_t end_ms = monotonic_ms() + MASTERS_MS; monotonic_ms() < end_ms; sleep_ms(LOOK_MS)) {
-        const int rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &endpoints, reterr);
-        const struct json *addresses =
-            rv == 0 ? json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses") : NULL;
-        if (rv != 0 || slice_is(json_string_at(json_element(addresses, 0), "ip"), c->members[0].address))
+        const int rv = api_await(a, MASTERS_PATH, NULL, MASTERS_MS, d, &endpoints, reterr);
+        if (rv != 0 || names_only(endpoints, c->members[0].address))
             return rv;
     }
-    return err_set(reterr, ERR_TIMEOUT, "the endpoints of the Service kubernetes still name another master");
+    return err_set(reterr, ERR_TIMEOUT,
+                   "the endpoints of the Service kubernetes still name another master. If keelson logs apiserver shows "
+                   "that a policy or webhook refuses them, exempt the group system:masters from it with kubectl "
+                   "--kubeconfig %s/admin.kubeconfig, and run the command again",
+                   c->directory);
 }
 
 static int forget_masters(const struct cluster *c, struct err *reterr)

@@ -199,7 +199,7 @@ static int print_joins(struct api *a, const struct cluster *c, bool is_repair, s
         (void)printf("To add a node, run this on it within a day:\n");
         rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
     }
-    if (rv == 0 || rv == ERR_CANCELED || !is_repair)
+    if (rv != ERR_UNAVAILABLE || !is_repair) /* the code of a refusal */
         return rv;
 
     (void)fflush(stdout);
