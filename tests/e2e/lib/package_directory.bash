@@ -1,6 +1,6 @@
 # Part of package.sh: under systemd, a host with its data directory elsewhere comes back after a power cut, and `keelson config apply`
 # restarts units. It needs a booted host without a cluster.
-directory_elsewhere() { # yes: with cgroup v2 alone
+directory_elsewhere() {
     local out
     step "$suite: a data directory elsewhere"
     on rm -rf /var/lib/keelson # the backups of earlier steps
@@ -11,7 +11,7 @@ directory_elsewhere() { # yes: with cgroup v2 alone
     elsewhere() { KUBECONFIG=$work/elsewhere.kubeconfig nsenter -t "$first" --net "$kubectl_program" "$@"; }
     elsewhere create secret generic kept --from-literal=a=b >/dev/null || fail "a Secret"
     cut_power
-    boot_systemd "$1"
+    boot_systemd "$v2"
     until_true 60 "the cluster is back by itself" elsewhere get secret kept
     until_output 60 "keelson status finds it" "nodeagent +running" on keelson status
     expect "rsctl finds it" "k8s:enc:aesgcm" "$(on rsctl get /registry/secrets/default/kept -w json | jq -r '.kvs[0].value' | base64 -d | tr -d '\0')"

@@ -46,12 +46,10 @@ for suite in "$@"; do
     step "$suite: with systemd"
     install_with "$root" systemd systemd-sysv haproxy
     chroot "$root" systemctl -q disable haproxy
-    pure=$([ "$v2" = yes ] || [ "$suite" != bookworm ] && echo yes) # newer ones know cgroup v2 alone
-    boot_systemd "$pure"
+    boot_systemd "$v2"
     out=$(on sh -c 'systemd-analyze verify --man=no /usr/lib/systemd/system/keelson-*.service' 2>&1) || fail "systemd-analyze verify: $out"
     refuse "systemd-analyze verify" keelson "$out"
-    pods=$([ "$pure" != yes ] || [ "$v2" = yes ] && echo yes) # this machine may keep the controllers of v2 to itself
-    cluster "$pods"
+    cluster yes
     kubectl create configmap kept >/dev/null || fail "a configmap"
     refuse "status" "DIED|stopped" "$(on keelson status)"
     for process in raftstore apiserver controllers scheduler balance keeper nodeagent netproxy; do
@@ -62,7 +60,7 @@ for suite in "$@"; do
     step "$suite: who is stopped stays so, who is killed does not"
     on keelson stop node >/dev/null || fail "stop"
     expect "status" "nodeagent +stopped" "$(on keelson status)"
-    [ "$pods" != yes ] || [ -n "$(on pgrep -x demo)" ] || fail "the pod has ended with the agent"
+    [ -n "$(on pgrep -x demo)" ] || fail "the pod has ended with the agent"
     on keelson start node >/dev/null || fail "start"
     on systemctl kill --signal=KILL keelson-raftstore
     until_true 30 "the store is back" kubectl get configmap kept
@@ -90,14 +88,14 @@ for suite in "$@"; do
 
     step "$suite: after a power cut"
     cut_power
-    boot_systemd "$pure"
+    boot_systemd "$v2"
     until_true 60 "the cluster is back by itself" kubectl get configmap kept
     until_true 60 "the node is Ready" is_ready
-    [ "$pods" != yes ] || until_true 60 "the container has a process" on pgrep -x demo # the status may be old
-    [ "$pods" != yes ] || until_true 60 "the pod runs again" running app=web 1
+    until_true 60 "the container has a process" on pgrep -x demo # the status may be old
+    until_true 60 "the pod runs again" running app=web 1
     out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
     [ -z "$(on systemctl list-units --no-legend 'keelson-*')" ] || fail "units are left: $(on systemctl list-units 'keelson-*')"
     upgrade_and_roll_back "$package"
-    directory_elsewhere "$pure"
+    directory_elsewhere
     off
 done
