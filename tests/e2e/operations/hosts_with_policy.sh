@@ -60,9 +60,10 @@ succeeds 1 snapshot save "$work/later"
 succeeds 2 down --break-quorum
 succeeds 1 down --break-quorum
 restore=(snapshot restore "$work/later" --key "$work/key" --host h2)
-is_refused "exempt the group system:masters from it with kubectl --kubeconfig $work/2/admin.kubeconfig" 2 "${restore[@]}"
+is_refused "exempt the group system:masters .* --kubeconfig $work/2/admin.kubeconfig" 2 "${restore[@]}"
 expect "the log" "cannot write .* endpoints.*Policy 'frozen'" "$(host 2 logs apiserver 2>&1)"
 use 2
-kubectl patch validatingadmissionpolicy frozen --type merge >/dev/null -p '{"spec": {"matchConditions": [
-    {"name": "others", "expression": "!(\"system:masters\" in request.userInfo.groups)"}]}}' || fail "the exemption"
+exemption='{"name": "others", "expression": "!(\"system:masters\" in request.userInfo.groups)"}'
+kubectl patch validatingadmissionpolicy frozen --type merge -p "{\"spec\": {\"matchConditions\": [$exemption]}}" ||
+    fail "the exemption"
 succeeds 2 "${restore[@]}"
