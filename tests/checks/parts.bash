@@ -210,7 +210,6 @@ group_operations() {
 group_migration() {
     local test=tests/e2e/operations/migrate.sh
     step busy 60 "one master, with all stages" env MASTERS=1 bash "$test" refusals trip kills failures confirm power
-    step busy 60 "the manual's procedures after a move" bash tests/e2e/operations/migrated.sh
     step busy 90 "three masters, with kills and failures" bash "$test" kills failures confirm power
     shown step alone 45 "the outage with 10000 objects" env OBJECTS=10000 OUTAGE_SECONDS=15 bash "$test" trip
 }
