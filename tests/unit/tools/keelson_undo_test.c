@@ -361,15 +361,17 @@ static void what_an_operator_made_returns_but_not_what_controllers_make(void **s
                          "+ dbs.example.com/db -n n\nleft to the controllers: pods p\n");
 }
 
-static void an_orphaned_mirror_is_left_to_its_controller(UNUSED void **state)
+static void an_orphaned_slice_is_left_to_its_controller(UNUSED void **state)
 {
 #define MANAGED_BY(name) "{'metadata':{'labels':{'endpointslice.kubernetes.io/managed-by':'" name "'}}}"
     happens("ann", "deleted", "endpointslices.discovery.k8s.io/n/own", MANAGED_BY("ann"), NULL);
     happens("ann", "deleted", "endpointslices.discovery.k8s.io/n/mirror",
             MANAGED_BY("endpointslicemirroring-controller.k8s.io"), NULL);
+    happens("ann", "deleted", "endpointslices.discovery.k8s.io/n/web", MANAGED_BY("endpointslice-controller.k8s.io"),
+            NULL);
     choose_user("ann");
     assert_plan(NOON_MS, "+ endpointslices.discovery.k8s.io/own -n n\n"
-                         "left to the controllers: endpointslices.discovery.k8s.io mirror\n");
+                         "left to the controllers: endpointslices.discovery.k8s.io mirror web\n");
 }
 
 static void a_finished_job_does_not_run_again(void **state)
@@ -1423,7 +1425,7 @@ int main(void)
         CASE(only_a_pod_that_no_controller_replaces_is_stale),
         CASE(the_fields_of_a_guard_a_volume_or_a_scale_down_count_as_one),
         CASE(what_an_operator_made_returns_but_not_what_controllers_make),
-        CASE(an_orphaned_mirror_is_left_to_its_controller),
+        CASE(an_orphaned_slice_is_left_to_its_controller),
         CASE(a_finished_job_does_not_run_again),
         CASE(a_volume_returns_while_its_data_is_kept),
         CASE(expired_data_is_named),

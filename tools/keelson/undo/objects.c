@@ -45,10 +45,10 @@ static bool follows_selector(const struct json *endpoints)
 }
 
 /* Its controller replaces it, even if it has lost its owner. */
-static bool mirrors_endpoints(const struct json *slice)
+static bool is_managed_slice(const struct json *slice)
 {
-    return slice_is(json_string(json_get(json_at(slice, "metadata.labels"), "endpointslice.kubernetes.io/managed-by")),
-                    "endpointslicemirroring-controller.k8s.io");
+    return list_has("endpointslice-controller.k8s.io endpointslicemirroring-controller.k8s.io",
+                    json_string(json_get(json_at(slice, "metadata.labels"), "endpointslice.kubernetes.io/managed-by")));
 }
 
 static bool has_a_controller(const struct json *pod) { return controller_of(pod) != NULL; }
@@ -69,7 +69,7 @@ static const struct role_row {
     {CLAIMS, ROLE_REBUILT, "Pod", is_ephemeral},
     {"resourceclaims.resource.k8s.io", ROLE_REBUILT, "Pod", NULL},
     {"endpointslices.discovery.k8s.io", ROLE_REBUILT, "Service Endpoints", NULL},
-    {"endpointslices.discovery.k8s.io", ROLE_REBUILT, NULL, mirrors_endpoints},
+    {"endpointslices.discovery.k8s.io", ROLE_REBUILT, NULL, is_managed_slice},
     {"endpoints", ROLE_REBUILT, NULL, follows_selector},
     {"configmaps", ROLE_REBUILT, NULL, is_generated},
     {"serviceaccounts", ROLE_REBUILT, NULL, is_plain_default},
