@@ -104,7 +104,7 @@ add_programs() {
     add_simulation "a final phase behind a lagging watch" cluster-sim --seeds 31000102 --steps=0-5,8-11,28-30 --reduce 0
     add_simulation "outages beside a hung disk" cluster-sim --outages --seeds 2 --reduce 0
     add_simulation "outages of the virtual address" cluster-sim --outages --seeds 5,7 --reduce 0
-    add_simulation "14 seeds of an undo" cluster-sim --undo --seeds 1-12,360,4495 --reduce 0
+    add_simulation "15 seeds of an undo" cluster-sim --undo --seeds 1-12,360,631,4495 --reduce 0
     add_simulation "a whole cluster twice with one trace" cluster-sim --seeds 3 --twice --reduce 0
     add_simulation "every state within two deviations" explore 2
     add_program "sim: seeds of old bugs" "sim: seeds of old bugs" sim tests/sim/old_seeds "$build/sim"

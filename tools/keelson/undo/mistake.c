@@ -4,6 +4,8 @@
 
 #include <inttypes.h>
 
+#define CLOCKS_DIFFER_MS 2000 /* between masters, and a creation's time has only whole seconds */
+
 /* The end of a deletion that a user has asked for is a part of that request. */
 static bool ends_a_request(const struct undo_object *o, const struct undo_change *c)
 {
@@ -168,9 +170,21 @@ static int64_t cause_by_scale_down(const struct undo_graph *g, const struct undo
     return cause;
 }
 
+/* A controller whose watch lags can still create a revision for an owner that is gone. */
+static bool is_late_revision(const struct undo_graph *g, const struct undo_change *deletion)
+{
+    if (deletion->role != ROLE_REVISION)
+        return false;
+
+    const struct slice uid = json_string_at(controller_of(deletion->previous), "uid");
+    const struct undo_change *loss = undo_loss(undo_graph_with_uid(g, uid));
+    return loss != NULL && slice_equal(object_uid(loss->previous), uid) &&
+           !object_is_older_than(deletion->previous, loss->time_ms + CLOCKS_DIFFER_MS);
+}
+
 static int64_t cause_of(const struct undo_graph *g, const struct undo_object *o, const struct undo_change *c)
 {
-    int64_t cause = cause_by_owners(g, c->previous);
+    int64_t cause = c == o->changes && is_late_revision(g, c) ? 0 : cause_by_owners(g, c->previous);
     cause = earlier(cause, cause_by_name(undo_graph_namespace(g, o), c->revision));
     cause = earlier(cause, cause_by_name(undo_graph_crd(g, o), c->revision));
 
