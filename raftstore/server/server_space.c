@@ -106,12 +106,13 @@ static int room(struct server *s, struct err *reterr)
 {
     uint64_t bytes = mvcc_bytes(server_store(s));
     size_t silent, voters, low = reports_low(s, &silent, &voters);
-    /* Deleted keys free their place in the snapshot on the disk, and in the next one. */
-    const bool deletions_suffice = s->space.free_bytes + 2 * bytes > bytes_needed(s);
-    if (s->space.low)
+    if (s->space.low) {
+        /* Deleted keys free their place in the snapshot on the disk, and in the next one. */
+        const bool deletions_suffice = s->space.free_bytes + 2 * bytes > bytes_needed(s);
         return store_err(reterr, STORE_NO_SPACE, "the leader's disk has %llu bytes free, but a snapshot and the floor of %llu need %llu: free disk space%s", (unsigned long long)s->space.free_bytes,
                          (unsigned long long)s->options.space_floor_bytes, (unsigned long long)bytes_needed(s),
                          deletions_suffice ? ", or delete keys and compact" : "");
+    }
     if (low > 0 && voters - low - silent < voters / 2 + 1)
         return store_err(reterr, STORE_NO_SPACE, "the disks of %zu of %zu members are below their free space floor, and %zu members do not respond", low,
                          voters, silent);
