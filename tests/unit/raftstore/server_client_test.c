@@ -814,8 +814,14 @@ static void a_lagging_member_knows_a_new_lease(void **state)
     close_client(k, reader);
 }
 
+static unsigned space_polls;
+
+/* All members poll at the same rate. */
+static bool is_space_polled(void *arg UNUSED) { return space_polls >= 2 * NODES; }
+
 static int fake_space(void *impl, struct disk_space *ret, struct err *reterr UNUSED)
 {
+    space_polls++;
     *ret = *(struct disk_space *)impl;
     return 0;
 }
@@ -883,6 +889,12 @@ static void disk_floor(void **state)
         assert_true(grant.status == ERR_NO_SPACE && compact.status == 0);
     }
     assert_false(is_told_to_delete(k, clients[0], &write));
+    const struct kv_op upkeep = {.kind = KV_OP_PUT, .put = {.key = SLICE("b"), .value = SLICE("data")}};
+    assert_int_equal(status_for(k, clients[0], &upkeep, STORE_FOR_UPKEEP), 0);
+    space.free_bytes = server_space_floor(space.total_bytes) * 9 / 8; /* only the snapshot of that key lacks space */
+    space_polls = 0;
+    wait_for(k, is_space_polled, NULL);
+    assert_true(is_told_to_delete(k, clients[0], &write));
     space.free_bytes = 10ull << 30;
     wait_for(k, has_space, &k->nodes[0]);
     space.free_bytes = 0;
