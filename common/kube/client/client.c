@@ -50,7 +50,7 @@ struct kube_client {
     struct kube_informer_counts informers;
     struct metrics *metrics; /* may be NULL */
     char heartbeat_phase[8];
-    bool multiplexes;
+    bool multiplexes, is_cut_off;
     struct list requests;
     struct call_queue queue;
     struct deferred closed_turn;
@@ -113,6 +113,10 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
 struct env *kube_client_env(struct kube_client *c) { return c->env; }
 
 struct kube_informer_counts *kube_client_informers(struct kube_client *c) { return &c->informers; }
+
+void kube_client_set_cut_off(struct kube_client *c, bool is_cut_off) { c->is_cut_off = is_cut_off; }
+
+bool kube_client_is_cut_off(const struct kube_client *c) { return c->is_cut_off; }
 
 void kube_client_measure(struct kube_client *c, struct metrics *m) { c->metrics = m; }
 

@@ -34,6 +34,9 @@ struct kube_informer_counts {
     size_t all, failing;
 };
 struct kube_informer_counts *kube_client_informers(struct kube_client *c);
+/* Whether the API server on this process's host has lost the store (own_server.h). The elector then yields. */
+void kube_client_set_cut_off(struct kube_client *c, bool is_cut_off);
+bool kube_client_is_cut_off(const struct kube_client *c);
 
 enum kube_patch { KUBE_PATCH_MERGE, KUBE_PATCH_STRATEGIC, KUBE_PATCH_JSON, KUBE_PATCH_APPLY };
 

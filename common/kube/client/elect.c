@@ -38,7 +38,9 @@
  * While writes are slow, the holder multiplies lease_ms and renew_ms by the same factor. The Lease's duration tells the
  * other candidates. The holder alone may be slow, as behind a lossy link. So a standby whose own writes are quick then starts
  * roll calls, which compare their speeds. If the successor is slow too, a holder's work is the cause, and another change
- * would only add to it. */
+ * would only add to it.
+ *
+ * A candidate whose host is cut off from the store (own_server.h) releases the Lease, and takes it only as a last resort. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -46,6 +48,7 @@ struct elector {
     char *path, *cached_path, *collection, *identity;
     bool leads, stands_by, busy;
     bool hurries;         /* the Lease has changed during the call in flight, so the next look follows at once */
+    bool is_last_resort;  /* its host has been cut off since before it acquired the Lease */
     bool is_named;        /* the record names us as the standby */
     uint64_t roll_call_ms, roll_call_end_ms; /* the holder must renew between them; an end of 0: no roll call is open */
     uint64_t next_roll_call_ms; /* the standby starts none before */
@@ -153,6 +156,7 @@ static void lead(struct elector *e)
         set_standing_by(e, false); /* its caches have nothing to catch up with */
     mem_free(e->since);
     e->since = mem_slice_dup(since);
+    e->is_last_resort = kube_client_is_cut_off(e->client);
     kube_client_lead(e->client, e->options.namespace, e->options.name, e->identity, since);
     set_leading(e, true);
     set_standing_by(e, false);
@@ -407,7 +411,9 @@ static uint64_t expires_in(const struct elector *e, const struct json *lease, bo
 {
     const uint64_t now = clock_monotonic_ms(&e->env->clock);
     uint64_t end = e->observed_ms + (json_string_at(lease, "spec.holderIdentity").size > 0 ? e->seen_lease_ms + 1 : 0);
-    if (defers) {
+    if (kube_client_is_cut_off(e->client)) {
+        end += e->options.lease_ms;
+    } else if (defers) {
         end += HEAD_START_MS;
     } else if (e->stands_by && has_fenced_holder(lease)) {
         end = MIN(end, e->observed_ms + e->seen_lease_ms * e->options.renew_ms / e->options.lease_ms);
@@ -532,16 +538,17 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
     if (is_candidate && !is_vacant)
         set_standing_by(e, e->is_named);
     const bool defers = is_candidate && !is_vacant && !e->is_named;
-    if (ours && defers) { /* we have restarted or lost our caches, and the standby has not */
+    const bool yields = !e->leads && kube_client_is_cut_off(e->client), may_stand_by = is_candidate && !yields;
+    if (ours && (defers || yields)) { /* we have restarted or lost our caches, and the standby has not */
         release(e);
         return;
     }
     const uint64_t left = ours ? 0 : expires_in(e, lease, defers);
-    if (left > 0 && is_candidate && is_vacant && (e->stands_by || may_become_standby(e))) {
+    if (left > 0 && may_stand_by && is_vacant && (e->stands_by || may_become_standby(e))) {
         write_standby(e, lease, true);
         return;
     }
-    if (left > 0 && is_candidate && is_roll_call_due(e)) {
+    if (left > 0 && may_stand_by && is_roll_call_due(e)) {
         if (adaptive_timeout_factor(&e->writes) == 1)
             write_standby(e, lease, false);
         else /* it would lengthen the Lease too, and could lose its place in a roll call */
@@ -631,6 +638,13 @@ static void look(struct timer *t)
         log_warn(e->env->log, "giving up the Lease: most watches keep failing", "lease=%s/%s", e->options.namespace, e->options.name);
         set_leading(e, false);
         again(e, (e->sent_factor + 1) * e->options.lease_ms); /* it expires, and a standby has time to take it */
+        return;
+    }
+    e->is_last_resort &= kube_client_is_cut_off(e->client);
+    if (e->leads && kube_client_is_cut_off(e->client) && !e->is_last_resort) {
+        log_warn(e->env->log, "giving up the Lease: this host's API server has lost the store", "lease=%s/%s", e->options.namespace, e->options.name);
+        set_leading(e, false);
+        release(e);
         return;
     }
     if (renew(e))

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/process/health.h"
+#include "common/kube/client/own_server.h"
 #include "common/kube/client/process.h"
 #include "common/kube/flags/kube_flags.h"
 #include "common/mem.h"
@@ -18,6 +19,8 @@ struct running {
     const struct kube_process_spec *spec;
     void *component;
     struct kube_process process;
+    const char *own_apiserver;
+    struct own_server *own_server; /* NULL without that flag */
     struct health *health;
     unsigned health_count; /* with those that are closing */
     bool at_spare_port;
@@ -58,11 +61,21 @@ static void write_metrics(void *arg, struct buf *out)
 
 static void all_closed(void *arg) { uv_env_stop(((struct running *)arg)->process.uv); }
 
+static void close_client(void *arg)
+{
+    struct running *r = arg;
+    kube_client_close(r->process.client, all_closed, r);
+}
+
 static void health_closed(void *arg)
 {
     struct running *r = arg;
-    if (--r->health_count == 0)
-        kube_client_close(r->process.client, all_closed, r);
+    if (--r->health_count > 0)
+        return;
+    if (r->own_server != NULL)
+        own_server_close(r->own_server, close_client, r);
+    else
+        close_client(r);
 }
 
 static bool has_spare_port(const struct running *r)
@@ -145,6 +158,11 @@ static int connect(struct running *r, struct err *reterr)
         rv = err_set(reterr, ERR_BAD_REQUEST, "--apiservers '%s' contains no URL", p->apiservers);
     else
         p->client = kube_client_new(p->env, &o);
+    if (p->client != NULL && r->own_apiserver != NULL) {
+        o.endpoints = &r->own_apiserver;
+        o.endpoint_count = 1;
+        r->own_server = own_server_new(p->client, &o);
+    }
     if (p->client != NULL) { /* which holds on to them */
         tls_watch_start(&r->credentials, p->env);
         tls_watch_add(&r->credentials, tls);
@@ -231,6 +249,7 @@ static int parse(struct running *r, int argc, char **argv)
         {"leader-elect-lease-duration", FLAG_MS, &p->lease_ms, "how long a standby waits for a silent leader (default 5s; 15s if another --leader-elect time is set)", 0, NULL},
         {"leader-elect-renew-deadline", FLAG_MS, &p->renew_ms, "how long a leader works without a renewal of its Lease (default 4.5s; 10s if another is set)", 0, NULL},
         {"leader-elect-retry-period", FLAG_MS, &p->retry_ms, "interval between renewals of the Lease (default 1.5s; 2s if another is set)", 0, NULL},
+        {"own-apiserver", FLAG_TEXT, &r->own_apiserver, "URL of this host's API server; while that has lost the store, the process leaves the lead to others", 0, "KEELSON_OWN_APISERVER"},
     };
     struct flag all[KUBE_PROCESS_FLAGS_MAX] = {{0}};
     size_t own = count_flags(r->spec->flags);

@@ -5,6 +5,7 @@
 #include "common/http/connect_timeouts.h"
 #include "common/kube/client/elect.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/own_server.h"
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
 #include "nodeagent/node/report.h"
@@ -34,7 +35,7 @@ static struct world {
     struct kube_client *client, *clients[2]; /* of both endpoints; of one each */
     struct kube_call call;
     int status;
-    struct elector *electors[2];
+    struct elector *electors[3]; /* the third has the client of both endpoints */
     unsigned leaders, terms;
     bool may_overlap; /* fencing alone stops the former leader */
     struct shared_objects objects;
@@ -72,7 +73,7 @@ static int world_setup(void **state)
 
 static int world_teardown(void **state)
 {
-    for (size_t i = 0; i < 2 && w.electors[i] != NULL; i++)
+    for (size_t i = 0; i < ARRAY_LEN(w.electors) && w.electors[i] != NULL; i++)
         elector_close(w.electors[i], NULL, NULL);
     for (size_t i = 0; i < PODS; i++)
         pod_data_free(w.users[i].data);
@@ -197,14 +198,14 @@ static void start_elector(size_t i)
 {
     const struct elector_options o = {.namespace = "kube-system",
                                       .name = "kube-scheduler",
-                                      .identity = i == 0 ? "a" : "b",
+                                      .identity = (const char *[]){"a", "b", "c"}[i],
                                       .lease_ms = 5000,
                                       .renew_ms = 4500,
                                       .retry_ms = 1500,
                                       .started = on_started,
                                       .stopped = on_stopped,
                                       .standing_by = on_standing_by};
-    w.electors[i] = elector_new(w.clients[i], &o);
+    w.electors[i] = elector_new(i < 2 ? w.clients[i] : w.client, &o);
 }
 
 static void start_electors(void)
@@ -446,6 +447,86 @@ static void a_distant_leader_survives_roll_calls(void **state)
     }
     assert_int_equal(w.terms, 1);
     assert_int_equal(w.leaders, 1);
+}
+
+static void only_a_lasting_loss_of_the_store_cuts_a_host_off(void **state)
+{
+    (void)state;
+    static const char *const endpoint = A;
+    struct own_server *s = own_server_new(
+        w.client, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+    w.sim.http.frozen = A;
+    run(10000);
+    assert_false(kube_client_is_cut_off(w.client));
+    w.sim.http.frozen = NULL;
+    w.sim.http.refused = A;
+    run(10000);
+    assert_false(kube_client_is_cut_off(w.client));
+
+    w.sim.http.refused = NULL;
+    w.sim.f->d.leaderless = true;
+    run(4000);
+    assert_false(kube_client_is_cut_off(w.client));
+    run(3000);
+    assert_true(kube_client_is_cut_off(w.client));
+
+    w.sim.f->d.leaderless = false;
+    run(2000);
+    assert_false(kube_client_is_cut_off(w.client));
+    own_server_close(s, NULL, NULL);
+}
+
+static void a_leader_that_is_cut_off_yields_until_that_ends(void **state)
+{
+    (void)state;
+    start_electors();
+    kube_client_set_cut_off(w.clients[0], true);
+    run(1600);
+    assert_true(elector_leads(w.electors[1]));
+    run(60000);
+    assert_false(elector_stands_by(w.electors[0]));
+
+    kube_client_set_cut_off(w.clients[0], false);
+    run(5000);
+    assert_true(elector_stands_by(w.electors[0]));
+    assert_int_equal(w.terms, 2);
+}
+
+static void a_third_candidate_passes_a_leader_and_a_standby_that_are_cut_off(void **state)
+{
+    (void)state;
+    start_electors();
+    start_elector(2);
+    run(5000);
+    assert_true(elector_stands_by(w.electors[1]));
+
+    for (size_t i = 0; i < 2; i++)
+        kube_client_set_cut_off(w.clients[i], true);
+    run(4100);
+    assert_true(elector_leads(w.electors[2]));
+    run(60000);
+    assert_int_equal(w.terms, 2);
+}
+
+static void one_candidate_keeps_leading_if_all_are_cut_off(void **state)
+{
+    (void)state;
+    start_electors();
+    for (size_t i = 0; i < 2; i++)
+        kube_client_set_cut_off(w.clients[i], true);
+    run(7000);
+    assert_int_equal(w.leaders, 1);
+    run(60000);
+    assert_int_equal(w.leaders, 1);
+    assert_int_equal(w.terms, 2);
+
+    const size_t holder = elector_leads(w.electors[1]);
+    for (size_t i = 0; i < 2; i++)
+        kube_client_set_cut_off(w.clients[i], false);
+    run(5000);
+    kube_client_set_cut_off(w.clients[holder], true);
+    run(1600);
+    assert_true(elector_leads(w.electors[1 - holder]));
 }
 
 static void create_pod(const char *namespace, int number, const char *spec)
@@ -896,6 +977,10 @@ int main(void)
         CASE(roll_calls_resume_when_only_the_leader_stays_slow),
         CASE(a_shorter_lease_binds_a_leader_that_gets_no_response),
         CASE(a_distant_leader_survives_roll_calls),
+        CASE(only_a_lasting_loss_of_the_store_cuts_a_host_off),
+        CASE(a_leader_that_is_cut_off_yields_until_that_ends),
+        CASE(a_third_candidate_passes_a_leader_and_a_standby_that_are_cut_off),
+        CASE(one_candidate_keeps_leading_if_all_are_cut_off),
         CASE(a_hanging_namespace_stops_neither_the_scheduler_nor_its_lease),
         CASE(a_pending_pod_has_one_report_at_a_time),
         CASE(a_node_renews_while_its_writes_are_refused),

@@ -125,6 +125,7 @@ static void settings_reach_the_command_lines(void **state)
         {"apiserver", "|KEELSON_STRICT_RULES=true|"},
         {"controllers", "|--cluster-cidr|172.20.0.0/14,fd01::/56|--log-level=debug|"},
         {"scheduler", "|--config=/etc/my scheduler.yaml|"},
+        {"scheduler", "KEELSON_OWN_APISERVER=https://10.0.0.11:6443|"},
         {"raftstore", "|--segment-bytes=8m|"},
         {"nodeagent", "|--cluster-dns|192.168.64.10|--cluster-domain=shop.internal|"},
         {"nodeagent", "|--node-labels=tier=1.10,gpu=yes,topology.kubernetes.io/zone=a,empty=|"},

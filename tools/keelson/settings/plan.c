@@ -547,6 +547,11 @@ static void plan_client(const struct cluster *c, const struct member *m, struct 
     flag_address(p, "listen-http", "127.0.0.1", port_of(m, health));
     arg(p, "--identity");
     arg(p, "%s", plan_title(c, m));
+    if (c->installed) { /* a variable, which an older release ignores after a rollback */
+        char own[80];
+        host_port(m->address, port_of(m, PORT_API), own, sizeof own);
+        p->variables[p->variable_count++] = mem_printf("KEELSON_OWN_APISERVER=https://%s", own);
+    }
 }
 
 static void plan_nodeagent(const struct cluster *c, const struct member *m, struct process_plan *p)
