@@ -111,6 +111,14 @@ void stored_explain_encrypted(const struct kind *k, struct slice value, struct e
 {
     size_t printable = 0;
     ASSERT(stored_is_encrypted(value));
+    if (slice_is(value, STORED_REFUSED_PLAINTEXT)) {
+        (void)err_set(ret, ERR_INTERNAL,
+                      "cannot read some stored %s, because they are not encrypted: if you trust them, add the provider "
+                      "identity to the encryption configuration, and rewrite them",
+                      k->plural);
+        return;
+    }
+
     while (printable < value.size && printable < ENCRYPTED_HEAD_MAX && value.data[printable] >= ' ' &&
            value.data[printable] <= '~')
         printable++;

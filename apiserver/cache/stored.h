@@ -10,6 +10,9 @@ struct kv;
  * members or a resourceVersion. ERR_CORRUPT if it does not decode as `k`, or if its name differs from its key. */
 int stored_normalize(const struct kind *k, struct slice key, struct slice value, struct buf *out, struct err *reterr);
 
+/* Replaces a value that should be encrypted, and is not. It counts as one whose key is missing. */
+#define STORED_REFUSED_PLAINTEXT "k8s:enc:identity"
+
 /* True if the store's client could not decrypt the value. That is no sign of damage: its key or KMS may return. */
 bool stored_is_encrypted(struct slice value);
 const struct kv *stored_find_encrypted(const struct kv *kvs, size_t count); /* the first one, or NULL */

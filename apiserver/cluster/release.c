@@ -7,6 +7,7 @@
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/release.h"
+#include "apiserver/encryption/vault.h"
 #include "apiserver/request/request.h"
 #include "common/kube/version.h"
 #include "common/map.h"
@@ -22,7 +23,7 @@ struct release_record {
     enum step step;
     unsigned emulated, recorded, created, imported, oldest_live;
     int64_t revision; /* mod revision of the key; 0: it is absent */
-    bool strict, calling;
+    bool strict, strict_data, calling;
     struct map hosts; /* the set of the live API servers' addresses */
     struct store_call call;
     int status; /* result of the call */
@@ -49,6 +50,16 @@ static unsigned number_in(struct slice value, const char *name, unsigned otherwi
     return n >= KUBE_MINOR_OLDEST && n < SINCE_DISABLED ? (unsigned)n : otherwise;
 }
 
+static bool is_true_in(struct slice value, const char *name)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    const bool is_true = json_parse(d, value, &tree, NULL) == 0 && json_bool_at(tree, name, false);
+    json_doc_free(d);
+    return is_true;
+}
+
+/* The rule for plaintext applies at once, because the store's next response may be the list of a cache. */
 static void record_take(struct release_record *r, const struct kv_range_result *found)
 {
     const struct slice value = found->kv_count > 0 ? found->kvs[0].value : SLICE("{}");
@@ -56,6 +67,9 @@ static void record_take(struct release_record *r, const struct kv_range_result *
     r->recorded = number_in(value, "minor", KUBE_MINOR_OLDEST);
     r->created = number_in(value, "created", 0);
     r->imported = number_in(value, "imported", 0);
+    r->strict_data = is_true_in(value, RELEASE_STRICT_DATA);
+    r->api->release.lenient_data = !r->strict_data && !r->strict;
+    vault_accept_plaintext(r->api->vault, r->api->release.lenient_data);
 }
 
 /* Returns true if the served version has changed. */
@@ -124,8 +138,8 @@ static struct store_call *call_begin(struct release_record *r, enum step step)
 static void record_put(struct release_record *r, enum step step, unsigned minor, bool is_new)
 {
     const unsigned created = is_new ? KUBE_MINOR_NUMBER : r->created;
-    char *value = r->imported != 0 ? mem_printf(RELEASE_IMPORTED, minor, created, r->imported)
-                                   : mem_printf("{\"minor\":%u,\"created\":%u}", minor, created);
+    char *value = mem_printf("{\"minor\":%u,\"created\":%u,\"imported\":%u,\"" RELEASE_STRICT_DATA "\":%s}", minor,
+                             created, r->imported, is_new || r->strict_data ? "true" : "false");
     const struct kv_compare compares[] = {
         {.span = {.key = SLICE(RELEASE_KEY)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = r->revision},
         {.span = {.key = SLICE(FIRST_OBJECT)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL},

@@ -2,7 +2,8 @@
  * upgraded from 1.32. apiserver.c starts it, and masters.c reports what its periodic write has read.
  *
  * The key RELEASE_KEY holds {"minor": 36, "created": 36}. "created" is 0 in an upgraded cluster. Without the key, the
- * cluster serves 1.32. An import writes the key, with the source's version also as "imported". */
+ * cluster serves 1.32. An import writes the key, with the source's version also as "imported".
+ * "strictData" is true if keelson 1.2 or later has created or imported the cluster. */
 #ifndef APISERVER_CLUSTER_RELEASE_H
 #define APISERVER_CLUSTER_RELEASE_H
 

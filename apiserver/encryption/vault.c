@@ -1,6 +1,7 @@
 /* The store codec, its KMS plugins, and the reload of its configuration file. */
 #include "common/base.h"
 
+#include "apiserver/cache/stored.h"
 #include "apiserver/encryption/providers.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/kinds/kubernetes_storage.h"
@@ -30,6 +31,7 @@ struct vault {
     struct store_codec codec;
     struct list plugins;
     size_t plugins_closing;
+    bool accepts_plaintext;
     struct map warned;         /* the set of resources whose plaintext was logged */
     void (*resume)(void *arg); /* may be NULL */
     void *resume_arg;
@@ -66,14 +68,13 @@ static void convert_foreign(struct slice key, struct buf *value, bool *ret_outda
     buf_release(&own);
 }
 
-/* Released versions have read such values, so a refusal could lock a cluster out of its objects. */
-static void note_plaintext(struct vault *v, struct slice key)
+static bool admit_plaintext(struct vault *v, struct slice key)
 {
     char *resource = providers_without_identity(v->providers, key);
     if (resource == NULL)
-        return;
+        return true;
 
-    if (v->warned.size < WARNED_MAX && map_put(&v->warned, slice_str(resource), v) == NULL)
+    if (v->accepts_plaintext && v->warned.size < WARNED_MAX && map_put(&v->warned, slice_str(resource), v) == NULL)
         log_warn(v->env->log, "read an unencrypted object although its resource has no identity provider",
                  "resource=%s key=%.*s", resource, SLICE_ARGS(key));
     if (v->file.metrics != NULL && strpbrk(resource, "\"\\\n") == NULL) { /* anyone with the store can choose a key */
@@ -82,6 +83,7 @@ static void note_plaintext(struct vault *v, struct slice key)
         mem_free(name);
     }
     mem_free(resource);
+    return v->accepts_plaintext;
 }
 
 static struct slice open_value(void *data, struct slice key, struct slice stored, struct arena *arena,
@@ -92,8 +94,8 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
     bool is_outdated = false;
     const enum opened opened = providers_open(v->providers, key, stored, &out, &is_outdated);
     *ret_outdated |= is_outdated;
-    if (opened == OPENED_AS_IT_IS && is_outdated)
-        note_plaintext(v, key);
+    if (opened == OPENED_AS_IT_IS && is_outdated && !admit_plaintext(v, key))
+        return SLICE(STORED_REFUSED_PLAINTEXT);
     if (opened == OPENED) {
         convert_foreign(key, &out, ret_outdated);
         return in_arena(&out, arena);
@@ -279,6 +281,12 @@ void vault_on_keys(struct vault *v, void (*resume)(void *arg), void *arg)
         return;
     v->resume = resume;
     v->resume_arg = arg;
+}
+
+void vault_accept_plaintext(struct vault *v, bool accepts)
+{
+    if (v != NULL)
+        v->accepts_plaintext = accepts;
 }
 
 void vault_metrics(struct vault *v, struct metrics *m)

@@ -3,7 +3,7 @@
 #define APISERVER_KINDS_INTERNAL_KEYS_H
 
 #define RELEASE_KEY "/registry/release"
-#define RELEASE_IMPORTED "{\"minor\":%u,\"created\":%u,\"imported\":%u}"
+#define RELEASE_STRICT_DATA "strictData"
 #define LEASE_PREFIX "/registry/masterleases/"
 
 #endif

@@ -243,6 +243,36 @@ drop_own_keys() {
 }
 rewrites_for() { kubectl get secrets -A -o json | kubectl replace -f - && host 1 config check "$1"; } # file
 
+# It begins a new cluster.
+case_before_encryption() {
+    local before
+    succeeds 1 down --break-quorum
+    rm -rf "$work/1" "${copies:?}"/*
+    echo '{archive: {every: 1s}}' >"$work/config"
+    succeeds 1 init --host h1 --config "$work/config" --backup-command "$copy_command"
+    use 1
+    cp "$work/1/backup.key" "$work/key"
+    must create secret generic old --from-literal v=1
+    must create secret generic gone --from-literal v=1
+    must delete secret gone
+    archived plaintext && before=$revision
+
+    own_configuration '["secrets"]' key1
+    configure "{arguments: {apiserver: [--encryption-provider-config=$work/own.json]}}"
+    until_output 30 "all Secrets have the key" '^key1$' rewrite_secrets
+    jq 'del(.resources[0].providers[1])' "$work/own.json" >"$work/own.new" && mv "$work/own.new" "$work/own.json" ||
+        fail "remove identity"
+    until_true 30 "the reload" grep 'reloaded the encryption' "$work/1/logs/master.apiserver.log"
+    undoes secret gone
+    must get secret gone
+    succeeds 1 snapshot save "$work/encrypted.backup"
+
+    rm "$work/own.json" # as on a new host
+    restore "$work/encrypted.backup" --archive "$copies" --at "$before"
+    expect "the note" "gets the provider identity" "$out"
+    must get secret old
+}
+
 # It begins a new cluster, so it comes last.
 case_own_keys() {
     local before
@@ -372,7 +402,7 @@ use 1
 cp "$work/1/backup.key" "$work/key"
 
 [ $# -gt 0 ] || set -- imports restores recovery old_release old_release_with_differences differences \
-    encrypted_differences rotated_key newer_backup damaged_record drill clock own_keys
+    encrypted_differences rotated_key newer_backup damaged_record drill clock before_encryption own_keys
 for case in "$@"; do
     step "$case"
     "case_$case"

@@ -205,6 +205,32 @@ static struct json *configurations_merge(struct json_doc *d, const struct json *
     return all;
 }
 
+static bool names_resource(const struct json *configuration, const struct json *resource)
+{
+    for (struct json_iterator rule = json_iterate(json_get(configuration, "resources")); json_next(&rule);)
+        for (struct json_iterator i = json_iterate(json_get(rule.value, "resources")); json_next(&i);)
+            if (json_same(i.value, resource))
+                return true;
+    return false;
+}
+
+/* The restored objects of a resource that the moment did not encrypt are plaintext, which needs `identity`. */
+static void allow_plaintext(struct json_doc *d, struct json *all, const struct json *moment)
+{
+    for (struct json_iterator rule = json_iterate(json_get(all, "resources")); json_next(&rule);) {
+        struct json *providers = json_get(rule.value, "providers"), *identity = json_new_object(d);
+        bool is_needed = false;
+        for (struct json_iterator i = json_iterate(json_get(rule.value, "resources")); json_next(&i);)
+            is_needed |= !names_resource(moment, i.value);
+
+        json_set(d, identity, "identity", json_new_object(d));
+        if (is_needed && json_type(providers) == JSON_ARRAY && !has_provider(providers, identity)) {
+            json_append(providers, identity);
+            (void)printf("an entry of the encryption configuration gets the provider identity, for older objects\n");
+        }
+    }
+}
+
 /* A restore writes Secrets before the supervisor takes the moment's settings from the store. */
 static void resume_encryption(struct source *s, const struct json *all)
 {
@@ -219,14 +245,16 @@ static void resume_encryption(struct source *s, const struct json *all)
 static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
 {
     const struct slice saved = json_string_at(s->handover, "encryption.text");
+    const struct slice moment = json_string(json_element(texts, 0));
     struct json *status = NULL;
-    const int rv = slice_equal(saved, json_string(json_element(texts, 0))) ? 0 : source_verify(s, &status, reterr);
+    const int rv = moment.size == 0 || slice_equal(saved, moment) ? 0 : source_verify(s, &status, reterr);
     if (rv != 0)
         return rv;
 
     const bool is_later = s->revision > json_int_at(status, "revision", INT64_MAX);
     json_insert(texts, is_later ? json_size(texts) : 0, json_new_string(s->doc, saved));
-    const struct json *all = configurations_merge(s->doc, texts);
+    struct json *all = configurations_merge(s->doc, texts);
+    allow_plaintext(s->doc, all, handover_parse_encryption(s->doc, moment));
     resume_encryption(s, all);
     if (json_equal(all, handover_parse_encryption(s->doc, saved)))
         return 0;
@@ -235,9 +263,10 @@ static int merge_keys(struct source *s, struct json *texts, struct err *reterr)
     json_print_pretty(all, &text);
     json_set_string(s->doc, json_get(s->handover, "encryption"), "text", buf_slice(&text));
     buf_release(&text);
-    (void)printf("the encryption configuration %s\n", is_later
-                                                          ? "is that of the restored time; earlier keys only decrypt"
-                                                          : "gets further keys from the archive");
+    if (moment.size > 0)
+        (void)printf("the encryption configuration %s\n",
+                     is_later ? "is that of the restored time; earlier keys only decrypt"
+                              : "gets further keys from the archive");
     return 0;
 }
 
@@ -248,13 +277,17 @@ static int take_archived_keys(struct source *s, const struct archive *a, struct 
     while (e->last < s->revision)
         e++;
     const int rv = archive_file_head(&a->index, e, &a->key, s->doc, &head, reterr);
-    if (rv != 0 || json_element(json_get(head, "encryption"), 0) == NULL)
+    if (rv != 0)
         return rv;
-    if (json_type(json_get(saved, "resources")) != JSON_ARRAY)
-        return err_set(reterr, ERR_CONFLICT,
-                       "the cluster encrypted its values at that time, but not at the time of %s: use a later backup",
-                       s->path);
-    return merge_keys(s, json_get(head, "encryption"), reterr);
+
+    struct json *texts = json_get(head, "encryption");
+    if (json_type(json_get(saved, "resources")) == JSON_ARRAY)
+        return json_type(texts) == JSON_ARRAY ? merge_keys(s, texts, reterr) : 0;
+    if (json_element(texts, 0) == NULL)
+        return 0;
+    return err_set(reterr, ERR_CONFLICT,
+                   "the cluster encrypted its values at that time, but not at the time of %s: use a later backup",
+                   s->path);
 }
 
 /* --- the moment --- */

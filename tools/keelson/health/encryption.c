@@ -60,6 +60,6 @@ void encryption_judge(const struct health_probe *f, const struct verdict *v)
                    mem_printf("the API server of %.*s %.*s (first at %.*s)", SLICE_ARGS(master.key),
                               SLICE_ARGS(json_string_at(i.value, "message")),
                               SLICE_ARGS(json_string_at(i.value, "key"))),
-                   "keep the objects: they are served again once that key or KMS is back");
+                   "keep the objects: they are served again once that key or provider is back");
     }
 }

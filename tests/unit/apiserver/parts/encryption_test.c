@@ -2,6 +2,7 @@
  */
 #include "tests/test.h"
 
+#include "apiserver/cache/stored.h"
 #include "apiserver/encryption/providers.h"
 #include "apiserver/encryption/vault.h"
 #include "common/crypto/cipher.h"
@@ -375,12 +376,19 @@ static void test_plaintext_without_identity(void **state UNUSED)
     const struct store_codec *codec = vault_codec(v);
     d.env.log = &log;
     for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        assert_int_equal(
+            stored_is_encrypted(codec->open(codec->data, slice_str(keys[i]), SLICE("{}"), NULL, &(bool){false})),
+            i < 2);
+    assert_null(lines.data);
+
+    vault_accept_plaintext(v, true);
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
         assert_slice_equal(codec->open(codec->data, slice_str(keys[i]), SLICE("{}"), NULL, &(bool){false}), "{}");
 
     metrics_print(m, &figures);
     assert_non_null(lines.data);
     assert_true(slice_has_suffix(buf_slice(&lines), SLICE("resource=secrets key=/registry/secrets/default/a\n")));
-    assert_non_null(strstr(figures.data, "transformer_prefix=\"unknown\"} 2\n"));
+    assert_non_null(strstr(figures.data, "transformer_prefix=\"unknown\"} 4\n"));
     assert_null(strstr(figures.data, "configmaps"));
 
     assert_int_equal(unlink(name), 0);
