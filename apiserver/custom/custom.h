@@ -25,7 +25,7 @@ bool custom_may_have_rules(const struct type *t); /* false: validation runs no C
 /* Checks what the schema's own field table cannot: missing types, rules that do not compile, and invalid defaults.
  * Errors are reported at the current path of `c`. */
 void custom_schema_check(struct check *c, const struct json *schema);
-/* Appends a line for each rule that does not compile, and is therefore skipped. Only an imported CRD can have one. */
+/* Appends a line for each rule that does not compile. Only an imported CRD can have one. */
 void custom_skipped_rules(const struct json *schema, struct buf *out);
 /* Checks a version's selectableFields against its schema, which may be NULL. */
 void custom_selectable_check(struct check *c, const struct json *list, const struct json *schema);

@@ -15,7 +15,6 @@ struct custom_compiled {
     struct shared_map enums;     /* struct values, by the address of their list */
     const struct type *metadata; /* the type of embedded objects' metadata; NULL: it is not validated */
     _Atomic enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
-    _Atomic bool skips_rules; /* one of `rules` does not compile */
 };
 void custom_compiled_release(struct custom_compiled *c);
 

@@ -287,20 +287,16 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
         return r;
     r = mem_zalloc(sizeof *r + json_size(list) * sizeof r->list[0]);
     r->self = type_of(&r->arena, schema, root || custom_embeds(schema));
-    bool skips = false;
     while (json_next(&i)) {
         struct buf errors = {0};
         struct rule *rule = &r->list[r->count++];
-        (void)rule_compile(&r->arena, i.value, r->self, rule, &errors); /* a skipped rule gives a warning */
-        skips |= rule->program == NULL;
+        (void)rule_compile(&r->arena, i.value, r->self, rule, &errors); /* see fail_uncompiled */
         buf_release(&errors);
     }
     if (work_budget_exceeded(work_budget_current())) {
         custom_rules_free(r);
         return NULL;
     }
-    if (skips)
-        compiled->skips_rules = true;
     return shared_map_add(&compiled->rules, key, r, custom_rules_free);
 }
 
@@ -315,7 +311,7 @@ static void find_skipped(const struct json *schema, bool root, struct buf *out)
             continue;
         buf_append_str(out, "the validation rule ");
         json_print_string(json_string_at(rules->list[i].json, "rule"), out);
-        buf_append_str(out, ", which does not compile\n");
+        buf_append_str(out, ", which does not compile, and refuses all new values until you rewrite it\n");
     }
     custom_compiled_release(&compiled);
 
@@ -412,6 +408,16 @@ static void fail_budget(struct check *c, struct custom_budget *budget)
     budget->spent = true;
 }
 
+/* Kubernetes also refuses an unchanged value. Here that only warns, so imported objects stay writable. */
+static void fail_uncompiled(struct check *c, const struct json *schema, const struct rule *rule)
+{
+    const size_t first = c->count;
+    check_fail_text(c, CHECK_INVALID, json_string_at(schema, "type"),
+                    "rule compile error: rewrite this rule of the CRD: %.*s",
+                    SLICE_ARGS(json_string_at(rule->json, "rule")));
+    check_mark_strict_data(c, first);
+}
+
 void custom_rules_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c,
                            const struct custom_change *change, bool root, struct custom_budget *budget)
 {
@@ -432,9 +438,8 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
     for (size_t i = 0; i < rules->count && !budget->spent; i++) {
         const struct rule *rule = &rules->list[i];
         const bool only_warns = change->unchanged && !rule->needs_old && !rule->optional_old;
-        if (rule->program == NULL && budget->warns)
-            check_fail(c, CHECK_INVALID, NULL, "not checked, because this rule of the CRD does not compile: %.*s",
-                       SLICE_ARGS(json_string_at(rule->json, "rule")));
+        if (rule->program == NULL && c->custom && change->unchanged == budget->warns) /* not for a CRD's defaults */
+            fail_uncompiled(c, schema, rule);
         if (rule->program == NULL || (rule->needs_old && old == NULL) || only_warns != budget->warns)
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);

@@ -135,7 +135,7 @@ static void warn(const struct type *t, struct strict *notes, const struct json *
 {
     struct custom_type *x = custom_type_of(t);
     struct check c = {.custom = true};
-    if (old != NULL || x->compiled->skips_rules)
+    if (old != NULL)
         custom_validate_unchanged(x->compiled, custom_schema(x), &c, v, old);
     for (size_t i = 0; i < c.count; i++)
         strict_note(notes,

@@ -94,6 +94,13 @@ void check_mark_strict(struct check *c, size_t first)
     }
 }
 
+void check_mark_strict_data(struct check *c, size_t first)
+{
+    check_mark_strict(c, first);
+    for (size_t i = first; i < c->count; i++)
+        c->errors[i].strict_data = true;
+}
+
 void check_at_most(struct check *c, const struct json *v, size_t most)
 {
     if (json_size(v) > most)
@@ -256,7 +263,7 @@ static void add(struct check *c, enum check_kind kind, struct buf *body, const c
     c->bytes += body->size;
     /* A path without any name is written "[]" by Go's field package. */
     char *path = c->path.size == 0 ? mem_strdup("[]") : mem_slice_dup(buf_slice(&c->path));
-    *next_error(c) = (struct check_error){kind, path, mem_slice_dup(buf_slice(body)), false, false};
+    *next_error(c) = (struct check_error){.kind = kind, .path = path, .body = mem_slice_dup(buf_slice(body))};
     buf_release(body);
 }
 
@@ -285,7 +292,8 @@ void check_take(struct check *c, const struct check *from)
     for (size_t i = 0; i < from->count && !is_full(c); i++) {
         const struct check_error *e = &from->errors[i];
         c->bytes += strlen(e->body);
-        *next_error(c) = (struct check_error){e->kind, mem_strdup(e->path), mem_strdup(e->body), e->strict, e->superseded};
+        *next_error(c) = (struct check_error){e->kind,   mem_strdup(e->path), mem_strdup(e->body),
+                                              e->strict, e->strict_data,      e->superseded};
     }
 }
 

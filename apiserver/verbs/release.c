@@ -106,7 +106,7 @@ void release_relax(const struct verb_facts *v, struct check *c)
     size_t kept = 0;
     for (size_t i = 0; i < c->count; i++) {
         struct check_error *e = &c->errors[i];
-        if (!e->strict || !v->release.lenient) {
+        if (!e->strict || !(e->strict_data ? v->release.lenient_data : v->release.lenient)) {
             c->errors[kept++] = *e;
             continue;
         }

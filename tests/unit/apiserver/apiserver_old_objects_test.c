@@ -2,6 +2,8 @@
  * deleted; what is broken can be mended, but not be broken in another way. */
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/request/request.h"
+
 #define CONTAINER(more) "'containers':[{'name':'c','image':'i:1','resources':{}" more "}]"
 #define PROBED(port) "'initContainers':[{'name':'i','image':'i:1','livenessProbe':{'tcpSocket':{'port':" port "}}}]"
 #define TEMPLATE(spec)                                                                                                 \
@@ -145,7 +147,9 @@ static void test_old_objects(void **state)
     }
 }
 
-static void test_skipped_rule(void **state)
+#define WIDGETS "/apis/example.com/v1/widgets"
+
+static void test_uncompiled_rule(void **state)
 {
     struct fixture *f = *state;
     struct client c = {.status = 0};
@@ -160,11 +164,19 @@ static void test_skipped_rule(void **state)
                buf_slice(&definition));
     direct_run_ms(&f->d, 1000);
 
-    client_send(f, &c, "POST /apis/example.com/v1/widgets", NULL, NULL, buf_slice(&body));
+    f->api->release.lenient_data = true;
+    client_send(f, &c, "POST " WIDGETS, NULL, NULL, buf_slice(&body));
     direct_run_ms(&f->d, 3000);
     assert_int_equal(c.status, 201);
     assert_int_equal(c.warning_count, 1);
-    assert_non_null(strstr(c.all_warnings.data, "does not compile: novel(self)"));
+    assert_non_null(strstr(c.all_warnings.data, "rule of the CRD: novel(self)"));
+
+    f->api->release.lenient_data = false;
+    run(f, "POST", WIDGETS, "", "{'apiVersion':'example.com/v1','kind':'Widget','metadata':{'name':'x'},'a':1}", 422,
+        "rule compile error");
+    run(f, "PATCH", WIDGETS, "w", "{'a':2}", 422, "rule compile error");
+    run(f, "PATCH", WIDGETS, "w", "{'metadata':{'labels':{'y':'z'}}}", 200, "'y':'z'");
+    run(f, "DELETE", WIDGETS, "w", "", 200, "{");
 
     buf_release(&body);
     buf_release(&definition);
@@ -195,7 +207,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_old_objects, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_skipped_rule, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_uncompiled_rule, setup, teardown),
         cmocka_unit_test_setup_teardown(test_authority, setup, teardown),
     };
     return RUN_TESTS(tests);

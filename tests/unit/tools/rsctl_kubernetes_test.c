@@ -75,7 +75,8 @@ static void a_rule_that_does_not_compile_counts_as_dropped(void **state UNUSED)
     assert_true(take(&c, DEFINITIONS "b.example.com", DEFINITION("novel(self)")));
 
     const struct json *dropped = json_get(conversion_survey(&c, d), "dropped");
-    const struct json *group = json_get(dropped, "the validation rule \"novel(self)\", which does not compile");
+    const struct json *group = json_get(dropped, "the validation rule \"novel(self)\", which does not compile, and "
+                                                 "refuses all new values until you rewrite it");
     assert_int_equal(json_size(dropped), 1);
     assert_slice_equal(json_string(json_element(json_get(group, "examples"), 0)), DEFINITIONS "b.example.com");
 
