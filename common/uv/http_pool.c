@@ -25,6 +25,7 @@
  * counting, because its server may be down. */
 #define OPENING_MAX 6
 #define OPENING_MS 250
+#define OPENING_MS_MAX 60000
 /* A call that may take PATIENT_CALL_MS gets a longer handshake. Behind a reverse tunnel or the API load balancer, the
  * handshake also waits for their own connection. */
 #define PATIENT_CALL_MS 30000
@@ -559,9 +560,18 @@ static bool has_patient_call(const struct server *s)
     const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
     if (first == NULL)
         return false;
-    if (first->call->external && first->call->timeout_ms != 0) /* a webhook has no other server, and its own limit */
-        return true;
     return first->call->timeout_ms == 0 ? first->call->silence_ms == 0 : first->call->timeout_ms >= PATIENT_CALL_MS;
+}
+
+/* A webhook has no other server, so its attempt lasts as long as its call. Only a name's next address is a reason to
+ * give up sooner. */
+static bool is_awaited_by_webhook(const struct connection *conn)
+{
+    const struct server *s = conn->server;
+    const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
+    if (first == NULL || first->number > conn->number || !first->call->external || first->call->timeout_ms == 0)
+        return false;
+    return conn->state != CONNECTION_CONNECTING || conn->address + 1 >= s->address_count;
 }
 
 static void opening_timer_fired(struct timer *t)
@@ -570,6 +580,8 @@ static void opening_timer_fired(struct timer *t)
     if (conn->counted) {
         stop_counting(conn);
         loop_timer_start(&conn->pool->env->loop, t, conn->opening_ms - OPENING_MS);
+    } else if (is_awaited_by_webhook(conn)) {
+        loop_timer_start(&conn->pool->env->loop, t, CONNECT_TIMEOUT_MS);
     } else if (conn->state == CONNECTION_HANDSHAKING && conn->opening_ms < PATIENT_HANDSHAKE_MS &&
                has_patient_call(conn->server)) {
         loop_timer_start(&conn->pool->env->loop, t, PATIENT_HANDSHAKE_MS - conn->opening_ms);
@@ -585,7 +597,7 @@ static void on_read(struct net_conn *net, struct slice bytes);
 static void on_end(struct net_conn *net);
 static void on_close(struct net_conn *net, const struct err *why);
 
-/* Only calls that are limited by their progress get more time. Webhooks and probes must fail as quickly every time. */
+/* Only calls that are limited by their progress get more time. Probes must fail as quickly every time. */
 static unsigned opening_timeout_ms(struct server *s, uint64_t now_ms)
 {
     const struct request *first = LIST_FIRST(&s->waiting, struct request, queue);
@@ -620,7 +632,7 @@ static void connection_open(struct server *s)
     loop_timer_start(&pool->env->loop, &conn->opening, OPENING_MS);
     net_connect(&pool->env->net, &conn->net,
                 &(struct net_connect_options){.address = s->addresses[s->address],
-                                              .timeout_ms = 2 * conn->opening_ms, /* the timer above comes first */
+                                              .timeout_ms = OPENING_MS_MAX, /* the timer above comes first */
                                               .patient = true});
 }
 

@@ -6,7 +6,8 @@ step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 until_true 20 "the API" kubectl get namespace default
 
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=hook -addext "subjectAltName=DNS:hook.example,DNS:slow.example,DNS:hook.default.svc" \
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=hook \
+    -addext "subjectAltName=DNS:hook.example,DNS:slow.example,DNS:far.example,DNS:hook.default.svc" \
     -keyout "$work/hook.key" -out "$work/hook.crt" 2>/dev/null || fail "certificate"
 cat >"$work/hook.py" <<'PYTHON'
 import http.server, json, select, socket, threading, time
@@ -17,6 +18,7 @@ class Proxy(Handler):
     def do_CONNECT(self):
         print(self.path, flush=True)
         known = self.headers["Proxy-Authorization"] == "Basic YW5uOnNlc0BtZQ==" and self.path != "blocked.example:443"
+        time.sleep(4 if self.path == "far.example:443" else 0)  # delays the tunnel
         self.send_response(200 if known else 407)
         self.end_headers()
         time.sleep(4 if self.path == "slow.example:443" else 0)  # delays the TLS handshake
@@ -75,3 +77,12 @@ route "NO_PROXY" 'url: "https://hook.internal/"' "lookup hook.internal"
 route "an ExternalName, then a redirect" 'service: {namespace: default, name: hook, port: 8443, path: /old}' "reached hook.default.svc:8443/new"
 expect "what went to the proxy" '^blocked.example:443 hook.example:443 other.example:443$' "$(sort -u "$work/proxied" | xargs)"
 route "a handshake of 4 s" 'url: "https://slow.example/"' "reached slow.example/" 10
+route "a tunnel that opens after 4 s" 'url: "https://far.example/"' "reached far.example/" 10
+
+step "a TCP connection that opens after more than 4 s"
+late="reached hook.default.svc:8443/late"
+route "an open port" 'service: {namespace: default, name: hook, port: 8443, path: /late}' "$late" 30
+nsenter -t "$store" -n nft 'table inet late {
+    chain in { type filter hook input priority 0; tcp dport 8443 tcp flags syn drop; }; }' || fail "nft"
+(sleep 4 && nsenter -t "$store" -n nft delete table inet late) &
+expect "the webhook's response" "$late" "$(kubectl create configmap probe --dry-run=server 2>&1)"
