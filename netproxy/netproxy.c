@@ -86,6 +86,7 @@ struct netproxy {
     struct changed_services watched;
     struct stack stacks[IP_FAMILIES]; /* of the families that pods have, IPv4 first */
     size_t stack_count;
+    bool has_new_addresses; /* announcer_added has changed since the last commit began */
     struct mem_pool pool; /* of documents */
     struct iptables *iptables; /* has the rules of IPv4 if `by_iptables`; else it only takes away what it had */
     bool by_iptables, committing, others_removed;
@@ -326,7 +327,7 @@ static void iptables_committed(void *arg, int status, const struct err *why)
     } else if (status != 0) {
         log_warn(n->env->log, "cannot remove the rules of another proxy mode", "reason=\"%s\"", why->message);
     }
-    if ((changed_services_any(&n->watched) || !are_loaded(n)) && !timer_armed(&n->settle))
+    if ((changed_services_any(&n->watched) || !are_loaded(n) || n->has_new_addresses) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
@@ -346,6 +347,7 @@ static void commit(struct netproxy *n, bool more)
     struct err why;
     int rv = 0;
     n->syncs++;
+    n->has_new_addresses = false;
     n->synced_ms = clock_monotonic_ms(&n->env->clock);
     for (size_t i = n->by_iptables ? 1 : 0; rv == 0 && i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
         rv = commit_nftables(n, &n->stacks[i], &why);
@@ -750,8 +752,8 @@ void netproxy_confirm(struct netproxy *n, bool covers_node)
 static void addresses_listed(void *arg)
 {
     struct netproxy *n = arg;
-    if (!n->by_iptables || n->stack_count > 1)
-        start_update(n);
+    n->has_new_addresses = true;
+    start_update(n);
 }
 
 static void watch_api(struct netproxy *n)
@@ -767,7 +769,11 @@ static void watch_api(struct netproxy *n)
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
         n->relays = relays_new(&(struct relays_options){
             .env = n->env, .uv = n->uv, .cidr = n->cidr, .node_ip = n->node_ip, .hides_pods = n->masquerades});
+    n->announcer = announcer_new(
+        n->env, n->node_name,
+        (struct announcer_link){neighbor_announce, neighbor_device, host_has_address, addresses_listed, n});
     n->iptables = iptables_new(&(struct iptables_options){
+        .balancer_ips = announcer_added(n->announcer, IP_V4),
         .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = reload_services, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
@@ -775,7 +781,6 @@ static void watch_api(struct netproxy *n)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
     if (!n->is_provisional)
         enforce_policies(n);
-    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device, host_has_address, addresses_listed, n});
     if (n->opens_firewall)
         open_firewall(n);
     n->inspected_ms = clock_monotonic_ms(&n->env->clock);

@@ -10,6 +10,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/services/announcer.h"
+#include "netproxy/services/ipvs_rules.h"
 #include "netproxy/services/model.h"
 
 #include <stdio.h>
@@ -133,20 +134,36 @@ static struct map *added_of(struct announcer *a, struct slice address)
     return &a->added[model_ipv4(address) ? IP_V4 : IP_V6];
 }
 
-static bool has_added(const struct announcer *a) { return a->added[IP_V4].size + a->added[IP_V6].size > 0; }
-
-static void release_added(struct announcer *a)
+/* An address of `from` that is not in `in`. */
+static bool find_missing(const struct map *from, const struct map *in, struct slice *ret)
 {
-    map_release(&a->added[IP_V4]);
-    map_release(&a->added[IP_V6]);
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(from, &at)) != NULL;) {
+        *ret = map_key(e);
+        if (map_get(in, *ret) == NULL)
+            return true;
+    }
+    return false;
+}
+
+static bool differ(const struct map *a, const struct map *b)
+{
+    struct slice address;
+    return a->size != b->size || find_missing(a, b, &address);
+}
+
+static void release_families(struct map addresses[IP_FAMILIES])
+{
+    map_release(&addresses[IP_V4]);
+    map_release(&addresses[IP_V6]);
 }
 
 /* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…" or "2: eth0    inet6 fd00::9/128 metric 7777 …". */
 static void read_list(struct announcer *a, struct slice text)
 {
-    const bool had_added = has_added(a);
-    struct map others = {0};
-    release_added(a);
+    struct map before[IP_FAMILIES], others = {0};
+    memcpy(before, a->added, sizeof before);
+    memset(a->added, 0, sizeof a->added);
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), word = {NULL, 0};
         (void)slice_cut(&line, ' '); /* the index */
@@ -160,15 +177,17 @@ static void read_list(struct announcer *a, struct slice text)
             is_address(address) && line.size > 0 && memmem(line.data, line.size, mark.data, mark.size) != NULL;
         if (is_ours && map_get(&a->held, address) == NULL)
             hold(a, address, device, 0);
-        (void)map_put(is_ours ? added_of(a, address) : &others, address, a);
+        if (!slice_is(device, IPVS_DEVICE)) /* that has the addresses of all Services */
+            (void)map_put(is_ours ? added_of(a, address) : &others, address, a);
     }
 
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&others, &at)) != NULL;)
         (void)map_remove(added_of(a, map_key(e)), map_key(e));
     map_release(&others);
-    if ((had_added || has_added(a)) && !a->close.begun)
+    if ((differ(&before[IP_V4], &a->added[IP_V4]) || differ(&before[IP_V6], &a->added[IP_V6])) && !a->close.begun)
         a->link.listed(a->link.arg);
+    release_families(before);
 }
 
 /* --- one command at a time --- */
@@ -190,7 +209,7 @@ static void end(struct deferred *d)
     release_values(&a->services);
     release_values(&a->held);
     map_release(&a->wanted);
-    release_added(a);
+    release_families(a->added);
     mem_free(a->node_name);
     closing_free(a->close, a);
 }
@@ -254,18 +273,6 @@ static void command(struct announcer *a, enum announcer_state state, const char 
 static void list(struct announcer *a)
 {
     command(a, ANNOUNCER_LISTING, (const char *const[WORDS_MAX]){"ip", "-o", "addr", "show"});
-}
-
-/* An address of `from` that is not in `in`. */
-static bool find_missing(const struct map *from, const struct map *in, struct slice *ret)
-{
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(from, &at)) != NULL;) {
-        *ret = map_key(e);
-        if (map_get(in, *ret) == NULL)
-            return true;
-    }
-    return false;
 }
 
 /* A device has an IPv6 address only once, so our commands would take over the host's own, and later delete it. */

@@ -21,7 +21,7 @@ struct announcer_link {
     int (*announce)(const char *address, struct err *reterr);
     bool (*device)(const char *address, char ret[NEIGHBOR_DEVICE_MAX], struct buf *subnets);
     bool (*has)(const char *address);
-    void (*listed)(void *arg); /* announcer_added may have changed */
+    void (*listed)(void *arg); /* announcer_added has changed */
     void *arg;
 };
 

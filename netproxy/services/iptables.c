@@ -68,7 +68,10 @@ static const char prepare_userspace_script[] =
     "for c in PORTALS-CONTAINER PORTALS-HOST NODEPORT-CONTAINER NODEPORT-HOST POSTROUTING; do\n"
     "    iptables -w 10 -t nat -N KUBE-$c 2>/dev/null\n"
     "done\n"
+    "iptables -w 10 -N KUBE-EXTERNAL-SERVICES 2>/dev/null\n"
     "set -e\n"
+    "input='INPUT -m conntrack --ctstate NEW -j KUBE-EXTERNAL-SERVICES'\n"
+    "iptables -w 10 -C $input 2>/dev/null || iptables -w 10 -I $input\n"
     "way() {\n"
     "    how=$1 from=$2\n"
     "    shift 2\n"
@@ -177,10 +180,14 @@ static void write_rules(struct iptables *t)
         command(t, IPTABLES_WRITING, script);
         return;
     }
-    if (t->options.relays != NULL)
+    if (t->options.relays != NULL) {
         relays_write(t->options.relays, t->table, &t->input);
-    else
+        buf_append_str(&t->input, "*filter\n:KUBE-EXTERNAL-SERVICES - [0:0]\n");
+        iptables_hide_host(t->options.balancer_ips, "KUBE-EXTERNAL-SERVICES", &t->input);
+        buf_append_str(&t->input, "COMMIT\n");
+    } else {
         iptables_rules_write(&t->rules, t->table, &t->input);
+    }
     command(t, IPTABLES_WRITING, argv);
 }
 
@@ -341,6 +348,7 @@ struct iptables *iptables_new(const struct iptables_options *o)
     t->rules = (struct iptables_rules){.cidr = t->cidr, .hides_pods = o->hides_pods};
     t->servers = (struct ipvs_rules){
         .cidr = t->cidr, .node_ip = t->node_ip, .scheduler = t->scheduler, .hides_pods = o->hides_pods};
+    t->rules.balancer_ips = t->servers.balancer_ips = o->balancer_ips;
     deferred_init(&t->end, end);
     return t;
 }

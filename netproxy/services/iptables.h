@@ -20,6 +20,7 @@ struct iptables_options {
     struct env *env;
     const char *cidr; /* range of the pods; copied */
     bool hides_pods;
+    const struct map *balancer_ips;  /* see iptables_hide_host; read at each commit */
     struct relays *relays;           /* for the userspace mode; otherwise NULL */
     const char *scheduler, *node_ip; /* for the ipvs mode (ipvs_rules.h); copied; otherwise NULL */
     void (*committed)(void *arg, int status, const struct err *why);

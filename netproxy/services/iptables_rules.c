@@ -274,6 +274,15 @@ static void write_common(struct writing *w, struct buf *chains)
                             "--random-fully\n");
 }
 
+void iptables_hide_host(const struct map *addresses, const char *chain, struct buf *out)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; addresses != NULL && (e = map_next(addresses, &at)) != NULL;)
+        for (size_t i = 0; i < ARRAY_LEN(protocols); i++)
+            buf_printf(out, "-A %s -d %s/32 -p %s -m conntrack ! --ctstate DNAT -j REJECT\n", chain, e->key,
+                       protocols[i]);
+}
+
 static void write_filter(const struct writing *w, struct buf *out)
 {
     static const char *const names[] = {"KUBE-SERVICES", "KUBE-EXTERNAL-SERVICES", "KUBE-PROXY-FIREWALL",
@@ -282,6 +291,7 @@ static void write_filter(const struct writing *w, struct buf *out)
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         buf_printf(out, ":%s - [0:0]\n", names[i]);
     buf_append_slice(out, buf_slice(&w->filter));
+    iptables_hide_host(w->rules->balancer_ips, "KUBE-EXTERNAL-SERVICES", out);
     /* An invalid reply is not translated back, and the client would reset the connection. */
     buf_printf(out, "-A KUBE-FORWARD -s %s -m conntrack --ctstate INVALID -j DROP\n", w->rules->cidr);
     buf_append_str(out, "-A KUBE-FORWARD -m mark --mark " MASQUERADE "/" MASQUERADE " -j ACCEPT\n"

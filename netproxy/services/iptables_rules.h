@@ -15,10 +15,11 @@
 
 /* Set `cidr` and zero the rest. */
 struct iptables_rules {
-    const char *cidr;   /* range of the pods; borrowed */
-    bool hides_pods;    /* masquerade traffic from pods to other destinations */
-    struct map changed; /* the ports to rewrite, by "namespace/service:port protocol" */
-    struct map chains;  /* same keys → names of their chains, each followed by a space; key "": unassigned */
+    const char *cidr;               /* range of the pods; borrowed */
+    bool hides_pods;                /* masquerade traffic from pods to other destinations */
+    const struct map *balancer_ips; /* see iptables_hide_host; borrowed */
+    struct map changed;             /* the ports to rewrite, by "namespace/service:port protocol" */
+    struct map chains; /* same keys → names of their chains, each followed by a space; key "": unassigned */
 };
 
 void iptables_rules_release(struct iptables_rules *r);
@@ -28,6 +29,10 @@ void iptables_rules_change(void *rules, const struct rule *before, const struct 
 void iptables_rules_adopt(struct iptables_rules *r, struct slice names);
 /* Appends all shared chains, and the per-Service chains that changed. It assumes that the kernel accepts them. */
 void iptables_rules_write(struct iptables_rules *r, const struct rule_table *b, struct buf *out);
+
+/* Appends rules of the table `filter` that keep the host's own servers from responding on the keys of `addresses`,
+ * which may be NULL. `chain` must get only new connections. Pings and translated connections still pass. */
+void iptables_hide_host(const struct map *addresses, const char *chain, struct buf *out);
 
 /* "KUBE-SVC-NPX46M4PTMTKRN6Y" for "default/kubernetes:https" and "tcp"; `endpoint` "" or "10.0.0.1:6443". */
 void iptables_chain_name(const char *kind, const char *port, const char *protocol, const char *endpoint, char ret[32]);

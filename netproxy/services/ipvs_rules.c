@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "netproxy/services/iptables_rules.h"
 
 #define DRAINING " -m -w 0"
 
@@ -151,13 +152,16 @@ static void match(const struct ipvs_rules *r, const struct rule *rule, struct bu
 
 static void write_filter(const struct ipvs_rules *r, const struct rule *rule, struct buf *out)
 {
-    if (model_count_serving(rule, rule->external_local) == 0) {
+    const bool is_served = model_count_serving(rule, rule->external_local) > 0;
+    const bool is_hidden = r->balancer_ips != NULL && map_get(r->balancer_ips, slice_str(rule->address)) != NULL;
+    if (!is_served) {
         buf_append_str(out, "-A KUBE-SERVICES");
         match(r, rule, out);
         if (rule->verdict == RULE_FORWARD)
             buf_printf(out, " ! -s %s -m addrtype ! --src-type LOCAL", r->cidr);
         buf_printf(out, " -j %s\n", rule->verdict == RULE_REJECT ? "REJECT" : "DROP");
-    } else if (!rule->external) {
+    }
+    if (rule->external ? is_hidden : is_served) { /* the other ports of its address are rejected below */
         buf_append_str(out, "-A KUBE-SERVICES");
         match(r, rule, out);
         buf_append_str(out, " -j RETURN\n");
@@ -238,6 +242,7 @@ static void write_tables(const struct ipvs_rules *r, const struct rule_table *b,
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)
         write_filter(r, e->value, out);
     write_cluster_ips(b, "REJECT", out);
+    iptables_hide_host(r->balancer_ips, "KUBE-SERVICES", out);
     buf_append_str(out, "-A KUBE-FORWARD -m conntrack --ctstate RELATED,ESTABLISHED -j "
                         "ACCEPT\nCOMMIT\n*mangle\n:KUBE-PROXY-FIREWALL - [0:0]\n");
     for (size_t at = 0; (e = map_next(&b->claims, &at)) != NULL;)

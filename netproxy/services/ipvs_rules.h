@@ -16,9 +16,10 @@ struct ipvs_rules {
     const char *cidr, *node_ip; /* the pod CIDR, and the address of node ports; borrowed */
     const char *scheduler;      /* as in ipvsadm, such as "rr"; borrowed */
     bool hides_pods;
-    bool drains;          /* some real servers have the weight 0 */
-    struct map servers;   /* "-t 10.96.0.1:443" → its options and real servers, a line each */
-    struct map addresses; /* those assigned to the device */
+    const struct map *balancer_ips; /* see iptables_hide_host; borrowed */
+    bool drains;                    /* some real servers have the weight 0 */
+    struct map servers;             /* "-t 10.96.0.1:443" → its options and real servers, a line each */
+    struct map addresses;           /* those assigned to the device */
 };
 
 /* Appends the changes of servers and addresses, and the complete iptables tables. It assumes that the kernel accepts

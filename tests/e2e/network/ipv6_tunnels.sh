@@ -5,6 +5,7 @@
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
+. tests/e2e/lib/host_server.bash
 six=fd00:172:29:${network##*.}:
 ip addr add "$six:254/64" dev "$name" nodad || fail "IPv6"
 for i in 1 2 3; do
@@ -63,15 +64,9 @@ until_output 10 "the neighbors learn the new holder unasked" "lladdr $(on "$next
 until_output 10 "it responds again" "keelson demo" curl -gsf -m 1 "http://[$six:1:0]/"
 
 step "a server of the host responds only on the host's own address"
-nsenter --net="/run/netns/$name-$next" python3 -m http.server --bind :: --directory /var/empty 8022 >/dev/null 2>&1 &
-helpers+=("$!")
-reaches() { curl -gs -m 2 -o /dev/null "http://[$1]:8022"; }
-is_rejected() {
-    reaches "$1"
-    [ $? = 7 ]
-}
-until_true 10 "the node's address" reaches "$six:$next"
-until_true 10 "another port of the pool's address is rejected" is_rejected "$six:1:0"
+start_host_server "$name-$next"
+until_true 10 "the node's address" reaches "[$six:$next]"
+until_true 10 "another port of the pool's address is rejected" is_rejected "[$six:1:0]"
 until_output 10 "the Service still responds" "keelson demo" curl -gsf -m 1 "http://[$six:1:0]/"
 kill "${helpers[-1]}"
 

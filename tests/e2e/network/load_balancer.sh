@@ -2,6 +2,7 @@
 # A Service of type LoadBalancer gets an address that answers on the network of the nodes; when its node dies, another one answers
 # for it. Waits out the node's real grace period of 50 s. Needs root.
 . tests/e2e/lib/lib.sh
+. tests/e2e/lib/host_server.bash
 needs containers
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
@@ -27,13 +28,7 @@ on_lo() { ip netns exec "$(tag)-$1" ip -o -4 addr show dev lo | grep -F " $ip/32
 on_lo "$node" >/dev/null || fail "the address is not on $node"
 
 step "a server of the host responds only on the host's own addresses"
-ip netns exec "$(tag)-$node" python3 -m http.server --directory /var/empty 8022 >/dev/null 2>&1 &
-helpers+=("$!")
-reaches() { curl -s -m 2 -o /dev/null "http://$1:8022"; }
-is_rejected() {
-    reaches "$1"
-    [ $? = 7 ]
-}
+start_host_server "$(tag)-$node"
 until_true 10 "the node's address" reaches "$(kubectl get node "$node" -o 'jsonpath={.status.addresses[0].address}')"
 until_true 10 "another port of the pool's address is rejected" is_rejected "$ip"
 ip -n "$(tag)-$node" addr add "$ip/32" dev eth0 || fail "ip addr add"

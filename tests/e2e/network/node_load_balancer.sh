@@ -5,6 +5,7 @@
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
+. tests/e2e/lib/host_server.bash
 KUBECONFIG=$work/1/admin.kubeconfig
 configure() { echo "$1" >"$work/settings.yaml" && out=$(host 1 config apply "$work/settings.yaml" 2>&1) || fail "config apply: $out"; }
 balancer() { # name, more of its spec, ports…
@@ -97,6 +98,20 @@ step "an address pool takes over, and leaves again"
 configure "arguments: {controllers: [--load-balancer-addresses=$network.100-$network.110]}"
 until_output 40 "an address of the pool" "^\[$network.10.\]$" addresses greedy
 until_true 10 "the nodes no longer serve" not serves "$network.1:84"
+pool=$(addresses greedy | tr -d '[]') excluded=node.kubernetes.io/exclude-from-external-load-balancers
+holds() { on "$1" ip -o addr show dev lo | grep -F " $pool/32 "; }
+for i in 2 3; do
+    start_host_server "$name-$i"
+    kubectl label node --all --overwrite "$excluded=" >/dev/null &&
+        kubectl label node "host-$i" "$excluded-" >/dev/null || fail "label the nodes"
+    until_true 20 "the host in the mode ${modes[i]} has the address" holds "$i"
+    until_true 20 "the former one has released it" not holds $((i - 1))
+    until_true 10 "its server responds on its own address" reaches "$network.$i"
+    until_true 10 "but not on that of the pool" is_rejected "$pool"
+    until_true 10 "where the Service responds" serves "$pool:84"
+    is_rejected "$pool" || fail "the host's server responds on the pool's address"
+done
+kubectl label node --all "$excluded-" >/dev/null || fail "label the nodes"
 configure 'arguments: {controllers: []}'
 until_output 40 "the nodes' addresses" "$all" addresses greedy
 refuse_output "the logs" "acquired a load balancer address.* address=$network\..$" cat "$work"/[123]/logs/node.netproxy.log

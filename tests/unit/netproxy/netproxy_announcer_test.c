@@ -149,6 +149,7 @@ static void the_machine_follows(void **state)
               "2: eth0    inet6 fd00::9/128 metric 7777 scope global nodad deprecated \\       valid_lft forever\n";
     f->changed = "1: lo    inet 10.9.0.1/32 scope global lo:balanced\n"
                  "1: lo    inet 10.9.0.3/32 scope global lo:balanced\n"
+                 "4: kube-ipvs0    inet 10.9.0.1/32 scope global kube-ipvs0\n"
                  "3: ppp0    inet 10.9.0.3 peer 10.9.0.9/32 scope global ppp0\n";
     put(f, "ns/six", "fd00::9");
     put(f, "ns/a", "10.9.0.1");

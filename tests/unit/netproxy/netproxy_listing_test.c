@@ -245,6 +245,30 @@ static void ipvs_text(void **state)
     buf_release(&text);
 }
 
+/* IPVS takes a packet after the table `filter`, so the Service's own port must pass it. */
+static void ipvs_hides_the_host(void **state UNUSED)
+{
+    static const struct thing pool = {"pool", SERVICE("pool", "\"clusterIP\":\"10.96.0.7\"," HTTP "}]" BALANCED),
+                                      "{\"addresses\":[\"10.244.2.2\"],\"nodeName\":\"n2\"}"};
+    struct map addresses = {0};
+    struct ipvs_rules rules = {
+        .cidr = "10.244.0.0/16", .node_ip = "10.0.0.11", .scheduler = "rr", .balancer_ips = &addresses};
+    struct rule_table book = {0};
+    struct buf text = {0};
+    (void)map_put(&addresses, SLICE("203.0.113.9"), &addresses);
+    put(&book, &pool, nothing, NULL);
+    ipvs_rules_write(&rules, &book, &text);
+
+    const char *own = strstr(text.data, "-A KUBE-SERVICES -d 203.0.113.9/32 -p tcp -m comment");
+    assert_non_null(own);
+    assert_true(slice_has_suffix(slice_of(own, strcspn(own, "\n")), SLICE("--dport 80 -j RETURN")));
+    assert_non_null(strstr(own, "-A KUBE-SERVICES -d 203.0.113.9/32 -p tcp -m conntrack ! --ctstate DNAT -j REJECT\n"));
+    ipvs_rules_release(&rules);
+    rule_table_release(&book);
+    map_release(&addresses);
+    buf_release(&text);
+}
+
 static void ipvs_serves_the_cluster_without_a_local_endpoint(void **state UNUSED)
 {
     static const struct thing far = {
@@ -422,6 +446,7 @@ int main(void)
         cmocka_unit_test(nftables),
         cmocka_unit_test(iptables),
         cmocka_unit_test(ipvs_text),
+        cmocka_unit_test(ipvs_hides_the_host),
         cmocka_unit_test(ipvs_serves_the_cluster_without_a_local_endpoint),
         cmocka_unit_test(ipvs),
         cmocka_unit_test(userspace),
