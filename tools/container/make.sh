@@ -91,6 +91,7 @@ make_up() {
     fi
     write_commands
     "$engine" logs "$name" 2>&1 | grep -vE '^(ready: |export |on the host)' || true
+    [ -r "$directory/admin.kubeconfig" ] || die "the cluster runs, but its container cannot write to $directory"
     echo "ready: $(sed -n 's/.*server: //p' "$directory/admin.kubeconfig"), in the container $name"
     echo "export KUBECONFIG=$directory/admin.kubeconfig"
     command -v kubectl >/dev/null || echo ". $directory/rsctl.env    # adds the container's kubectl to PATH"
