@@ -43,6 +43,12 @@ mounted_node() {
     init && down_keeps "$data/node/photos" "$data/node/volumes/pvc-1"
     umount -l "$data/node"
 }
+mounted_volumes() {
+    mount --mkdir --bind "$disk" "$data/node/volumes" || fail "mount"
+    init && mkdir -p "$disk"/{photos,pvc-1/a,.deleted/pvc-2} && succeeds 1 down --delete-volumes
+    umount -l "$data/node/volumes"
+    [ "$(ls -A "$disk")" = photos ] || fail "left on the disk: $(ls -A "$disk")"
+}
 moved_volumes() {
     echo "{arguments: {nodeagent: [--volumes-folder=$data/node/claims]}}" >"$work/config"
     init --config "$work/config" && down_keeps "$data/node/claims/pvc-1"
@@ -81,7 +87,7 @@ bound_volume() {
 }
 
 all="plain shared_directory linked_node linked_data mounted_node moved_volumes moved_behind_link formerly_moved"
-all+=" other_depths similar_names other_roles mounted_master mounted_run bound_volume"
+all+=" other_depths similar_names other_roles mounted_master mounted_run mounted_volumes bound_volume"
 for scenario in ${SCENARIOS:-$all}; do
     step "$scenario"
     rm -rf "$work/1" "$disk" && mkdir "$work/1" "$disk"

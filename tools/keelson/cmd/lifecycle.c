@@ -186,6 +186,18 @@ static void node_state_remove(const char *data, const char *node)
     free(real);
 }
 
+/* The directory may be a disk with other files too. A link's target is left alone. */
+static void volumes_remove(const char *node)
+{
+    struct stat st;
+    char *volumes = mem_printf("%s/volumes", node);
+    if (lstat(volumes, &st) == 0 && S_ISDIR(st.st_mode))
+        entries_remove(volumes, "@(pvc-*|" DELETED_VOLUMES ")");
+    mem_free(volumes);
+
+    entries_remove(node, "volumes?(-made)");
+}
+
 /* On a host without pods, the directory has an operator's files or the volumes of an earlier installation. */
 static void node_remove(const struct cluster *c, const char *data, bool keep_volumes)
 {
@@ -195,7 +207,7 @@ static void node_remove(const struct cluster *c, const char *data, bool keep_vol
         node_state_remove(data, node);
 
     if (!keep_volumes) {
-        entries_remove(node, "volumes?(-made)");
+        volumes_remove(node);
         if (is_own)
             parent_remove(c, node);
         else
