@@ -207,7 +207,6 @@ renew_certificates() {
     before=$(serial apiserver-master)
     apply '{certificatesValid: 1m, certificateNames: [api.shop.example, new.shop.example, '"$endpoint]}"
     until_true 30 "a short certificate" has_changed "$before" serial apiserver-master
-    must systemctl restart keelson-keeper # otherwise it looks at the certificates again only within an hour
     until_true 90 "its renewal" has_changed "$(serial apiserver-master)" serial apiserver-master
     apply 'certificatesValid: 365d'
 

@@ -35,6 +35,7 @@
 #define EXIT_PENDING 3
 #define JUMP_S 5        /* a step of the wall clock, after which all tasks are planned again */
 #define AFTER_JUMP_S 10 /* the longest that a task waits then */
+#define REPLANNED_S 30  /* the soonest that a change of files starts a task, because their writer may not be done */
 
 static const struct task {
     const char *name;
@@ -45,9 +46,10 @@ static const struct task {
     unsigned inputs;                                  /* a set of enum change; 0: it is never skipped */
     bool (*is_due_at_start)(const struct cluster *c); /* overrides due_s when the supervisor starts; may be NULL */
     bool is_also_local;                               /* it also runs in a cluster of keelson up */
+    bool is_replanned;                                /* a change of the files can make it due sooner */
 } table[] = {
     {"standing", retirement_due_s, retirement_run, RETIREMENT_LOOK_S, true, .inputs = CHANGE_FILES | CHANGE_STORE},
-    {"certificates", renewal_due_s, renewal_run, .if_retired = true},
+    {"certificates", renewal_due_s, renewal_run, .if_retired = true, .is_replanned = true},
     {"rotation", rotation_due_s, rotation_run, .inputs = CHANGE_FILES | CHANGE_ROTATION},
     {VIRTUAL_ADDRESS_TASK, virtual_address_due_s, virtual_address_run, .inputs = 0},
     {"identities", identities_due_s, identities_run, .inputs = 0},
@@ -114,6 +116,13 @@ static int64_t plan_next_s(const struct cluster *c, const struct task *t, const 
     return due_s == 0 ? 0 : now_s + (p->clock_jumped ? MIN(delay_s, (int64_t)AFTER_JUMP_S) : delay_s);
 }
 
+static void replan(const struct cluster *c, const struct task *t, struct progress *p)
+{
+    const int64_t now_s = steady_s();
+    if (p->next_s > now_s + REPLANNED_S && p->failures == 0)
+        p->next_s = MAX(plan_next_s(c, t, p, now_s), now_s + REPLANNED_S);
+}
+
 static bool is_due(const struct cluster *c, const struct task *t, struct progress *p)
 {
     const int64_t now_s = steady_s();
@@ -145,6 +154,8 @@ void tasks_check(struct tasks *all, const struct cluster *c, unsigned changed, v
     for (size_t i = 0; i < ARRAY_LEN(table); i++) {
         struct progress *p = &all->of[i];
         p->is_settled &= (changed & table[i].inputs) == 0;
+        if (table[i].is_replanned && (changed & CHANGE_FILES) != 0)
+            replan(c, &table[i], p);
         if ((!c->installed && !table[i].is_also_local) || p->pid != 0 || !is_due(c, &table[i], p))
             continue;
         const pid_t pid = fork();
