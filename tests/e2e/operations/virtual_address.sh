@@ -75,7 +75,11 @@ step "the load balancer of its holder hangs"
 holder=$(who)
 read -r pid _ <"$work/$holder/pids/balance.balance"
 kill -STOP "$pid" || fail "halt"
+exec {idle}<>"/dev/tcp/$address/6443" || fail "connect"
+printf x >&"$idle"
 until_true 15 "another master has it" moved
+read -rt 1 -u "$idle" 2>/dev/null
+[ $? = 1 ] || fail "a client that only waits was not reset"
 until_true 15 "it responds" outside get configmap first
 until_output 30 "status names it" "PROBLEM: the process balance of the master" host "$(who)" status
 kill -CONT "$pid"

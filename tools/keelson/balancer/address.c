@@ -84,9 +84,14 @@ static int assign(void *task, unsigned lifetime_s, struct err *reterr)
                     "preferred_lft", t->c->ipv6 ? "0" : lifetime, t->c->ipv6 ? "nodad" : NULL, NULL);
 }
 
+/* Without a reset, a client learns of the move only when it next sends, and after packet loss its TCP has backed off.
+ * The reset needs the address. A kernel that cannot destroy sockets leaves them. */
 static void unassign(void *task)
 {
     const struct task *t = task;
+    char source[80];
+    (void)snprintf(source, sizeof source, "[%s]", t->c->virtual_address);
+    (void)host_run(NULL, "ss", "--kill", "--tcp", "--numeric", "src", source, NULL);
     (void)host_run(NULL, "ip", "addr", "del", t->prefix, "dev", t->device, NULL); /* otherwise it expires soon */
 }
 
