@@ -485,6 +485,8 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
             rv = consensus_receive(d->consensus, driver_now_ms(d), &m.consensus, &u);
         if (m.consensus.kind != MESSAGE_INSTALL_SNAPSHOT)
             carry_out_checked(d, rv, &u, "message");
+        if (rv == 0)
+            driver_patience_received(d, &m.consensus);
         if (m.consensus.kind == MESSAGE_APPEND && rv == 0)
             driver_progress_appended(d, m.consensus.append.leader_commit);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT)

@@ -100,7 +100,9 @@ struct timed_write {
 struct election_delay {
     uint64_t terms, term; /* their number, and the last one's term */
     uint64_t until_ms;    /* it starts no other before */
+    uint64_t others_until_ms; /* nor before this, while a slow voter may still respond */
     uint64_t lost_ms;     /* when it lost the leader; 0: it has one, or has not known one yet */
+    unsigned responded;   /* to its request for votes in that term: a bit for each place in the configuration */
     bool yields;          /* it has abandoned its pre-vote for a rival's */
 };
 
@@ -255,6 +257,7 @@ bool driver_patience_is_voting(struct driver *d);                              /
 void driver_patience_await(struct driver *d);                                  /* such a ping has arrived */
 void driver_patience_resign(struct driver *d);                                 /* it has stepped down within its term */
 void driver_patience_sent(struct driver *d, const struct message *m);
+void driver_patience_received(struct driver *d, const struct message *m); /* after the core has taken it */
 bool driver_patience_ignores(const struct driver *d, const struct message *m);
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms); /* a term or vote has become durable */
 bool driver_patience_lasts(struct driver *d);                                  /* the election timer must not fire yet */

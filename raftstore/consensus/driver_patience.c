@@ -2,8 +2,8 @@
  *
  * An election takes two syncs in sequence: the candidate's vote, and then the voter's. So a member that knows no leader
  * starts no election while its own vote is being written, and then waits for a multiple of that time. Other disks may
- * be slower than its own, so each failed election lengthens the wait. None of this delays the first election after a
- * leader is lost.
+ * be slower than its own, so each failed election lengthens the wait, except for a candidate to which all have
+ * responded. None of this delays the first election after a leader is lost.
  *
  * A split vote costs several syncs. So each voter's pings ask the others to wait while its vote is being written, and
  * of two members whose pre-votes cross, the one with the higher ID yields, unless the other cannot hear it. */
@@ -17,6 +17,12 @@
 #define VOTING_MAX_MS 5000 /* a voter with a stalled disk must not keep the others waiting */
 #define WAIT_MAX_MS 10000  /* before it is randomized, to twice as much at most */
 
+static uint64_t end_of_wait_ms(struct driver *d, uint64_t wait_ms)
+{
+    wait_ms = MIN(wait_ms, (uint64_t)WAIT_MAX_MS);
+    return driver_now_ms(d) + wait_ms + random_below(&d->env->random, wait_ms + 1);
+}
+
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
 {
     struct election_delay *p = &d->patience;
@@ -24,18 +30,49 @@ void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
         return;
     p->terms += term != p->term;
     p->term = term;
+    p->responded = 0;
 
-    uint64_t wait_ms = SYNC_FACTOR * took_ms;
-    if (p->terms > QUICK_TERMS)
-        wait_ms += (uint64_t)d->options.election_timeout_ms << MIN(p->terms - QUICK_TERMS, (uint64_t)DOUBLINGS_MAX);
-    wait_ms = MIN(wait_ms, (uint64_t)WAIT_MAX_MS);
-    p->until_ms = driver_now_ms(d) + wait_ms + random_below(&d->env->random, wait_ms + 1);
+    const uint64_t wait_ms = SYNC_FACTOR * took_ms;
+    p->until_ms = end_of_wait_ms(d, wait_ms);
+    if (p->terms > QUICK_TERMS) {
+        const uint64_t doublings = MIN(p->terms - QUICK_TERMS, (uint64_t)DOUBLINGS_MAX);
+        p->others_until_ms = end_of_wait_ms(d, wait_ms + ((uint64_t)d->options.election_timeout_ms << doublings));
+    }
+}
+
+void driver_patience_received(struct driver *d, const struct message *m)
+{
+    if (m->kind != MESSAGE_REQUEST_VOTE_RESULT || m->request_vote_result.pre_vote ||
+        m->request_vote_result.term != d->patience.term)
+        return;
+
+    const struct configuration *c = consensus_newest(d->consensus, NULL);
+    for (size_t i = 0; i < c->count; i++)
+        d->patience.responded |= (unsigned)(c->members[i].id == m->from) << i;
+}
+
+/* If not, no slow disk has made its election fail, and it may be the only member that can win the next. */
+static bool may_await_voter(struct driver *d)
+{
+    const struct configuration *c = consensus_newest(d->consensus, NULL);
+    for (size_t i = 0; i < c->count; i++) {
+        const struct member *m = &c->members[i];
+        if (m->voter && m->id != d->options.member_id && (d->patience.responded >> i & 1) == 0 &&
+            driver_delays_responds(d, m->id))
+            return true;
+    }
+    return d->patience.responded == 0;
 }
 
 bool driver_patience_lasts(struct driver *d)
 {
+    if (consensus_leader(d->consensus) != 0) /* the first election has no delay */
+        return false;
+
+    const uint64_t now_ms = driver_now_ms(d);
     const bool disk_is_busy = d->barrier != NULL || wal_is_starting(d->wal);
-    return consensus_leader(d->consensus) == 0 && (disk_is_busy || driver_now_ms(d) < d->patience.until_ms);
+    return disk_is_busy || now_ms < d->patience.until_ms ||
+           (now_ms < d->patience.others_until_ms && may_await_voter(d));
 }
 
 bool driver_patience_is_voting(struct driver *d)

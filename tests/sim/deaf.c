@@ -70,6 +70,29 @@ void scenario_slow_minority(struct sim *s)
     expect_other_leader(s, leader, 2 * STEP_DOWN_MS);
 }
 
+/* After many failed elections, one survivor enters a term unheard, and then refuses the other's vote in it. */
+void scenario_refused_candidacy(struct sim *s)
+{
+    scenario_start(s, 1ull << 40, 1);
+    struct sim_node *leader = scenario_elect(s);
+    if (leader == NULL)
+        return;
+    sim_run_until(s, s->now_us + 1000 * MS);
+
+    const uint64_t term = consensus_term(leader->driver->consensus), end = s->now_us + 2000 * MS;
+    struct sim_node *first = &s->nodes[(leader->index + 1) % 3], *second = &s->nodes[(leader->index + 2) % 3];
+    first->driver->patience.terms = second->driver->patience.terms = 10;
+    sim_node_crash(leader);
+    while (s->now_us < end && consensus_term(first->driver->consensus) == term &&
+           consensus_term(second->driver->consensus) == term)
+        sim_run_until(s, s->now_us + 20);
+
+    s->net.blocked[first->index][second->index] = s->net.blocked[second->index][first->index] = true;
+    sim_run_until(s, s->now_us + 100 * MS);
+    s->net.blocked[first->index][second->index] = s->net.blocked[second->index][first->index] = false;
+    expect_other_leader(s, leader, 3 * STEP_DOWN_MS);
+}
+
 /* Only one follower has the last entry, so only it can win. If it stands first, the others still follow the lost leader
  * and refuse, and it must stand again. */
 void scenario_second_candidacy(struct sim *s)

@@ -27,6 +27,7 @@
  * deaf_candidate       a candidate that receives nothing does not prevent an election on slow links
  * slow_minority        one slow member of five does not delay the replacement of a leader
  * second_candidacy     nor does it delay an election whose first attempts fail
+ * refused_candidacy    an election that every reachable voter has answered causes no long wait
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
  * sick_member          the outage of each healthy member while each member in turn is sick (sick_member.c)
  * long_appends         R8: snapshots while appends that span many batches are partly written
@@ -387,6 +388,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"deaf_candidate", scenario_deaf_candidate},
         {"slow_minority", scenario_slow_minority},
         {"second_candidacy", scenario_second_candidacy},
+        {"refused_candidacy", scenario_refused_candidacy},
         {"mute_follower", scenario_mute_follower},
         {"sick_member", scenario_sick_member},
         {"long_appends", long_appends},

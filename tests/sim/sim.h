@@ -393,6 +393,7 @@ void scenario_deaf_leader(struct sim *s); /* deaf.c */
 void scenario_deaf_candidate(struct sim *s);
 void scenario_slow_minority(struct sim *s);
 void scenario_second_candidacy(struct sim *s);
+void scenario_refused_candidacy(struct sim *s);
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);
