@@ -33,6 +33,18 @@ static bool can_follow_witnesses(const struct sim_node *n, const struct configur
     return true;
 }
 
+/* A member that has moved tells its address only to the members that it knows. */
+static bool can_reach_moved(const struct sim_node *n)
+{
+    const struct sim_node *moved = &n->sim->nodes[0];
+    if (n == moved || moved->moved_to[0] == '\0' || !sim_node_runs(moved))
+        return true;
+
+    const struct member *listed = configuration_member(&n->logged.configuration, moved->id);
+    return listed == NULL || strcmp(listed->peer_address, moved->moved_to) == 0 ||
+           configuration_member(&moved->logged.configuration, n->id) != NULL;
+}
+
 /* The running members are a majority of every configuration that may govern, and hold the committed entries. */
 static bool must_serve(struct sim *s)
 {
@@ -46,7 +58,7 @@ static bool must_serve(struct sim *s)
         if (current && !is_majority(s, &n->logged.configuration))
             return false;
         held |= current && m->voter;
-        has_state |= m->voter && !m->witness && can_follow_witnesses(n, c);
+        has_state |= m->voter && !m->witness && can_follow_witnesses(n, c) && can_reach_moved(n);
     }
     return held && has_state && is_majority(s, c);
 }

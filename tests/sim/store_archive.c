@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "raftstore/archive.h"
+#include "raftstore/client/client_internal.h"
 #include "tests/support/scratch_archive.h"
 
 #define CLUSTER "c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1c1"
@@ -176,11 +177,25 @@ static void await_run(struct sim *s)
         sim_run_until(s, s->now_us + 20 * MS);
 }
 
+static bool knows_a_member(struct sim *s, const struct store_client *client)
+{
+    const struct configuration *c = causes_committed(s);
+    for (const struct member *m = c->members; m < c->members + c->count; m++)
+        for (size_t i = 0; i < client->endpoint_count; i++)
+            if (strcmp(m->client_address, client->endpoints[i]) == 0)
+                return true;
+    return false;
+}
+
 void store_archive_finish(struct sim *s)
 {
     struct archive_sim *a = s->archive;
     a->is_ending = true;
     loop_timer_stop(&a->host->env.loop, &a->next);
+    if (a->client != NULL && !knows_a_member(s, a->client)) { /* it would wait ten minutes for a base */
+        close_client(&a->kill);
+        sim_node_drain(a->host);
+    }
     await_run(s);
     if (!a->is_running) {
         sim_run_until(s, s->now_us + 2000 * MS); /* after which a file is due without a change */
