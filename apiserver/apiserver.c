@@ -241,7 +241,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     expiry_start(a);
     unsupported_events_start(a);
     a->registry = registry_new(&(struct registry_hooks){.unused = close_cache, .arg = a});
-    release_start(a, o->emulated_minor, o->strict_rules); /* first, so that the store responds to it first */
+    release_start(a, o->emulated_minor, o->strict_rules, o->strict_data); /* before the lists of the caches */
     api_set_begins(a->registry);
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
         if (!(*k)->never_stored && (*k)->stored_as == NULL) /* other versions begin when somebody asks for them */

@@ -23,7 +23,7 @@ struct command_line {
     const char *admission_config;
     const char *emulated_version;
     unsigned emulated_minor; /* parsed from it; 0: not given */
-    bool strict_rules, tunnel_to_pods, isolated, kubelet_insecure_tls;
+    bool strict_rules, strict_data, tunnel_to_pods, isolated, kubelet_insecure_tls;
     unsigned service_repair_interval, event_ttl, compaction_interval, shutdown_delay; /* ms */
     bool fairness, check_config;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */

@@ -16,14 +16,14 @@
 
 #define FIRST_OBJECT "/registry/namespaces/default"
 
-enum step { STEP_READING, STEP_IDLE, STEP_LISTING, STEP_RAISING };
+enum step { STEP_PEEKING, STEP_READING, STEP_IDLE, STEP_LISTING, STEP_RAISING };
 
 struct release_record {
     struct apiserver *api;
     enum step step;
     unsigned emulated, recorded, created, imported, oldest_live;
     int64_t revision; /* mod revision of the key; 0: it is absent */
-    bool strict, strict_data, calling;
+    bool strict, strict_data, forces_strict_data, calling;
     struct map hosts; /* the set of the live API servers' addresses */
     struct store_call call;
     int status; /* result of the call */
@@ -33,7 +33,7 @@ struct release_record {
     struct metric *served, *is_strict;
 };
 
-bool release_is_known(const struct apiserver *a) { return a->release_record->step != STEP_READING; }
+bool release_is_known(const struct apiserver *a) { return a->release_record->step > STEP_READING; }
 bool release_is_imported(const struct apiserver *a) { return a->release_record->imported != 0; }
 
 unsigned release_own_minor(const struct apiserver *a)
@@ -68,7 +68,7 @@ static void record_take(struct release_record *r, const struct kv_range_result *
     r->created = number_in(value, "created", 0);
     r->imported = number_in(value, "imported", 0);
     r->strict_data = is_true_in(value, RELEASE_STRICT_DATA);
-    r->api->release.lenient_data = !r->strict_data && !r->strict;
+    r->api->release.lenient_data = !r->strict_data && !r->forces_strict_data;
     vault_accept_plaintext(r->api->vault, r->api->release.lenient_data);
 }
 
@@ -121,6 +121,8 @@ static void on_response(struct store_call *call, int status, const struct err *w
         return;
     if (r->step == STEP_LISTING)
         r->all_present = all_masters_are_present(r, &call->members);
+    else if (r->step == STEP_PEEKING)
+        record_take(r, &call->range);
     else
         record_take(r, &call->txn.results[call->txn.result_count - 1].range);
 }
@@ -161,12 +163,24 @@ static void record_put(struct release_record *r, enum step step, unsigned minor,
 static void read_first(struct timer *t)
 {
     struct release_record *r = container_of(t, struct release_record, retry);
+    r->revision = 0;
     record_put(r, STEP_READING, release_own_minor(r->api), true);
+}
+
+/* The response to a write would come after the caches' first lists, which need the rule for plaintext. */
+static void peek(struct release_record *r)
+{
+    const struct kv_range range = {.span = {.key = SLICE(RELEASE_KEY)}};
+    store_range(r->api->store, call_begin(r, STEP_PEEKING), &range, STORE_TIMEOUT_MS);
 }
 
 static void advance(struct release_record *r)
 {
     const enum step done = r->step;
+    if (done == STEP_PEEKING) { /* after a failure, the caches retry too */
+        read_first(&r->retry);
+        return;
+    }
     if (done == STEP_READING && r->status != 0) {
         loop_timer_start(&r->api->env->loop, &r->retry, CACHE_RETRY_MS);
         return;
@@ -207,18 +221,21 @@ void release_observe(struct apiserver *a, const struct kv_range_result *leases, 
         store_member_list(a->store, call_begin(r, STEP_LISTING), false, STORE_TIMEOUT_MS);
 }
 
-void release_start(struct apiserver *a, unsigned emulated_minor, bool strict)
+void release_start(struct apiserver *a, unsigned emulated_minor, bool strict, bool strict_data)
 {
     struct release_record *r = a->release_record = NEW(struct release_record);
-    *r = (struct release_record){
-        .api = a, .emulated = emulated_minor, .strict = strict, .oldest_live = KUBE_MINOR_NUMBER};
+    *r = (struct release_record){.api = a,
+                                 .emulated = emulated_minor,
+                                 .strict = strict,
+                                 .forces_strict_data = strict_data,
+                                 .oldest_live = KUBE_MINOR_NUMBER};
     r->served = metrics_gauge(a->metrics, "apiserver_served_minor_version",
                               "Minor version of the Kubernetes API that all masters support.");
     r->is_strict = metrics_gauge(a->metrics, "apiserver_strict_rules",
                                  "0 if the cluster was upgraded and only warns of what newer rules refuse; else 1.");
     deferred_init(&r->over, on_over);
     timer_init(&r->retry, read_first);
-    read_first(&r->retry);
+    peek(r);
 }
 
 void release_stop(struct apiserver *a)

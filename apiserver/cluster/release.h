@@ -16,7 +16,7 @@ struct release_record;
 
 /* Reads or creates the key, and then starts the bootstrap. The bootstrap runs again whenever the served version
  * changes. `emulated_minor` 0: it follows the masters. */
-void release_start(struct apiserver *a, unsigned emulated_minor, bool strict);
+void release_start(struct apiserver *a, unsigned emulated_minor, bool strict, bool strict_data);
 void release_stop(struct apiserver *a);
 void release_free(struct release_record *r);
 

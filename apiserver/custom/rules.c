@@ -408,7 +408,7 @@ static void fail_budget(struct check *c, struct custom_budget *budget)
     budget->spent = true;
 }
 
-/* Kubernetes also refuses an unchanged value. Here that only warns, so imported objects stay writable. */
+/* Kubernetes also refuses an unchanged value. Here that only warns, so the other fields stay writable. */
 static void fail_uncompiled(struct check *c, const struct json *schema, const struct rule *rule)
 {
     const size_t first = c->count;

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Without the provider identity, an unencrypted Secret is refused like one whose key is missing. A cluster from before
-# keelson 1.2 reads it until it has strict rules.
+# keelson 1.2 reads it until it has --strict-data.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/configured.bash
 file=$work/encryption.yaml secrets=/api/v1/namespaces/default/secrets
@@ -43,16 +43,17 @@ expect "another kind" ' 200$' "$(as admin /api/v1/configmaps)"
 
 step "a cluster that 1.1 has created only warns"
 rsctl put /registry/release '{"minor":36,"created":36}' >/dev/null || fail "rsctl put"
-restart
+restart --strict-rules
 expect "a list" '"plain".* 200$' "$(as admin "$secrets")"
 expect "the log" 'read an unencrypted object' "$(<"$work/apiserver.log")"
-restart --strict-rules
-expect "with strict rules" "$refusal" "$(as admin "$secrets/plain")"
+refuse "the log of its start" 'a cache waits' "$(tac "$work/apiserver.log" | sed '/"starting"/q')"
+restart --strict-data
+expect "with that flag" "$refusal" "$(as admin "$secrets/plain")"
 
 step "the way out"
 providers "$key, {identity: {}}"
 until_output 30 "a list with identity" '"plain".* 200$' as admin "$secrets"
 expect "a rewrite" ' 200$' "$(as admin "$secrets/plain" "$(named plain)" -X PUT)"
 providers "$key"
-restart --strict-rules
+restart --strict-data
 expect "a list without identity" '"plain".* 200$' "$(as admin "$secrets")"
