@@ -258,10 +258,13 @@ case_before_encryption() {
     archived plaintext && before=$revision
 
     own_configuration '["secrets"]' key1
+    jq 'del(.resources[0].providers[1])' "$work/own.json" >"$work/own.new" || fail "remove identity"
+    echo "{arguments: {apiserver: [--encryption-provider-config=$work/own.new]}}" >"$work/change"
+    expect "a check without identity" "lacks the provider identity" "$(host 1 config check "$work/change" 2>&1)"
     configure "{arguments: {apiserver: [--encryption-provider-config=$work/own.json]}}"
+    refuse "the change with it" "lacks the provider identity" "$out"
     until_output 30 "all Secrets have the key" '^key1$' rewrite_secrets
-    jq 'del(.resources[0].providers[1])' "$work/own.json" >"$work/own.new" && mv "$work/own.new" "$work/own.json" ||
-        fail "remove identity"
+    mv "$work/own.new" "$work/own.json" || fail "replace the file"
     until_true 30 "the reload" grep 'reloaded the encryption' "$work/1/logs/master.apiserver.log"
     undoes secret gone
     must get secret gone

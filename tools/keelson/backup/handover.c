@@ -184,10 +184,11 @@ static int offer_encryption(const struct cluster *c, const char *path, struct sl
     char *offered = mem_printf("%s/pki/cluster-encryption.yaml", c->directory);
     const int rv = write_with_directories(slice_str(offered), text, reterr);
     if (rv == 0)
-        (void)fprintf(stderr,
-                      "keelson: warning: %s differs from the cluster's encryption configuration, which is saved as %s. "
-                      "If it lacks one of those keys, values stay unreadable until you add the key\n",
-                      path, offered);
+        (void)fprintf(
+            stderr,
+            "keelson: warning: %s differs from the cluster's encryption configuration, which is saved as %s. "
+            "If it lacks one of those keys or the provider identity, values stay unreadable until you add it\n",
+            path, offered);
     mem_free(offered);
     return rv;
 }

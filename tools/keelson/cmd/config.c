@@ -119,6 +119,35 @@ static int refuse_dropped_flags(const struct config *g, const struct cluster *c,
     return rv;
 }
 
+static bool reads_plaintext(const struct json *entry)
+{
+    for (struct json_iterator i = json_iterate(json_get(entry, "providers")); json_next(&i);)
+        if (json_get(i.value, "identity") != NULL)
+            return true;
+    return false;
+}
+
+static void warn_of_first_encryption(const struct cluster *c, const struct cluster *wanted)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf before = {0}, after = {0};
+    const bool is_first = handover_encryption(c, &before, NULL) == 0 && before.size == 0 &&
+                          handover_encryption(wanted, &after, NULL) == 0 && after.size > 0;
+    const struct json *entries =
+        is_first ? json_get(handover_parse_encryption(d, buf_slice(&after)), "resources") : NULL;
+
+    bool refuses = false;
+    for (struct json_iterator i = json_iterate(entries); json_next(&i);)
+        refuses |= !reads_plaintext(i.value);
+    if (refuses)
+        (void)fprintf(stderr, "keelson: warning: an entry of the encryption configuration lacks the provider identity, "
+                              "so its existing objects can become unreadable. Add it until you have rewritten them\n");
+
+    buf_release(&before);
+    buf_release(&after);
+    json_doc_free(d);
+}
+
 static int refuse_losses(const struct config *g, const struct cluster *c, const struct cluster *wanted,
                          struct err *reterr)
 {
@@ -244,6 +273,8 @@ static int run(const char *verb, const struct config *g, const char *directory, 
         wanted = c;
     else if (rv == 0)
         rv = plan_change(g, &c, &wanted, reterr);
+    if (rv == 0 && is_installed && !shows)
+        warn_of_first_encryption(&c, &wanted);
     if (rv == 0 && is_installed && !shows && !accepts_changes)
         rv = refuse_losses(g, &c, &wanted, reterr);
     if (rv != 0)
