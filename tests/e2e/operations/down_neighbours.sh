@@ -45,9 +45,10 @@ mounted_node() {
 }
 mounted_volumes() {
     mount --mkdir --bind "$disk" "$data/node/volumes" || fail "mount"
-    init && mkdir -p "$disk"/{photos,pvc-1/a,.deleted/pvc-2} && succeeds 1 down --delete-volumes
+    init && mkdir -p "$disk"/{photos,pvc-own/a,pvc-foreign} "$data/node/volumes-made" || fail "the volumes"
+    touch "$data/node/volumes-made/pvc-own" && succeeds 1 down --delete-volumes
     umount -l "$data/node/volumes"
-    [ "$(ls -A "$disk")" = photos ] || fail "left on the disk: $(ls -A "$disk")"
+    expect "what is left on the disk" '^photos pvc-foreign$' "$(cd "$disk" && echo *)"
 }
 moved_volumes() {
     echo "{arguments: {nodeagent: [--volumes-folder=$data/node/claims]}}" >"$work/config"

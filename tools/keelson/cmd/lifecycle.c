@@ -186,15 +186,28 @@ static void node_state_remove(const char *data, const char *node)
     free(real);
 }
 
-/* The directory may be a disk with other files too. A link's target is left alone. */
-static void volumes_remove(const char *node)
+/* A mounted disk may have other files too, and the volumes of other nodes. A link's target is left alone. */
+static void own_volumes_remove(const char *node)
 {
     struct stat st;
-    char *volumes = mem_printf("%s/volumes", node);
-    if (lstat(volumes, &st) == 0 && S_ISDIR(st.st_mode))
-        entries_remove(volumes, "@(pvc-*|" DELETED_VOLUMES ")");
-    mem_free(volumes);
+    char *volumes = mem_printf("%s/volumes", node), *record = mem_printf("%s/volumes-made", node);
+    DIR *made = lstat(volumes, &st) == 0 && S_ISDIR(st.st_mode) ? opendir(record) : NULL;
+    for (const struct dirent *e; made != NULL && (e = readdir(made)) != NULL;) {
+        char *volume = mem_printf("%s/%s", volumes, e->d_name);
+        if (slice_has_prefix(slice_str(e->d_name), SLICE("pvc-")) && is_plain_directory(volume, volumes))
+            directory_remove(volume);
+        mem_free(volume);
+    }
 
+    if (made != NULL)
+        (void)closedir(made);
+    mem_free(volumes);
+    mem_free(record);
+}
+
+static void volumes_remove(const char *node)
+{
+    own_volumes_remove(node);
     entries_remove(node, "volumes?(-made)");
 }
 
