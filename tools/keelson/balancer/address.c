@@ -69,7 +69,7 @@ struct task {
     const struct cluster *c;
     struct uv_env *uv;
     struct ip address;
-    char prefix[80], device[IF_NAMESIZE];
+    char prefix[80], listener[96], device[IF_NAMESIZE];
     int responses; /* the result of duplicate_ask */
     struct err ask_error;
 };
@@ -89,9 +89,7 @@ static int assign(void *task, unsigned lifetime_s, struct err *reterr)
 static void unassign(void *task)
 {
     const struct task *t = task;
-    char source[80];
-    (void)snprintf(source, sizeof source, "[%s]", t->c->virtual_address);
-    (void)host_run(NULL, "ss", "--kill", "--tcp", "--numeric", "src", source, NULL);
+    (void)host_run(NULL, "ss", "--kill", "--tcp", "--numeric", "src", t->listener, NULL);
     (void)host_run(NULL, "ip", "addr", "del", t->prefix, "dev", t->device, NULL); /* otherwise it expires soon */
 }
 
@@ -169,6 +167,7 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     (void)snprintf(t.prefix, sizeof t.prefix, "%s/%d", c->virtual_address, c->ipv6 ? 128 : 32);
     plan_api_address(&c->members[0], api, sizeof api);
     plan_endpoint(c, balancer, sizeof balancer);
+    (void)snprintf(t.listener, sizeof t.listener, "[%s]%s", c->virtual_address, strrchr(balancer, ':'));
     plan_health_address(c, plan_find(c, "balance"), "balance", health, sizeof health);
 
     struct tls_watch credentials = {0};
