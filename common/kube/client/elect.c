@@ -556,7 +556,8 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         return;
     }
     if (left > 0) {
-        const unsigned look_ms = beat_delay_ms(&e->env->clock, e->options.retry_ms, e->options.retry_ms / 20); /* just after its renewal */
+        const unsigned period_ms = e->options.retry_ms / (yields ? 4 : 1); /* after an outage of the store, all yield */
+        const unsigned look_ms = beat_delay_ms(&e->env->clock, period_ms, e->options.retry_ms / 20); /* just after its renewal */
         e->follows = left > look_ms && !(is_candidate && is_vacant); /* a claim needs the newest version */
         again(e, (unsigned)MIN(left, (uint64_t)look_ms)); /* nobody leads after its end */
         return;
