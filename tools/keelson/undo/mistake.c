@@ -178,7 +178,7 @@ static bool is_late_revision(const struct undo_graph *g, const struct undo_chang
 
     const struct slice uid = json_string_at(controller_of(deletion->previous), "uid");
     const struct undo_change *loss = undo_loss(undo_graph_with_uid(g, uid));
-    return loss != NULL && slice_equal(object_uid(loss->previous), uid) &&
+    return loss != NULL && loss->time_ms > 0 && slice_equal(object_uid(loss->previous), uid) &&
            !object_is_older_than(deletion->previous, loss->time_ms + CLOCKS_DIFFER_MS);
 }
 
