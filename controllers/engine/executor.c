@@ -520,7 +520,8 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
                                  strcmp(o->uid, owner->uid) == 0);
     object_unref(o);
     if (lives) {
-        advance(call_end(c)); /* nothing to be done */
+        c->execution->plan->is_ahead_of_cache = true;
+        advance(call_end(c));
         return;
     }
     (void)known_gone(c->execution->executor, owner, true);

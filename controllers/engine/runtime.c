@@ -618,7 +618,7 @@ static void reconciled(struct runner *runner, struct slice key, const struct pla
                                      : map_remove(&runner->failures, key));
     if (!r->close.begun && plan->again_ms > 0 && !failed)
         workqueue_add_after(runner->queue, key, plan->again_ms);
-    workqueue_done(runner->queue, key, !failed);
+    workqueue_done(runner->queue, key, !failed && !plan->is_ahead_of_cache);
     if (!r->close.begun && (plan->cut || had_failures) && !failed)
         workqueue_add(runner->queue, key);
 }

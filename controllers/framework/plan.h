@@ -84,6 +84,7 @@ struct plan {
     bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
     struct work_budget budget;
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
+    bool is_ahead_of_cache; /* set by the executor: an object of plan_if_gone exists */
     struct preconditions premise; /* see plan_premise */
     const char *premise_path;
     const char *lagging;  /* a built-in resource whose cache must catch up with `lagging_version`; "*": all; NULL: none */
@@ -137,7 +138,7 @@ void plan_delete_collection(struct plan *p, const char *resource, struct slice n
 /* Takes the namespace controller's hold off: `body` is the namespace without it. */
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty);
 /* The action planned last is carried out only if a look at the server shows that each of these is gone; else nothing is done
- * and nothing has failed. */
+ * and nothing has failed. The key is then retried with a back-off, because a relist can skip that object's whole life. */
 void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_count);
 /* The same if the server shows that these collections are empty. The list ends with NULL, and outlives the plan. */
 void plan_if_empty(struct plan *p, const char *const *collections);

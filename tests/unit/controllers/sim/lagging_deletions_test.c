@@ -121,6 +121,21 @@ static void a_released_dependent_stays(void **state UNUSED)
     }
 }
 
+/* A cache that lists again never shows an owner that has come and gone meanwhile. */
+static void an_owner_that_no_cache_has_shown_takes_its_dependent_along(void **state)
+{
+    (void)state;
+    begin_lag("/roles");
+    const char *path = create_owned(&dependents[1], "dependent");
+    run_ms(LAG_MS);
+    assert_kept(path, true);
+
+    assert_int_equal(ask(s.f, "DELETE " OWNER, "", NULL, NULL), 200);
+    run_ms(REST_MS);
+    assert_kept(path, false);
+    end_lag();
+}
+
 static void a_new_dependent_is_orphaned(void **state UNUSED)
 {
     for (const struct kind_row *k = dependents; k < dependents + ARRAY_LEN(dependents); k++) {
@@ -493,6 +508,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(a_released_dependent_stays),
+        CASE(an_owner_that_no_cache_has_shown_takes_its_dependent_along),
         CASE(a_new_dependent_is_orphaned),
         CASE(an_owner_that_changes_to_orphaning_keeps_its_dependents),
         CASE(orphaning_outlasts_a_cache_that_does_not_load),
