@@ -103,7 +103,7 @@ is_unpacking() { compgen -G "$node/layers/*.new/content" >/dev/null; }
 touch "$work/registry/held-large"
 pod large "$registry/large:1" | kubectl create -f - >/dev/null || fail "create"
 until_true 60 "large is being pulled" is_pulling
-kill_agent
+ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 kill_agent # under strace, the search for leaks fails the agent's helpers
 
 read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
 strace -fo /dev/null -p "$agent" -P /content -e inject=openat:delay_exit=1000s 2>"$work/strace" &
