@@ -163,7 +163,7 @@ static void record_put(struct release_record *r, enum step step, unsigned minor,
 static void read_first(struct timer *t)
 {
     struct release_record *r = container_of(t, struct release_record, retry);
-    r->revision = 0;
+    r->revision = 0; /* it only creates the key */
     record_put(r, STEP_READING, release_own_minor(r->api), true);
 }
 

@@ -539,7 +539,7 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
         set_standing_by(e, e->is_named);
     const bool defers = is_candidate && !is_vacant && !e->is_named;
     const bool yields = !e->leads && kube_client_is_cut_off(e->client), may_stand_by = is_candidate && !yields;
-    if (ours && (defers || yields)) { /* we have restarted or lost our caches, and the standby has not */
+    if (ours && (defers || yields)) { /* we are cut off, or have lost our caches while the standby has not */
         release(e);
         return;
     }
