@@ -18,23 +18,6 @@
 
 /* --- checks --- */
 
-/* The newest configuration that anybody knows to be committed. */
-static const struct configuration *newest_committed(struct sim *s)
-{
-    const struct configuration *newest = NULL;
-    uint64_t newest_index = 0, index;
-    for (size_t i = 0; i < s->members; i++) {
-        if (!s->nodes[i].up || s->nodes[i].driver == NULL)
-            continue;
-        const struct configuration *c = driver_configuration(s->nodes[i].driver, &index);
-        if (newest == NULL || index > newest_index) {
-            newest = c;
-            newest_index = index;
-        }
-    }
-    return newest;
-}
-
 static bool covered_by_snapshot(struct sim *s, uint64_t index)
 {
     for (size_t i = 0; i < s->members; i++)
@@ -56,7 +39,7 @@ static const struct sim_node *fullest_with(const struct sim *s, uint64_t id)
 static void check_dropped(struct sim_node *witness, uint64_t index)
 {
     struct sim *s = witness->sim;
-    const struct configuration *c = newest_committed(s);
+    const struct configuration *c = causes_committed(s); /* the only member that knew of the commit may have crashed */
     for (size_t i = 0; i < c->count; i++) {
         const struct sim_node *n = fullest_with(s, c->members[i].id);
         if (c->members[i].voter && !c->members[i].witness && n->stored < index && !covered_by_snapshot(s, index))
