@@ -29,6 +29,9 @@ static void probed(struct kube_call *call, int status, struct slice body, const 
     const struct slice check = SLICE("[-]etcd ");
     const bool has_lost = status != 0 && body.size > 0 && memmem(body.data, body.size, check.data, check.size) != NULL;
     s->failures = has_lost ? MIN(s->failures + 1, (unsigned)FAILURES_MIN) : 0;
+    if (s->failures == FAILURES_MIN && !kube_client_is_cut_off(s->client))
+        log_warn(env->log, "this host's API server has lost the store: leaving the lead to others", "probes=%u",
+                 s->failures);
     kube_client_set_cut_off(s->client, s->failures == FAILURES_MIN);
     loop_timer_start(&env->loop, &s->next, has_lost ? FAILING_PERIOD_MS : beat_delay_ms(&env->clock, PERIOD_MS, 0));
 }

@@ -11,7 +11,8 @@ export KUBECONFIG=$work/$at/admin.kubeconfig
 holders() {
     kubectl -n kube-system get leases kube-controller-manager kube-scheduler -o 'jsonpath={..holderIdentity}'
 }
-has_yielded() { grep "giving up the Lease: this host's API server has lost" "$work/1/logs/master.$1.log"; }
+# A leader whose connection leads to that server can lose its Lease before it would release it.
+has_yielded() { grep "has lost the store: leaving the lead to others" "$work/1/logs/master.$1.log"; }
 
 step "three masters"
 out=$(host 1 init --host m1 2>&1) || fail "init: $out"
