@@ -2,6 +2,7 @@
 # A Secret that cannot be decrypted now is neither deleted nor corrupt, and other kinds keep working.
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/configured.bash
+export KEELSON_APISERVER_PROCESSES=1 # only the process that writes knows its seed
 export RSCTL_ENDPOINTS
 RSCTL_ENDPOINTS=$(at 2)
 secrets=/api/v1/namespaces/default/secrets maps=/api/v1/namespaces/default/configmaps writer=https://$(at 6)

@@ -25,7 +25,8 @@ for path in run run/uid run/uid/memory; do removes memory/shared/data "$path"; d
 
 step "without a new mount namespace"
 stage containers/main/0/subpaths/0
-out=$(strace -fo /dev/null -e inject=unshare:error=ENOSPC \
+# The search for leaks fails under strace.
+out=$(ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 strace -fo /dev/null -e inject=unshare:error=ENOSPC \
     "$bin/nodeagent" remove --unmount "$PWD/run/uid" "$PWD/run/uid" 2>&1) && fail "the helper has succeeded"
 expect "its error" 'detach .*No space left' "$out"
 [ -e host/disk/file ] || fail "the failure has reached the host"
