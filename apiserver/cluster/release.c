@@ -140,8 +140,7 @@ static struct store_call *call_begin(struct release_record *r, enum step step)
 static void record_put(struct release_record *r, enum step step, unsigned minor, bool is_new)
 {
     const unsigned created = is_new ? KUBE_MINOR_NUMBER : r->created;
-    char *value = mem_printf("{\"minor\":%u,\"created\":%u,\"imported\":%u,\"" RELEASE_STRICT_DATA "\":%s}", minor,
-                             created, r->imported, is_new || r->strict_data ? "true" : "false");
+    char *value = mem_printf(RELEASE_RECORD, minor, created, r->imported, is_new || r->strict_data ? "true" : "false");
     const struct kv_compare compares[] = {
         {.span = {.key = SLICE(RELEASE_KEY)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = r->revision},
         {.span = {.key = SLICE(FIRST_OBJECT)}, .target = KV_COMPARE_MOD, .result = KV_EQUAL},

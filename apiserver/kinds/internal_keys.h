@@ -4,6 +4,7 @@
 
 #define RELEASE_KEY "/registry/release"
 #define RELEASE_STRICT_DATA "strictData"
+#define RELEASE_RECORD "{\"minor\":%u,\"created\":%u,\"imported\":%u,\"" RELEASE_STRICT_DATA "\":%s}"
 #define LEASE_PREFIX "/registry/masterleases/"
 
 #endif

@@ -38,8 +38,7 @@ bool kubernetes_is_internal(struct slice key)
 void kubernetes_release_record(int64_t minor, struct buf *out)
 {
     const unsigned served = (unsigned)MIN(MAX(minor, (int64_t)KUBE_MINOR_OLDEST), (int64_t)KUBE_MINOR_NUMBER);
-    buf_printf(out, "{\"minor\":%u,\"created\":%u,\"imported\":%u,\"" RELEASE_STRICT_DATA "\":true}", served,
-               served == KUBE_MINOR_OLDEST ? 0 : served, served);
+    buf_printf(out, RELEASE_RECORD, served, served == KUBE_MINOR_OLDEST ? 0 : served, served, "true");
 }
 
 static const struct kind *find_kind(struct slice api_version, struct slice kind)
