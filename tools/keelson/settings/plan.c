@@ -549,7 +549,7 @@ static void plan_client(const struct cluster *c, const struct member *m, struct 
     arg(p, "%s", plan_title(c, m));
     if (c->installed) { /* a variable, which an older release ignores after a rollback */
         char own[80];
-        host_port(m->address, port_of(m, PORT_API), own, sizeof own);
+        plan_api_address(m, own, sizeof own);
         p->variables[p->variable_count++] = mem_printf("KEELSON_OWN_APISERVER=https://%s", own);
     }
 }
