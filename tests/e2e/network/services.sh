@@ -276,8 +276,6 @@ if [ "$mode" = nftables ]; then # DNS is the same in every mode
         local pid
         pid=$(cut -d' ' -f1 "$CLUSTER_DIR/pids/node-1.netproxy")
         kill -9 "$pid" || fail "kill netproxy"
-        has_ended() { ! kill -0 "$pid"; } # what still dies counts as running for keelson start
-        until_true 5 "it has ended" has_ended
         KEELSON_DNS_UPSTREAM=$1 keelson start node-1 >/dev/null || fail "keelson start node-1"
         until_true 10 "it is ready" curl -sf -m 1 "http://$network.101:10256/readyz"
         expect "names of the cluster" "Address: *$address" "$(look_up "web.$zone" 10.96.0.10)"

@@ -53,8 +53,19 @@ kill -9 "$(pid_of master-1 scheduler)"
 until_true 20 "another one is started again meanwhile" is master-1 scheduler "running 1"
 is master-3 scheduler "stopped 0" || fail "master-3's scheduler: $(process master-3 scheduler)"
 
+step "a start replaces a process that is exiting"
+# The exit of its main thread lasts as long as the other thread.
+python3 -c 'import ctypes, threading, time
+threading.Thread(target=time.sleep, args=(3,)).start()
+ctypes.CDLL(None).pthread_exit(0)' &
+exiting=$!
+until_true 20 "its exit has begun" test ! -e "/proc/$exiting/exe"
+cut -d' ' -f1,22 "/proc/$exiting/stat" >"$CLUSTER_DIR/pids/master-3.scheduler"
+keelson start master-3 >/dev/null || fail "start master-3"
+[ "$(pid_of master-3 scheduler)" != "$exiting" ] || fail "it counts as running"
+
 step "status fails without a quorum, and only then"
-keelson start master-3 >/dev/null && keelson stop master-1 >/dev/null || fail "stop the first master instead"
+keelson stop master-1 >/dev/null || fail "stop the first master instead"
 until_true 30 "two masters are enough" keelson status
 keelson kill master-2 >/dev/null || fail "kill"
 out=$(keelson status)

@@ -35,6 +35,7 @@
 
 #define OUTPUT_MAX (1024 * 1024)
 #define END_WAIT_MS 10000
+#define KERNEL_PF_EXITING 0x4 /* among the flags in /proc/PID/stat */
 #define PIDS_MAX 4096
 #define CGROUP2_MAGIC 0x63677270
 
@@ -379,7 +380,15 @@ static char *pid_file(const struct cluster *c, const struct member *m, const cha
     return mem_printf("%s/pids/%s.%s", c->directory, m->name, process);
 }
 
-/* `at` is the end of the second field of /proc/PID/stat. */
+/* Returns the end of the second field of /proc/PID/stat. NULL: no such process. */
+static const char *stat_read(int pid, struct buf *text)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
+    return text_file_read(path, text, NULL) == 0 ? strrchr(text->data, ')') : NULL;
+}
+
+/* `at` is the result of stat_read. */
 static unsigned long long stat_field(const char *at, int number)
 {
     for (int field = 2; field < number && at != NULL; field++)
@@ -391,15 +400,11 @@ static unsigned long long stat_field(const char *at, int number)
  * A zombie with further threads, such as one in a sync, still holds its ports and locks. */
 static unsigned long long start_time(int pid)
 {
-    char path[64];
     struct buf text = {0};
     unsigned long long ticks = 0;
-    (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
-    if (text_file_read(path, &text, NULL) == 0) {
-        const char *at = strrchr(text.data, ')');
-        if (at != NULL && at[1] == ' ' && (at[2] != 'Z' || stat_field(at, 20) > 1) && at[2] != 'X')
-            ticks = stat_field(at, 22);
-    }
+    const char *at = stat_read(pid, &text);
+    if (at != NULL && at[1] == ' ' && (at[2] != 'Z' || stat_field(at, 20) > 1) && at[2] != 'X')
+        ticks = stat_field(at, 22);
     buf_release(&text);
     return ticks;
 }
@@ -696,8 +701,7 @@ static void wait_end(int pid, uint64_t deadline)
     (void)close(fd);
 }
 
-/* Killed, and not gone yet: on a busy machine that takes a moment, and whoever starts it again would find it running. */
-static bool is_ending(int pid)
+static bool is_killed(int pid)
 {
     char path[64];
     struct buf text = {0};
@@ -712,6 +716,15 @@ static bool is_ending(int pid)
     }
     buf_release(&text);
     return (pending & 1ull << (SIGKILL - 1)) != 0;
+}
+
+/* On a busy machine an exit takes a moment, in which whoever starts the process again would find it running. */
+static bool is_ending(int pid)
+{
+    struct buf text = {0};
+    const bool is_exiting = (stat_field(stat_read(pid, &text), 9) & KERNEL_PF_EXITING) != 0;
+    buf_release(&text);
+    return is_exiting || is_killed(pid);
 }
 
 bool member_is(const struct cluster *c, const struct member *m, enum process_state state)
