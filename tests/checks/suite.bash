@@ -100,6 +100,7 @@ add_programs() {
     add_simulation "200 seeds of the whole store with a witness" sim --witness --store --seeds 1-200
     add_simulation "6 seeds of a whole cluster" cluster-sim --seeds 1,2,6,7,5007,300033 --reduce 0
     add_simulation "timers after a step of the clock" cluster-sim --seeds 7250509 --steps=1,15,17 --reduce 0
+    add_simulation "a new standby on slow links" cluster-sim --seeds 2557887760 --steps=0,3 --reduce 0
     add_simulation "one fast disk among slow ones" cluster-sim --seeds 11000730 --steps=0,1,3,15 --reduce 0
     add_simulation "a final phase behind a lagging watch" cluster-sim --seeds 31000102 --steps=0-5,8-11,28-30 --reduce 0
     add_simulation "outages beside a hung disk" cluster-sim --outages --seeds 2 --reduce 0

@@ -510,17 +510,21 @@ static void time_a_write(struct elector *e)
     mem_free(patch);
 }
 
-/* A claim would conflict with an overdue renewal, which has no time for a second write. */
+/* A later write of a candidate would conflict with the next renewal, which may have no time for a second attempt. */
+static bool is_just_renewed(const struct elector *e)
+{
+    return clock_monotonic_ms(&e->env->clock) - e->observed_ms < e->options.retry_ms / 2;
+}
+
 static bool may_become_standby(const struct elector *e)
 {
-    const uint64_t now = clock_monotonic_ms(&e->env->clock);
-    return e->claim_ms != 0 && now >= e->claim_ms && now - e->observed_ms < e->options.retry_ms / 2;
+    return e->claim_ms != 0 && clock_monotonic_ms(&e->env->clock) >= e->claim_ms && is_just_renewed(e);
 }
 
 /* A standby that was slow must learn of its recovery before the next holder becomes slow. */
 static bool is_roll_call_due(const struct elector *e)
 {
-    const bool is_slow = e->is_lengthened || adaptive_timeout_factor(&e->writes) > 1;
+    const bool is_slow = e->is_lengthened || (adaptive_timeout_factor(&e->writes) > 1 && is_just_renewed(e));
     return e->is_named && is_slow && e->roll_call_end_ms == 0 && clock_monotonic_ms(&e->env->clock) >= e->next_roll_call_ms;
 }
 
