@@ -4,6 +4,7 @@
 
 #include "common/closing.h"
 #include "common/env/beat.h"
+#include "common/kube/readyz.h"
 #include "common/mem.h"
 
 #define PERIOD_MS 1500 /* that of a Lease's renewal, with which it shares a wakeup */
@@ -26,8 +27,7 @@ static void probed(struct kube_call *call, int status, struct slice body, const 
     if (s->close.begun)
         return;
 
-    const struct slice check = SLICE("[-]etcd ");
-    const bool has_lost = status != 0 && body.size > 0 && memmem(body.data, body.size, check.data, check.size) != NULL;
+    const bool has_lost = status != 0 && readyz_has_lost_store(body);
     s->failures = has_lost ? MIN(s->failures + 1, (unsigned)FAILURES_MIN) : 0;
     if (s->failures == FAILURES_MIN && !kube_client_is_cut_off(s->client))
         log_warn(env->log, "this host's API server has lost the store: leaving the lead to others", "probes=%u",

@@ -20,6 +20,7 @@
 #include "common/env/beat.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
+#include "common/kube/readyz.h"
 #include "common/kube/slowness.h"
 #include "common/list.h"
 #include "common/mem.h"
@@ -557,7 +558,7 @@ static void on_checks(struct http_call *call, int status, const struct err *why)
 {
     (void)why; /* the next probe counts a failure */
     struct target *t = call->data;
-    const bool lost = status == 0 && call->response.size > 0 && strstr(call->response.data, "[-]etcd ") != NULL;
+    const bool lost = status == 0 && readyz_has_lost_store(buf_slice(&call->response));
     if (!target_end_call(t))
         return;
     if (lost && has_alternative(t))
