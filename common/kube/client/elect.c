@@ -451,6 +451,8 @@ static void confirm(struct elector *e, const struct json *lease)
         again(e, 0);
 }
 
+static bool is_roll_call_due(const struct elector *e);
+
 /* Times count from our own requests, so a stale event decides nothing. */
 static void lease_changed(void *arg, struct object *old, struct object *new)
 {
@@ -463,7 +465,8 @@ static void lease_changed(void *arg, struct object *old, struct object *new)
             hurry(e);
     } else if (new != NULL && strtoull(new->resource_version, NULL, 10) > (e->seen == NULL ? 0 : strtoull(e->seen, NULL, 10))) {
         observe(e, lease);
-        if (!e->is_named || json_string_at(lease, "spec.holderIdentity").size == 0)
+        const bool must_time_write = !e->is_lengthened && is_roll_call_due(e); /* the next look may be too late for that */
+        if (!e->is_named || json_string_at(lease, "spec.holderIdentity").size == 0 || must_time_write)
             hurry(e);
     }
     json_doc_free(d);

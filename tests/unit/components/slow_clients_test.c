@@ -408,6 +408,8 @@ static void an_earlier_slow_period_does_not_delay_roll_calls(void **state)
     w.sim.http.write_ms = 450;
     run(60000);
     w.sim.http.write_ms = 0;
+    w.sim.http.held = "PUT " A LEASE;
+    w.sim.http.held_ms = 100; /* each renewal arrives just after the standby's look */
     run(120000);
 
     w.sim.http.delayed = A;
