@@ -110,8 +110,9 @@ void release_relax(const struct verb_facts *v, struct check *c)
             c->errors[kept++] = *e;
             continue;
         }
+        const char *note = e->strict_data ? RELEASE_LENIENT_DATA_NOTE : RELEASE_LENIENT_NOTE;
         if (v->notes != NULL)
-            strict_note(v->notes, mem_printf("%s: %s " RELEASE_LENIENT_NOTE, e->path, e->body));
+            strict_note(v->notes, mem_printf("%s: %s %s", e->path, e->body, note));
         mem_free(e->path);
         mem_free(e->body);
     }

@@ -22,6 +22,7 @@ struct cluster_release {
 };
 
 #define RELEASE_LENIENT_NOTE "(accepted only because this cluster was upgraded; see the setting strictRules)"
+#define RELEASE_LENIENT_DATA_NOTE "(accepted only because this cluster was upgraded; see the flag --strict-data)"
 
 static inline bool release_serves(const struct cluster_release *r, unsigned since)
 {

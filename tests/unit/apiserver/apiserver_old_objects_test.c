@@ -170,6 +170,7 @@ static void test_uncompiled_rule(void **state)
     assert_int_equal(c.status, 201);
     assert_int_equal(c.warning_count, 1);
     assert_non_null(strstr(c.all_warnings.data, "rule of the CRD: novel(self)"));
+    assert_non_null(strstr(c.all_warnings.data, "see the flag --strict-data"));
 
     f->api->release.lenient_data = false;
     run(f, "POST", WIDGETS, "", "{'apiVersion':'example.com/v1','kind':'Widget','metadata':{'name':'x'},'a':1}", 422,
