@@ -45,9 +45,11 @@ mounted_node() {
 }
 mounted_volumes() {
     mount --mkdir --bind "$disk" "$data/node/volumes" || fail "mount"
-    init && mkdir -p "$disk"/{photos,pvc-own/a,pvc-foreign} "$data/node/volumes-made" || fail "the volumes"
+    init && mkdir -p "$disk"/{photos,pvc-own/a,pvc-foreign,.deleted/pvc-old} "$data/node/volumes-made" ||
+        fail "the volumes"
     touch "$data/node/volumes-made/pvc-own" && succeeds 1 down --delete-volumes
     umount -l "$data/node/volumes"
+    expect "its output" 'deleted volumes kept in .*: 1\.' "$out"
     expect "what is left on the disk" '^photos pvc-foreign$' "$(cd "$disk" && echo *)"
 }
 moved_volumes() {

@@ -348,12 +348,14 @@ int keelson_down(struct keelson_args a)
         sandboxes_uninstall();
     }
 
-    const struct kept_volumes volumes = delete_volumes ? (struct kept_volumes){0} : volumes_find(&c);
+    struct kept_volumes volumes = delete_volumes ? (struct kept_volumes){0} : volumes_find(&c);
     if (archive_leave(&c, c.installed && break_quorum))
         (void)printf("the archive is removed, because this host has no backup to restore it with\n");
     print_history(&c);
     files_remove(&c, volumes_may_exist(volumes));
     units_unlink(&c);
+    if (delete_volumes) /* on a mounted disk, they may be another node's */
+        volumes.deleted = volumes_find(&c).deleted;
     print_kept(&c, volumes);
     return 0;
 }
