@@ -172,6 +172,13 @@ static bool may_overlap(const struct json *rule, const struct json *other)
     return false;
 }
 
+static void provider_append(struct json *providers, struct json *provider)
+{
+    json_append(providers, provider);
+    if (json_get(provider, "identity") != NULL)
+        (void)printf("an entry of the encryption configuration gets the provider identity, for older objects\n");
+}
+
 /* Only a resource's first rule applies, so each one that may match needs the keys. They come last, and only decrypt. */
 static void add_rule(struct json_doc *d, struct json *rules, const struct json *former)
 {
@@ -182,7 +189,7 @@ static void add_rule(struct json_doc *d, struct json *rules, const struct json *
         for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);) {
             struct json *provider = json_copy(d, p.value);
             if (!has_provider(providers, provider) && drop_known_keys(providers, provider))
-                json_append(providers, provider);
+                provider_append(providers, provider);
         }
         if (json_same(json_get(i.value, "resources"), json_get(former, "resources")))
             return;
@@ -224,10 +231,8 @@ static void allow_plaintext(struct json_doc *d, struct json *all, const struct j
             is_needed |= !names_resource(moment, i.value);
 
         json_set(d, identity, "identity", json_new_object(d));
-        if (is_needed && json_type(providers) == JSON_ARRAY && !has_provider(providers, identity)) {
-            json_append(providers, identity);
-            (void)printf("an entry of the encryption configuration gets the provider identity, for older objects\n");
-        }
+        if (is_needed && json_type(providers) == JSON_ARRAY && !has_provider(providers, identity))
+            provider_append(providers, identity);
     }
 }
 
