@@ -88,7 +88,7 @@ items:
 PODS
 kubectl wait --for=jsonpath='{.status.phase}'=Succeeded pod/guarded --timeout=60s || kubectl describe pod guarded
 echo "its profile: $(kubectl logs guarded | xargs)"
-for ((i = 0; i < 60; i++)); do kubectl describe pod unknown | grep -E "(Failed|Error).*apparmor" && break; sleep 1; done
+for ((i = 0; i < 60; i++)); do kubectl describe pod unknown | grep "Failed.*AppArmor profile" && break; sleep 1; done
 kubectl delete pod guarded unknown --now
 echo "its limit: $(find /sys/fs/cgroup/keelson -name memory.max -exec cat {} + | grep -x 67108864 | head -n 1)"
 echo "units: $(systemctl is-active keelson-{raftstore,apiserver,controllers,scheduler,balance,nodeagent} | sort | uniq -c | xargs)"
@@ -146,7 +146,7 @@ expect "the pod" "answer: HTTP/1.[01] 200"
 expect "the pod's cgroup" "its limit: 67108864"
 expect "an AppArmor profile" "its profile: keelson-default .enforce. .*written"
 expect "what it refuses" "its profile: .*mount: .*Permission denied"
-expect "an AppArmor profile that the node has not loaded" "Failed.*apparmor"
+expect "an AppArmor profile that the node has not loaded" "Failed.*the AppArmor profile not-there is not loaded"
 expect "units" "units: 6 active"
 expect "units" "started again: 0.?$"
 expect "a proxy that never gets ready" "the boot waits for a proxy for 1min 35s.?$"
