@@ -292,8 +292,10 @@ void iptables_commit(struct iptables *t, const struct rule_table *b)
                                 "if eval \"$0\"; then sh -c \"$1\"; fi; eval \"$2\"";
     static const char *const by_rules[] = {
         "sh", "-c", other, "chain PORTALS-HOST || device", iptables_remove_script, prepare_script, NULL};
+    /* This mode has KUBE-SERVICES too. The last chain is of kube-proxy's ipvs mode. */
+    static const char is_not_by_servers[] = "chain PORTALS-HOST || chain NODEPORTS || chain NODE-PORT";
     static const char *const by_servers[] = {
-        "sh", "-c", other, "chain PORTALS-HOST || chain SERVICES", iptables_remove_script, prepare_ipvs_script, NULL};
+        "sh", "-c", other, is_not_by_servers, iptables_remove_script, prepare_ipvs_script, NULL};
     static const char *const by_relays[] = {
         "sh", "-c", other, "chain SERVICES || device", iptables_remove_script, prepare_userspace_script, NULL};
     ASSERT(t->state == IPTABLES_IDLE);
