@@ -742,7 +742,8 @@ int consensus_start(struct consensus *c, const struct consensus_start *s, struct
     if (trail_last(&c->raft.trail) > 0) /* who never had an entry has lost none */
         c->silent_until_ms = s->now_ms + c->raft.election_timeout;
     (void)update_end(c, 0, ret);
-    if (!alone(c) || lacks_named(c))
+    const bool may_lack_promotion = newest_change(c)->configuration.count > 1 && c->silent_until_ms != 0; /* R22 */
+    if (!alone(c) || lacks_named(c) || may_lack_promotion)
         return 0;
     c->raft.follower_state.randomized_election_timeout = 0;
     return update_end(c, step(c, &(struct raft_event){.type = RAFT_TIMEOUT}, NULL, ret, &taken), ret);

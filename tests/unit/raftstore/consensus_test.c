@@ -363,6 +363,7 @@ static void log_is_tried_before_a_snapshot(void **state UNUSED)
     struct consensus_start start = {.configuration = {.members = {{.id = 1, .voter = true}, {.id = 2}}, .count = 2}, .term = 4,
                                     .snapshot_index = 7, .snapshot_term = 4, .first_index = 4, .entries = entries, .entry_count = 4};
     fixture_start(&f, &start);
+    assert_ok(consensus_tick(f.c, 3000, &f.u));
     persist(&f, 8);
 
     answer(&f, 7, 0);
@@ -578,6 +579,24 @@ static void deposed_single_voter_begins_a_term(void **state)
     fixture_end(&f);
 }
 
+/* R22: its disk may have lost the promotion of its learner, which then leads. */
+static void single_voter_with_a_learner_awaits_a_leader(void **state)
+{
+    (void)state;
+    for (int has_leader = 0; has_leader < 2; has_leader++) {
+        struct fixture f;
+        fixture_start(&f, &(struct consensus_start){.term = 2, .snapshot_index = 4, .snapshot_term = 2,
+                                                    .configuration = {.members = {{.id = 1, .voter = true}, {.id = 2}}, .count = 2}});
+        assert_int_equal(consensus_role(f.c), ROLE_FOLLOWER);
+        if (has_leader)
+            assert_ok(receive(&f, 3, 7, 3, 0, 0, 7, 0, NULL));
+
+        tick(&f, 3000);
+        assert_int_equal(consensus_role(f.c), has_leader ? ROLE_FOLLOWER : ROLE_LEADER);
+        fixture_end(&f);
+    }
+}
+
 /* R28: it restarts in the middle of the history in which another member had its ID. */
 static void joined_member_ignores_earlier_terms(void **state)
 {
@@ -712,6 +731,7 @@ int main(void)
         cmocka_unit_test(overwritten_change_after_a_start), cmocka_unit_test(old_snapshot_is_rejected),
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
+        cmocka_unit_test(single_voter_with_a_learner_awaits_a_leader),
         cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
         cmocka_unit_test(learner_waits_for_the_first_commit), cmocka_unit_test(log_is_tried_before_a_snapshot),
     };
