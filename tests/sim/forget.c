@@ -17,8 +17,10 @@ static bool forget(struct sim *s, struct sim_node *n)
     sim_node_crash(n);
     bool lost = fake_disk_forget(&n->disk);
     s->forgotten += lost;
-    if (lost)
-        n->durable.forgotten = MAX(n->durable.forgotten, n->durable.last);
+    if (lost && n->durable.last >= n->durable.forgotten) {
+        n->durable.forgotten = n->durable.last;
+        n->durable.forgotten_term = n->durable.last > n->durable.base ? n->durable.terms[n->durable.last] : 0;
+    }
     sim_node_start(n);
     return lost && s->violation[0] == '\0';
 }
@@ -32,9 +34,16 @@ static void end_early(const struct sim_node *n, const char *reason)
     s->ended_early = true;
 }
 
+/* If the lost record had replaced entries, those are back. */
+static bool lacks_forgotten(const struct stored *d, uint64_t named)
+{
+    const uint64_t index = MIN(d->forgotten, named);
+    return d->last < index || (index == d->forgotten && index > d->base && d->terms[index] < d->forgotten_term);
+}
+
 void forget_crashed(struct sim_node *n)
 {
-    if (n->driver != NULL && n->durable.last < MIN(n->durable.forgotten, consensus_named_index(n->driver->consensus)))
+    if (n->driver != NULL && lacks_forgotten(&n->durable, consensus_named_index(n->driver->consensus)))
         end_early(n, "crashes again before it has replaced it");
 }
 

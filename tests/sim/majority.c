@@ -6,13 +6,16 @@
 
 #define PROGRESS_MS 20000
 
-static bool is_majority(struct sim *s, const struct configuration *c)
+static size_t running_voters(struct sim *s, const struct configuration *c)
 {
     size_t running = 0;
     for (size_t i = 0; i < c->count; i++)
         running += c->members[i].voter && sim_node_runs(sim_node_of(s, c->members[i].id));
-    return running > configuration_voters(c) / 2;
+    return running;
 }
+
+static size_t quorum(const struct configuration *c) { return configuration_voters(c) / 2 + 1; }
+static bool is_majority(struct sim *s, const struct configuration *c) { return running_voters(s, c) >= quorum(c); }
 
 /* A witness can send all that follows the first entry of its log. */
 static bool can_follow(const struct sim_node *n, const struct sim_node *witness)
@@ -57,6 +60,8 @@ static bool must_serve(struct sim *s)
         const bool current = stored_holds(n, s->truth.commit, s->truth.commit_term);
         if (current && !is_majority(s, &n->logged.configuration))
             return false;
+        if (current && m->voter && !can_reach_moved(n) && running_voters(s, c) == quorum(c))
+            return false; /* its log may be the only one that can win */
         held |= current && m->voter;
         has_state |= m->voter && !m->witness && can_follow_witnesses(n, c) && can_reach_moved(n);
     }
@@ -67,7 +72,7 @@ static bool must_serve(struct sim *s)
 static void choose(struct sim *s)
 {
     const struct configuration *c = causes_committed(s);
-    size_t wanted = configuration_voters(c) / 2 + 1;
+    size_t wanted = quorum(c);
     for (size_t i = 0; i < s->members; i++)
         s->nodes[i].stays_down = sim_chance(s, 500);
     for (size_t i = 0, first = sim_below(s, c->count); i < c->count; i++) {

@@ -68,6 +68,7 @@ struct stored {
     uint64_t base, last, snapshot, term, vote;
     uint64_t segment, offset, nonce; /* where the next batch is expected */
     uint64_t forgotten;              /* up to here the disk may have lost synced entries (forget.c) */
+    uint64_t forgotten_term;         /* of that entry */
 };
 void stored_follow(struct sim_node *n, const struct disk_job *job); /* that job is done */
 void stored_read(struct sim_node *n);                               /* everything, after a crash */
