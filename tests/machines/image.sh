@@ -154,7 +154,8 @@ stage_default() {
     step "five masters on another port outlive two of them, and docker kill"
     must docker run -d --name five -p 127.0.0.1:7000:7443 -e PORT=7000 -v "$PWD:/out" keelson --masters 5
     await five
-    must docker exec five keelson chaos run --time 20s --yes --out /out/keelson-chaos
+    must docker exec five keelson chaos run --time 20s --yes --out /tmp/keelson-chaos
+    must docker cp five:/tmp/keelson-chaos .
     must test -s keelson-chaos/*/report.html
     must docker exec five sh -c 'keelson kill master-1 && keelson kill master-2'
     until_true 60 "a write" writes three-of-five
