@@ -49,6 +49,7 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
         w->status.last_tries = status == ERR_NOT_FOUND ? LAST_STATUS_TRIES : w->status.last_tries + 1;
     if (status == 0) {
         w->status.may_be_stale = false;
+        w->status.has_phase = true;
         mem_free(w->status.written);
         w->status.written = mem_slice_dup(buf_slice(&w->status.sending));
         buf_release(&w->status.sending); /* it has room for more, and pods are many */
@@ -103,6 +104,15 @@ static void status_build(struct pod_worker *w, struct buf *out)
     json_doc_free(d);
 }
 
+/* As a kubelet's, a patch has the phase only if that changes. Otherwise one that arrives late would undo a final phase. */
+static void omit_stored_phase(struct pod_worker *w, struct json_doc *d, struct json *status)
+{
+    w->status.has_phase = w->status.has_phase && w->status.written != NULL &&
+                          json_same(json_get(previous_status(w, d), "phase"), json_get(status, "phase"));
+    if (w->status.has_phase)
+        (void)json_remove(status, "phase"); /* every status has one */
+}
+
 /* A lagging watch can show a version from before the end of an earlier worker. This one then finds no containers, and
  * would replace the final phase with Failed. */
 static void status_send(struct pod_worker *w, const char *path)
@@ -113,6 +123,7 @@ static void status_send(struct pod_worker *w, const char *path)
 
     if (json_parse(d, buf_slice(&w->status.sending), &body, NULL) == 0) {
         pod_status_to_patch(d, json_get(body, "status"));
+        omit_stored_phase(w, d, json_get(body, "status"));
         if (w->status.may_be_stale)
             json_set_string(d, json_get(body, "metadata"), "resourceVersion",
                             json_string_at(newest_object(w), "metadata.resourceVersion"));
