@@ -21,7 +21,8 @@ static bool renews_leadership(const struct object_write *w)
 /* A holder that has lengthened its Lease gets roll calls, and sees them only through its watch. */
 static bool may_miss_roll_call(const struct object_write *w)
 {
-    return front_faults.lagging_hashes != 0 && json_int_at(w->before, "spec.leaseDurationSeconds", 0) > USUAL_LEASE_S;
+    return world_now() <= front_faults.late_lease_us + USUAL_LEASE_S * SECOND &&
+           json_int_at(w->before, "spec.leaseDurationSeconds", 0) > USUAL_LEASE_S;
 }
 
 static const char *check_same_term(const struct object_write *w)
