@@ -21,15 +21,15 @@ static void shape(struct api_request *r, void *data)
 {
     struct shaping *s = data;
     struct buf converted = {0}, json = {0};
-    struct buf *spliced = r->accept.format == EVENT_JSON ? &s->out : &json;
+    struct buf *spliced = r->accept.format == EVENT_JSON && s->revision != 0 ? &s->out : &json;
     s->code = s->converts ? convert_bytes(s->kind, s->object, &converted, &s->why) : 0;
-    const struct slice object = s->converts ? buf_slice(&converted) : s->object;
-    if (s->code == 0 && s->revision != 0)
+    struct slice object = s->converts ? buf_slice(&converted) : s->object;
+    if (s->code == 0 && s->revision != 0) {
         s->code = splice_revision(object, s->revision, spliced, &s->why);
-    else
-        buf_append_slice(spliced, object);
+        object = buf_slice(spliced);
+    }
     if (s->code == 0 && spliced == &json)
-        format_object(s->kind, r->accept.format, buf_slice(&json), s->now_ms, true, &s->out);
+        format_object(s->kind, r->accept.format, object, s->now_ms, true, &s->out);
     buf_append_char(&s->out, '\n');
     buf_release(&converted);
     buf_release(&json);
@@ -57,8 +57,8 @@ static void shaping_free(void *data)
 static void respond(struct api_request *r, struct shaping *s)
 {
     static const struct job_ops ops = {.run = shape, .done = answer, .release = shaping_free};
-    const size_t weight =
-        (s->converts ? s->object.size / 2 : 0) + (r->accept.format != EVENT_JSON ? s->object.size / 4 : 0);
+    const bool parses = r->accept.format != EVENT_JSON && r->accept.format != EVENT_PARTIAL;
+    const size_t weight = (s->converts ? s->object.size / 2 : 0) + (parses ? s->object.size / 4 : 0);
     s->now_ms = clock_wall_ms(&r->api->env->clock);
     if (r->x != NULL && request_wants_job(r, weight)) {
         s->copy = bytes_new(s->object);

@@ -45,6 +45,8 @@ static enum preconditions_verdict compare(const struct preconditions *g, const s
 {
     if (strcmp(g->judged->uid, current->uid) != 0)
         return PRECONDITIONS_REPLACED;
+    if (current->resource_version[0] != '\0' && strcmp(g->judged->resource_version, current->resource_version) == 0)
+        return PRECONDITIONS_HOLD; /* so that a large owner is not parsed for each of its dependents */
 
     struct json_doc *d = json_doc_new();
     const struct json *before = object_tree(g->judged, d), *now = object_tree(current, d);
