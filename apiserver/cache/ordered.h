@@ -1,12 +1,12 @@
 /* The objects of a watch cache, sorted by key. The pointers are kept in blocks, so an insertion among half a million
- * objects moves at most a thousand. */
+ * objects moves at most 8 KiB. */
 #ifndef APISERVER_ORDERED_H
 #define APISERVER_ORDERED_H
 
 #include "apiserver/cache/watch_cache.h"
 #include "common/base.h"
 
-#define ORDERED_BLOCK 1024
+#define ORDERED_BLOCK 512
 
 struct ordered_slot {
     struct cached *object;
