@@ -739,7 +739,7 @@ int consensus_start(struct consensus *c, const struct consensus_start *s, struct
     tally_restored(&c->tally, s->snapshot_index);
     tally_appended(&c->tally, s->snapshot_index + 1, (size_t)(last - s->snapshot_index));
     tally_stored(&c->tally, last);
-    if (trail_last(&c->raft.trail) > 0) /* who never had an entry has lost none */
+    if (trail_last(&c->raft.trail) > 0 || s->term > 1) /* an empty log may have lost its first entries */
         c->silent_until_ms = s->now_ms + c->raft.election_timeout;
     (void)update_end(c, 0, ret);
     const bool may_lack_promotion = newest_change(c)->configuration.count > 1 && c->silent_until_ms != 0; /* R22 */
