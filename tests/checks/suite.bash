@@ -98,6 +98,8 @@ add_programs() {
     add_simulation "60 seeds with an archive" sim --archive --seeds 1-60
     add_simulation "200 seeds with a witness" sim --witness --seeds 1-200
     add_simulation "200 seeds of the whole store with a witness" sim --witness --store --seeds 1-200
+    add_simulation "the loss of a member's first record" sim --fixed --seeds 690154770-690154770
+    add_simulation "a crash of the only voter in its election" sim --store --seeds 1526772351-1526772351
     add_simulation "6 seeds of a whole cluster" cluster-sim --seeds 1,2,6,7,5007,300033 --reduce 0
     add_simulation "timers after a step of the clock" cluster-sim --seeds 7250509 --steps=1,15,17 --reduce 0
     add_simulation "a new standby on slow links" cluster-sim --seeds 2557887760 --steps=0,3 --reduce 0

@@ -188,6 +188,18 @@ void causes_elected(struct sim_node *n)
     aim_moment(n, MOMENT_ELECTED);
 }
 
+/* The only voter leads before its vote is on its disk, but sends nothing until then. A crash undoes that election. */
+void causes_crashed(const struct sim_node *n)
+{
+    struct sim_truth *t = &n->sim->truth;
+    const uint64_t term = n->driver == NULL ? 0 : consensus_term(n->driver->consensus);
+    size_t kept = 0;
+    for (size_t i = 0; i < t->leader_count; i++)
+        if (t->leaders[i].id != n->id || t->leaders[i].term != term || n->durable.term >= term)
+            t->leaders[kept++] = t->leaders[i];
+    t->leader_count = kept;
+}
+
 static void check_vote_stored(struct sim_node *n, uint64_t term, uint64_t candidate)
 {
     if (n->durable.term < term || (n->durable.term == term && n->durable.vote != candidate))
@@ -200,6 +212,8 @@ void causes_sent(struct sim_node *from, const struct message *m)
         check_vote_stored(from, m->request_vote.term, from->id);
     if (m->kind == MESSAGE_REQUEST_VOTE_RESULT && m->request_vote_result.granted && !m->request_vote_result.pre_vote)
         check_vote_stored(from, m->request_vote_result.term, m->to);
+    if (m->kind == MESSAGE_APPEND)
+        check_vote_stored(from, m->append.term, from->id);
     if (m->kind == MESSAGE_APPEND_RESULT && m->append_result.rejected == 0 &&
         m->append_result.term >= from->durable.term && !stored_holds(from, m->append_result.last_index, 0))
         sim_violation(from->sim, "member %zu acknowledges index %" PRIu64 ", which is not on its disk", from->index,

@@ -360,6 +360,7 @@ void sim_node_crash(struct sim_node *n)
     fake_disk_crash(&n->disk);
     stored_read(n);
     forget_crashed(n);
+    causes_crashed(n);
     operator_disconnect(n);
     if (kind->front_close != NULL)
         kind->front_close(n);

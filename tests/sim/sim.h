@@ -329,6 +329,7 @@ void check_read_done(struct sim *s, struct sim_client *c, uint64_t value, uint64
 /* causes.c */
 void causes_check(struct sim_node *n);                            /* after each of its events */
 void causes_elected(struct sim_node *n);
+void causes_crashed(const struct sim_node *n); /* after its disk is read, before its driver is closed */
 void causes_sent(struct sim_node *from, const struct message *m);
 void causes_opened(struct sim_node *n);                           /* its log */
 void causes_removed(void *node);                                  /* it says so */
