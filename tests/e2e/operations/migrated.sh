@@ -370,18 +370,21 @@ try_restore() { # on host 4
     at 1 is_healthy
 }
 
+restart_kubelets() { for host in 1 2 3; do at "$host" must systemctl restart kubelet; done; }
+
 restore_here() {
     step "back up, and restore on the same host"
     save_backup
     must keelson down --break-quorum
     expect "keelson down" "this is the only master" "$out"
     must keelson snapshot restore /root/saved.backup --key /root/backup.key --address "$(address_of 1)"
-    expect "the restore" "do not run keelson join on a node with a kubelet" "$out"
+    expect "the restore" "do not run keelson join on a node with a kubelet.*restart that kubelet" "$out"
     refuse "the restore" "no Node|--pods" "$out"
 
     expect "the note" '^saved$' "$(note)"
     is_healthy
     check_workloads
+    restart_kubelets
 }
 
 give_up_master() {
@@ -415,6 +418,7 @@ restore_elsewhere() { # on host 4
     expect "the note" '^saved$' "$(note)"
     is_healthy
     check_workloads
+    restart_kubelets
 }
 
 # --- nodes ---

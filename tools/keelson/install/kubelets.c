@@ -40,7 +40,8 @@ void kubelets_advise(struct api *a, const struct cluster *c)
 
     if (applies && install_is_founder(c))
         (void)printf("note: do not run keelson join on a node with a kubelet. It returns once the server in "
-                     "its " KUBELET_KUBECONFIG " leads to a current master: " AFTER_THE_MOVE "\n");
+                     "its " KUBELET_KUBECONFIG " leads to a current master. Then restart that kubelet, or it may "
+                     "ignore a pod that it has already finished: " AFTER_THE_MOVE "\n");
     if (applies && plan_tunnels_to_pods(c) && !kubelet_is_here())
         (void)printf("warning: this master is no Node, so it reaches webhooks only if it has routes to the pods. Run "
                      "kubeadm join here, without --control-plane: " AFTER_THE_MOVE "\n");
