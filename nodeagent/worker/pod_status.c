@@ -556,7 +556,8 @@ static struct pod_status_mark mark_of(const struct json *object)
             json_print(parts[i], &text);
 
     const struct pod_status_mark mark = {decimal_parse(json_string_at(object, "metadata.resourceVersion"), INT64_MAX / 2),
-                                         hash_bytes(buf_slice(&text))};
+                                         hash_bytes(buf_slice(&text)), hash_bytes(json_string_at(status, "phase")),
+                                         pod_status_is_final(object)};
     buf_release(&text);
     return mark;
 }
@@ -581,5 +582,10 @@ bool pod_status_is_final(const struct json *object)
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark)
 {
     const struct pod_status_mark now = mark_of(object);
-    return now.version > mark.version && now.hash != mark.hash && !pod_status_is_final(object);
+    return now.version > mark.version && now.hash != mark.hash && (!now.is_final || now.phase == mark.phase);
+}
+
+bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted)
+{
+    return !mark.is_final && mark.phase != pod_status_mark(wanted).phase;
 }

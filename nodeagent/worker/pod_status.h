@@ -36,11 +36,15 @@ void pod_status_to_patch(struct json_doc *d, struct json *status);
 struct pod_status_mark {
     int64_t version; /* negative: unknown */
     uint64_t hash;
+    uint64_t phase; /* a hash of it alone */
+    bool is_final;
 };
 
 struct pod_status_mark pod_status_mark(struct slice object);
 bool pod_status_is_final(const struct json *object);
-/* True if `object` is newer than the mark and differs from it, unless its phase is final. */
+/* True if `object` is newer than the mark and differs from it, unless it has another phase that is final. */
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
+/* True if the marked phase differs from that of the pod `wanted`, unless it is final. */
+bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted);
 
 #endif

@@ -40,6 +40,20 @@ void worker_status_forget_replaced(struct pod_worker *w)
     w->status.was_replaced = true;
 }
 
+static void note_accepted(struct pod_worker *w, struct slice response)
+{
+    struct worker_status *s = &w->status;
+    s->stored = pod_status_mark(response);
+    /* The patch had no phase, and an earlier one has arrived just before it. */
+    const bool lacks_phase = s->has_phase && pod_status_lacks_phase(s->stored, buf_slice(&s->sending));
+
+    s->may_be_stale = false;
+    s->has_phase = true;
+    mem_free(s->written);
+    s->written = lacks_phase ? NULL : mem_slice_dup(buf_slice(&s->sending));
+    buf_release(&s->sending); /* it has room for more, and pods are many */
+}
+
 static void on_written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct pod_worker *w = call->data;
@@ -47,14 +61,8 @@ static void on_written(struct kube_call *call, int status, struct slice body, co
     const bool was_stale = w->status.may_be_stale && status == ERR_CONFLICT;
     if (status < 0 && w->action.kind == POD_CONFIRM)
         w->status.last_tries = status == ERR_NOT_FOUND ? LAST_STATUS_TRIES : w->status.last_tries + 1;
-    if (status == 0) {
-        w->status.may_be_stale = false;
-        w->status.has_phase = true;
-        mem_free(w->status.written);
-        w->status.written = mem_slice_dup(buf_slice(&w->status.sending));
-        buf_release(&w->status.sending); /* it has room for more, and pods are many */
-        w->status.stored = pod_status_mark(body);
-    }
+    if (status == 0)
+        note_accepted(w, body);
 
     worker_status_forget_replaced(w);
     if (status == 0) {

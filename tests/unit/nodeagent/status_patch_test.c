@@ -110,6 +110,35 @@ static void a_static_pod_that_starts_again_loses_its_former_reason_and_address(v
     json_doc_free(d);
 }
 
+#define STORED(version, phase, ready)                                                                                  \
+    SLICE("{\"metadata\":{\"resourceVersion\":\"" version "\"},\"status\":{\"phase\":\"" phase "\","                   \
+          "\"conditions\":[{\"type\":\"Ready\",\"status\":\"" ready "\"}]}}")
+
+static bool replaces(struct slice later, struct slice written)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = NULL;
+    assert_ok(json_parse(d, later, &object, NULL));
+
+    const bool is_replaced = pod_status_is_replaced(object, pod_status_mark(written));
+    json_doc_free(d);
+    return is_replaced;
+}
+
+static void a_late_patch_is_repaired_but_another_final_phase_stays(void **state UNUSED)
+{
+    const struct slice running = STORED("5", "Running", "True"), failed = STORED("5", "Failed", "False");
+    assert_true(replaces(STORED("6", "Pending", "False"), running));
+    assert_true(replaces(STORED("6", "Failed", "True"), failed));
+    assert_false(replaces(STORED("4", "Pending", "False"), running));
+    assert_false(replaces(STORED("6", "Failed", "False"), running));
+    assert_false(replaces(STORED("6", "Succeeded", "False"), failed));
+
+    assert_true(pod_status_lacks_phase(pod_status_mark(STORED("7", "Pending", "True")), running));
+    assert_false(pod_status_lacks_phase(pod_status_mark(STORED("7", "Running", "False")), running));
+    assert_false(pod_status_lacks_phase(pod_status_mark(failed), running));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -117,6 +146,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_own_conditions_are_replaced, setup, teardown),
         cmocka_unit_test_setup_teardown(a_static_pod_that_starts_again_loses_its_former_reason_and_address, setup,
                                         teardown),
+        cmocka_unit_test(a_late_patch_is_repaired_but_another_final_phase_stays),
     };
     return RUN_TESTS(tests);
 }
