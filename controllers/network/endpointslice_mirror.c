@@ -212,8 +212,8 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
         service_delete_orphans(v, plan, key, MANAGER);
         return;
     }
-    if (o->deleting && o->foreground)
-        return; /* it deletes them now, and each of those deletions would cost a pass over the rest */
+    if (o->deleting && (o->foreground || o->orphan))
+        return; /* it deletes or releases them now, and each would cost a pass over the rest */
 
     struct mirroring m = {.plan = plan, .object = o, .tree = object_tree(o, plan->doc)};
     m.labels = json_copy(plan->doc, json_at(m.tree, "metadata.labels"));
