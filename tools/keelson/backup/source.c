@@ -172,11 +172,16 @@ static bool may_overlap(const struct json *rule, const struct json *other)
     return false;
 }
 
+static void report_identity(const struct json *provider)
+{
+    if (json_get(provider, "identity") != NULL)
+        (void)printf("an entry of the encryption configuration gets the provider identity, for older objects\n");
+}
+
 static void provider_append(struct json *providers, struct json *provider)
 {
     json_append(providers, provider);
-    if (json_get(provider, "identity") != NULL)
-        (void)printf("an entry of the encryption configuration gets the provider identity, for older objects\n");
+    report_identity(provider);
 }
 
 /* Only a resource's first rule applies, so each one that may match needs the keys. They come last, and only decrypt. */
@@ -195,6 +200,8 @@ static void add_rule(struct json_doc *d, struct json *rules, const struct json *
             return;
     }
     json_append(rules, json_copy(d, former));
+    for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);)
+        report_identity(p.value);
 }
 
 /* The first configuration that can be parsed writes, and the others only decrypt. */
