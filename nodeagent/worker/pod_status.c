@@ -545,6 +545,11 @@ void pod_status_to_patch(struct json_doc *d, struct json *status)
 
 /* --- the stored status --- */
 
+static int64_t version_of(const struct json *object)
+{
+    return decimal_parse(json_string_at(object, "metadata.resourceVersion"), INT64_MAX / 2);
+}
+
 static struct pod_status_mark mark_of(const struct json *object)
 {
     const struct json *status = json_get(object, "status");
@@ -555,8 +560,7 @@ static struct pod_status_mark mark_of(const struct json *object)
         if (parts[i] != NULL)
             json_print(parts[i], &text);
 
-    const struct pod_status_mark mark = {decimal_parse(json_string_at(object, "metadata.resourceVersion"), INT64_MAX / 2),
-                                         hash_bytes(buf_slice(&text)), hash_bytes(json_string_at(status, "phase")),
+    const struct pod_status_mark mark = {version_of(object), hash_bytes(buf_slice(&text)), hash_bytes(json_string_at(status, "phase")),
                                          pod_status_is_final(object)};
     buf_release(&text);
     return mark;
@@ -585,7 +589,12 @@ bool pod_status_is_replaced(const struct json *object, struct pod_status_mark ma
     return now.version > mark.version && now.hash != mark.hash && (!now.is_final || now.phase == mark.phase);
 }
 
+bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark, struct slice phase)
+{
+    return (version_of(object) > mark.version ? hash_bytes(json_string_at(object, "status.phase")) : mark.phase) == hash_bytes(phase);
+}
+
 bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted)
 {
-    return !mark.is_final && mark.phase != pod_status_mark(wanted).phase;
+    return mark.version >= 0 && !mark.is_final && mark.phase != pod_status_mark(wanted).phase;
 }

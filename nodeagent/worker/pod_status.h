@@ -44,7 +44,9 @@ struct pod_status_mark pod_status_mark(struct slice object);
 bool pod_status_is_final(const struct json *object);
 /* True if `object` is newer than the mark and differs from it, unless it has another phase that is final. */
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
-/* True if the marked phase differs from that of the pod `wanted`, unless it is final. */
+/* True if the newer of `object` and the mark has that phase. */
+bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark, struct slice phase);
+/* True if the marked phase differs from that of the pod `wanted`, unless it is final or unknown. */
 bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted);
 
 #endif

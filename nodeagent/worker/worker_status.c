@@ -44,11 +44,10 @@ static void note_accepted(struct pod_worker *w, struct slice response)
 {
     struct worker_status *s = &w->status;
     s->stored = pod_status_mark(response);
-    /* The patch had no phase, and an earlier one has arrived just before it. */
-    const bool lacks_phase = s->has_phase && pod_status_lacks_phase(s->stored, buf_slice(&s->sending));
+    /* Another write has changed the phase just before this one. */
+    const bool lacks_phase = s->omits_phase && pod_status_lacks_phase(s->stored, buf_slice(&s->sending));
 
     s->may_be_stale = false;
-    s->has_phase = true;
     mem_free(s->written);
     s->written = lacks_phase ? NULL : mem_slice_dup(buf_slice(&s->sending));
     buf_release(&s->sending); /* it has room for more, and pods are many */
@@ -113,11 +112,10 @@ static void status_build(struct pod_worker *w, struct buf *out)
 }
 
 /* As a kubelet's, a patch has the phase only if that changes. Otherwise one that arrives late would undo a final phase. */
-static void omit_stored_phase(struct pod_worker *w, struct json_doc *d, struct json *status)
+static void omit_stored_phase(struct pod_worker *w, struct json *status)
 {
-    w->status.has_phase = w->status.has_phase && w->status.written != NULL &&
-                          json_same(json_get(previous_status(w, d), "phase"), json_get(status, "phase"));
-    if (w->status.has_phase)
+    w->status.omits_phase = pod_status_has_phase(newest_object(w), w->status.stored, json_string_at(status, "phase"));
+    if (w->status.omits_phase)
         (void)json_remove(status, "phase"); /* every status has one */
 }
 
@@ -131,13 +129,14 @@ static void status_send(struct pod_worker *w, const char *path)
 
     if (json_parse(d, buf_slice(&w->status.sending), &body, NULL) == 0) {
         pod_status_to_patch(d, json_get(body, "status"));
-        omit_stored_phase(w, d, json_get(body, "status"));
+        omit_stored_phase(w, json_get(body, "status"));
         if (w->status.may_be_stale)
             json_set_string(d, json_get(body, "metadata"), "resourceVersion",
                             json_string_at(newest_object(w), "metadata.resourceVersion"));
         json_print(body, &patch);
         kube_patch(w->o->client, &w->status.call, path, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     } else { /* a runtime's message is not UTF-8, which the API server decides on */
+        w->status.omits_phase = false;
         kube_patch(w->o->client, &w->status.call, path, KUBE_PATCH_MERGE, buf_slice(&w->status.sending));
     }
 

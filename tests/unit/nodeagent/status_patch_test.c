@@ -137,6 +137,19 @@ static void a_late_patch_is_repaired_but_another_final_phase_stays(void **state 
     assert_true(pod_status_lacks_phase(pod_status_mark(STORED("7", "Pending", "True")), running));
     assert_false(pod_status_lacks_phase(pod_status_mark(STORED("7", "Running", "False")), running));
     assert_false(pod_status_lacks_phase(pod_status_mark(failed), running));
+    assert_false(pod_status_lacks_phase(pod_status_mark(SLICE("unreadable")), running));
+}
+
+static void the_newer_of_watch_and_response_tells_the_phase(void **state UNUSED)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *watched = parse(d, "{'metadata':{'resourceVersion':'5'},'status':{'phase':'Running'}}");
+
+    assert_true(pod_status_has_phase(watched, (struct pod_status_mark){0}, SLICE("Running")));
+    assert_true(pod_status_has_phase(watched, pod_status_mark(STORED("4", "Pending", "False")), SLICE("Running")));
+    assert_false(pod_status_has_phase(watched, pod_status_mark(STORED("6", "Pending", "False")), SLICE("Running")));
+    assert_false(pod_status_has_phase(NULL, (struct pod_status_mark){0}, SLICE("Pending")));
+    json_doc_free(d);
 }
 
 int main(void)
@@ -147,6 +160,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_static_pod_that_starts_again_loses_its_former_reason_and_address, setup,
                                         teardown),
         cmocka_unit_test(a_late_patch_is_repaired_but_another_final_phase_stays),
+        cmocka_unit_test(the_newer_of_watch_and_response_tells_the_phase),
     };
     return RUN_TESTS(tests);
 }
