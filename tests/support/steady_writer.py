@@ -8,6 +8,7 @@ import http.client
 import itertools
 import json
 import multiprocessing.pool
+import os
 import ssl
 import sys
 import time
@@ -36,7 +37,8 @@ def write_steadily() -> None:
     for number in itertools.count(time.time_ns() // 1000):
         try:
             if create(connection, "default", f"{address}-{number}", ""):
-                print(f"{time.time():.2f} configmap/{address}-{number}", flush=True)
+                # Writers share a file, and with PYTHONUNBUFFERED print writes the end of a line separately.
+                os.write(sys.stdout.fileno(), f"{time.time():.2f} configmap/{address}-{number}\n".encode())
         except (OSError, http.client.HTTPException):
             connection.close()
         time.sleep(0.25)
