@@ -92,6 +92,9 @@ func change[T runtime.Object, L runtime.Object](what string, client verbs[T, L],
 		hold(revision(objectMeta(updated).GetResourceVersion()) > revision(objectMeta(read).GetResourceVersion()), what, "update went back")
 		objectMeta(wanted).SetResourceVersion(objectMeta(updated).GetResourceVersion())
 		objectMeta(wanted).SetManagedFields(objectMeta(updated).GetManagedFields())
+		if what == "Deployment" { // its ReplicaSets get its annotations
+			objectMeta(wanted).SetGeneration(objectMeta(read).GetGeneration() + 1)
+		}
 		hold(equality.Semantic.DeepEqual(wanted, updated), what, "an update changed more than was asked:\n%+v\n%+v", wanted, updated)
 		again, err := client.Update(ctx, updated, metav1.UpdateOptions{})
 		if apierrors.IsConflict(err) && attempt < 10 {
