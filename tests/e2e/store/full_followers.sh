@@ -40,8 +40,10 @@ done
 first_leads() { rsctl move-leader "$(rsctl endpoint status | awk -F', ' 'NR == 1 { print $2 }')"; }
 until_true 60 "master-1 leads" first_leads
 
+# A member may allocate a segment at any moment, and tmpfs refuses a size below its use.
 for disk in "${disks[@]}"; do
-    mount -o "remount,size=$(($(df --output=used -k "$disk" | tail -1)))k" "$disk" || fail "shrink $disk"
+    mount -o "remount,size=$(($(df --output=used -k "$disk" | tail -1) + 16384))k" "$disk" || fail "shrink $disk"
+    expect "fill $disk" "No space left" "$(cat /dev/zero 2>&1 >"$disk/ballast")"
 done
 until_output 60 "creates are refused" "database space exceeded" create
 until_true 30 "renewals continue" renew
