@@ -105,7 +105,7 @@ add_programs() {
     add_simulation "a new standby on slow links" cluster-sim --seeds 2557887760 --steps=0,3 --reduce 0
     add_simulation "one fast disk among slow ones" cluster-sim --seeds 11000730 --steps=0,1,3,15 --reduce 0
     add_simulation "a final phase behind a lagging watch" cluster-sim --seeds 31000102 --steps=0-5,8-11,28-30 --reduce 0
-    add_simulation "a status that arrives after the final one" cluster-sim --seeds 2273643914 --steps=0,1,4,12 --reduce 0
+    add_simulation "a status after the final one" cluster-sim --seeds 2273643914 --steps=0,1,4,12 --reduce 0
     add_simulation "a restart during the final status" cluster-sim --seeds 1725533545 --steps=0,2,6,7,11 --reduce 0
     add_simulation "outages beside a hung disk" cluster-sim --outages --seeds 2 --reduce 0
     add_simulation "outages of the virtual address" cluster-sim --outages --seeds 5,7 --reduce 0

@@ -67,8 +67,8 @@ void stored_follow(struct sim_node *n, const struct disk_job *job)
 void stored_read(struct sim_node *n)
 {
     struct stored *d = &n->durable;
-    *d = (struct stored){.terms = d->terms, .capacity = d->capacity, .forgotten = d->forgotten,
-                         .forgotten_term = d->forgotten_term};
+    *d = (struct stored){
+        .terms = d->terms, .capacity = d->capacity, .forgotten = d->forgotten, .forgotten_term = d->forgotten_term};
     (void)disk_list(&n->env.disk, read_file, n, NULL); /* in the order of their names, and it cannot fail */
 }
 
