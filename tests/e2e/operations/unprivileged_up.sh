@@ -25,8 +25,11 @@ kubectl create deployment web --image web:1 >/dev/null || fail "create"
 until_true 60 "one pod" running app=web 1
 expect "logs" "is simulated and runs no containers" "$(kubectl logs deployment/web 2>&1)"
 expect "exec" "is simulated and runs no containers" "$(kubectl exec deployment/web -- true 2>&1)"
-{ kubectl scale deployment web --replicas 3 && kubectl set image deployment/web web=web:2 &&
-    kubectl drain node-2 --timeout 120s; } >/dev/null || fail "scale, update and drain"
+{ kubectl scale deployment web --replicas 3 && kubectl set image deployment/web web=web:2; } >/dev/null ||
+    fail "scale and update"
+# A drain misses a pod whose node the scheduler has chosen, but whose binding has not arrived.
+until_output 60 "three updated pods are bound" '^(node-[12]=web:2 ){3}$' placed
+kubectl drain node-2 --timeout 120s >/dev/null || fail "drain"
 until_output 60 "all on node-1" '^(node-1=web:2 ){3}$' placed
 until_true 60 "three pods" running app=web 3
 
