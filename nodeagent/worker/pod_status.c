@@ -594,7 +594,7 @@ bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark
     return (version_of(object) > mark.version ? hash_bytes(json_string_at(object, "status.phase")) : mark.phase) == hash_bytes(phase);
 }
 
-bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted)
+bool pod_status_lacks_phase(struct pod_status_mark mark, uint64_t phase_hash)
 {
-    return mark.version >= 0 && !mark.is_final && mark.phase != pod_status_mark(wanted).phase;
+    return mark.version >= 0 && !mark.is_final && mark.phase != phase_hash;
 }

@@ -46,7 +46,7 @@ bool pod_status_is_final(const struct json *object);
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
 /* True if the newer of `object` and the mark has that phase. */
 bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark, struct slice phase);
-/* True if the marked phase differs from that of the pod `wanted`, unless it is final or unknown. */
-bool pod_status_lacks_phase(struct pod_status_mark mark, struct slice wanted);
+/* True if the marked phase is another one, unless it is final or unknown. */
+bool pod_status_lacks_phase(struct pod_status_mark mark, uint64_t phase_hash);
 
 #endif

@@ -6,6 +6,7 @@
 #include "common/kube/fields.h"
 #include "common/kube/object.h"
 #include "common/kube/path.h"
+#include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/worker/pod_recall.h"
 #include "nodeagent/worker/worker.h"
@@ -45,7 +46,7 @@ static void note_accepted(struct pod_worker *w, struct slice response)
     struct worker_status *s = &w->status;
     s->stored = pod_status_mark(response);
     /* Another write has changed the phase just before this one. */
-    const bool lacks_phase = s->omits_phase && pod_status_lacks_phase(s->stored, buf_slice(&s->sending));
+    const bool lacks_phase = s->omitted_phase != 0 && pod_status_lacks_phase(s->stored, s->omitted_phase);
 
     s->may_be_stale = false;
     mem_free(s->written);
@@ -114,9 +115,12 @@ static void status_build(struct pod_worker *w, struct buf *out)
 /* As a kubelet's, a patch has the phase only if that changes. Otherwise one that arrives late would undo a final phase. */
 static void omit_stored_phase(struct pod_worker *w, struct json *status)
 {
-    w->status.omits_phase = pod_status_has_phase(newest_object(w), w->status.stored, json_string_at(status, "phase"));
-    if (w->status.omits_phase)
-        (void)json_remove(status, "phase"); /* every status has one */
+    const struct slice phase = json_string_at(status, "phase");
+    if (!pod_status_has_phase(newest_object(w), w->status.stored, phase))
+        return;
+
+    w->status.omitted_phase = hash_bytes(phase);
+    (void)json_remove(status, "phase"); /* every status has one */
 }
 
 /* A lagging watch can show a version from before the end of an earlier worker. This one then finds no containers, and
@@ -127,6 +131,7 @@ static void status_send(struct pod_worker *w, const char *path)
     struct json *body = NULL;
     struct buf patch = {0};
 
+    w->status.omitted_phase = 0;
     if (json_parse(d, buf_slice(&w->status.sending), &body, NULL) == 0) {
         pod_status_to_patch(d, json_get(body, "status"));
         omit_stored_phase(w, json_get(body, "status"));
@@ -136,7 +141,6 @@ static void status_send(struct pod_worker *w, const char *path)
         json_print(body, &patch);
         kube_patch(w->o->client, &w->status.call, path, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     } else { /* a runtime's message is not UTF-8, which the API server decides on */
-        w->status.omits_phase = false;
         kube_patch(w->o->client, &w->status.call, path, KUBE_PATCH_MERGE, buf_slice(&w->status.sending));
     }
 

@@ -19,7 +19,7 @@ struct worker_status {
     unsigned last_tries;           /* failed writes of the status of a deleted pod */
     char *written;                 /* the status that was last accepted */
     struct pod_status_mark stored; /* from the response to it */
-    bool omits_phase;              /* the patch in flight has no phase */
+    uint64_t omitted_phase;        /* the hash of the phase that the patch in flight leaves out, or 0 */
     bool was_replaced;             /* another write has changed the status at least once */
     bool may_be_stale;             /* the worker began with a terminating pod, and has written nothing */
     struct buf sending;

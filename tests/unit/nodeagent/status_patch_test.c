@@ -134,10 +134,11 @@ static void a_late_patch_is_repaired_but_another_final_phase_stays(void **state 
     assert_false(replaces(STORED("6", "Failed", "False"), running));
     assert_false(replaces(STORED("6", "Succeeded", "False"), failed));
 
-    assert_true(pod_status_lacks_phase(pod_status_mark(STORED("7", "Pending", "True")), running));
-    assert_false(pod_status_lacks_phase(pod_status_mark(STORED("7", "Running", "False")), running));
-    assert_false(pod_status_lacks_phase(pod_status_mark(failed), running));
-    assert_false(pod_status_lacks_phase(pod_status_mark(SLICE("unreadable")), running));
+    const uint64_t wanted = pod_status_mark(running).phase;
+    assert_true(pod_status_lacks_phase(pod_status_mark(STORED("7", "Pending", "True")), wanted));
+    assert_false(pod_status_lacks_phase(pod_status_mark(STORED("7", "Running", "False")), wanted));
+    assert_false(pod_status_lacks_phase(pod_status_mark(failed), wanted));
+    assert_false(pod_status_lacks_phase(pod_status_mark(SLICE("unreadable")), wanted));
 }
 
 static void the_newer_of_watch_and_response_tells_the_phase(void **state UNUSED)
