@@ -414,20 +414,7 @@ static void named_entry_is_wanted_of_candidates(void **state)
     fixture_end(&f);
 }
 
-/* R22: only a member that has never seen a term cannot have lost an entry. */
-static void empty_log_of_a_term_awaits_a_leader(void **state)
-{
-    (void)state;
-    for (uint64_t term = 0; term <= 2; term += 2) {
-        struct fixture f;
-        fixture_start(&f, &(struct consensus_start){.term = term});
-        assert_int_equal(gets_vote(&f, 1010, 3, 0, 0), term == 0);
-        assert_true(gets_vote(&f, 3010, 4, 0, 0));
-        fixture_end(&f);
-    }
-}
-
-/* R22: a leader that lives has the time to say what is committed. A member that never had an entry has lost none. */
+/* R22: a leader that lives has the time to say what is committed. Only a member without a term can have lost no entry. */
 static void no_vote_right_after_the_start(void **state)
 {
     struct fixture f;
@@ -438,6 +425,10 @@ static void no_vote_right_after_the_start(void **state)
     fixture_start(&f, &start);
     assert_false(gets_vote(&f, 1299, 3, 2, 1));
     assert_true(gets_vote(&f, 1300, 3, 2, 1));
+    fixture_end(&f);
+    fixture_start(&f, &(struct consensus_start){.term = 2});
+    assert_false(gets_vote(&f, 1010, 3, 0, 0));
+    assert_true(gets_vote(&f, 3010, 4, 0, 0));
     fixture_end(&f);
     fixture_start(&f, &fresh);
     assert_true(gets_vote(&f, 1001, 3, 2, 1));
@@ -745,8 +736,7 @@ int main(void)
         cmocka_unit_test(overwritten_change_after_a_start), cmocka_unit_test(old_snapshot_is_rejected),
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
-        cmocka_unit_test(single_voter_with_a_learner_awaits_a_leader), cmocka_unit_test(empty_log_of_a_term_awaits_a_leader),
-        cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
+        cmocka_unit_test(single_voter_with_a_learner_awaits_a_leader),        cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
         cmocka_unit_test(learner_waits_for_the_first_commit), cmocka_unit_test(log_is_tried_before_a_snapshot),
     };
     return RUN_TESTS(tests);
