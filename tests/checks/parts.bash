@@ -115,7 +115,7 @@ group_cost() {
     step busy 90 "ten times the elements cost at most twenty times the steps" build/cost/cost
     step busy 90 "the same while related objects grow too" build/cost/cost -p
     step busy 90 "the mutator" env SEED=1001 SEEDS="${MUTATOR_SEEDS:-100}" "build/$config/unit/mutator_sim_test"
-    shown step alone 15 "the memory and CPU time of idle masters" tests/bench/idle
+    shown step alone 25 "the memory and CPU time of idle masters" env IDLE_S=600 tests/bench/idle
 }
 
 group_threads() {
