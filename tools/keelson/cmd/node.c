@@ -52,14 +52,18 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
     char *path = kube_path("/api/v1/pods?fieldSelector=spec.nodeName%%3D%s", name);
     int status = api_request(a, "GET", path, NULL, d, &list, reterr);
     struct json_iterator i = json_iterate(json_get(list, "items"));
+    buf_reset(last); /* an earlier obstacle may be gone */
     while (status == 200 && json_next(&i)) {
         struct slice pod = json_string_at(i.value, "metadata.name"), ns = json_string_at(i.value, "metadata.namespace");
         struct err why;
         if (stays(i.value))
             continue;
         left++;
-        if (json_string_at(i.value, "metadata.deletionTimestamp").size > 0)
+        if (json_string_at(i.value, "metadata.deletionTimestamp").size > 0) {
+            if (last->size == 0)
+                buf_printf(last, "%.*s/%.*s is still terminating", SLICE_ARGS(ns), SLICE_ARGS(pod));
             continue;
+        }
         char *evictions = kube_path("/api/v1/namespaces/%.*s/pods/%.*s/eviction", SLICE_ARGS(ns), SLICE_ARGS(pod));
         struct json *eviction = json_new_object(d), *metadata = json_ensure_object(d, eviction, "metadata");
         json_set_str(d, eviction, "apiVersion", "policy/v1");
