@@ -8,6 +8,7 @@
 
 static struct leader_options election;
 static unsigned acquisitions; /* each begins with the probe for another machine */
+static unsigned timer_starts;
 
 struct leader *leader_new(UNUSED struct kube_client *client, const struct leader_options *o)
 {
@@ -18,7 +19,7 @@ struct leader *leader_new(UNUSED struct kube_client *client, const struct leader
 void leader_close(UNUSED struct leader *l, void (*closed)(void *arg), void *arg) { closed(arg); }
 uint64_t leader_deadline_ms(UNUSED const struct leader *l) { return 0; }
 
-static void no_start(UNUSED void *impl, UNUSED struct timer *t, UNUSED uint64_t delay_ms) {}
+static void count_start(UNUSED void *impl, UNUSED struct timer *t, UNUSED uint64_t delay_ms) { timer_starts++; }
 static void no_stop(UNUSED void *impl, UNUSED struct timer *t) {}
 static void no_report(UNUSED void *arg, UNUSED const char *mac) {}
 static void nothing(UNUSED void *arg) {}
@@ -27,7 +28,7 @@ static int none_found(UNUSED void *arg, UNUSED char mac[DUPLICATE_MAC_TEXT], UNU
 
 static void a_lease_that_is_won_back_between_two_looks_is_resigned(UNUSED void **state)
 {
-    struct env env = {.loop.ops = &(struct loop_ops){.timer_start = no_start, .timer_stop = no_stop}};
+    struct env env = {.loop.ops = &(struct loop_ops){.timer_start = count_start, .timer_stop = no_stop}};
     const struct holder_ops ops = {.ask = count, .found = none_found, .report = no_report};
     struct holder h = {.o = {.identity = "master-1", .ops = &ops}, .env = &env};
     conclude(&h, true);
@@ -40,9 +41,15 @@ static void a_lease_that_is_won_back_between_two_looks_is_resigned(UNUSED void *
 
     conclude(&h, true);
     assert_null(h.leader);
-    assert_non_null(h.resignation.done);
+    assert_non_null(h.resignations[0].done);
 
-    h.resignation.done(&h.resignation, 0, (struct slice){0}, NULL);
+    timer_starts = 0;
+    for (int i = 0; i < RESIGN_COPIES; i++) { /* no look runs while a copy could still arrive */
+        assert_int_equal(timer_starts, 0);
+        resigned(&h.resignations[i], i == 1 ? 0 : ERR_TIMEOUT, (struct slice){0}, NULL);
+    }
+    assert_int_equal(timer_starts, 1);
+    assert_int_equal(h.resignations_left, 0);
     conclude(&h, true);
     (void)election.start(election.arg);
     assert_int_equal(acquisitions, 2);

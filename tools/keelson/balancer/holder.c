@@ -23,6 +23,7 @@
 #define LIFE_S 3
 #define RESIGN_MS 3000
 #define RESIGN_ATTEMPTS 8
+#define RESIGN_COPIES 4 /* at once, each on a connection of its own: behind a lossy link, most of them stall */
 #define HEAD_START_MS (2 * RETRY_MS) /* the other masters get it after a resignation */
 _Static_assert(RENEW_MS + OVERTIME_MS < LEASE_MS, "two masters could hold the address at the same time");
 
@@ -30,7 +31,8 @@ struct holder {
     struct holder_options o;
     struct env *env;
     struct kube_client *client, *balanced; /* to this master's API server; to any ready one */
-    struct kube_call resignation;
+    struct kube_call resignations[RESIGN_COPIES];
+    unsigned copies_open;
     unsigned resignations_left; /* not 0: the Lease may name this master */
     struct leader *leader;      /* NULL: this master cannot serve the address */
     bool leaving;               /* leaving the election, temporarily or permanently */
@@ -178,10 +180,10 @@ static void leave(struct holder *h)
 static void resigned(struct kube_call *call, int status, struct slice body UNUSED, const struct err *why UNUSED)
 {
     struct holder *h = call->data;
-    const bool is_done = status == 0 || status == ERR_INVALID; /* the election may have released the Lease first */
-    if (is_done)
+    if (status == 0 || status == ERR_INVALID) /* another copy, or the election, may have released the Lease first */
         h->resignations_left = 0;
-    loop_timer_start(&h->env->loop, &h->look, is_done ? HEAD_START_MS : HOLDER_RESPONSE_MS);
+    if (--h->copies_open == 0)
+        loop_timer_start(&h->env->loop, &h->look, h->resignations_left == 0 ? HEAD_START_MS : HOLDER_RESPONSE_MS);
 }
 
 /* Slow writes of a sick master have lengthened its Lease, and its own API server cannot release that. No look runs
@@ -195,9 +197,13 @@ static void resign(struct holder *h)
     buf_append_str(&patch, "},{\"op\":\"replace\",\"path\":\"/spec/holderIdentity\",\"value\":\"\"}]");
 
     h->resignations_left--;
-    h->resignation = (struct kube_call){.done = resigned, .data = h, .timeout_ms = RESIGN_MS, .gives_up = true};
-    kube_patch(h->balanced, &h->resignation, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE,
-               KUBE_PATCH_JSON, buf_slice(&patch));
+    h->copies_open = RESIGN_COPIES;
+    for (struct kube_call *call = h->resignations; call < h->resignations + RESIGN_COPIES; call++) {
+        *call = (struct kube_call){
+            .done = resigned, .data = h, .timeout_ms = RESIGN_MS, .gives_up = true, .is_urgent = true};
+        kube_patch(h->balanced, call, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE,
+                   KUBE_PATCH_JSON, buf_slice(&patch));
+    }
     buf_release(&patch);
 }
 
