@@ -396,6 +396,12 @@ static unsigned peer_reads(void *impl, uint64_t member)
     return r->peer == NULL ? 0 : peer_formats(r->peer, member);
 }
 
+static bool peer_segments(void *impl, uint64_t member, struct net_segments *ret)
+{
+    const struct raftstore *r = impl;
+    return r->peer != NULL && peer_transport(r->peer).ops->segments(r->peer, member, ret);
+}
+
 static unsigned formats(void *impl, uint64_t member)
 {
     const struct raftstore *r = impl;
@@ -463,7 +469,7 @@ static int start_peer(struct raftstore *r, struct err *reterr)
 
 static int start_driver(struct raftstore *r, bool founder, struct err *reterr)
 {
-    static const struct transport_ops ops = {peer_send, peer_window, peer_reads};
+    static const struct transport_ops ops = {peer_send, peer_window, peer_reads, peer_segments};
     struct driver_options o = {.member_id = r->identity.member_id, .joined_term = r->identity.joined_term, .segment_bytes = r->options.segment_bytes,
                                .snapshot_log_bytes = r->options.snapshot_log_bytes,
                                .trailing_bytes = r->options.snapshot_log_bytes / 4, .witness = r->options.witness, .failed = on_failed,
@@ -870,7 +876,7 @@ bool raftstore_ready(const struct raftstore *r)
     struct driver_status d = {0};
     if (is_up(r))
         driver_status(r->driver, &d);
-    return d.leader != 0 && !d.catching_up && d.needed == 0 && d.stalled_ms == 0 && !d.disk_hangs &&
+    return d.leader != 0 && !d.catching_up && d.needed == 0 && d.stalled_ms == 0 && !d.disk_hangs && !d.is_lossy &&
            !server_quarantined(r->server);
 }
 
@@ -894,6 +900,8 @@ static const char *why_not_ready(const struct raftstore *r, const struct driver_
         return "waiting for a member that is down and alone has the latest entries";
     if (d->disk_hangs)
         return STORE_DISK_HANGS_TEXT;
+    if (d->is_lossy)
+        return STORE_LOSSY_TEXT;
     if (d->leader == 0)
         return "no leader";
     return d->catching_up ? "catching up with the leader" : STORE_STALLED_TEXT;

@@ -200,7 +200,7 @@ static void probe_over(struct deferred *d)
 
 static void judge(struct component *x, int status, const struct err *why, const struct store_status_result *s)
 {
-    x->healthy = status == 0 && s->leader != 0 && !s->stalled && !s->disk_hangs;
+    x->healthy = status == 0 && s->leader != 0 && !s->stalled && !s->disk_hangs && !s->is_lossy;
     if (x->healthy)
         (void)snprintf(x->message, sizeof x->message, "{\"health\":\"true\"}"); /* fits */
     else if (status == 0)

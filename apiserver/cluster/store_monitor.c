@@ -3,6 +3,10 @@
  *
  *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
  *
+ * Behind a link that loses packets, a probe still succeeds now and then. So after a slow probe, a server with
+ * one endpoint also asks for its member's status. The store is lost while that member is lossy, because a majority of
+ * the masters then works without it.
+ *
  * A store that responds slowly to every probe gets twice the time. It gets no more, because it alone may be slow, and
  * load balancers keep their clients here meanwhile. The client's `on_leader` would be too late, because it waits for
  * the timeouts of all silent endpoints. */
@@ -16,15 +20,18 @@
 #define PROBE_MS 1000 /* shares its wakeup with the client's ping */
 #define PAUSE_MS 1000
 #define LOST_MS 4400 /* leaves time to end all watches within five seconds */
+#define SLOW_MS 200  /* TCP's shortest timeout for a retransmission */
+#define SUSPICION_MS 10000
 
 struct store_monitor {
     struct apiserver *api;
     bool (*on_lost)(struct apiserver *a);
     struct timer tick;
     struct deferred notify;
-    struct store_call probe;
-    bool probing;
+    struct store_call probe, status;
+    bool probing, awaits_status, is_lossy;
     uint64_t asked_ms; /* the start of the last probe */
+    uint64_t suspected_until_ms;
     struct adaptive_timeout silence;
 };
 
@@ -35,6 +42,42 @@ static void notify(struct deferred *d)
         loop_defer(&m->api->env->loop, d);
 }
 
+static void lose(struct store_monitor *m)
+{
+    m->api->store_lost = true;
+    loop_defer(&m->api->env->loop, &m->notify);
+}
+
+static void on_status(struct store_call *call, int status, const struct err *why UNUSED)
+{
+    struct store_monitor *m = container_of(call, struct store_monitor, status);
+    m->awaits_status = false;
+    m->is_lossy = status == 0 && call->status.is_lossy && !m->api->closing;
+    if (m->is_lossy && !m->api->store_lost) {
+        log_warn(m->api->env->log, "the store is lost; ending all watches", "why=\"%s\"", STORE_LOSSY_TEXT);
+        lose(m);
+    }
+    api_op_end(m->api);
+}
+
+static void ask_about_loss(struct store_monitor *m, uint64_t now_ms)
+{
+    const bool is_suspected = m->is_lossy || now_ms < m->suspected_until_ms;
+    if (!is_suspected || m->awaits_status || store_client_endpoint_count(m->api->store) > 1)
+        return;
+
+    m->status = (struct store_call){.done = on_status};
+    m->awaits_status = true;
+    m->api->ops_open++;
+    store_status(m->api->store, &m->status, LOST_MS);
+}
+
+static void suspect_loss(struct store_monitor *m, uint64_t now_ms)
+{
+    if (now_ms - m->asked_ms >= SLOW_MS)
+        m->suspected_until_ms = now_ms + SUSPICION_MS;
+}
+
 static void on_probed(struct store_call *call, int status, const struct err *why)
 {
     struct store_monitor *m = container_of(call, struct store_monitor, probe);
@@ -42,7 +85,8 @@ static void on_probed(struct store_call *call, int status, const struct err *why
     (void)why; /* only the time without a success counts */
     m->probing = false;
     api_op_end(a);
-    if (status != 0)
+    suspect_loss(m, clock_monotonic_ms(&a->env->clock));
+    if (status != 0 || m->is_lossy)
         return;
     if (a->store_lost)
         log_info(a->env->log, "the store responds again", "revision=%lld", (long long)call->header.revision);
@@ -76,14 +120,16 @@ static void on_tick(struct timer *t)
     const uint64_t lost_ms = adaptive_timeout_ms(&m->silence);
     a->store_seen_ms = now_ms - silent_ms;
     if (!a->store_lost && silent_ms >= lost_ms) {
-        a->store_lost = true;
         log_warn(a->env->log, "the store is lost; ending all watches", "silent_ms=%u", (unsigned)silent_ms);
-        loop_defer(&a->env->loop, &m->notify);
+        lose(m);
     }
     const uint64_t delay_ms = beat_delay_ms(&a->env->clock, PROBE_MS, 0);
     loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, lost_ms - silent_ms));
-    if (!m->probing)
+    if (m->probing)
+        suspect_loss(m, now_ms);
+    else
         probe(m);
+    ask_about_loss(m, now_ms);
 }
 
 void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *a))
@@ -105,6 +151,8 @@ void store_monitor_stop(struct apiserver *a)
     loop_undefer(&a->env->loop, &m->notify);
     if (m->probing)
         store_cancel(a->store, &m->probe);
+    if (m->awaits_status)
+        store_cancel(a->store, &m->status);
 }
 
 void store_monitor_free(struct store_monitor *m) { mem_free(m); }

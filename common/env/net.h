@@ -88,6 +88,11 @@ struct net_datagram {
     void *data;
 };
 
+/* Counts of a TCP connection's outgoing segments. They wrap around. */
+struct net_segments {
+    uint32_t delivered, retransmitted;
+};
+
 struct net_ops {
     int (*listen)(void *impl, struct net_listener *l, const struct net_listen_options *o, struct err *reterr);
     int (*port)(struct net_listener *l);
@@ -96,6 +101,7 @@ struct net_ops {
     void (*write)(struct net_conn *c, const struct slice *parts, size_t n); /* copies what it cannot send at once */
     void (*read_pause)(struct net_conn *c, bool paused);
     void (*close)(struct net_conn *c, bool flush); /* flush: after what was written; on_close follows either way */
+    bool (*segments)(struct net_conn *c, struct net_segments *ret); /* of an open connection; may be NULL */
     int (*datagram_open)(void *impl, struct net_datagram *d, const char *address, struct err *reterr);
     void (*datagram_send)(struct net_datagram *d, const char *to, struct slice bytes);
     void (*datagram_close)(struct net_datagram *d);
@@ -122,6 +128,10 @@ static inline void net_write(struct net *n, struct net_conn *c, const struct sli
 }
 static inline void net_read_pause(struct net *n, struct net_conn *c, bool paused) { n->ops->read_pause(c, paused); }
 static inline void net_close(struct net *n, struct net_conn *c, bool flush) { n->ops->close(c, flush); }
+static inline bool net_segments(struct net *n, struct net_conn *c, struct net_segments *ret) /* false: unknown */
+{
+    return n->ops->segments != NULL && n->ops->segments(c, ret);
+}
 
 /* `address`: numeric "host:port", port 0 picks one. No on_close after an error. */
 static inline int net_datagram_open(struct net *n, struct net_datagram *d, const char *address, struct err *e)

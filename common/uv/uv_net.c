@@ -5,6 +5,7 @@
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/uv/tcp_segments.h"
 #include "common/uv/uv_handshakes.h"
 #include "common/uv/uv_inherit.h"
 #include "common/uv/uv_net.h"
@@ -1121,6 +1122,13 @@ static void net_datagram_close_(struct net_datagram *d)
         uv_close((uv_handle_t *)&u->udp, datagram_freed);
 }
 
+static bool net_segments_(struct net_conn *c, struct net_segments *ret)
+{
+    struct uv_conn *u = c->impl;
+    uv_os_fd_t fd;
+    return !u->is_local && uv_fileno((uv_handle_t *)&u->tcp, &fd) == 0 && tcp_segments(fd, ret);
+}
+
 struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct clock *clock, struct log *log, struct net *ret)
 {
     static const struct net_ops ops = {
@@ -1131,6 +1139,7 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers
         .write = net_write_,
         .read_pause = net_read_pause_,
         .close = net_close_,
+        .segments = net_segments_,
         .datagram_open = net_datagram_open_,
         .datagram_send = net_datagram_send_,
         .datagram_close = net_datagram_close_,

@@ -8,6 +8,7 @@
 #include "common/err.h"
 
 /* In a member's status and readiness. */
+#define STORE_LOSSY_TEXT "this member's network loses packets"
 #define STORE_STALLED_TEXT "this member makes no progress while the others commit: check its disk and network"
 #define STORE_DISK_HANGS_TEXT "this member's log makes no progress: check its disk"
 

@@ -59,6 +59,7 @@ struct store_client *store_client_new(struct env *env, const struct store_client
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg);
 /* Asks the codec's `ready` again. Must not be called from a callback of the client. */
 void store_client_resume(struct store_client *c);
+size_t store_client_endpoint_count(const struct store_client *c);
 /* Appends the store's cluster ID in hex digits. They are zeros until a member has responded. */
 void store_client_print_cluster(const struct store_client *c, struct buf *out);
 
@@ -76,13 +77,14 @@ struct store_status_result {
     bool stalled;    /* the others commit without it; false from an older member */
     bool disk_hangs; /* a write to its log does not complete; false from an older member */
     bool over_quota; /* false from an older member */
+    bool is_lossy;   /* its network loses packets, and a majority works without it; false from an older member */
     enum { STORE_FOLLOWER, STORE_CANDIDATE, STORE_LEADER } role;
 };
 
 /* False: the member gets no new entries, so its state may be old. */
 static inline bool store_status_has_leader(const struct store_status_result *s)
 {
-    return s->leader != 0 && s->needed == 0 && !s->stalled;
+    return s->leader != 0 && s->needed == 0 && !s->stalled && !s->is_lossy;
 }
 
 struct store_hashkv_result {

@@ -541,7 +541,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
     s->role = role == 2 ? STORE_LEADER : role == 1 ? STORE_CANDIDATE : STORE_FOLLOWER;
     s->learner = unpack_below(u, 2) == 1;
     s->formats = s->formats_logged = FORMATS_RELEASED;
-    s->stalled = s->disk_hangs = s->over_quota = false;
+    s->stalled = s->disk_hangs = s->over_quota = s->is_lossy = false;
     if (u->bad || u->in.size == 0)
         return !u->bad; /* an older member */
     s->connections = unpack_uint(u);
@@ -560,6 +560,7 @@ static bool decode_status(struct store_call *call, struct unpack *u)
         s->stalled = unpack_bool(u);
         s->disk_hangs = unpack_bool(u);
         s->over_quota = unpack_bool(u);
+        s->is_lossy = unpack_bool(u);
     }
     return !u->bad;
 }

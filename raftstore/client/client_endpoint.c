@@ -21,6 +21,8 @@ void endpoint_choose_home(struct store_client *c, const char *own_address)
     c->endpoint = c->home = n > 0 ? local[drawn] : drawn;
 }
 
+size_t store_client_endpoint_count(const struct store_client *c) { return c->endpoint_count; }
+
 void endpoint_choose_next(struct store_client *c)
 {
     if (c->endpoint_count == 1)

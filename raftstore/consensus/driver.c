@@ -31,6 +31,8 @@ void driver_fail(struct driver *d, const struct err *why)
 
 bool driver_send(struct driver *d, uint64_t to, const struct peer_message *m, bool bulk)
 {
+    if (driver_loss_withholds(d, m))
+        return false;
     buf_reset(&d->out);
     peer_message_encode(m, &d->out);
     ASSERT(d->out.size <= PEER_MESSAGE_BYTES_MAX);
@@ -744,6 +746,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .allowance_ms = d->delays.allowance_ms,
         .stalled_ms = driver_stalled_ms(d),
         .disk_hangs = driver_disk_hangs(d),
+        .is_lossy = d->loss.verdict.is_lossy,
         .unheard = consensus_in_grace(d->consensus),
         .catching_up = d->catch_up != CATCH_UP_DONE,
         .witness = d->options.witness,

@@ -19,6 +19,8 @@ struct transport_ops {
     size_t (*window)(void *impl, uint64_t to, bool bulk); /* bytes that may be sent now; 0: not connected or full */
     /* The formats (raftstore/api/formats.h) that `member` said it reads when it connected; 0: it is not connected, or said nothing. */
     unsigned (*formats)(void *impl, uint64_t member);
+    /* Those sent to `member` since the last call, without bulk. False: not connected, or unknown. May be NULL. */
+    bool (*segments)(void *impl, uint64_t member, struct net_segments *ret);
 };
 
 struct transport {
@@ -128,6 +130,7 @@ struct driver_status {
     uint64_t allowance_ms; /* to add to the timeout of a request, for slow disks and links */
     uint64_t stalled_ms;   /* for how long the others have committed without this member; 0: it keeps up */
     bool disk_hangs;       /* it may still apply entries, and serve */
+    bool is_lossy;         /* see loss.h */
     bool unheard;     /* it leads, but has heard no majority for an election timeout */
     bool catching_up; /* just started, and without what was committed then, or not told yet what that was */
     bool witness;     /* keeps the log alone: it may lead, and even then takes no proposals */

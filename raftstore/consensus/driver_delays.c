@@ -41,14 +41,16 @@ uint64_t driver_sync_ms(const struct driver *d) { return d->wal == NULL ? 0 : wa
 
 /* --- measuring --- */
 
-static void ping(struct driver *d, struct round_trips *t, uint64_t now_ms)
+static void ping(struct driver *d, size_t place, uint64_t now_ms)
 {
-    const bool is_fast = t->ponged_ms >= t->pinged_ms && t->recent.ms[0] < STEP_MS;
+    struct round_trips *t = &d->delays.peers[place];
+    const bool is_fast = t->ponged_ms >= t->pinged_ms && t->recent.ms[0] < STEP_MS && !driver_loss_is_suspected(d);
     const bool is_calm = is_fast && consensus_leader(d->consensus) != 0 && !consensus_in_grace(d->consensus);
     if (now_ms - t->pinged_ms < (is_calm ? PING_MS : d->options.heartbeat_ms))
         return;
 
-    const uint64_t round = PEER_ROUND_TIMED | (driver_patience_is_voting(d) ? PEER_ROUND_VOTING : 0) | now_ms;
+    const uint64_t round = PEER_ROUND_TIMED | (driver_patience_is_voting(d) ? PEER_ROUND_VOTING : 0) |
+                           driver_loss_claim(d, place) | now_ms;
     const struct peer_message m = {.kind = PEER_PING, .ping = {consensus_term(d->consensus), round}};
     t->pinged_ms = now_ms;
     (void)driver_send(d, t->member, &m, false); /* without a response, another follows */
@@ -62,16 +64,19 @@ static void ping_peers(struct driver *d, uint64_t now_ms)
         struct round_trips *t = &d->delays.peers[i];
         const uint64_t member = i < c->count ? c->members[i].id : 0;
 
-        if (t->member != member)
+        if (t->member != member) {
             *t = (struct round_trips){.member = member, .pinged_ms = now_ms, .ponged_ms = now_ms - 1};
+            d->loss.links[i] = (struct loss_link){0};
+        }
         if (member != 0 && member != d->options.member_id)
-            ping(d, t, now_ms);
+            ping(d, i, now_ms);
     }
 }
 
 void driver_delays_pong(struct driver *d, uint64_t from, uint64_t round)
 {
-    const uint64_t now_ms = driver_now_ms(d), sent_ms = round & ~(PEER_ROUND_TIMED | PEER_ROUND_VOTING);
+    const uint64_t now_ms = driver_now_ms(d);
+    const uint64_t sent_ms = round & ~(PEER_ROUND_TIMED | PEER_ROUND_VOTING | PEER_ROUND_NOT_NEEDED);
 
     for (struct round_trips *t = d->delays.peers; t < d->delays.peers + ARRAY_LEN(d->delays.peers); t++) {
         /* Pings that overlap would measure the same pause several times. */
@@ -181,5 +186,6 @@ void driver_delays_update(struct driver *d, uint64_t now_ms)
 
     d->delays.updated_ms = now_ms;
     ping_peers(d, now_ms);
+    driver_loss_update(d, now_ms);
     derive_timeouts(d, now_ms);
 }

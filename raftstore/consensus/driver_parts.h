@@ -4,6 +4,7 @@
 
 #include "common/closing.h"
 #include "raftstore/consensus/driver.h"
+#include "raftstore/consensus/loss.h"
 #include "raftstore/consensus/peer_wire.h"
 #include "raftstore/log/prefault.h"
 #include "raftstore/log/recent.h"
@@ -165,6 +166,12 @@ struct driver {
     struct timed_write timed;
     struct election_delay patience;
     struct delays delays;
+    struct {
+        struct loss_link links[CONSENSUS_MEMBERS_MAX]; /* in the places of delays.peers */
+        struct loss_verdict verdict;
+        uint64_t sampled_ms;
+        bool is_voter;
+    } loss;
     struct progress_mark progress;
     uint64_t reassured_ms;      /* when driver_peer_sending last responded to the leader */
     struct {
@@ -251,6 +258,13 @@ bool driver_delays_seeks_majority(const struct driver *d); /* it has lost its le
 void driver_delays_update(struct driver *d, uint64_t now_ms); /* after each event of consensus */
 void driver_delays_pong(struct driver *d, uint64_t from, uint64_t round);
 bool driver_delays_responds(struct driver *d, uint64_t member); /* to our pings */
+
+/* driver_loss.c */
+void driver_loss_update(struct driver *d, uint64_t now_ms); /* after delays.peers has followed the configuration */
+bool driver_loss_is_suspected(const struct driver *d);
+uint64_t driver_loss_claim(const struct driver *d, size_t place);          /* for the round of a timed ping */
+void driver_loss_pinged(struct driver *d, uint64_t from, uint64_t round);  /* a timed ping has arrived */
+bool driver_loss_withholds(const struct driver *d, const struct peer_message *m);
 
 /* driver_patience.c */
 bool driver_patience_is_voting(struct driver *d);                              /* its pings ask the others to wait */

@@ -67,6 +67,7 @@ struct link {
     struct timer retry;
     struct buf in, out; /* out: of this turn */
     uint64_t sent_bytes, received_bytes; /* by the connection that it opened */
+    struct net_segments reported;        /* of this connection */
     uint64_t failures;                   /* connections that were lost, or could not be opened */
     struct deferred flush;
 };
@@ -209,6 +210,7 @@ static void link_on_open(struct net_conn *c)
     }
     TRANSITION(l->state, FROM(LINK_DIALLING), LINK_UP);
     l->open_ms = l->padding_due_ms = clock_monotonic_ms(&l->peer->env->clock);
+    (void)net_segments(&l->peer->env->net, c, &l->reported); /* attempts during a partition are no losses */
     buf_reset(&l->out);
     put_hello(l);
     loop_defer(&l->peer->env->loop, &l->flush);
@@ -344,7 +346,19 @@ static void send(void *impl, uint64_t to, struct slice message, bool bulk)
 
 static unsigned formats(void *impl, uint64_t member) { return peer_formats(impl, member); }
 
-static const struct transport_ops transport_ops = {send, window, formats};
+static bool segments(void *impl, uint64_t member, struct net_segments *ret)
+{
+    struct link *l = link_to(impl, member, false);
+    struct net_segments all;
+    if (l == NULL || l->state != LINK_UP || !net_segments(&l->peer->env->net, &l->conn, &all))
+        return false;
+
+    *ret = (struct net_segments){all.delivered - l->reported.delivered, all.retransmitted - l->reported.retransmitted};
+    l->reported = all;
+    return true;
+}
+
+static const struct transport_ops transport_ops = {send, window, formats, segments};
 
 struct transport peer_transport(struct peer *p) { return (struct transport){&transport_ops, p}; }
 

@@ -262,6 +262,8 @@ void read_index_message(struct driver *d, uint64_t from, const struct peer_messa
         struct peer_message reply = {.kind = PEER_PONG,
                                      .ping = {.term = consensus_term(d->consensus), .round = m->ping.round}};
         driver_send(d, from, &reply, false);
+        if ((m->ping.round & PEER_ROUND_TIMED) != 0)
+            driver_loss_pinged(d, from, m->ping.round);
         if ((m->ping.round & PEER_ROUND_VOTING) != 0)
             driver_patience_await(d);
         if (m->ping.round == PEER_ROUND_RESIGNED && m->ping.term == reply.ping.term)

@@ -119,6 +119,8 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
         proto_put_bytes(out, 8, slice_str(store_error_row(STORE_NO_LEADER)->text));
     if (d->disk_hangs || d->stalled_ms > 0)
         proto_put_bytes(out, 8, slice_str(d->disk_hangs ? STORE_DISK_HANGS_TEXT : STORE_STALLED_TEXT));
+    if (d->is_lossy)
+        proto_put_bytes(out, 8, SLICE(STORE_LOSSY_TEXT));
     proto_put_uint(out, 9, m->state_bytes);
     proto_put_uint(out, 10, m->learner);
     etcd_response_end(c, mark);

@@ -216,6 +216,7 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
         pack_bool(&c->out, d->stalled_ms > 0);
         pack_bool(&c->out, d->disk_hangs);
         pack_bool(&c->out, m->over_quota);
+        pack_bool(&c->out, d->is_lossy);
     }
     conn_frame_end(c, mark);
 }

@@ -186,6 +186,6 @@ static unsigned formats(void *impl, uint64_t member)
     return of != NULL && of->up && n->runs_met[of->index] == of->generation ? of->options.formats : 0;
 }
 
-static const struct transport_ops ops = {send, window, formats};
+static const struct transport_ops ops = {send, window, formats, NULL};
 
 struct transport fake_net_transport(struct sim_node *n) { return (struct transport){&ops, n}; }

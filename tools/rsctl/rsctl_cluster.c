@@ -93,6 +93,8 @@ static const char *status_error(const struct store_status_result *s)
 {
     if (s->disk_hangs)
         return STORE_DISK_HANGS_TEXT;
+    if (s->is_lossy)
+        return STORE_LOSSY_TEXT;
     if (s->stalled)
         return STORE_STALLED_TEXT;
     return s->leader == 0 ? store_error_row(STORE_NO_LEADER)->text : NULL;
@@ -136,7 +138,7 @@ static void status_fields(struct rsctl *r, const struct endpoint *e)
 
 static const char *error_cell(struct arena *a, const struct store_status_result *s)
 {
-    if (s->disk_hangs || s->stalled)
+    if (s->disk_hangs || s->is_lossy || s->stalled)
         return status_error(s);
     if (s->leader == 0)
         return "no leader";

@@ -46,6 +46,21 @@ write() { # number: into the ConfigMap `moving`
     request /api/v1/namespaces/default/configmaps/moving -X PATCH -H 'Content-Type: application/merge-patch+json' -d "{\"data\":{\"n\":\"$1\"}}"
 }
 stores() { [ "$(kubectl get componentstatuses 2>/dev/null | grep -c 'etcd.*"health":"true"')" = 3 ]; }
+# The receiver drops the packet, because a sender's own firewall would report that to TCP.
+drop_packets() { # host, nft's condition
+    local i mac from
+    read -r _ _ mac _ < <(on "$1" ip -br link show eth0)
+    for ((i = 1; i <= hosts; i++)); do
+        from="ether saddr $mac"
+        [ "$i" != "$1" ] || from=
+        on "$i" nft "add table ip sick$1; add chain ip sick$1 in { type filter hook prerouting priority -400; }
+            add rule ip sick$1 in iifname eth0 $from $2 drop" || return
+    done
+}
+pass_packets() { # host
+    local i
+    for ((i = 1; i <= hosts; i++)); do on "$i" nft delete table ip "sick$1" || return; done
+}
 take_lines() { # what init has printed: `master` and `node`, the words that others join with
     read -ra master <<<"$(grep -oE 'join https.* --master$' <<<"$1")"
     read -ra node <<<"$(grep -E 'join https.*[^r]$' <<<"$1" | grep -oE 'join .*')"

@@ -35,22 +35,6 @@ release_hosts() {
 }
 trap 'release_hosts; leave; cleanup' EXIT
 
-# The receiver drops the packet, because a sender's own firewall would report that to TCP.
-drop_packets() { # host, nft's condition
-    local i mac from
-    read -r _ _ mac _ < <(on "$1" ip -br link show eth0)
-    for ((i = 1; i <= hosts; i++)); do
-        from="ether saddr $mac"
-        [ "$i" != "$1" ] || from=
-        on "$i" nft "add table ip sick$1; add chain ip sick$1 in { type filter hook prerouting priority -400; }
-            add rule ip sick$1 in iifname eth0 $from $2 drop" || return
-    done
-}
-pass_packets() { # host
-    local i
-    for ((i = 1; i <= hosts; i++)); do on "$i" nft delete table ip "sick$1" || return; done
-}
-
 run_in_bursts() { # host, process IDs; after `rounds` bursts they stay frozen
     (
         left=${rounds:--1}

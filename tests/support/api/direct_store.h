@@ -37,6 +37,8 @@ struct direct {
     struct list parked;  /* the deferred calls that it delays */
     bool old_release;    /* as a member that does not report progress with each read */
     bool leaderless;     /* reads and transactions fail */
+    bool lossy;          /* the status says so, and each count of keys takes 300 ms */
+    size_t other_endpoints;
     uint64_t state_bytes; /* that the store tells of */
     size_t member_count; /* at 10.0.0.1:2379, 10.0.0.2:2379, …; 0: the store does not tell */
 };
@@ -306,6 +308,7 @@ static void direct_run(struct deferred *x)
             status = err_set(&why, ERR_UNAVAILABLE, "no member answers");
     } else if (c->is_status) {
         call->status.leader = 1;
+        call->status.is_lossy = c->d->lossy;
         call->status.state_bytes = c->d->state_bytes;
         if (c->fails)
             status = err_set(&why, ERR_TIMEOUT, "connection refused");
@@ -328,6 +331,7 @@ static void direct_run(struct deferred *x)
         if (status == 0 && n > 0)
             direct_publish(c->d, events, n, mvcc_revision(c->d->mvcc));
     } else {
+        c->d->now_ms += c->d->lossy && c->range.count_only ? 300 : 0;
         status = mvcc_range(c->d->mvcc, &c->range, &call->arena, &call->range, &why);
     }
     call->header.revision = mvcc_revision(c->d->mvcc);
@@ -446,6 +450,11 @@ void store_status(struct store_client *client, struct store_call *call, unsigned
     (void)timeout_ms;
     c->is_status = true;
     c->fails = c->d->silent != NULL && strcmp(c->d->silent, c->d->dialled) == 0;
+}
+
+size_t store_client_endpoint_count(const struct store_client *client)
+{
+    return 1 + ((const struct direct *)client)->other_endpoints;
 }
 
 /* The in-process store belongs to no cluster. */

@@ -470,7 +470,10 @@ static bool has_leader(const struct members_state *s)
 void verdict_on_work(const struct health_probe *f, const struct verdict *v)
 {
     for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
-        if (m->is_stuck)
+        if (m->is_lossy)
+            report(v, mem_printf("the network of the master %s loses packets", m->name),
+                   mem_printf("check the cable, the interface and the switch port of %s", m->name));
+        else if (m->is_stuck)
             report(v, mem_printf("the store of the master %s responds, but makes no progress", m->name),
                    mem_printf("check the disk and the network of %s", m->name));
         else if (m->is_leaderless && has_leader(&f->masters))

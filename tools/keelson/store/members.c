@@ -112,7 +112,8 @@ static void on_status(struct store_call *call, int status, const struct err *why
     if (status == 0 && strcmp(cluster, q->cluster) == 0 && call->header.member_id == q->member->id) {
         q->member->responds = true;
         q->member->leads = call->status.role == STORE_LEADER;
-        q->member->is_stuck = call->status.stalled || call->status.disk_hangs;
+        q->member->is_stuck = call->status.stalled || call->status.disk_hangs || call->status.is_lossy;
+        q->member->is_lossy = call->status.is_lossy;
         q->member->is_leaderless = call->status.leader == 0;
         q->member->applied = call->status.applied_index;
         q->member->last = call->status.last_index;

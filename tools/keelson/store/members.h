@@ -13,7 +13,8 @@ struct member_state {
     uint64_t id;
     char name[64], address[64]; /* address: for clients */
     bool responds, leads, is_learner;
-    bool is_stuck;         /* it responds, but is stalled, or its disk hangs */
+    bool is_stuck;         /* it responds, but is stalled or lossy, or its disk hangs */
+    bool is_lossy;         /* its network loses packets */
     bool is_leaderless;    /* it responds, and knows no leader */
     bool witness;          /* it votes and stores the log, keeps no state, and runs nothing but a store */
     uint64_t applied, lag; /* in log entries; lag: behind the most advanced member */
