@@ -1,5 +1,5 @@
-/* Measures the retransmissions on the connections to the peers, for loss.h. The kernel counts them, so a slow disk or a
- * busy process causes none. Claims travel in the timed pings of driver_delays.c. */
+/* Measures the kernel's retransmissions on the connections to the peers, for loss.h. Claims travel in the timed pings of
+ * driver_delays.c. */
 #include "common/base.h"
 
 #include "raftstore/consensus/driver_parts.h"
@@ -8,7 +8,10 @@
 
 static struct loss_view view(const struct driver *d)
 {
-    return (struct loss_view){d->loss.links, ARRAY_LEN(d->loss.links), d->loss.is_voter};
+    return (struct loss_view){.links = d->loss.links,
+                              .link_count = ARRAY_LEN(d->loss.links),
+                              .now_ms = d->loss.sampled_ms,
+                              .is_voter = d->loss.is_voter};
 }
 
 static void measure(struct driver *d, uint64_t now_ms)
@@ -40,21 +43,25 @@ void driver_loss_update(struct driver *d, uint64_t now_ms)
     measure(d, now_ms);
 
     const bool was_lossy = d->loss.verdict.is_lossy;
-    d->loss.verdict = loss_decide(d->loss.verdict, view(d), now_ms);
+    const uint64_t commit_index = consensus_commit_index(d->consensus);
+    struct loss_view v = view(d);
+    v.has_led = consensus_role(d->consensus) == ROLE_LEADER && commit_index > d->loss.commit_index;
+    d->loss.commit_index = commit_index;
+    d->loss.verdict = loss_decide(d->loss.verdict, v);
     if (d->loss.verdict.is_lossy && !was_lossy)
         log_warn(d->env->log, "this member's network loses packets: leaving the lead and the clients to the others",
                  "leader=%016llx", (unsigned long long)consensus_leader(d->consensus));
     else if (!d->loss.verdict.is_lossy && was_lossy)
-        log_info(d->env->log, "this member takes part again", "clean_majority=%d",
-                 loss_has_clean_majority(view(d), NULL));
+        log_info(d->env->log, "this member takes part again", "needed=%d", d->loss.verdict.is_needed);
 }
 
 bool driver_loss_is_suspected(const struct driver *d) { return loss_is_suspected(view(d)); }
 
 uint64_t driver_loss_claim(const struct driver *d, size_t place)
 {
-    const bool claims = !d->loss.verdict.is_lossy && loss_has_clean_majority(view(d), &d->loss.links[place]);
-    return claims ? PEER_ROUND_NOT_NEEDED : 0;
+    const bool can_lead =
+        !d->options.witness && d->catch_up == CATCH_UP_DONE && driver_stalled_ms(d) == 0 && !driver_disk_hangs(d);
+    return can_lead && loss_claims(view(d), &d->loss.links[place]) ? PEER_ROUND_NOT_NEEDED : 0;
 }
 
 void driver_loss_pinged(struct driver *d, uint64_t from, uint64_t round)
@@ -68,6 +75,6 @@ void driver_loss_pinged(struct driver *d, uint64_t from, uint64_t round)
 /* Raft tolerates the loss of any message. Without appends, the followers elect another leader. */
 bool driver_loss_withholds(const struct driver *d, const struct peer_message *m)
 {
-    return d->loss.verdict.is_lossy && m->kind == PEER_CONSENSUS &&
+    return loss_yields(d->loss.verdict, d->loss.sampled_ms) && m->kind == PEER_CONSENSUS &&
            (m->consensus.kind == MESSAGE_APPEND || m->consensus.kind == MESSAGE_REQUEST_VOTE);
 }

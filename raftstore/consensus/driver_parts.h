@@ -169,7 +169,7 @@ struct driver {
     struct {
         struct loss_link links[CONSENSUS_MEMBERS_MAX]; /* in the places of delays.peers */
         struct loss_verdict verdict;
-        uint64_t sampled_ms;
+        uint64_t sampled_ms, commit_index; /* at the last decision */
         bool is_voter;
     } loss;
     struct progress_mark progress;

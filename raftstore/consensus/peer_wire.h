@@ -16,7 +16,7 @@
 #define PEER_ROUND_TIMED (1ull << 63)  /* in a ping's round: the lower bits are the sender's clock, and not a round of reads */
 #define PEER_ROUND_VOTING (1ull << 62) /* with it: the sender knows no leader, and its vote is being written */
 #define PEER_ROUND_RESIGNED (1ull << 61) /* as a whole round: the sender has stepped down as the leader of this term */
-#define PEER_ROUND_NOT_NEEDED (1ull << 60) /* with PEER_ROUND_TIMED: the sender has a clean majority without the receiver (loss.h) */
+#define PEER_ROUND_NOT_NEEDED (1ull << 60) /* with PEER_ROUND_TIMED: the sender has a majority without the receiver (loss.h) */
 
 enum peer_kind {
     PEER_CONSENSUS = 1,

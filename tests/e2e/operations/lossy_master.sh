@@ -41,6 +41,6 @@ step "a lossy member takes part when the quorum needs it"
 until_true 30 "three stores are healthy" stores
 lose_packets
 power_off 3
-until_true 90 "h1 takes part" is_not_lossy 1
+until_true 30 "h1 takes part" is_not_lossy 1
 until_true 90 "a write" store 2 put /probe yes
 pass_packets 1 || fail "nft"

@@ -126,6 +126,9 @@ int masters_check_health(const struct cluster *c, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < s.count; i++)
         if (!s.list[i].responds || s.list[i].is_learner || s.list[i].is_stuck || s.list[i].lag > LAG_MAX)
             rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted until it is healthy",
-                         s.list[i].name, !s.list[i].responds ? "does not respond" : "has not caught up");
+                         s.list[i].name,
+                         !s.list[i].responds  ? "does not respond"
+                         : s.list[i].is_lossy ? "loses packets"
+                                              : "has not caught up");
     return rv;
 }
