@@ -3,7 +3,8 @@
  *
  *   idle ──probe is due──▶ resources ──▶ OpenAPI 3 ──once a minute──▶ OpenAPI 2 ──▶ idle
  *
- * A probe needs an endpoint. The Service, its port and its endpoints are checked every second, which takes microseconds. */
+ * A probe needs an endpoint or an ExternalName. The Service, its port and its endpoints are checked every second, which
+ * takes microseconds. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -47,7 +48,7 @@ struct probed {
     enum requesting requesting;
     enum requesting next; /* the call to make at the next scan */
     uint64_t openapi_v2_due_ms;
-    char address[POD_TARGET_ADDRESS_MAX];
+    struct dial_target to;
     char *path;
     struct http_dial dial;
 };
@@ -281,11 +282,11 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
                      t->e.name);
     } else if (status == 0) {
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
-                    "failing or missing response from https://%s%s: bad status from https://%s%s: %d", t->address,
-                    t->path, t->address, t->path, dial->http_status);
+                    "failing or missing response from https://%s%s: bad status from https://%s%s: %d", t->to.address,
+                    t->path, t->to.address, t->path, dial->http_status);
     } else {
         verdict_set(&t->verdict, "FailedDiscoveryCheck", "failing or missing response from https://%s%s: %s",
-                    t->address, t->path, why->message);
+                    t->to.address, t->path, why->message);
     }
     t->next = after(t, requested, good, now);
     t->due_ms = now + (t->verdict.available ? ASK_AGAIN_MS : ASK_SOON_MS);
@@ -309,7 +310,8 @@ static void ask(struct probed *t, enum requesting what)
     t->requesting = what;
     t->next = ASKS_NOTHING;
     t->dial = (struct http_dial){.env = a->env,
-                                 .address = t->address,
+                                 .address = t->to.address,
+                                 .allows = t->to.allows,
                                  .tls = t->e.tls,
                                  .server_name = t->e.server_name,
                                  .method = "GET",
@@ -332,7 +334,7 @@ static void check_availability(struct probed *t)
     if (t->e.tls == NULL) {
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
                     "cannot load the APIService's caBundle or this apiserver's proxy client certificate");
-    } else if (!extension_address(t->all->api, &t->e, t->address, &v)) {
+    } else if (!extension_address(t->all->api, &t->e, &t->to, &v)) {
         t->verdict = v.reason == NULL ? t->verdict : v;
         t->due_ms = 0;
     } else if (t->next != ASKS_NOTHING) {

@@ -38,7 +38,7 @@ struct proxying {
     struct api_request *request; /* NULL: spliced, or gone */
     struct proxy_name name;      /* of the route's name */
     struct slice service_port;   /* its port's name */
-    char address[POD_TARGET_ADDRESS_MAX];
+    struct dial_target to;
     struct node_route route; /* set only for a node agent */
     struct tls *tls;   /* NULL: plain */
     char *server_name; /* of an aggregated server; NULL: it is none */
@@ -112,7 +112,7 @@ static void links_make(struct proxying *p, struct html_links *ret)
 {
     const struct http_request *q = &p->request->x->request;
     *ret = (struct html_links){.prefix = buf_slice(&p->prefix),
-                               .hosts = {slice_str(p->address), http_header_get(q->headers, q->header_count, "Host")}};
+                               .hosts = {slice_str(p->to.address), http_header_get(q->headers, q->header_count, "Host")}};
 }
 
 /* What the answer says, with its length while it stays as it is. */
@@ -347,7 +347,8 @@ static void dial(struct proxying *p)
     struct api_request *r = p->request;
     const struct http_request *q = &r->x->request;
     p->dial = (struct http_dial){.env = p->api->env,
-                                 .address = p->address,
+                                 .address = p->to.address,
+                                 .allows = p->to.allows,
                                  .tls = p->tls,
                                  .server_name = p->server_name,
                                  .method = method_of(q),
@@ -407,7 +408,7 @@ static void ask_at(struct proxying *p, const struct pod_endpoint *e)
         request_fail_with(p->request, ERR_BAD_REQUEST, "address not allowed");
         return;
     }
-    pod_endpoint_address(p->api, e, p->address);
+    pod_endpoint_address(p->api, e, p->to.address);
     ask(p);
 }
 
@@ -527,7 +528,7 @@ void extension_begin(struct api_request *r, const struct extension *e)
     if (method_of(&r->x->request) == NULL) {
         failure_generic(&r->failure, ERR_METHOD);
         request_fail(r);
-    } else if (!e->available || e->tls == NULL || !extension_address(r->api, e, p->address, &why)) {
+    } else if (!e->available || e->tls == NULL || !extension_address(r->api, e, &p->to, &why)) {
         refuse(p, "service unavailable");
     } else {
         p->tls = tls_ref(e->tls);

@@ -7,6 +7,8 @@
 #include "apiserver/proxy/service_target.h"
 #include "common/mem.h"
 
+#include <stdio.h>
+
 #define POD_CHECKS_MAX 100 /* endpoints whose pod is looked up for one request */
 
 size_t service_slices(const struct apiserver *a, struct basis *b, struct json_doc *d, struct slice namespace,
@@ -107,16 +109,34 @@ bool service_choose_pod(struct api_request *r, const struct json *const *slices,
     return found;
 }
 
-bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],
+bool service_external_name(const struct json *service, int port, char ret[NET_NAMED_ADDRESS_MAX])
+{
+    const struct slice name = json_string_at(service, "spec.externalName");
+    if (!slice_is(json_string_at(service, "spec.type"), "ExternalName"))
+        return false;
+
+    (void)snprintf(ret, NET_NAMED_ADDRESS_MAX, "%.*s:%d", (int)MIN(name.size, (size_t)254), name.data, port); /* fits */
+    return true;
+}
+
+bool extension_address(const struct apiserver *a, const struct extension *e, struct dial_target *ret_target,
                        struct verdict *ret)
 {
     struct json_doc *d = json_doc_new();
     struct basis read = {.count = 0};
     const struct json *service =
         cached_parse(api_find(a, &read, &kind_service, slice_str(e->namespace), slice_str(e->service)), d);
+    if (service_external_name(service, e->port, ret_target->address)) {
+        ret_target->allows = proxy_is_address; /* a name must not lead where an endpoint may not */
+        basis_release(&read);
+        json_doc_free(d);
+        return true;
+    }
+
     const struct json **slices;
     struct slice port;
     struct pod_endpoint chosen = {0};
+    ret_target->allows = NULL;
     size_t n = service_slices(a, &read, d, slice_str(e->namespace), slice_str(e->service), &slices);
     ret->reason = NULL;
     bool found = !basis_has_unknown(&read) && extension_check_endpoints(e, service, slices, n, &port, ret);
@@ -128,7 +148,7 @@ bool extension_address(const struct apiserver *a, const struct extension *e, cha
             verdict_set(ret, "FailedDiscoveryCheck", "address not allowed: %.*s", SLICE_ARGS(chosen.ip));
     }
     if (found)
-        pod_endpoint_address(a, &chosen, ret_address);
+        pod_endpoint_address(a, &chosen, ret_target->address);
     json_doc_free(d);
     mem_free(slices);
     return found;

@@ -22,9 +22,18 @@ size_t service_choose(struct random *random, const struct json *const *slices, s
  * of an EndpointSlice must not reach other addresses through the apiserver. False: none was found. */
 bool service_choose_pod(struct api_request *r, const struct json *const *slices, size_t n, struct slice port,
                         struct pod_endpoint *ret);
-/* Chooses an endpoint of an aggregated server. False: there is none, and the verdict has the reason, which is NULL
- * if the endpoints are unknown. */
-bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],
+/* Prints NAME:PORT for an ExternalName Service, whose own ports do not count. False: it has another type, or is NULL.
+ * The server's certificate must still be for the Service's name. */
+bool service_external_name(const struct json *service, int port, char ret[NET_NAMED_ADDRESS_MAX]);
+
+/* The fields of http_dial that say where to connect. */
+struct dial_target {
+    char address[NET_NAMED_ADDRESS_MAX];
+    bool (*allows)(struct slice ip);
+};
+/* Chooses an endpoint or the ExternalName of an aggregated server. False: there is none, and the verdict has the
+ * reason, which is NULL if the endpoints are unknown. */
+bool extension_address(const struct apiserver *a, const struct extension *e, struct dial_target *ret_target,
                        struct verdict *ret);
 
 #endif

@@ -15,21 +15,18 @@ static int find_endpoint(struct apiserver *a, struct basis *b, const struct json
                          struct err *reterr)
 {
     struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port;
+    const int number = (int)json_int_at(where, "port", 443);
     char wanted[16];
     struct json_doc *d = json_doc_new();
     const struct json *service = cached_parse(api_find(a, b, &kind_service, namespace, name), d);
     const struct json **slices = NULL;
     struct pod_endpoint chosen;
     int code = 0;
-    (void)snprintf(wanted, sizeof wanted, "%d", (int)json_int_at(where, "port", 443)); /* fits */
+    (void)snprintf(wanted, sizeof wanted, "%d", number); /* fits */
     if (service == NULL)
         code = err_set(reterr, ERR_NOT_FOUND, "service \"%.*s\" not found", SLICE_ARGS(name));
-    const bool named = slice_is(json_string_at(service, "spec.type"), "ExternalName");
-    if (named) /* its certificate must still be for the Service's name */
-        (void)snprintf(s->address, sizeof s->address, "%.*s:%s",
-                       (int)MIN(json_string_at(service, "spec.externalName").size, (size_t)254),
-                       json_string_at(service, "spec.externalName").data, wanted); /* fits */
-    else if (code == 0)
+    const bool named = service_external_name(service, number, s->address);
+    if (code == 0 && !named)
         code = proxy_service_port(service, slice_str(wanted), &port, reterr);
     size_t n = code != 0 || named ? 0 : service_slices(a, b, d, namespace, name, &slices);
     if (code == 0 && !named && service_choose(&a->env->random, slices, n, port, &chosen) == 0)

@@ -7,9 +7,9 @@
 
 struct webhook_server {
     struct buf url, ca_bundle;
-    char address[272];         /* an endpoint, or an ExternalName with the port; empty: the host of the URL */
-    const char *authorization; /* a header's value; borrowed; NULL: none */
-    struct tls *tls;           /* a client certificate with the caBundle; owned; NULL: none */
+    char address[NET_NAMED_ADDRESS_MAX]; /* an endpoint, or an ExternalName with the port; empty: the URL's host */
+    const char *authorization;           /* a header's value; borrowed; NULL: none */
+    struct tls *tls;                     /* a client certificate with the caBundle; owned; NULL: none */
     struct http_header headers[3];
 };
 

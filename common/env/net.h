@@ -75,9 +75,13 @@ struct net_connect_options {
                      that takes nothing for 15 s counts as gone */
     unsigned silence_ms; /* instead of those 15 s; 0: them */
     bool http2;          /* asks for HTTP/2 and for nothing else (ALPN) */
+    /* If it is set, the host may be a DNS name. Those of its addresses for which this returns true are tried in order.
+     * `timeout_ms` then applies to the lookup, to each address and to the handshake. */
+    bool (*allows)(struct slice ip);
 };
 
 #define NET_ADDRESS_MAX 64    /* "host:port", terminated */
+#define NET_NAMED_ADDRESS_MAX 272 /* the same with a DNS name */
 #define NET_DATAGRAM_MAX 65535
 
 /* One UDP socket. Datagrams may be lost, as on any network: a send that the kernel refuses counts as lost. */

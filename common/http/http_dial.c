@@ -219,7 +219,8 @@ void http_dial_start(struct http_dial *d)
     timer_init(&d->timer, on_timeout);
     deferred_init(&d->resumed, deliver_early);
     loop_timer_start(&d->env->loop, &d->timer, d->timeout_ms != 0 ? d->timeout_ms : DIAL_TIMEOUT_MS);
-    struct net_connect_options o = {.address = d->address, .tls = d->tls, .server_name = d->server_name, .timeout_ms = d->timeout_ms, .patient = true};
+    struct net_connect_options o = {.address = d->address, .tls = d->tls, .server_name = d->server_name, .timeout_ms = d->timeout_ms, .patient = true,
+                                    .allows = d->allows};
     net_connect(net_of(d), &d->conn, &o);
 }
 

@@ -16,6 +16,7 @@
 struct http_dial {
     struct env *env;
     const char *address; /* numeric "host:port"; borrowed until answered, like all that follows */
+    bool (*allows)(struct slice ip); /* permits a DNS name in `address`, as in net_connect_options */
     struct tls *tls;     /* client certificate and CA; NULL for plain HTTP */
     const char *server_name; /* that the server's certificate must carry; NULL: the host of `address` */
     const char *method;  /* "GET" */

@@ -12,13 +12,12 @@
 #include "common/crypto/tls.h"
 #include "common/transition.h"
 #include "common/uv/http_pool.h"
+#include "common/uv/uv_lookup.h"
 #include "common/uv/uv_net.h"
 
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#include <uv.h>
 
 #define CONNECTIONS_MAX 4096 /* each watch needs one, and there may be a thousand custom resources */
 /* A handshake costs each side a millisecond, so only a few run at once. One that takes longer than OPENING_MS stops
@@ -32,14 +31,12 @@
 #define PATIENT_HANDSHAKE_MS 15000
 #define IDLE_MS_MAX 110000                     /* servers close connections that are idle for two minutes */
 #define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
-#define ADDRESSES_MAX 4                        /* addresses per DNS name */
 #define ADDRESSES_MS_MAX 30000                 /* how long a DNS result is cached */
 #define REASON_MAX 160
 #define CLOSED_EARLY "the connection closed before the response was complete"
 
 struct http_pool {
-    uv_loop_t *uv;
-    struct uv_net *net;
+    struct uv_resolver *resolver;
     struct env *env;
     struct map servers;                /* see key_of */
     struct list backlog;               /* servers with waiting requests */
@@ -62,21 +59,16 @@ struct server {
     uint16_t port;      /* the port at `dialed` */
     struct buf connect; /* the CONNECT request for the proxy; empty: there is no proxy */
     bool is_named;      /* `dialed` is a DNS name, which is resolved periodically */
-    char addresses[ADDRESSES_MAX][NET_ADDRESS_MAX];
+    char addresses[UV_LOOKUP_IPS_MAX][NET_ADDRESS_MAX];
     size_t address_count, address; /* address: the one to use; earlier ones were unreachable */
     uint64_t looked_up_ms;
-    struct lookup *lookup; /* in progress */
-    struct tls *tls;       /* NULL: plain */
-    struct list idle;      /* connections, the most recently used first */
-    struct list waiting;   /* requests */
+    struct uv_lookup lookup;
+    struct tls *tls;     /* NULL: plain */
+    struct list idle;    /* connections, the most recently used first */
+    struct list waiting; /* requests */
     size_t waiting_count, opening;
     size_t users; /* its connections and other references */
     struct list backlog;
-};
-
-struct lookup {
-    struct server *server; /* NULL: the result is no longer needed */
-    uv_getaddrinfo_t request;
 };
 
 /* A call in flight. */
@@ -636,33 +628,17 @@ static void connection_open(struct server *s)
                                               .patient = true});
 }
 
-static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *found)
+static void looked_up(struct uv_lookup *lookup, const struct uv_ips *ips, const struct err *why)
 {
-    struct lookup *lookup = container_of(request, struct lookup, request);
-    struct server *s = lookup->server;
-    mem_free(lookup);
-    if (s == NULL) {
-        uv_freeaddrinfo(found);
-        return;
-    }
-    s->lookup = NULL;
+    struct server *s = container_of(lookup, struct server, lookup);
     s->looked_up_ms = clock_monotonic_ms(&s->pool->env->clock);
     s->address = s->address_count = 0;
-    for (const struct addrinfo *a = status == 0 ? found : NULL; a != NULL && s->address_count < ADDRESSES_MAX;
-         a = a->ai_next) {
-        char ip[INET6_ADDRSTRLEN];
-        if (uv_ip_name(a->ai_addr, ip, sizeof ip) == 0)
-            address_add(s, ip);
-    }
-    uv_freeaddrinfo(found);
-    if (s->address_count > 0) {
+    for (size_t i = 0; why == NULL && i < ips->count; i++)
+        address_add(s, ips->all[i]);
+    if (why == NULL)
         loop_defer(&s->pool->env->loop, &s->pool->open);
-    } else {
-        char reason[HTTP_HOST_MAX + REASON_MAX];
-        (void)snprintf(reason, sizeof reason, "lookup %s: %s", s->dialed,
-                       status == UV_EAI_NONAME ? "no such host" : uv_strerror(status)); /* fits */
-        fail_waiting(s, ++s->pool->sequence, ERR_CONNECT, reason);
-    }
+    else
+        fail_waiting(s, ++s->pool->sequence, why->code, why->message);
     s->users--;
     server_leave(s);
 }
@@ -670,22 +646,16 @@ static void looked_up(uv_getaddrinfo_t *request, int status, struct addrinfo *fo
 /* True if the server's address is known. Otherwise a lookup is in progress. */
 static bool is_found(struct server *s)
 {
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    char port[8];
+    struct err why;
     if (!s->is_named ||
         (s->address_count > 0 && clock_monotonic_ms(&s->pool->env->clock) - s->looked_up_ms < ADDRESSES_MS_MAX))
         return true;
-    if (s->lookup != NULL)
+    if (s->lookup.query != NULL)
         return false;
-    s->lookup = NEW(struct lookup);
-    s->lookup->server = s;
+    s->lookup.done = looked_up;
     s->users++;
-    (void)snprintf(port, sizeof port, "%u", s->port); /* fits */
-    const int rv = uv_net_is_isolated(s->pool->net)
-                       ? UV_EPERM
-                       : uv_getaddrinfo(s->pool->uv, &s->lookup->request, looked_up, s->dialed, port, &hints);
-    if (rv != 0) /* an invalid name */
-        looked_up(&s->lookup->request, rv, NULL);
+    if (uv_lookup_start(s->pool->resolver, &s->lookup, s->dialed, &why) != 0)
+        looked_up(&s->lookup, NULL, &why);
     return false;
 }
 
@@ -890,8 +860,7 @@ void http_pool_cancel(struct http_call *c)
 struct http_pool *http_pool_new(struct uv_env *uv)
 {
     struct http_pool *pool = NEW(struct http_pool);
-    pool->uv = uv_env_loop(uv);
-    pool->net = uv_env_net(uv);
+    pool->resolver = uv_net_resolver(uv_env_net(uv));
     pool->env = uv_env_env(uv);
     list_init(&pool->backlog);
     list_init(&pool->idle);
@@ -914,8 +883,7 @@ void http_pool_free(struct http_pool *pool)
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&pool->servers, &i)) != NULL;) { /* the remaining servers wait for DNS */
         struct server *s = e->value;
-        (void)uv_cancel((uv_req_t *)&s->lookup->request); /* a running lookup ends by itself */
-        s->lookup->server = NULL;
+        uv_lookup_cancel(&s->lookup);
         s->users--;
         server_leave(s);
     }

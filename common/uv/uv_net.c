@@ -8,6 +8,7 @@
 #include "common/uv/tcp_segments.h"
 #include "common/uv/uv_handshakes.h"
 #include "common/uv/uv_inherit.h"
+#include "common/uv/uv_lookup.h"
 #include "common/uv/uv_net.h"
 #include "common/uv/uv_share.h"
 
@@ -34,6 +35,7 @@
 #define NET_RECORD_BYTES (16 * 1024) /* of TLS */
 #define NET_LONG_BYTES (32 * 1024) /* what is longer does not wait for the turn's end */
 #define NET_CONNECT_TIMEOUT_MS 5000
+#define NET_NEXT_IP_MS 2000 /* until the next address of a DNS name is tried */
 #define NET_HANDSHAKE_TIMEOUT_MS 10000
 #define NET_CROWD_TIMEOUT_MS 32000 /* the same where thousands may come at once, each with a millisecond of work */
 #define NET_FLUSH_TIMEOUT_MS 1000 /* of a closing connection: the peer may have vanished without a word */
@@ -59,6 +61,7 @@ struct uv_net {
     struct readers greeting; /* those that shake hands: a crowd of them does not keep the others waiting */
     uint64_t closed_count;   /* in this iteration */
     struct handshakes handshakes;
+    struct uv_resolver resolver;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     uint64_t detour_told_ms;  /* the same, that a gateway has failed */
     const char *const *allowed;      /* see uv_net_isolate; NULL: all addresses are */
@@ -80,6 +83,16 @@ struct uv_listener {
     };
 };
 
+/* The addresses of a DNS name, until one of them accepts the connection. */
+struct named {
+    struct uv_conn *conn; /* valid during the lookup */
+    struct uv_lookup lookup;
+    bool (*allows)(struct slice ip);
+    struct uv_ips ips; /* those that are allowed */
+    size_t tried;
+    unsigned port, timeout_ms;
+};
+
 /* One connection. Bytes to send gather in `next` for a loop turn, then move to `sending` while the kernel takes them. */
 struct uv_conn {
     struct uv_net *net;
@@ -88,6 +101,7 @@ struct uv_conn {
     struct tls_session *session; /* NULL for plain TCP */
     struct http_gateway *gateway; /* NULL: direct. Otherwise `next` passes through it when it is flushed */
     char *destination;            /* beyond the gateway, while a direct connection may still replace it; else NULL */
+    struct named *named;          /* NULL: there is no other address to try */
     struct handshake_step *step; /* in flight; it has the session, and nothing is read meanwhile */
     bool responded, has_responded; /* the latest step did; any step did */
     union {
@@ -153,11 +167,17 @@ static void peer_address(uv_tcp_t *tcp, char text[NET_ADDRESS_MAX])
 }
 
 static void connect_directly(struct uv_conn *failed);
+static struct uv_conn *conn_replace(struct uv_conn *failed);
+static void connect_next_ip(struct uv_conn *u);
 
 static void forget_destination(struct uv_conn *u)
 {
     mem_free(u->destination);
     u->destination = NULL;
+    if (u->named != NULL)
+        uv_lookup_cancel(&u->named->lookup);
+    mem_free(u->named);
+    u->named = NULL;
 }
 
 static void closed(uv_handle_t *handle)
@@ -166,8 +186,11 @@ static void closed(uv_handle_t *handle)
     struct net_conn *c = u->conn;
     struct err why = u->why;
     const bool goes_on = u->destination != NULL && why.code != ERR_TIMEOUT && !u->net->gateways.ops->reached(u->gateway);
+    const bool has_next_ip = u->named != NULL && u->named->tried < u->named->ips.count;
     if (goes_on)
         connect_directly(u);
+    else if (has_next_ip)
+        connect_next_ip(conn_replace(u));
     forget_destination(u);
     if (u->gateway != NULL)
         u->net->gateways.ops->destroy(u->gateway);
@@ -175,7 +198,7 @@ static void closed(uv_handle_t *handle)
     buf_release(&u->next);
     buf_release(&u->sending);
     mem_free(u);
-    if (goes_on)
+    if (goes_on || has_next_ip)
         return;
     c->impl = NULL;
     c->callbacks->on_close(c, &why);
@@ -615,6 +638,10 @@ static void begin_stream(struct uv_conn *u, bool client)
 /* It is up: options, reading, and the client's first TLS bytes. */
 static void established(struct uv_conn *u, bool client)
 {
+    if (u->named != NULL) {
+        loop_timer_start(u->net->loop, &u->opening, u->named->timeout_ms);
+        forget_destination(u);
+    }
     if (!u->is_local)
         tcp_options(u);
     int rv = u->paused ? 0 : uv_read_start((uv_stream_t *)&u->tcp, offer_buffer, received);
@@ -673,21 +700,73 @@ static bool is_time_to_tell(struct uv_net *n, uint64_t *told_ms)
     return true;
 }
 
-/* A kubelet and an older node agent have no tunnels, and the operator may have added routes to their pods. */
-static void connect_directly(struct uv_conn *failed)
+/* For another attempt, since a socket cannot connect twice. */
+static struct uv_conn *conn_replace(struct uv_conn *failed)
 {
-    struct uv_net *net = failed->net;
-    struct uv_conn *u = conn_new(net, NULL, TLS_CLIENT, NULL, false);
-    if (is_time_to_tell(net, &net->detour_told_ms))
-        log_warn(net->log, "cannot open a tunnel; connecting directly", "address=%s why=\"%s\"", failed->destination, failed->why.message);
+    struct uv_conn *u = conn_new(failed->net, NULL, TLS_CLIENT, NULL, false);
     u->tls = failed->tls;
     u->session = failed->session; /* it has not started */
     failed->session = NULL;
+    u->named = failed->named;
+    failed->named = NULL;
     u->patient = failed->patient;
     u->silence_ms = failed->silence_ms;
     u->conn = failed->conn;
     u->conn->impl = u->connecting.data = u;
-    connect_tcp(u, failed->destination, 0);
+    return u;
+}
+
+/* A kubelet and an older node agent have no tunnels, and the operator may have added routes to their pods. */
+static void connect_directly(struct uv_conn *failed)
+{
+    struct uv_net *net = failed->net;
+    if (is_time_to_tell(net, &net->detour_told_ms))
+        log_warn(net->log, "cannot open a tunnel; connecting directly", "address=%s why=\"%s\"", failed->destination, failed->why.message);
+    connect_tcp(conn_replace(failed), failed->destination, 0);
+}
+
+static void connect_next_ip(struct uv_conn *u)
+{
+    struct named *n = u->named;
+    char address[NET_ADDRESS_MAX];
+    ip_host_port(slice_str(n->ips.all[n->tried++]), n->port, address, sizeof address);
+    connect_tcp(u, address, n->tried < n->ips.count ? MIN(n->timeout_ms, (unsigned)NET_NEXT_IP_MS) : n->timeout_ms);
+}
+
+static void looked_up(struct uv_lookup *lookup, const struct uv_ips *ips, const struct err *why)
+{
+    struct named *n = container_of(lookup, struct named, lookup);
+    struct err refusal;
+    if (n->conn->closing)
+        return;
+    for (size_t i = 0; i < ips->count; i++)
+        if (n->allows(slice_str(ips->all[i])))
+            memcpy(n->ips.all[n->ips.count++], ips->all[i], sizeof ips->all[i]);
+
+    if (why != NULL) {
+        close_now(n->conn, why);
+    } else if (n->ips.count == 0) {
+        err_set(&refusal, ERR_CONNECT, "address not allowed: %s", ips->all[0]);
+        close_now(n->conn, &refusal);
+    } else {
+        connect_next_ip(n->conn);
+    }
+}
+
+static void connect_by_name(struct uv_conn *u, const char *host, const struct net_connect_options *o)
+{
+    const char *colon = strrchr(o->address, ':');
+    struct err why;
+    ASSERT(colon != NULL);
+    u->named = NEW(struct named);
+    *u->named = (struct named){.conn = u,
+                               .lookup.done = looked_up,
+                               .allows = o->allows,
+                               .port = (unsigned)strtoul(colon + 1, NULL, 10),
+                               .timeout_ms = o->timeout_ms != 0 ? o->timeout_ms : NET_CONNECT_TIMEOUT_MS};
+    loop_timer_start(u->net->loop, &u->opening, u->named->timeout_ms);
+    if (uv_lookup_start(&u->net->resolver, &u->named->lookup, host, &why) != 0)
+        close_now(u, &why);
 }
 
 void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g) { n->gateways = *g; }
@@ -696,9 +775,10 @@ void uv_net_isolate(struct uv_net *n, const char *const *addresses, size_t count
 {
     n->allowed = addresses;
     n->allowed_count = count;
+    n->resolver.is_forbidden = addresses != NULL;
 }
 
-bool uv_net_is_isolated(const struct uv_net *n) { return n->allowed != NULL; }
+struct uv_resolver *uv_net_resolver(struct uv_net *n) { return &n->resolver; }
 
 static bool is_allowed(const struct uv_net *n, const char *address)
 {
@@ -711,9 +791,10 @@ static bool is_allowed(const struct uv_net *n, const char *address)
 static void net_connect_(void *impl, struct net_conn *c, const struct net_connect_options *o)
 {
     struct uv_net *net = impl;
-    char host[64] = "";
+    char host[NET_NAMED_ADDRESS_MAX] = "";
     size_t host_size = strcspn(o->address, ":");
-    bool is_local = strncmp(o->address, LOCAL_PREFIX, strlen(LOCAL_PREFIX)) == 0;
+    /* "unix" is also a valid DNS name. */
+    bool is_local = o->allows == NULL && strncmp(o->address, LOCAL_PREFIX, strlen(LOCAL_PREFIX)) == 0;
     ASSERT(IMPLIES(is_local, o->tls == NULL));
     if (o->address[0] == '[')
         snprintf(host, sizeof host, "%.*s", (int)strcspn(o->address + 1, "]"), o->address + 1);
@@ -735,6 +816,10 @@ static void net_connect_(void *impl, struct net_conn *c, const struct net_connec
     }
     if (is_local) {
         connect_local(u, o->address + strlen(LOCAL_PREFIX));
+        return;
+    }
+    if (o->allows != NULL) {
+        connect_by_name(u, host, o);
         return;
     }
     const char *gateway = net->gateways.find == NULL ? NULL : net->gateways.find(net->gateways.arg, o->address);
@@ -1148,6 +1233,7 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers
     n->uv = uv;
     n->loop = loop;
     n->log = log;
+    uv_resolver_init(&n->resolver, uv);
     readers_init(&n->established);
     readers_init(&n->greeting);
     handshakes_init(&n->handshakes, workers, loop, clock);
@@ -1165,6 +1251,7 @@ uint64_t uv_net_end_iteration(struct uv_net *n)
 
 void uv_net_free(struct uv_net *n)
 {
+    uv_resolver_release(&n->resolver);
     buf_release(&n->plain);
     buf_release(&n->record);
     buf_release(&n->wire);

@@ -13,6 +13,7 @@
 #include <uv.h>
 
 struct uv_net;
+struct uv_resolver;
 
 /* While `workers` has threads, the TLS handshakes of accepted connections run on them. */
 struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct clock *clock, struct log *log, struct net *ret);
@@ -34,7 +35,7 @@ void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g);
 /* From now on, only these addresses and Unix sockets can be connected to, and no name is looked up. The addresses are
  * borrowed for good. */
 void uv_net_isolate(struct uv_net *n, const char *const *addresses, size_t count);
-bool uv_net_is_isolated(const struct uv_net *n);
+struct uv_resolver *uv_net_resolver(struct uv_net *n); /* see uv_lookup.h */
 
 /* Whether the connection keeps uv_env_run from returning, as a new one does. */
 void uv_net_keep_loop(struct net_conn *c, bool keeps);

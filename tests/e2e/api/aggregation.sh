@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
 # An aggregated API server by kubectl: an HTTPS server of the story's own behind a Service, which believes only whom the ConfigMap
 # extension-apiserver-authentication names. It is found, used, ended, missed where it has to be, and comes back.
+own_mounts=1
 . tests/e2e/lib/lib.sh
 needs namespaces # the API refuses endpoints on loopback
+cp /etc/hosts "$work/hosts" && mount --bind "$work/hosts" /etc/hosts || fail "a private /etc/hosts"
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 host=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).254
@@ -66,6 +68,7 @@ class Notes(Handler):
         note = {"metadata": json.loads(self.rfile.read(int(self.headers["Content-Length"])))["metadata"]}
         note["metadata"]["annotations"] = {"user": ",".join(self.headers.get_all("X-Remote-User", [])),
                                            "groups": ",".join(self.headers.get_all("X-Remote-Group", [])),
+                                           "host": self.headers["Host"],
                                            "credentials": self.headers.get("Authorization", "none")}
         notes[note["metadata"]["name"]] = note
         self.answer(201, "Note", **note)
@@ -93,7 +96,7 @@ done
 
 step "an APIService"
 name=v1.aggregation.example.com
-service() { # caBundle
+service() { # caBundle, [port]
     kubectl apply -f - 2>&1 <<YAML
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
@@ -103,7 +106,7 @@ spec:
   version: v1
   groupPriorityMinimum: 1000
   versionPriority: 10
-  service: {name: notes, namespace: default}
+  service: {name: notes, namespace: default, port: ${2:-443}}
   caBundle: $(base64 -w0 "$1")
 YAML
 }
@@ -173,6 +176,27 @@ serve_https notes "$port"
 until_true 10 "its condition" reason Passed
 gone() { [ -z "$(kubectl get namespace held --ignore-not-found -o name)" ]; }
 until_true 30 "the namespace goes" gone
+
+step "its Service is an ExternalName"
+far=$(printf 'long%.0s' {1..15}).notes.example # longer than any IP address
+master=$(api_address 1)                        # the resolver prefers it, but its port is closed
+# The other name looks like the prefix of a socket's path.
+printf '%s\n' "127.0.0.1 $far" "${master%:*} $far" "$host $far" "127.0.0.1 unix" >>"$work/hosts"
+external() { kubectl patch service notes -p "{\"spec\":{\"type\":\"ExternalName\",\"externalName\":\"$1\",\"ports\":null}}" >/dev/null || fail "patch"; }
+message() { kubectl get apiservice $name -o 'jsonpath={.status.conditions[?(@.type=="Available")].message}'; }
+kubectl delete endpointslice notes >/dev/null || fail "delete"
+until_true 10 "no endpoints" reason EndpointsNotFound
+service "$work/notes.crt" "$port" >/dev/null
+external unix
+until_output 20 "a name of the API server's own host" "unix:$port: address not allowed: 127.0.0.1$" message
+external "$far"
+until_true 20 "a certificate for the Service's name is enough" reason Passed
+expect "a request" "host: $far:$port$" "$(note three -o yaml)"
+expect "no proxy for its Service" 'no endpoints available' "$(kubectl get --raw /api/v1/namespaces/default/services/https:notes:/proxy/ 2>&1)"
+external unix
+until_output 10 "a request before the next probe" 'address not allowed|^service unavailable$' api /apis/aggregation.example.com/v1/notes
+
+step "it is deleted"
 kubectl delete apiservice $name >/dev/null || fail "delete"
 left() { ! kubectl get --raw /apis/aggregation.example.com >/dev/null 2>&1; }
 until_true 5 "nothing is left of it" left
