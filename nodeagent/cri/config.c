@@ -40,8 +40,9 @@ static struct json *number(struct json_doc *d, int64_t value)
 
 static void put_labels(struct json_doc *d, struct json *object, const struct cri_config_options *o)
 {
-    const struct json *own = json_at(o->pod->tree, "metadata.labels");
-    struct json *labels = own == NULL || o->container != NULL ? json_new_object(d) : json_copy(d, own);
+    const struct json *own = json_at(o->pod->tree, "metadata.labels"); /* a static pod's may be null */
+    struct json *labels =
+        json_type(own) != JSON_OBJECT || o->container != NULL ? json_new_object(d) : json_copy(d, own);
     json_set_str(d, labels, CRI_POD_NAME, o->pod->name);
     json_set_str(d, labels, CRI_POD_NAMESPACE, o->pod->namespace);
     json_set_str(d, labels, CRI_POD_UID, o->pod->uid);

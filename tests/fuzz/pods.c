@@ -1,9 +1,10 @@
-/* A pod and the object that all its references resolve to, one a line, through the node agent's pure steps: parsing,
+/* A pod and the object that all its references resolve to, one a line, through the node agent's pure steps: a manifest, parsing,
  * volume files, and the configuration for each runtime. No file of a volume may leave its directory. */
 #include "tests/fuzz/fuzz.h"
 
 #include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/cri/config.h"
+#include "nodeagent/node/manifest.h"
 #include "nodeagent/volume/volume_files.h"
 
 static const struct host_facts host = {.capabilities = ~(uint64_t)0, .open_files_max = 1024, .memory_bytes = 1 << 30};
@@ -57,13 +58,34 @@ static void configurations_build(const struct pod *p, const struct pod_container
     json_doc_free(d);
 }
 
+static void mirror_build(void *arg UNUSED, const char *key UNUSED, const char *uid UNUSED, struct slice pod)
+{
+    struct buf mirror = {0};
+    manifest_mirror(pod, "n", SLICE("u"), &mirror);
+    buf_release(&mirror);
+}
+
+/* No API server has validated a static pod. */
+static void manifest_try(struct slice pod)
+{
+    struct buf list = {0};
+    buf_append_str(&list, "{\"items\":[");
+    buf_append_slice(&list, pod);
+    buf_append_str(&list, "]}");
+    (void)manifest_read(buf_slice(&list), &(struct manifest_source){"n", "file", "/m", 0}, mirror_build, NULL,
+                        &(struct err){0});
+    buf_release(&list);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct slice object = slice_of(data, size);
+    const struct slice pod = slice_cut(&object, '\n');
     struct pod *p;
     struct pod_data *fetched;
     struct err err;
-    if (pod_parse(slice_cut(&object, '\n'), &p, &err) < 0)
+    manifest_try(pod);
+    if (pod_parse(pod, &p, &err) < 0)
         return 0;
     if (p->unsupported == NULL && pod_data_new(p, &fetched, &err) == 0) {
         for (size_t i = 0; i < fetched->count; i++) {
