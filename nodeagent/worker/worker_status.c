@@ -113,13 +113,12 @@ static void status_build(struct pod_worker *w, struct buf *out)
 }
 
 /* As a kubelet's, a patch has the phase only if that changes. Otherwise one that arrives late would undo a final phase. */
-static void omit_stored_phase(struct pod_worker *w, struct json *body)
+static void omit_stored_phase(struct pod_worker *w, struct json *status)
 {
-    struct json *status = json_get(body, "status");
     const struct slice phase = json_string_at(status, "phase");
     /* Only a response may have shown another writer's final phase so far. */
-    const bool would_revive = !w->pod->is_static && w->status.stored.is_final && !pod_status_is_final(body);
-    if (!would_revive && !pod_status_has_phase(newest_object(w), w->status.stored, phase))
+    const bool is_final = !w->pod->is_static && w->status.stored.is_final;
+    if (!is_final && !pod_status_has_phase(newest_object(w), w->status.stored, phase))
         return;
 
     w->status.omitted_phase = hash_bytes(phase);
@@ -137,7 +136,7 @@ static void status_send(struct pod_worker *w, const char *path)
     w->status.omitted_phase = 0;
     if (json_parse(d, buf_slice(&w->status.sending), &body, NULL) == 0) {
         pod_status_to_patch(d, json_get(body, "status"));
-        omit_stored_phase(w, body);
+        omit_stored_phase(w, json_get(body, "status"));
         if (w->status.may_be_stale)
             json_set_string(d, json_get(body, "metadata"), "resourceVersion",
                             json_string_at(newest_object(w), "metadata.resourceVersion"));
