@@ -35,7 +35,7 @@
 #define NET_RECORD_BYTES (16 * 1024) /* of TLS */
 #define NET_LONG_BYTES (32 * 1024) /* what is longer does not wait for the turn's end */
 #define NET_CONNECT_TIMEOUT_MS 5000
-#define NET_NEXT_IP_MS 2000 /* until the next address of a DNS name is tried */
+#define NET_NEXT_IP_MS 1500 /* until the next address of a DNS name is tried; a probe of five seconds reaches the fourth */
 #define NET_HANDSHAKE_TIMEOUT_MS 10000
 #define NET_CROWD_TIMEOUT_MS 32000 /* the same where thousands may come at once, each with a millisecond of work */
 #define NET_FLUSH_TIMEOUT_MS 1000 /* of a closing connection: the peer may have vanished without a word */

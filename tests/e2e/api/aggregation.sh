@@ -5,6 +5,7 @@ own_mounts=1
 . tests/e2e/lib/lib.sh
 needs namespaces # the API refuses endpoints on loopback
 cp /etc/hosts "$work/hosts" && mount --bind "$work/hosts" /etc/hosts || fail "a private /etc/hosts"
+export RESOLV_MULTI=on # all addresses of a name in that file, whatever /etc/host.conf says
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 host=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).254
