@@ -35,6 +35,7 @@ void bootstrap_free(struct bootstrap *b);
 void masters_start(struct apiserver *a);
 void masters_stop(struct apiserver *a);
 void masters_free(struct masters *m);
+bool masters_have_another(const struct apiserver *a); /* that was alive when this one last renewed its registration */
 void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); /* the cluster IP of that Service */
 
 /* service_cidrs.c and ip_addresses.c: these kinds' objects. They start after the bootstrap. `_wake`: the served release

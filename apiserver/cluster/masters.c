@@ -96,6 +96,15 @@ void masters_free(struct masters *m)
 
 struct roll_calls *masters_roll_calls(const struct apiserver *a) { return a->masters == NULL ? NULL : &a->masters->roll_calls; }
 
+bool masters_have_another(const struct apiserver *a)
+{
+    const struct masters *m = a->masters;
+    for (size_t i = 0; m != NULL && i < m->seen_count; i++)
+        if (m->seen[i].alive && strcmp(m->seen[i].address, m->address) != 0)
+            return true;
+    return false;
+}
+
 static int by_address(const void *a, const void *b)
 {
     return strcmp(((const struct master *)a)->address, ((const struct master *)b)->address);

@@ -3,15 +3,16 @@
  *
  *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
  *
- * Behind a link that loses packets, a probe still succeeds now and then. So after a slow probe, a server with
- * one endpoint also asks for its member's status. The store is lost while that member is lossy, because a majority of
- * the masters then works without it.
+ * Behind a link that loses packets, a probe still succeeds now and then. So after a slow probe, a server that uses only
+ * its own host's member also asks for its status. The store is lost while that member is lossy, unless no other API
+ * server could take the clients.
  *
  * A store that responds slowly to every probe gets twice the time. It gets no more, because it alone may be slow, and
  * load balancers keep their clients here meanwhile. The client's `on_leader` would be too late, because it waits for
  * the timeouts of all silent endpoints. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/store_monitor.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
@@ -52,7 +53,7 @@ static void on_status(struct store_call *call, int status, const struct err *why
 {
     struct store_monitor *m = container_of(call, struct store_monitor, status);
     m->awaits_status = false;
-    m->is_lossy = status == 0 && call->status.is_lossy && !m->api->closing;
+    m->is_lossy = status == 0 && call->status.is_lossy && !m->api->closing && masters_have_another(m->api);
     if (m->is_lossy && !m->api->store_lost) {
         log_warn(m->api->env->log, "the store is lost; ending all watches", "why=\"%s\"", STORE_LOSSY_TEXT);
         lose(m);
@@ -63,7 +64,7 @@ static void on_status(struct store_call *call, int status, const struct err *why
 static void ask_about_loss(struct store_monitor *m, uint64_t now_ms)
 {
     const bool is_suspected = m->is_lossy || now_ms < m->suspected_until_ms;
-    if (!is_suspected || m->awaits_status || store_client_endpoint_count(m->api->store) > 1)
+    if (!is_suspected || m->awaits_status || !store_client_is_local(m->api->store))
         return;
 
     m->status = (struct store_call){.done = on_status};

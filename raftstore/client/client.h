@@ -59,7 +59,7 @@ struct store_client *store_client_new(struct env *env, const struct store_client
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg);
 /* Asks the codec's `ready` again. Must not be called from a callback of the client. */
 void store_client_resume(struct store_client *c);
-size_t store_client_endpoint_count(const struct store_client *c);
+bool store_client_is_local(const struct store_client *c); /* its only endpoint is on the host of `own_address` */
 /* Appends the store's cluster ID in hex digits. They are zeros until a member has responded. */
 void store_client_print_cluster(const struct store_client *c, struct buf *out);
 

@@ -19,9 +19,10 @@ void endpoint_choose_home(struct store_client *c, const char *own_address)
 
     const size_t drawn = (size_t)random_below(&c->env->random, n > 0 ? n : c->endpoint_count);
     c->endpoint = c->home = n > 0 ? local[drawn] : drawn;
+    c->is_local = n == 1 && c->endpoint_count == 1;
 }
 
-size_t store_client_endpoint_count(const struct store_client *c) { return c->endpoint_count; }
+bool store_client_is_local(const struct store_client *c) { return c->is_local; }
 
 void endpoint_choose_next(struct store_client *c)
 {

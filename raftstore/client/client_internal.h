@@ -81,7 +81,7 @@ struct store_client {
     size_t home;        /* the endpoint that each search starts at */
     unsigned tried;     /* a bit for each endpoint that has failed in this search */
     uint64_t served_ms; /* when a member last showed progress */
-    bool pinned;
+    bool pinned, is_local;
     struct tls *tls;
     size_t calls_max, call_count;
     unsigned formats, connect_timeout_ms;

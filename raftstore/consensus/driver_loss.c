@@ -46,6 +46,7 @@ void driver_loss_update(struct driver *d, uint64_t now_ms)
     const uint64_t commit_index = consensus_commit_index(d->consensus);
     struct loss_view v = view(d);
     v.has_led = consensus_role(d->consensus) == ROLE_LEADER && commit_index > d->loss.commit_index;
+    v.follows = consensus_role(d->consensus) == ROLE_FOLLOWER && consensus_leader(d->consensus) != 0;
     d->loss.commit_index = commit_index;
     d->loss.verdict = loss_decide(d->loss.verdict, v);
     if (d->loss.verdict.is_lossy && !was_lossy)
@@ -59,8 +60,8 @@ bool driver_loss_is_suspected(const struct driver *d) { return loss_is_suspected
 
 uint64_t driver_loss_claim(const struct driver *d, size_t place)
 {
-    const bool can_lead =
-        !d->options.witness && d->catch_up == CATCH_UP_DONE && driver_stalled_ms(d) == 0 && !driver_disk_hangs(d);
+    const bool can_lead = d->loss.is_voter && !d->options.witness && d->catch_up == CATCH_UP_DONE &&
+                          driver_stalled_ms(d) == 0 && !driver_disk_hangs(d);
     return can_lead && loss_claims(view(d), &d->loss.links[place]) ? PEER_ROUND_NOT_NEEDED : 0;
 }
 

@@ -99,7 +99,7 @@ struct loss_verdict loss_decide(struct loss_verdict before, struct loss_view v)
     const bool may_yield = before.yield_ends_ms == 0 || v.now_ms >= before.yield_ends_ms + LOSS_PAUSE_MS;
     if (!has_majority(v, GRADE_CLEAN, NULL))
         next.unclean_ms = v.now_ms;
-    next.is_needed = !may_yield && before.is_needed;
+    next.is_needed = before.is_needed && !may_yield && !v.follows;
     next.is_needed |= before.is_lossy && v.has_led && v.now_ms >= before.yield_ends_ms;
 
     const bool lasts = before.is_lossy && v.now_ms - next.unclean_ms < LOSS_RECOVERY_MS;

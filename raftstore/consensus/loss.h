@@ -28,6 +28,7 @@ struct loss_view {
     uint64_t now_ms;
     bool is_voter; /* this member */
     bool has_led;  /* since the previous decision, it has committed an entry as the leader */
+    bool follows;  /* another leader */
 };
 
 struct loss_verdict {

@@ -30,8 +30,9 @@ until_true 30 "h1 leads" takes_lead 1
 
 step "the leader loses packets"
 lose_packets
-until_true 30 "another member leads" another_leads
-until_output 30 "h1 is not ready" '\[-\]etcd' readiness 1
+# If the others miss their election, the next chance comes after a minute.
+until_true 90 "another member leads" another_leads
+until_output 90 "h1 is not ready" '\[-\]etcd' readiness 1
 for i in 2 3; do until_output 30 "h$i is ready" '^ok$' readiness $i; done
 pass_packets 1 || fail "nft"
 until_output 60 "h1 is ready again" '^ok$' readiness 1

@@ -124,6 +124,18 @@ static UNUSED int setup(void **state)
     return 0;
 }
 
+/* With an address, the API server registers itself, and sees the others. */
+static UNUSED int setup_master(void **state)
+{
+    struct fixture *f = *state = NEW(struct fixture);
+    direct_init(&f->d);
+
+    const struct apiserver_options o = {.store = (struct store_client *)&f->d, .advertise = "10.0.0.1:6443"};
+    assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
+    direct_run_ms(&f->d, 1000);
+    return 0;
+}
+
 static void on_closed(void *arg) { *(bool *)arg = true; }
 
 static UNUSED int teardown(void **state)

@@ -38,7 +38,7 @@ struct direct {
     bool old_release;    /* as a member that does not report progress with each read */
     bool leaderless;     /* reads and transactions fail */
     bool lossy;          /* the status says so, and each count of keys takes 300 ms */
-    size_t other_endpoints;
+    bool remote;         /* it is not on the API server's host */
     uint64_t state_bytes; /* that the store tells of */
     size_t member_count; /* at 10.0.0.1:2379, 10.0.0.2:2379, …; 0: the store does not tell */
 };
@@ -452,10 +452,7 @@ void store_status(struct store_client *client, struct store_call *call, unsigned
     c->fails = c->d->silent != NULL && strcmp(c->d->silent, c->d->dialled) == 0;
 }
 
-size_t store_client_endpoint_count(const struct store_client *client)
-{
-    return 1 + ((const struct direct *)client)->other_endpoints;
-}
+bool store_client_is_local(const struct store_client *client) { return !((const struct direct *)client)->remote; }
 
 /* The in-process store belongs to no cluster. */
 void store_client_print_cluster(const struct store_client *client, struct buf *out)

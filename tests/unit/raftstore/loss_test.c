@@ -12,7 +12,7 @@ struct member {
     struct loss_link links[2];
     struct loss_verdict verdict;
     uint64_t now_ms;
-    bool has_no_claims, has_led;
+    bool has_no_claims, has_led, follows;
 };
 
 static const struct net_segments clean = {.delivered = 2}, held_up = {.delivered = 1, .retransmitted = 1};
@@ -20,7 +20,7 @@ static const struct net_segments stalled = {.retransmitted = 1}, quiet = {0};
 
 static struct loss_view view(const struct member *m)
 {
-    return (struct loss_view){m->links, ARRAY_LEN(m->links), m->now_ms, true, m->has_led};
+    return (struct loss_view){m->links, ARRAY_LEN(m->links), m->now_ms, true, m->has_led, m->follows};
 }
 
 static bool step(struct member *m, const struct net_segments *first, const struct net_segments *second)
@@ -81,7 +81,10 @@ static void yields_briefly_and_leads_if_no_other_does(void **state UNUSED)
             assert_false(m.verdict.is_lossy);
     }
 
+    while (m.verdict.is_lossy)
+        (void)step(&m, &held_up, &held_up);
     m.has_led = false;
+    m.follows = true;
     for (int i = 0; i < 1000; i++)
         assert_true(step(&m, &held_up, &held_up));
     assert_false(loss_yields(m.verdict, m.now_ms));

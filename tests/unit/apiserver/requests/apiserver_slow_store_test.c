@@ -41,17 +41,6 @@ static void run_slowly(struct fixture *f, uint64_t delay_ms, uint64_t duration_m
     f->d.now_ms = until_ms;
 }
 
-static int setup_master(void **state)
-{
-    struct fixture *f = *state = NEW(struct fixture);
-    direct_init(&f->d);
-
-    const struct apiserver_options o = {.store = (struct store_client *)&f->d, .advertise = "10.0.0.1:6443"};
-    assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
-    direct_run_ms(&f->d, 1000);
-    return 0;
-}
-
 static void the_wait_for_the_store_lengthens_and_shortens_again(void **state)
 {
     struct fixture *f = *state;

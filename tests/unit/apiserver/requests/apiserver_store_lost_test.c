@@ -119,25 +119,37 @@ static void responses_without_a_quorum_do_not_count(void **state)
     assert_false(apiserver_ready(f->api));
 }
 
-static void an_only_member_that_is_lossy_counts_as_lost(void **state)
+static void run_beside_another(struct fixture *f, uint64_t duration_ms)
+{
+    direct_put(&f->d, SLICE("/registry/masterleases/10.0.0.2"), SLICE("{}"));
+    direct_run_ms(&f->d, duration_ms);
+}
+
+static void a_lossy_master_leaves_its_clients_to_another(void **state)
 {
     struct fixture *f = *state;
     struct client c = {.status = 0};
     open_watch(f, &c, WATCH);
     f->d.lossy = true;
-    f->d.other_endpoints = 2;
     direct_run_ms(&f->d, LIMIT_MS);
+    f->d.remote = true;
+    run_beside_another(f, LIMIT_MS);
     assert_false(c.ended);
 
-    f->d.other_endpoints = 0;
-    direct_run_ms(&f->d, 1100);
+    f->d.remote = false;
+    run_beside_another(f, 1100);
     assert_ended_without(&c, "ERROR");
     for (int i = 0; i < 100; i++) { /* although every probe succeeds */
-        direct_run_ms(&f->d, 300);
+        run_beside_another(f, 300);
         assert_false(apiserver_ready(f->api));
     }
+    direct_run_ms(&f->d, 20000); /* the other one has died */
+    assert_true(apiserver_ready(f->api));
+
+    run_beside_another(f, LIMIT_MS);
+    assert_false(apiserver_ready(f->api));
     f->d.lossy = false;
-    direct_run_ms(&f->d, 2100);
+    run_beside_another(f, 2100);
     assert_true(apiserver_ready(f->api));
 }
 
@@ -150,7 +162,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(elections_and_own_pauses_end_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(a_busy_server_ends_its_watches_in_time, setup, teardown),
         cmocka_unit_test_setup_teardown(responses_without_a_quorum_do_not_count, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_only_member_that_is_lossy_counts_as_lost, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_lossy_master_leaves_its_clients_to_another, setup_master, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
