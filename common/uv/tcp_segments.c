@@ -1,4 +1,4 @@
-/* See tcp_segments.h. */
+/* A socket's counts of segments, from TCP_INFO; see tcp_segments.h. */
 #include "common/base.h"
 
 #include "common/uv/tcp_segments.h"

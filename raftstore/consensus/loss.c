@@ -1,4 +1,4 @@
-/* See loss.h.
+/* The rules for packet loss; see loss.h.
  *
  * A lossy member learns little from others in time, so it judges its links itself. It relies on a peer's claim only to
  * know that it is not needed. A claim needs links without any loss, so a network that stays bad for all has

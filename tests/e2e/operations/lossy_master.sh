@@ -9,7 +9,8 @@ hosts=3
 # shellcheck disable=SC1090 # written by keelson join
 store() { (. "$work/$1/rsctl.env" && on "$1" "$bin/rsctl" --endpoints "$network.$1:2379" "${@:2}"); }
 leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; }
-takes_lead() { leads "$1" || { store "$1" move-leader "$(store "$1" endpoint status | cut -d, -f2 | xargs)" && false; }; }
+id_of() { store "$1" endpoint status | cut -d, -f2 | xargs; }
+takes_lead() { leads "$1" || { store "$1" move-leader "$(id_of "$1")" && false; }; }
 another_leads() { leads 2 || leads 3; }
 readiness() { on "$1" curl -sm 5 --cacert "$work/$1/pki/ca.crt" "https://$network.$1:6443/readyz"; }
 is_not_lossy() {

@@ -159,7 +159,8 @@ static unsigned run(struct member *members, const int *percents, int steps, unsi
             const bool sends = from == 0 || to == 0 || n / 3 % 5 == 0 || loss_is_suspected(view(m)) ||
                                loss_is_suspected(view(&members[to]));
             const bool arrives = rand_r(seed) % 100 >= percent, is_acknowledged = rand_r(seed) % 100 >= percent;
-            samples[link] = !sends ? &quiet : arrives && is_acknowledged ? &clean : &stalled;
+            const struct net_segments *sent = arrives && is_acknowledged ? &clean : &stalled;
+            samples[link] = sends ? sent : &quiet;
             if (sends && arrives)
                 members[to].links[1 - link].claim_ends_ms =
                     loss_claims(view(m), &m->links[link]) ? m->now_ms + LOSS_CLAIM_MS : 0;

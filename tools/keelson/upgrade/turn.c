@@ -119,6 +119,13 @@ void turn_release(struct turn *t)
     json_doc_free(d);
 }
 
+static const char *trouble_of(const struct member_state *m)
+{
+    if (!m->responds)
+        return "does not respond";
+    return m->is_lossy ? "loses packets" : "has not caught up";
+}
+
 int masters_check_health(const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
@@ -126,9 +133,6 @@ int masters_check_health(const struct cluster *c, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < s.count; i++)
         if (!s.list[i].responds || s.list[i].is_learner || s.list[i].is_stuck || s.list[i].lag > LAG_MAX)
             rv = err_set(reterr, ERR_UNAVAILABLE, "the master %s %s: nothing is restarted until it is healthy",
-                         s.list[i].name,
-                         !s.list[i].responds  ? "does not respond"
-                         : s.list[i].is_lossy ? "loses packets"
-                                              : "has not caught up");
+                         s.list[i].name, trouble_of(&s.list[i]));
     return rv;
 }
