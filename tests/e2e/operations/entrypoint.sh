@@ -25,7 +25,13 @@ start() {
     until_true 60 "the start has ended" has_settled
     [ -e "$ready" ] || fail "the container has exited: $(<"$log")"
 }
-stop() { kill "$container" && wait "$container" || fail "the stop: $(<"$log")"; }
+stop() {
+    local balancer file=$CLUSTER_DIR/pids/balance.balance
+    kill "$container" && wait "$container" || fail "the stop: $(<"$log")"
+    # An engine ends the load balancer with the container, and the next start forgets its process ID.
+    [ -e "$file" ] || return 0
+    read -r balancer _ <"$file" && is_own_process "$balancer" && kill -KILL "$balancer" || fail "end the load balancer"
+}
 
 step "only its owner may write to /out"
 stand_in socat
