@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #define WINDOW_BYTES (8u * 1024 * 1024)
+#define RETRANSMISSION_MS 200 /* the least on Linux */
 
 struct delivery {
     struct sim_event event;
@@ -19,6 +20,7 @@ struct delivery {
     uint64_t to_id;
     uint64_t configuration_index; /* the sender's newest */
     uint64_t vote_term;           /* of a vote that it grants; else 0 */
+    bool was_resent;
     struct bytes *bytes;
 };
 
@@ -88,6 +90,8 @@ static void deliver(struct sim *s, struct sim_event *e)
         delivery_drop(s, e);
         return;
     }
+    s->net.links[d->from->index][d->to->index].segments.delivered++;
+    s->net.links[d->from->index][d->to->index].segments.retransmitted += d->was_resent;
     if (s->options.verbose)
         print(s, d);
     sim_trace(s, 5, d->from->index * 16 + d->to->index, hash_bytes(bytes_slice(d->bytes)));
@@ -112,7 +116,13 @@ static void schedule(struct sim *s, struct sim_node *from, struct sim_node *to, 
         (void)driver_newest(from->driver, &d->configuration_index);
     d->bytes = bytes_ref(bytes);
     uint64_t spread = s->net.delay_max_us - s->net.delay_min_us + 1;
-    sim_schedule(s, &d->event, s->net.delay_min_us + sim_below(s, spread));
+    struct fake_link *l = &s->net.links[from->index][to->index];
+    const unsigned resend = MAX(s->net.resend_permille[from->index], s->net.resend_permille[to->index]);
+    d->was_resent = resend > 0 && sim_chance(s, resend);
+    if (d->was_resent)
+        l->held_until_us = s->now_us + RETRANSMISSION_MS * MS;
+    const uint64_t held_us = l->held_until_us - MIN(l->held_until_us, s->now_us);
+    sim_schedule(s, &d->event, held_us + s->net.delay_min_us + sim_below(s, spread));
 }
 
 /* Nobody is sent what it does not read. */
@@ -186,6 +196,18 @@ static unsigned formats(void *impl, uint64_t member)
     return of != NULL && of->up && n->runs_met[of->index] == of->generation ? of->options.formats : 0;
 }
 
-static const struct transport_ops ops = {send, window, formats, NULL};
+static bool segments(void *impl, uint64_t member, struct net_segments *ret)
+{
+    const struct sim_node *n = impl, *to = sim_node_of(n->sim, member);
+    if (n->peer != NULL || to == NULL || !to->up)
+        return false;
+
+    struct fake_link *l = &n->sim->net.links[n->index][to->index];
+    *ret = l->segments;
+    l->segments = (struct net_segments){0};
+    return true;
+}
+
+static const struct transport_ops ops = {send, window, formats, segments};
 
 struct transport fake_net_transport(struct sim_node *n) { return (struct transport){&ops, n}; }

@@ -30,6 +30,7 @@
  * refused_candidacy    an election that every reachable voter has answered causes no long wait
  * mute_follower        a client leaves a follower that its leader does not hear (scenario_watch.c)
  * sick_member          the outage of each healthy member while each member in turn is sick (sick_member.c)
+ * lossy_member         a member that loses packets leaves the lead to the others, unless they need it (lossy.c)
  * long_appends         R8: snapshots while appends that span many batches are partly written
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
  * unsettled_change     R4: a new leader changes the membership while an older leader's change is about (Ongaro, July 2015) */
@@ -391,6 +392,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"refused_candidacy", scenario_refused_candidacy},
         {"mute_follower", scenario_mute_follower},
         {"sick_member", scenario_sick_member},
+        {"lossy_member", scenario_lossy_member},
         {"long_appends", long_appends},
         {"power_loss", scenario_power_loss},
         {"lost_record", scenario_lost_record},

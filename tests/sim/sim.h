@@ -108,6 +108,11 @@ void aim_observe(struct sim_node *n); /* after each of its events */
 struct fake_net {
     bool blocked[SIM_HOSTS_MAX][SIM_HOSTS_MAX]; /* from, to */
     unsigned loss_permille, copy_permille;
+    unsigned resend_permille[SIM_HOSTS_MAX]; /* of a member's messages in both directions, which TCP retransmits */
+    struct fake_link {
+        struct net_segments segments; /* since the driver last asked */
+        uint64_t held_until_us;       /* later messages wait for a retransmission */
+    } links[SIM_HOSTS_MAX][SIM_HOSTS_MAX];
     uint64_t delay_min_us, delay_max_us;
     uint64_t bytes_per_s; /* of each direction of a stream; 0: unlimited */
     bool whole; /* what is written to a stream together arrives together */
@@ -396,6 +401,7 @@ void scenario_deaf_candidate(struct sim *s);
 void scenario_slow_minority(struct sim *s);
 void scenario_second_candidacy(struct sim *s);
 void scenario_refused_candidacy(struct sim *s);
+void scenario_lossy_member(struct sim *s); /* lossy.c */
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);
