@@ -20,7 +20,7 @@ struct process {
     struct runner *runner;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
     const char *master_ip, *health_address, *metrics_address;
-    bool masquerade, open_firewall, covers_node;
+    bool masquerade, open_firewall, covers_node, frees_dns_port;
     int64_t dns_port, dns_metrics_port;
     struct conntrack_limits conntrack;
 };
@@ -53,6 +53,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .cluster_domain = me->cluster_domain,
         .dns_address = me->dns_address,
         .dns_port = (unsigned)me->dns_port,
+        .frees_dns_port = me->frees_dns_port,
         .mode = me->mode,
         .node_ip = me->node_ip,
         .ipvs_scheduler = me->ipvs_scheduler,
@@ -122,6 +123,8 @@ int main(int argc, char **argv)
         {"dns-address", FLAG_TEXT, &me.dns_address, "IP address on which this node serves the cluster DNS; if empty, DNS is disabled",
          0, NULL},
         {"dns-port", FLAG_INT, &me.dns_port, "port of the cluster DNS", 0, NULL},
+        {"free-dns-port", FLAG_BOOL, &me.frees_dns_port,
+         "leave --dns-port to a resolver that starts later: listen on port 10253, and redirect the cluster's queries there", 0, NULL},
         {"dns-metrics-port", FLAG_INT, &me.dns_metrics_port, "port of /metrics on --dns-address; 0 disables it", 0, NULL},
         {"resolv-conf", FLAG_TEXT, &me.resolv_conf, "file with the upstream DNS servers for names outside the cluster; if empty, none is read", 0, NULL},
         {"dns-upstream", FLAG_TEXT, &me.dns_upstream, "comma-separated upstream DNS servers that replace those of --resolv-conf: ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT", 0,

@@ -6,7 +6,7 @@
  *
  * The cluster's DNS address is a local address of every node, so a query never leaves the node. A table of its own
  * translates the queries before a host port or another Service proxy can take them. Their port changes only if another
- * program has port 53, because firewalls and other network plugins' policies see the translated port.
+ * program has or needs port 53, because firewalls and other network plugins' policies see the translated port.
  *
  * What a disabled part has left on the host is removed while preparing.
  *
@@ -94,6 +94,7 @@ struct netproxy {
     struct relays *relays; /* NULL: it is not the userspace mode */
     struct dns_process *dns;       /* NULL: none, or it waits to be started again */
     unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
+    unsigned dns_preferred;        /* the one that it tries first */
     struct err dns_trouble;
     struct dns_config *dns_config; /* NULL: no DNS */
     struct dns_endpoint *dns_endpoint; /* NULL: this node has not been one */
@@ -840,7 +841,7 @@ static void dns_listening(void *arg)
 {
     struct netproxy *n = arg;
     n->dns_trouble = (struct err){0};
-    if (n->dns_served != n->dns_port)
+    if (n->dns_served != n->dns_preferred)
         log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
@@ -906,7 +907,7 @@ static void settings_applied(void *arg, const struct err *why)
     } else if (why != NULL) {
         try_again(n, why);
     } else if (n->dns_address[0] != '\0') {
-        serve_dns(n, n->dns_port);
+        serve_dns(n, n->dns_preferred);
     } else {
         start_serving(n);
     }
@@ -1114,6 +1115,7 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     if (!has_part(n, PART_DNS) && o->dns_address[0] != '\0')
         n->former_dns_address = mem_printf("%s/%u", o->dns_address, ip_family_bits(family_of(o->dns_address)));
     n->dns_port = o->dns_port;
+    n->dns_preferred = o->frees_dns_port ? DNS_ENDPOINT_PORT : o->dns_port;
     struct ip dns_address;
     if (ip_read(slice_str(o->dns_address), &dns_address)) {
         char usual[IP_TEXT_MAX];

@@ -23,6 +23,7 @@ struct netproxy_options {
     const char *cluster_domain; /* "cluster.local" */
     const char *dns_address;    /* "10.96.0.10" or "fd00:10:96::a", made an address of this machine; "" : no DNS */
     unsigned dns_port;
+    bool frees_dns_port; /* it listens on DNS_ENDPOINT_PORT, even if no other program has dns_port yet */
     struct dns_upstreams upstreams;
     const char *mode;           /* "nftables", "iptables", "ipvs" or "userspace": what has the rules of services */
     const char *node_ip;        /* its own address; userspace and ipvs need it */

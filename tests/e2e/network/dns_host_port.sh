@@ -42,6 +42,12 @@ check() { # the protocols of the pod's server
     done
     until_output 10 "a client that keeps its port" '^10.1.2.3$' ask "$client" "$dns" udp 5300
 }
+replace_netproxy() { # program
+    ln -sf "$1" "$bin/netproxy" && kill "$netproxy" || fail "replace netproxy"
+    until_true 10 "netproxy exits" test ! -e "/proc/$netproxy/fd/0"
+    keelson start node-1 >/dev/null || fail "start node-1"
+    read -r netproxy _ <"$CLUSTER_DIR/pids/node-1.netproxy"
+}
 
 step "host ports"
 pod client
@@ -54,10 +60,7 @@ helpers+=("$!")
 read -r netproxy _ <"$CLUSTER_DIR/pids/node-1.netproxy"
 if [ -n "${OLD:-}" ]; then
     until_output 30 "the earlier release's flow" '^[0-9.]+$' ask "$client" "$dns" udp 5300
-    ln -sf "$built/netproxy" "$bin" && kill "$netproxy" || fail "replace netproxy"
-    until_true 10 "netproxy exits" test ! -e "/proc/$netproxy/fd/0"
-    keelson start node-1 >/dev/null || fail "start node-1"
-    read -r netproxy _ <"$CLUSTER_DIR/pids/node-1.netproxy"
+    replace_netproxy "$built/netproxy"
 fi
 check udp tcp
 [[ $dns == *:* ]] && metrics="[$dns]:9153/metrics" || metrics=$dns:9153/metrics
@@ -110,3 +113,15 @@ echo 'nameserver 127.0.0.1' >"$work/resolv.conf"
 name=outside.test
 until_output 30 "an outside name" '^192.0.2.53$' ask "$client" "$dns" udp
 until_output 30 "the Node" ' Ready ' kubectl get node node-1
+
+step "with --free-dns-port, a resolver also starts after netproxy"
+kill "${helpers[-1]}" || fail "end the resolver"
+until_true 30 "the port is free" is_free
+printf '#!/bin/sh\nexec "%s" "$@" --free-dns-port\n' "$built/netproxy" >"$work/netproxy" && chmod +x "$work/netproxy"
+replace_netproxy "$work/netproxy"
+name=10-1-2-3.default.pod.cluster.local
+check
+nsenter -n -t "$node" "${resolver[@]}" &
+helpers+=("$!")
+until_output 30 "it responds" '^192.0.2.53$' ask "$node" 127.0.0.1 tcp
+check
