@@ -202,7 +202,8 @@ static int run_hashkv(struct rsctl *r, struct endpoint *all)
         if (all[i].call.status != 0)
             continue;
         if (all[i].status.status == 0 && !store_status_has_leader(&all[i].status.call.status))
-            rsctl_warn("%s has no leader, so its data may be old", all[i].address);
+            rsctl_warn("%s %s, so its data may be old", all[i].address,
+                       all[i].status.call.status.is_lossy ? "loses packets" : "has no leader");
         if (r->format == RSCTL_JSON) {
             buf_printf(&r->out, "%s{\"Endpoint\":\"%s\",\"HashKV\":{\"header\":", t.row_count == 0 ? "[" : ",", all[i].address);
             print_header_json(&r->out, &call->header);

@@ -53,6 +53,8 @@ int rsctl_choose_serializable(struct rsctl *r)
     const bool has_leader = store_status_has_leader(&c.call.status);
     if (r->endpoint_count > 1 && (!has_leader || c.call.status.witness))
         (void)search(r, SEARCH_SERIALIZABLE_MS); /* it warns */
+    else if (c.call.status.is_lossy)
+        rsctl_warn("the member loses packets, so the data may be old");
     else if (!has_leader)
         rsctl_warn_no_leader();
     return RSCTL_OK;

@@ -46,6 +46,11 @@ write() { # number: into the ConfigMap `moving`
     request /api/v1/namespaces/default/configmaps/moving -X PATCH -H 'Content-Type: application/merge-patch+json' -d "{\"data\":{\"n\":\"$1\"}}"
 }
 stores() { [ "$(kubectl get componentstatuses 2>/dev/null | grep -c 'etcd.*"health":"true"')" = 3 ]; }
+# These two need the test's function `store HOST ARGUMENT…`, which runs rsctl against that host's member.
+store_leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; } # host
+lead_store() {
+    store_leads "$1" || { store "$1" move-leader "$(store "$1" endpoint status | awk -F', ' '{ print $2 }')" && false; }
+}
 # The receiver drops the packet, because a sender's own firewall would report that to TCP.
 drop_packets() { # host, nft's condition
     local i mac from

@@ -8,10 +8,7 @@ hosts=3
 
 # shellcheck disable=SC1090 # written by keelson join
 store() { (. "$work/$1/rsctl.env" && on "$1" "$bin/rsctl" --endpoints "$network.$1:2379" "${@:2}"); }
-leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; }
-id_of() { store "$1" endpoint status | cut -d, -f2 | xargs; }
-takes_lead() { leads "$1" || { store "$1" move-leader "$(id_of "$1")" && false; }; }
-another_leads() { leads 2 || leads 3; }
+another_leads() { store_leads 2 || store_leads 3; }
 readiness() { on "$1" curl -sm 5 --cacert "$work/$1/pki/ca.crt" "https://$network.$1:6443/readyz"; }
 is_not_lossy() {
     local status
@@ -27,12 +24,14 @@ take_lines "$out"
 for i in 2 3; do succeeds $i "${master[@]}" --host h$i; done
 use 2
 until_true 30 "three stores are healthy" stores
-until_true 30 "h1 leads" takes_lead 1
+until_true 30 "h1 leads" lead_store 1
 
 step "the leader loses packets"
 lose_packets
 # If the others miss their election, the next chance comes after a minute.
 until_true 90 "another member leads" another_leads
+until_output 60 "a local read warns" 'loses packets, so the data may be old' store 1 get --consistency s /probe
+until_output 60 "so does its hash" 'loses packets, so its data may be old' store 1 endpoint hashkv
 until_output 90 "h1 is not ready" '\[-\]etcd' readiness 1
 for i in 2 3; do until_output 30 "h$i is ready" '^ok$' readiness $i; done
 pass_packets 1 || fail "nft"

@@ -31,10 +31,6 @@ boot() { with_clock "$1" start master >/dev/null && with_clock "$1" start balanc
 pids_of() { pgrep -g "$(cut -d' ' -f1 "$work/$1"/pids/*".$2")"; }
 # shellcheck disable=SC1090 # written by keelson join
 store() { (. "$work/$at/rsctl.env" && rsctl --endpoints "$network.$1:2379" "${@:2}"); }
-store_leads() { [ "$(store "$1" endpoint status | cut -d, -f5)" = " true" ]; }
-lead_store() {
-    store_leads "$1" || { store "$1" move-leader "$(store "$1" endpoint status | awk -F', ' '{ print $2 }')" && false; }
-}
 has_address() { on "$holder" ip -o addr show dev eth0 | grep -F " $address/"; }
 leads_at() { on "$holder" curl -sm 5 "http://127.0.0.1:$1/metrics" | grep '^leader_election_master_status.* 1$'; }
 has_roles() { has_address && leads_at 10257 && leads_at 10259; }
