@@ -185,6 +185,8 @@ stops_under_writes() { # host
 # Only for a fixed plan with three masters: the other two accept the writes that fill the log segment.
 do_overflow() {
     local h
+    # The store's last message must not be cut off by the full disk.
+    for h in $(those is_master); do fallocate -n -l 1M "$work/$h/logs/master.raftstore.log" || fail "fallocate"; done
     do_full 160 # below the store's floor, but enough to finish one log segment of 64 MiB and allocate the next
     until_output 120 "its archive fails" "the supervisor of h$picked fails" problems_of "$at"
     leave_free "$picked" 32
