@@ -729,10 +729,22 @@ static void container_create(struct call *c)
 static void on_staged(struct runtime_work *w, int status)
 {
     struct call *c = container_of(w, struct call, w);
-    if (status < 0)
-        finish(c, status);
-    else
-        container_create(c);
+    struct json *by_target = NULL;
+    const int rv = status < 0 ? status : host_subpaths_options(c->directory, c->doc, &by_target, &w->err);
+    if (rv < 0) {
+        finish(c, rv);
+        return;
+    }
+
+    for (struct json_iterator at = json_iterate(json_get(c->config, "mounts")); json_next(&at);) {
+        const struct json *options = json_get(by_target, json_string_at(at.value, "container_path").data);
+        const bool is_read_only = json_bool_at(options, "readOnly", false);
+
+        /* The staged mount has its options already, and runc's remount for "readonly" would drop the restrictions. */
+        if (options != NULL && (!is_read_only || json_int_at(options, "restrictions", 0) == 0))
+            json_set_bool(c->doc, at.value, "readonly", is_read_only);
+    }
+    container_create(c);
 }
 
 /* Builds c->config from the pod's spec and volumes. */

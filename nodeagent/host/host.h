@@ -229,9 +229,14 @@ void host_users_unstage(void); /* once the container has it */
  * at FOLDER/subpaths/N, N its place in the list. Links in `path` are followed as long as they stay below the folder `root`, whoever
  * changes them meanwhile; a folder that is missing is made. What is shared is a mount of the machine, and below HOST_KUBELET of the node,
  * whose namespaces the descriptors are of: what is mounted in either is in
- * both. ERR_INVALID: one leads out, or cannot be shared. */
+ * both. ERR_INVALID: one leads out, or cannot be shared.
+ *
+ * A part also has its "target" in the container, and what its pod has "asked" for: {"readOnly", "restrictions"}. If it
+ * is on another mount than `root`, the list is written again with "options": those together with that mount's. */
 #define HOST_SUBPATHS "subpaths"
 int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts, struct err *reterr);
+/* Afterwards: `*ret` has these "options" by "target". They replace the options that came from the volume's root. */
+int host_subpaths_options(const char *folder, struct json_doc *d, struct json **ret, struct err *reterr);
 
 /* The shim: `nodeagent shim …` (see host_linux_shim.c). Returns the exit code of the process. */
 #define HOST_SHIM_CONFIG 3    /* the container cannot be configured as its pod wants it */

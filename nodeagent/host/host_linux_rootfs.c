@@ -120,6 +120,47 @@ static void devices_own(struct rootfs *r, struct json *config, const struct json
                 json_set_int(r->doc, at.value, keys[i], json_int_at(user, keys[i], 0));
 }
 
+static struct json *options_replace(struct json_doc *d, const struct json *before, const struct json *wanted)
+{
+    const int64_t restrictions = json_int_at(wanted, "restrictions", 0);
+    const bool is_read_only = json_bool_at(wanted, "readOnly", false);
+    const struct {
+        const char *word;
+        bool is_set;
+    } words[] = {{"rw", !is_read_only},
+                 {"ro", is_read_only},
+                 {"noexec", (restrictions & HOST_NO_EXEC) != 0},
+                 {"nosuid", (restrictions & HOST_NO_SUID) != 0},
+                 {"nodev", (restrictions & HOST_NO_DEVICES) != 0}};
+
+    struct json *options = json_new_array(d);
+    for (struct json_iterator at = json_iterate(before); json_next(&at);) {
+        bool is_replaced = false;
+        for (size_t i = 0; i < ARRAY_LEN(words); i++)
+            is_replaced |= slice_is(json_string(at.value), words[i].word);
+        if (!is_replaced)
+            json_append(options, json_copy(d, at.value));
+    }
+
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (words[i].is_set)
+            json_append(options, json_new_str(d, words[i].word));
+    return options;
+}
+
+/* crun remounts each bind mount with only the options in `config`. */
+static int subpaths_restrict(struct rootfs *r, struct json *config, struct err *reterr)
+{
+    struct json *by_target = NULL;
+    const int rv = host_subpaths_options(r->directory, r->doc, &by_target, reterr);
+    for (struct json_iterator at = json_iterate(json_get(config, "mounts")); rv == 0 && json_next(&at);) {
+        const struct json *wanted = json_get(by_target, json_string_at(at.value, "destination").data);
+        if (wanted != NULL)
+            json_set(r->doc, at.value, "options", options_replace(r->doc, json_get(at.value, "options"), wanted));
+    }
+    return rv;
+}
+
 /* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
 static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
@@ -129,6 +170,8 @@ static int user_store(struct rootfs *r, struct json *user, bool is_listed, struc
     int rv = host_read_link(link, &target) == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "%s is not a symbolic link", link);
     if (rv == 0)
         rv = host_json_read(target.data, JSON_BYTES_MAX, r->doc, &config, reterr);
+    if (rv == 0)
+        rv = subpaths_restrict(r, config, reterr);
     if (rv == 0) {
         json_set(r->doc, json_ensure_object(r->doc, config, "process"), "user", user);
         devices_own(r, config, user);

@@ -20,6 +20,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/text_file.h"
+#include "nodeagent/host/mountinfo.h"
 #include "nodeagent/host/netns_mounts.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
@@ -137,19 +138,89 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
     return is_directory ? host_mkdirs(target, 0755, reterr) : host_write_file(target, (struct slice){0}, 0644, reterr);
 }
 
-/* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
-static int mount_get(const char *root, const char *path, struct err *reterr)
+/* One entry of the list. */
+struct part {
+    const char *root, *path;
+    int place;              /* `path`, once it is open */
+    bool is_on_other_mount; /* than `root`; only then is the rest set */
+    bool is_read_only;
+    unsigned restrictions;
+};
+
+/* Returns a descriptor of the namespace to come back to, or an error. */
+static int machine_enter(int machine, int *ret_here, struct err *reterr)
 {
+    *ret_here = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int ours = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    if (*ret_here >= 0 && ours >= 0 && setns(machine, CLONE_NEWNS) == 0)
+        return ours;
+
+    const int number = errno;
+    scoped_fd_close(&ours);
+    return err_set_errno(reterr, number, "enter the host's mount namespace");
+}
+
+static int machine_leave(int ours, int here, struct err *reterr)
+{
+    return setns(ours, CLONE_NEWNS) == 0 && fchdir(here) == 0
+               ? 0
+               : err_set_errno(reterr, errno, "leave the host's mount namespace");
+}
+
+static uint64_t mount_id(int fd)
+{
+    struct statx st;
+    return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 ? st.stx_mnt_id : 0;
+}
+
+static void options_read(struct part *p, int fd)
+{
+    struct buf mounts = {0};
+    char *path SCOPED_TEXT = mem_printf("/proc/self/fd/%d", fd);
+    p->restrictions |= host_restrictions(path, &mounts);
+    p->is_read_only = host_mount_is_read_only(path, &mounts);
+    buf_release(&mounts);
+}
+
+/* As in `inspect`, the host's options count if it has the same file there, because a remount does not propagate. */
+static int machine_options_read(struct part *p, int machine, struct err *reterr)
+{
+    struct stat st, there;
+    char real[PATH_MAX] = "";
+    char *link SCOPED_TEXT = mem_printf("/proc/self/fd/%d", p->place);
+    if (readlink(link, real, sizeof real - 1) < 0 || fstat(p->place, &st) != 0)
+        return err_set_errno(reterr, errno, "stat the path");
+
+    int here SCOPED_FD = -1;
+    const int ours SCOPED_FD = machine_enter(machine, &here, reterr);
+    if (ours < 0)
+        return ours;
+
+    const int fd SCOPED_FD = open_resolving(AT_FDCWD, real, 0, RESOLVE_NO_SYMLINKS);
+    if (fd >= 0 && fstat(fd, &there) == 0 && there.st_dev == st.st_dev && there.st_ino == st.st_ino)
+        options_read(p, fd);
+    return machine_leave(ours, here, reterr);
+}
+
+/* Returns a detached copy of the part's mounts, for mount_put, or an error. */
+static int mount_get(struct part *p, struct err *reterr)
+{
+    const char *root = p->root;
     int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC); /* as in open_mounted */
     if (volume < 0 && errno == ENOTDIR)
         volume = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
     if (volume < 0)
         return err_set_errno(reterr, errno, "open %s", root);
-    int place SCOPED_FD = reach(volume, root, path);
+    const int place = p->place = reach(volume, root, p->path);
     if (place == -EXDEV || place == -ELOOP)
         return err_set(reterr, ERR_INVALID, "a symbolic link in the path points outside the volume");
     if (place < 0)
         return err_set_errno(reterr, -place, "open the path in the volume");
+
+    p->is_on_other_mount = mount_id(place) != mount_id(volume);
+    if (p->is_on_other_mount)
+        options_read(p, place);
+
     int tree = open_tree(place, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
     return tree >= 0 ? tree : err_set_errno(reterr, errno, "stat the path");
 }
@@ -168,18 +239,17 @@ static int mount_put(int tree, const char *target, struct err *reterr)
 }
 
 /* Like mount_get, but in the host's mount namespace. The agent's mounts are slaves, which do not propagate back. */
-static int machine_mount_get(int machine, const char *root, const char *path, struct err *reterr)
+static int machine_mount_get(int machine, struct part *p, struct err *reterr)
 {
-    int here SCOPED_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int ours SCOPED_FD = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
-    if (here < 0 || ours < 0 || setns(machine, CLONE_NEWNS) != 0)
-        return err_set_errno(reterr, errno, "enter the host's mount namespace");
-    int tree = mount_get(root, path, reterr);
-    if (setns(ours, CLONE_NEWNS) == 0 && fchdir(here) == 0)
-        return tree;
-    int number = errno;
-    scoped_fd_close(&tree);
-    return err_set_errno(reterr, number, "leave the host's mount namespace");
+    int here SCOPED_FD = -1;
+    const int ours SCOPED_FD = machine_enter(machine, &here, reterr);
+    if (ours < 0)
+        return ours;
+
+    const int tree = mount_get(p, reterr), rv = machine_leave(ours, here, reterr);
+    if (rv < 0)
+        scoped_fd_close(&tree);
+    return rv < 0 ? rv : tree;
 }
 
 static int mount_restrict(int tree, unsigned restrictions, struct err *reterr)
@@ -192,16 +262,32 @@ static int mount_restrict(int tree, unsigned restrictions, struct err *reterr)
     return 0;
 }
 
-static int bind_below(const struct json *part, int machine, const char *target, struct err *reterr)
+static void options_put(struct json_doc *d, struct json *entry, const struct part *p)
 {
-    const char *root = json_string_at(part, "root").data, *path = json_string_at(part, "path").data;
-    int tree SCOPED_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
-    int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(part, "restrictions", 0), reterr);
+    struct json *options = json_ensure_object(d, entry, "options");
+    json_set_bool(d, options, "readOnly", p->is_read_only || json_bool_at(entry, "asked.readOnly", false));
+    json_set_int(d, options, "restrictions", p->restrictions | json_int_at(entry, "asked.restrictions", 0));
+}
+
+static int bind_below(struct json_doc *d, struct json *entry, int machine, const char *target, struct err *reterr)
+{
+    const bool shared = json_bool_at(entry, "shared", false);
+    struct part p = {
+        .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1};
+    int tree SCOPED_FD = shared ? machine_mount_get(machine, &p, reterr) : mount_get(&p, reterr);
+    const int place SCOPED_FD = p.place;
+
+    int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
+    if (rv == 0 && p.is_on_other_mount && !shared && machine >= 0)
+        rv = machine_options_read(&p, machine, reterr);
+    if (rv == 0 && p.is_on_other_mount)
+        options_put(d, entry, &p);
+
     if (rv == 0)
         rv = mount_put(tree, target, reterr);
-    if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
+    if (rv == 0 && shared && !host_mount_is_shared(target))
         return err_set(reterr, ERR_INVALID,
-                       "%s is not on a shared mount, which mountPropagation Bidirectional requires", root);
+                       "%s is not on a shared mount, which mountPropagation Bidirectional requires", p.root);
     return rv;
 }
 
@@ -226,6 +312,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
     int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
         rv = host_mkdirs(targets, 0700, reterr);
+    bool has_options = false;
     struct json_iterator at = json_iterate(list);
     for (size_t i = 0; rv == 0 && json_next(&at); i++) {
         const char *volume = json_string(json_get(at.value, "volume")).data,
@@ -240,13 +327,33 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         else if (shared && mounts < 0)
             rv = err_set(reterr, ERR_INVALID,
                          "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
-        else if ((rv = bind_below(at.value, shared ? mounts : -1, target, reterr)) < 0)
+        else if ((rv = bind_below(d, at.value, mounts, target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
+        has_options |= json_get(at.value, "options") != NULL;
         mem_free(target);
     }
+    if (rv == 0 && has_options)
+        rv = host_json_write(file, list, 0640, reterr);
     mem_free(file);
     mem_free(targets);
     json_doc_free(d);
     return rv;
+}
+
+int host_subpaths_options(const char *directory, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    struct json *list = NULL;
+    const int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
+    if (rv < 0)
+        return rv;
+
+    *ret = json_new_object(d);
+    for (struct json_iterator at = json_iterate(list); json_next(&at);) {
+        const struct json *options = json_get(at.value, "options");
+        const char *target = json_string_at(at.value, "target").data;
+        if (options != NULL && target != NULL)
+            json_set(d, *ret, target, json_copy(d, options));
+    }
+    return 0;
 }

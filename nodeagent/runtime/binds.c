@@ -49,11 +49,19 @@ static int sub_path_expand(struct binds *b, const char *text, const char **ret, 
     return rv;
 }
 
+static unsigned option_restrictions(const struct pod_volume *real)
+{
+    return (volume_claim_has_option(real, "noexec") ? HOST_NO_EXEC : 0) |
+           (volume_claim_has_option(real, "nosuid") ? HOST_NO_SUID : 0) |
+           (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
+}
+
 /* Lists a source for the shim to mount: a subPath of the volume, a path in the host's mount namespace, or one that
- * gets `restrictions`. */
-static int sub_path_list(struct binds *b, const struct pod_mount *m, bool is_of_host, unsigned restrictions,
+ * gets restrictions. */
+static int sub_path_list(struct binds *b, const struct pod_mount *m, const struct pod_volume *real, bool is_of_host,
                          const char **source, struct err *reterr)
 {
+    const unsigned restrictions = b->restricts_sources ? option_restrictions(real) : 0;
     const bool is_shared = is_of_host && m->propagation == POD_MOUNTS_SHARED;
     const char *path = m->sub_path == NULL ? "" : m->sub_path;
     int rv = m->expand ? sub_path_expand(b, m->sub_path, &path, reterr) : 0;
@@ -67,6 +75,12 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, bool is_of_
         json_set_str(b->doc, part, "expression", m->sub_path);
     json_set_bool(b->doc, part, "shared", is_shared);
     json_set_int(b->doc, part, "restrictions", restrictions);
+
+    struct json *asked = json_ensure_object(b->doc, part, "asked");
+    json_set_bool(b->doc, asked, "readOnly", binds_is_read_only(m, real));
+    json_set_int(b->doc, asked, "restrictions", option_restrictions(real));
+    json_set_str(b->doc, part, "target", m->path);
+
     *source = arena_printf(b->arena, "%s/" HOST_SUBPATHS "/%zu", b->directory, json_size(b->subpaths));
     json_append(b->subpaths, part);
     return 0;
@@ -110,13 +124,6 @@ bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real
     return m->read_only || real->read_only || real->kind == POD_VOLUME_FILES;
 }
 
-static unsigned option_restrictions(const struct pod_volume *real)
-{
-    return (volume_claim_has_option(real, "noexec") ? HOST_NO_EXEC : 0) |
-           (volume_claim_has_option(real, "nosuid") ? HOST_NO_SUID : 0) |
-           (volume_claim_has_option(real, "nodev") ? HOST_NO_DEVICES : 0);
-}
-
 /* crun would mount it without the options that the administrator gave the file system or the PersistentVolume. */
 static unsigned restrictions_of(const struct pod_volume *real, const struct json *found)
 {
@@ -149,7 +156,7 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
     if (!is_of_host && is_bidirectional(b->pod, m->volume))
         source = shared_list(b, m->volume, source);
     const char *whole = source;
-    rv = sub_path_list(b, m, is_of_host, b->restricts_sources ? option_restrictions(&real) : 0, &source, reterr);
+    rv = sub_path_list(b, m, &real, is_of_host, &source, reterr);
     if (rv < 0)
         return rv;
 

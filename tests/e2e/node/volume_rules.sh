@@ -5,6 +5,7 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
+common+=" sub_path_options"
 own="host_mounts_stay slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
@@ -15,6 +16,12 @@ while [ -e "\$2.slow" ]; do touch "\$2.begun" && sleep 0.2; done
 exec $(command -v fsck) "\$@"
 END
 PATH=$work/path:$PATH
+# The node inherits these mounts.
+mkdir -p /run/disks/backup && mount --bind -o ro /run/disks/backup /run/disks/backup || fail "mount"
+for name in inert:noexec,nosuid,nodev both:ro,noexec,nosuid,nodev late:rw closed:noexec closed/open:rw; do
+    mount --mkdir -t tmpfs -o "${name#*:}" disk "/run/disks/${name%:*}" || fail "mount $name"
+done
+mount -o remount,bind,ro,noexec /run/disks/closed && ln -s backup /run/disks/link || fail "remount"
 . tests/e2e/lib/csi.bash
 ! on_kubelet || own=
 
@@ -154,6 +161,26 @@ sub_paths() {
     )
     until_output 30 "the pod writes there" '^value$' cat "$work/tree/real/new/key"
     remove linked
+}
+
+sub_path_options() {
+    local disks=/run/disks name parts=''
+    step "a subPath has the options of the mount that holds it"
+    mount -o remount,bind,ro,noexec "$disks/late" || fail "remount"
+    for name in backup link inert both late; do parts+="{name: d, mountPath: /$name, subPath: $name},"; done
+    must create -f <(
+        volumes="{name: d, hostPath: {path: $disks}}, {name: c, hostPath: {path: $disks/closed}}," \
+            mounts="$parts {name: c, mountPath: /open, subPath: open},
+                {name: c, mountPath: /sealed, subPath: open, readOnly: true}," user parted "$idle"
+    )
+    runs parted
+    out=$(kubectl exec parted -- cat /proc/mounts)
+    for name in backup:ro link:ro inert:rw,nosuid,nodev,noexec both:ro,nosuid,nodev,noexec open:rw sealed:ro; do
+        expect "${name%:*}" " /${name%:*} tmpfs ${name#*:},relatime" "$out"
+    done
+    # The tests' containerd has its own mount namespace, which the remount does not reach.
+    on_kubelet || on_containerd || expect "a remount since the node's start" ' /late tmpfs ro,noexec,' "$out"
+    remove parted
 }
 
 propagation() {
