@@ -12,6 +12,7 @@
 
 #define MOUNTS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 #define FIELDS_BEFORE_OPTIONS 5
+#define IN_VOLUME_PATHS "/kubernetes.io" /* where volumes are staged or published */
 
 /* Returns the mount's line, starting at its options; empty if there is none. Fills `table` if it is empty. */
 static struct slice mount_find(const char *path, struct buf *table)
@@ -69,22 +70,35 @@ static struct slice source_of(struct slice line, struct slice *ret_target)
     return slice_of(device.data, device.size + 1 + root.size);
 }
 
-/* Major number 0 is no disk. Unrelated mounts of one network file system share such a number. */
-bool host_disk_other_mount(const char *ending, struct buf *out)
+/* Btrfs has major number 0, as have file systems without a disk. */
+static bool is_on_disk(struct slice line, struct slice source)
+{
+    return !slice_has_prefix(source, SLICE("0:")) ||
+           memmem(line.data, line.size, " - btrfs ", strlen(" - btrfs ")) != NULL;
+}
+
+/* Unrelated mounts of one network file system share their device. So without a disk, two kinds do not count: the
+ * earlier ones, such as the host's own or a driver's source, and those of other volumes. */
+bool host_volume_other_mount(const char *ending, struct buf *out)
 {
     struct buf table = {0};
-    struct slice disk = {0}, target = {0};
+    struct slice staged = {0}, candidates = {0}, target = {0};
+    bool is_disk = false;
     (void)host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &table, NULL); /* then there is none */
     for (struct slice rest = buf_slice(&table); rest.size > 0;) {
-        const struct slice source = source_of(slice_cut(&rest, '\n'), &target);
-        if (slice_has_suffix(target, slice_str(ending)) && !slice_has_prefix(source, SLICE("0:")))
-            disk = source;
+        const struct slice line = slice_cut(&rest, '\n'), source = source_of(line, &target);
+        if (!slice_has_suffix(target, slice_str(ending)) || slice_equal(source, staged))
+            continue;
+        staged = source;
+        is_disk = is_on_disk(line, source);
+        candidates = is_disk ? buf_slice(&table) : rest;
     }
 
     bool found = false;
-    for (struct slice rest = buf_slice(&table); disk.size > 0 && rest.size > 0 && !found;)
-        found = slice_equal(source_of(slice_cut(&rest, '\n'), &target), disk) &&
-                !slice_has_suffix(target, slice_str(ending));
+    while (candidates.size > 0 && !found)
+        found = slice_equal(source_of(slice_cut(&candidates, '\n'), &target), staged) &&
+                !slice_has_suffix(target, slice_str(ending)) &&
+                (is_disk || memmem(target.data, target.size, IN_VOLUME_PATHS, strlen(IN_VOLUME_PATHS)) == NULL);
     if (found)
         buf_append_slice(out, target);
     buf_release(&table);

@@ -10,8 +10,8 @@
 
 bool host_mount_is_read_only(const char *path, struct buf *table); /* `table` is as for host_restrictions */
 
-/* Finds the disk whose mount point ends in `ending`, and appends another of its mount points that does not. False:
+/* Finds the volume whose mount point ends in `ending`, and appends another of its mount points that does not. False:
  * there is none. Copies of a directory above a mount point keep its ending. */
-bool host_disk_other_mount(const char *ending, struct buf *out);
+bool host_volume_other_mount(const char *ending, struct buf *out);
 
 #endif

@@ -404,7 +404,7 @@ static int other_mounts_check(const struct csi_task *t, struct err *reterr)
     struct buf other = {0};
     const char *ending = strstr(t->v.staging, "/plugins/kubernetes.io/");
     int rv = 0;
-    if (ending != NULL && host_disk_other_mount(ending, &other))
+    if (ending != NULL && host_volume_other_mount(ending, &other))
         rv = err_set(reterr, ERR_BUSY, "the volume is still mounted at %.300s: unmount that", other.data);
     buf_release(&other);
     return rv;

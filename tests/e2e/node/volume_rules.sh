@@ -5,8 +5,8 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
-common+=" sub_path_options"
-own="host_mounts_stay slow_repair slow_staging false_unpublish in_use shutdown"
+common+=" sub_path_options foreign_mount_of_pool"
+own="host_mounts_stay one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -346,22 +346,55 @@ false_unpublish() {
     until_output 30 "it is released" 'Unstage$' story stuck
 }
 
-foreign_mount() {
+lend() { # volume
     local agent staged
-    step "a disk that another program has mounted is not unstaged"
-    disk_make "$work/data/lent"
-    must create -f <(csi_claim lent && user lender "$idle" lent)
+    must create -f <(csi_claim "$1" && user lender "$idle" "$1")
     runs lender
     read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
-    staged=$(sed -n 's/^NodeStageVolume lent //p' "$work/data/calls" | jq -r .path)
-    nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed" || fail "mount"
+    staged=$(sed -n "s/^NodeStageVolume $1 //p" "$work/data/calls" | jq -r .path)
+    nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed-$1" || fail "mount"
 
     remove lender
     until_true 30 "the agent says why" \
-        grep -qE "still mounted (at |by other references .*)$work/borrowed" "$CLUSTER_DIR"/logs/node-1*
-    expect "the calls" 'Unpublish$' "$(story lent)"
-    nsenter -t "$agent" -m umount "$work/borrowed" || fail "umount"
-    until_output 60 "it is released" 'Unstage$' story lent
+        grep -qE "still mounted (at |by other references .*)$work/borrowed-$1" "$CLUSTER_DIR"/logs/node-1*
+    expect "the calls" 'Unpublish$' "$(story "$1")"
+    nsenter -t "$agent" -m umount "$work/borrowed-$1" || fail "umount"
+    until_output 60 "it is released" 'Unstage$' story "$1"
+}
+
+foreign_mount() {
+    step "a disk that another program has mounted is not unstaged"
+    disk_make "$work/data/lent"
+    lend lent
+}
+
+on_node() { read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent" && nsenter -t "$agent" -m "$@" || fail "$*"; }
+pools=/var/lib/kubelet/plugins/pools # the driver sees mounts there
+
+# Like a network file system, a tmpfs has major number 0.
+foreign_mount_of_pool() {
+    step "nor is a volume on a file system with major number 0"
+    on_node mount --mkdir -t tmpfs pool "$pools/memory"
+    on_node mkdir "$pools/memory/volume"
+    ln -s "$pools/memory/volume" "$work/data/pooled"
+    lend pooled
+    on_node umount "$pools/memory"
+}
+
+one_share_twice() {
+    step "neither a driver's source nor another volume on the same share holds up unstaging"
+    on_node mount --mkdir -t tmpfs share "$pools/share"
+    ln -s "$pools/share" "$work/data/first" && ln -s "$pools/share" "$work/data/second"
+    must create -f <(csi_claim first && user first "$idle" first)
+    runs first
+    must create -f <(csi_claim second && user second "$idle" second)
+    runs second
+
+    remove first
+    until_output 40 "the first is released" 'Unstage$' story first
+    remove second
+    until_output 40 "the second is released" 'Unstage$' story second
+    on_node umount "$pools/share"
 }
 
 in_use() {
