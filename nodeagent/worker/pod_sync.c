@@ -250,7 +250,29 @@ static bool has_stopped(const struct pod *p, const struct pod_observed *o)
     return !pod_has_sandbox_remains(o) && !pod_has_running_container(p, o);
 }
 
-bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o) { return (p->deleting || o->expired) && has_stopped(p, o); }
+/* A new sandbox would run an init container again, which only a container's own restart policy can justify. A kubelet
+ * creates none either, but leaves the pod pending. */
+static bool has_lost_only_sandbox(const struct pod *p, const struct pod_observed *o)
+{
+    if (p->restart != POD_RESTART_NEVER || o->sandbox == POD_SANDBOX_READY || pod_has_running_container(p, o))
+        return false;
+
+    bool has_run_init = false;
+    for (size_t i = 0; i < p->own_count; i++) {
+        const struct pod_observed_container *c = &o->containers[i];
+        if (c->attempts == 0 || p->containers[i].sidecar)
+            continue;
+        if (c->state == POD_CONTAINER_NEW || pod_may_restart(p, i, c)) /* NEW: after RestartAllContainers */
+            return false;
+        has_run_init |= p->containers[i].init;
+    }
+    return has_run_init;
+}
+
+bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o)
+{
+    return ((p->deleting || o->expired) && has_stopped(p, o)) || has_lost_only_sandbox(p, o);
+}
 
 const char *pod_phase(const struct pod *p, const struct pod_observed *o)
 {

@@ -165,7 +165,8 @@ bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observe
 bool pod_is_replacing(const struct pod *p, const struct pod_observed *o);
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c);
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all that run have the limits they were granted */
-bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it was deleted or expired, and nothing of it runs */
+/* Nothing of it runs, and it was deleted, has expired, or has lost its sandbox and must not be initialized again. */
+bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o);
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
 bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* it will be Succeeded or Failed, but may still run */
 bool pod_is_stopping(const struct pod *p, const struct pod_observed *o); /* it is deleted, halted or over */

@@ -261,6 +261,41 @@ static void lost_sandbox_is_made_anew(void **state)
     close_pod(f);
 }
 
+static void never_runs_no_init_container_twice(void **state)
+{
+    (void)state;
+    char *spec = mem_printf(TWO, ",\"restartPolicy\":\"Never\"");
+    for (size_t count = 0; count <= 3; count++) {
+        struct fixture *f = open_pod("", spec);
+        f->observed.sandbox = POD_SANDBOX_READY;
+        for (size_t i = 0; i < count; i++) {
+            run_through(f, i);
+            ended(f, i, 0);
+        }
+
+        f->observed.sandbox = POD_SANDBOX_ENDED;
+        expect(f, POD_STOP_SANDBOX, 0);
+        f->observed.sandbox = POD_SANDBOX_NONE;
+        expect(f, count == 0 ? POD_START_SANDBOX : POD_CLEAN, 0);
+        assert_string_equal(pod_phase(f->pod, &f->observed), count == 0 ? "Pending" : count < 3 ? "Failed" : "Succeeded");
+        close_pod(f);
+    }
+    mem_free(spec);
+}
+
+static void an_own_restart_policy_gets_a_new_sandbox(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"restartPolicy\":\"Never\",\"initContainers\":[{\"name\":\"i\"}],"
+                                     "\"containers\":[{\"name\":\"a\",\"restartPolicy\":\"OnFailure\"}]}");
+    for (size_t i = 0; i < 2; i++) {
+        started(f, i);
+        ended(f, i, (int)i);
+    }
+    expect(f, POD_START_SANDBOX, 0);
+    close_pod(f);
+}
+
 static void memory_is_kept_only_for_another_sandbox(void **state)
 {
     (void)state;
@@ -779,6 +814,8 @@ int main(void)
         cmocka_unit_test(deletion_takes_term_then_kill),
         cmocka_unit_test(deleted_before_its_start_it_fails),
         cmocka_unit_test(lost_sandbox_is_made_anew),
+        cmocka_unit_test(never_runs_no_init_container_twice),
+        cmocka_unit_test(an_own_restart_policy_gets_a_new_sandbox),
         cmocka_unit_test(memory_is_kept_only_for_another_sandbox),
         cmocka_unit_test(unsupported_is_said),
         cmocka_unit_test(status_tells_it_all),
