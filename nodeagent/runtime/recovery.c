@@ -187,6 +187,7 @@ static void find_one(struct search *s, struct runtime_found *f, const char *dire
     f->started_ms = recovery_number(directory, "started");
     recovery_user(directory, f->user);
     f->running = s->o->adopt(s->o->adopt_arg, f, id, directory);
+    f->of_earlier_boot &= !f->running || *id != '\0'; /* it only has a damaged record */
     if (!f->running && !recovery_exit(directory, &f->exit))
         f->exit = (struct runtime_exit){.code = 137, .unknown = true, .finished_ms = clock_wall_ms(&s->o->env->clock)};
     if (f->running || was_started || f->started_ms > 0 || f->container == NULL)

@@ -12,7 +12,7 @@ bool recovery_exit(const char *directory, struct runtime_exit *ret);
 int recovery_exit_write(const char *directory, const struct runtime_exit *exit, struct err *reterr);
 
 /* The host's shutdown has stopped this attempt. Later agents take it for one of an earlier boot, also after a soft
- * reboot, which keeps the boot ID. */
+ * reboot, which keeps the boot ID. tools/stop_pods marks the attempts that no agent has stopped. */
 void recovery_mark_halted(const char *root, const char *uid, const char *container, unsigned attempt);
 
 /* Reads the user of the attempt in `directory`, in the format of runtime_call. */

@@ -120,8 +120,11 @@ static void recall_container(const struct pod_container *spec, const struct json
                              struct pod_observed_container *c, int64_t wall_ms)
 {
     const unsigned reported = reported_attempts(status);
-    if (c->state == POD_CONTAINER_RUNNING)
+    if (c->state == POD_CONTAINER_RUNNING) {
+        /* pod_worker_ended must not doubt a reported success whose record is lost. */
+        c->of_earlier_boot &= c->attempts != reported || json_int_at(status, "state.terminated.exitCode", -1) != 0;
         return;
+    }
 
     if (c->attempts < reported)
         add_lost_attempt(c, reported, wall_ms);

@@ -26,7 +26,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
     c->sized = pod_container_limits(spec);
     c->size_unknown = false;
     c->attempts = call->attempt + 1;
-    c->term_sent = c->kill_sent = false;
+    c->term_sent = c->kill_sent = c->of_earlier_boot = false;
     c->fetched = false; /* the next start asks anew */
     c->started = spec->probes[POD_PROBE_STARTUP].handler.kind == POD_HANDLER_NONE;
     c->ready = spec->probes[POD_PROBE_READINESS].handler.kind == POD_HANDLER_NONE;

@@ -52,7 +52,7 @@ struct pod_observed_container {
     enum pod_container_state state;
     unsigned attempts; /* started so far; the current or last one is attempts - 1 */
     bool image_ready, fetched, term_sent, kill_sent; /* fetched: what its environment needs */
-    bool of_earlier_boot;                    /* as in runtime_found; only pod_recall reads it */
+    bool of_earlier_boot;                    /* as in runtime_found; a CRI runtime reports its exit late */
     bool post_starting;                      /* its postStart hook has not succeeded yet */
     bool initialized;                        /* of an init container: those behind it may start in this sandbox, whatever its state is */
     bool started, ready;                     /* as far as its probes say; both hold where it has none */

@@ -496,7 +496,7 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
             const bool is_losing_sandbox = w->observed.sandbox == POD_SANDBOX_ENDED && !pod_is_stopping(w->pod, &w->observed);
             pod_observe_end(c, exit, worker_now_ms(w));
             pod_metrics_container_ended(w->o->metrics, spec, exit);
-            if (w->observed.halted || (is_losing_sandbox && c->stop_at_ms > 0))
+            if (w->observed.halted || c->of_earlier_boot || (is_losing_sandbox && c->stop_at_ms > 0))
                 pod_doubt_success(spec, c);
             if (w->observed.halted && c->exit->code != exit->code)
                 recovery_mark_halted(w->o->root, w->uid, container, attempt);

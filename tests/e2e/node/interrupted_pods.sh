@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# A pod with `restartPolicy: Never` repeats no work after it has lost its sandbox.
-# E2E_AGENT=kubelet confirms that.
+# A pod with `restartPolicy: Never` repeats no work after it has lost its sandbox, and completes none in a shutdown.
+# STEPS names the parts to run. E2E_AGENT=kubelet confirms the first one.
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 up
@@ -32,4 +32,42 @@ lost_sandbox() {
     remove once
 }
 
-lost_sandbox
+# Runs the script of keelson-pods.service for this node, on a host that shuts down and has no agent.
+stop_pods() {
+    install -D /dev/stdin "$work/path/systemctl" <<'END'
+#!/bin/sh
+[ "$1" != is-system-running ] || echo stopping
+END
+    # shellcheck disable=SC2016 # a script
+    PATH=$work/path:$PATH unshare --mount sh -ec 'mount -t tmpfs lib /var/lib; mkdir -p /var/lib/keelson/data
+        ln -s "$CLUSTER_DIR/data/node-1" /var/lib/keelson/data/node; exec tools/stop_pods' || fail "stop_pods"
+}
+
+soft_reboot() {
+    local script='trap "exit 0" TERM; echo ready; sleep 1000 & wait' shell
+    step "a shutdown without an agent, and a reboot that keeps the boot ID"
+    pod halted "$(container main '' "$script")" 'restartPolicy: Never'
+    pod again "$(container main '' "$script")" 'restartPolicy: OnFailure'
+    until_output 60 "one runs" '^ready$' kubectl logs halted
+    until_output 60 "the other runs" '^ready$' kubectl logs again
+    shell=$(processes halted sh && processes again sh)
+
+    agent_signal TERM
+    agent_await_exit
+    stop_pods
+    # shellcheck disable=SC2086 # a list
+    ! on_containerd || kill $shell || fail "stop the containers, as systemd does"
+    keelson start node-1 >/dev/null || fail "start node-1"
+    until_output 60 "the pod ends" '^(Succeeded|Failed)$' get pod/halted .status.phase
+    expect "its exit code 0 completes nothing" '^Failed$' "$(get pod/halted .status.phase)"
+
+    step "the next attempt can succeed"
+    until_output 60 "it starts" '^1 true$' get pod/again '..restartCount} {..containerStatuses[0].ready'
+    until_output 60 "it runs" '^ready$' kubectl logs again
+    kill "$(processes again sh)" || fail "end it"
+    until_output 60 "its phase" '^Succeeded$' get pod/again .status.phase
+}
+
+parts=lost_sandbox
+on_kubelet || parts+=" soft_reboot"
+for part in ${STEPS:-$parts}; do "$part"; done

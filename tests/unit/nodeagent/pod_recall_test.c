@@ -127,10 +127,24 @@ static void a_crashing_sidecar_keeps_the_pod_running(UNUSED void **state)
     pod_free(p);
 }
 
+/* A container of a CRI runtime counts as running until the runtime has responded. */
+static void a_late_exit_is_doubted_unless_its_success_was_reported(UNUSED void **state)
+{
+    static const char *const statuses[] = {EXITED(0), HALTED, RUNNING};
+    for (size_t i = 0; i < ARRAY_LEN(statuses); i++) {
+        struct pod *p = pod_with("OnFailure", "", statuses[i]);
+        struct pod_observed_container c = {.state = POD_CONTAINER_RUNNING, .attempts = 1, .of_earlier_boot = true};
+        pod_recall(p, &(struct pod_observed){.containers = &c}, 1);
+        assert_int_equal(c.of_earlier_boot, i > 0);
+        pod_free(p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_crashing_sidecar_keeps_the_pod_running),
+        cmocka_unit_test(a_late_exit_is_doubted_unless_its_success_was_reported),
         cmocka_unit_test(records_beside_statuses),
         cmocka_unit_test(the_sidecar_of_a_failed_pod_stays_stopped),
         cmocka_unit_test(a_new_sandbox_is_initialized_again),
