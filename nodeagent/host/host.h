@@ -225,7 +225,7 @@ int host_users_map(const char *from, const char *to, int users, struct err *rete
 int host_users_stage(const char *folder, int users, struct err *reterr);
 void host_users_unstage(void); /* once the container has it */
 
-/* Parts of volumes for a container: FOLDER/subpaths.json lists them as {"volume", "root", "path", "shared", "restrictions"}, and the shim mounts each
+/* Parts of volumes for a container: FOLDER/subpaths.json lists them as {"volume", "root", "path", "shared", "slave", "restrictions"}, and the shim mounts each
  * at FOLDER/subpaths/N, N its place in the list. Links in `path` are followed as long as they stay below the folder `root`, whoever
  * changes them meanwhile; a folder that is missing is made. What is shared is a mount of the machine, and below HOST_KUBELET of the node,
  * whose namespaces the descriptors are of: what is mounted in either is in

@@ -262,6 +262,16 @@ static int mount_restrict(int tree, unsigned restrictions, struct err *reterr)
     return 0;
 }
 
+/* A disk that the host mounts over the path also covers the copy. If that were a peer, host_detach could not always
+ * remove it without unmounting the host's disk. */
+static int mount_make_slave(int tree, struct err *reterr)
+{
+    struct mount_attr attributes = {.propagation = MS_SLAVE};
+    return mount_setattr(tree, "", AT_EMPTY_PATH | AT_RECURSIVE, &attributes, sizeof attributes) == 0
+               ? 0
+               : err_set_errno(reterr, errno, "set its mount propagation");
+}
+
 static void options_put(struct json_doc *d, struct json *entry, const struct part *p)
 {
     struct json *options = json_ensure_object(d, entry, "options");
@@ -278,6 +288,8 @@ static int bind_below(struct json_doc *d, struct json *entry, int machine, const
     const int place SCOPED_FD = p.place;
 
     int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
+    if (rv == 0 && json_bool_at(entry, "slave", false))
+        rv = mount_make_slave(tree, reterr);
     if (rv == 0 && p.is_on_other_mount && !shared && machine >= 0)
         rv = machine_options_read(&p, machine, reterr);
     if (rv == 0 && p.is_on_other_mount)

@@ -74,6 +74,7 @@ static int sub_path_list(struct binds *b, const struct pod_mount *m, const struc
     if (m->expand) /* for messages, because the path may come from a Secret */
         json_set_str(b->doc, part, "expression", m->sub_path);
     json_set_bool(b->doc, part, "shared", is_shared);
+    json_set_bool(b->doc, part, "slave", m->propagation != POD_MOUNTS_SHARED);
     json_set_int(b->doc, part, "restrictions", restrictions);
 
     struct json *asked = json_ensure_object(b->doc, part, "asked");

@@ -6,7 +6,7 @@
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
 common+=" sub_path_options foreign_mount_of_pool"
-own="host_mounts_stay one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
+own="host_mounts_stay covered_sub_path one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -279,6 +279,25 @@ host_mounts_stay() {
     fi
     refuse_output "the pods' mounts" '/main/0/subpaths/|/memory/shared/' cat "/proc/$agent/mountinfo"
     on_host "umount -l $host"
+}
+
+# On a read-only disk or an initramfs root, a mount point cannot be removed. A file in it has the same effect.
+covered_sub_path() {
+    local host=$work/covered staged
+    step "a pod's end leaves a disk that the host has mounted over its subPath"
+    on_node sh -ec "mount --mkdir -t tmpfs host $host; mount --make-private $host; mount --make-shared $host"
+    must create -f <(
+        volumes="{name: h, hostPath: {path: $host}}," mounts='{name: h, mountPath: /h, subPath: x},' user below "$idle"
+    )
+    runs below
+    staged=$CLUSTER_DIR/data/node-1/run/$(get pod/below .metadata.uid)/containers/main/0/subpaths
+    on_node sh -ec "mount -t tmpfs disk $host/x; touch $host/x/file"
+    on_node unshare --mount sh -ec "mount --bind $staged /mnt; touch /mnt/0/file"
+
+    remove below
+    on_node test -e "$host/x/file"
+    refuse_output "the pod's mounts" "$staged" cat "/proc/$agent/mountinfo"
+    on_node umount -l "$host"
 }
 
 changed_label() {
