@@ -5,7 +5,8 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
-own="host_mounts_stay slow_repair slow_staging false_unpublish in_use shutdown"
+common+=" sub_path_options foreign_mount_of_pool"
+own="host_mounts_stay covered_sub_path one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
 . tests/e2e/lib/kubelet_pods.bash
@@ -15,6 +16,12 @@ while [ -e "\$2.slow" ]; do touch "\$2.begun" && sleep 0.2; done
 exec $(command -v fsck) "\$@"
 END
 PATH=$work/path:$PATH
+# The node inherits these mounts.
+mkdir -p /run/disks/backup && mount --bind -o ro /run/disks/backup /run/disks/backup || fail "mount"
+for name in inert:noexec,nosuid,nodev both:ro,noexec,nosuid,nodev late:rw closed:noexec closed/open:rw; do
+    mount --mkdir -t tmpfs -o "${name#*:}" disk "/run/disks/${name%:*}" || fail "mount $name"
+done
+mount -o remount,bind,ro,noexec /run/disks/closed && ln -s backup /run/disks/link || fail "remount"
 . tests/e2e/lib/csi.bash
 ! on_kubelet || own=
 
@@ -156,6 +163,26 @@ sub_paths() {
     remove linked
 }
 
+sub_path_options() {
+    local disks=/run/disks name parts=''
+    step "a subPath has the options of the mount that holds it"
+    mount -o remount,bind,ro,noexec "$disks/late" || fail "remount"
+    for name in backup link inert both late; do parts+="{name: d, mountPath: /$name, subPath: $name},"; done
+    must create -f <(
+        volumes="{name: d, hostPath: {path: $disks}}, {name: c, hostPath: {path: $disks/closed}}," \
+            mounts="$parts {name: c, mountPath: /open, subPath: open},
+                {name: c, mountPath: /sealed, subPath: open, readOnly: true}," user parted "$idle"
+    )
+    runs parted
+    out=$(kubectl exec parted -- cat /proc/mounts)
+    for name in backup:ro link:ro inert:rw,nosuid,nodev,noexec both:ro,nosuid,nodev,noexec open:rw sealed:ro; do
+        expect "${name%:*}" " /${name%:*} tmpfs ${name#*:},relatime" "$out"
+    done
+    # The tests' containerd has its own mount namespace, which the remount does not reach.
+    on_kubelet || on_containerd || expect "a remount since the node's start" ' /late tmpfs ro,noexec,' "$out"
+    remove parted
+}
+
 propagation() {
     local name shared='' followed='' privileged='securityContext: {privileged: true}' image="image: 'keelson/demo:1'"
     step "Bidirectional works for every kind of volume, and what it mounts ends with the pod"
@@ -254,6 +281,25 @@ host_mounts_stay() {
     on_host "umount -l $host"
 }
 
+# On a read-only disk or an initramfs root, a mount point cannot be removed. A file in it has the same effect.
+covered_sub_path() {
+    local host=$work/covered staged
+    step "a pod's end leaves a disk that the host has mounted over its subPath"
+    on_node sh -ec "mount --mkdir -t tmpfs host $host; mount --make-private $host; mount --make-shared $host"
+    must create -f <(
+        volumes="{name: h, hostPath: {path: $host}}," mounts='{name: h, mountPath: /h, subPath: x},' user below "$idle"
+    )
+    runs below
+    staged=$CLUSTER_DIR/data/node-1/run/$(get pod/below .metadata.uid)/containers/main/0/subpaths
+    on_node sh -ec "mount -t tmpfs disk $host/x; touch $host/x/file"
+    on_node unshare --mount sh -ec "mount --bind $staged /mnt; touch /mnt/0/file"
+
+    remove below
+    on_node test -e "$host/x/file"
+    refuse_output "the pod's mounts" "$staged" cat "/proc/$agent/mountinfo"
+    on_node umount -l "$host"
+}
+
 changed_label() {
     step "a container restarts after its volumes have lost their node affinity or their claim"
     must label node node-1 rack=a
@@ -319,22 +365,55 @@ false_unpublish() {
     until_output 30 "it is released" 'Unstage$' story stuck
 }
 
-foreign_mount() {
+lend() { # volume
     local agent staged
-    step "a disk that another program has mounted is not unstaged"
-    disk_make "$work/data/lent"
-    must create -f <(csi_claim lent && user lender "$idle" lent)
+    must create -f <(csi_claim "$1" && user lender "$idle" "$1")
     runs lender
     read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
-    staged=$(sed -n 's/^NodeStageVolume lent //p' "$work/data/calls" | jq -r .path)
-    nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed" || fail "mount"
+    staged=$(sed -n "s/^NodeStageVolume $1 //p" "$work/data/calls" | jq -r .path)
+    nsenter -t "$agent" -m mount --mkdir --bind "$staged" "$work/borrowed-$1" || fail "mount"
 
     remove lender
     until_true 30 "the agent says why" \
-        grep -qE "still mounted (at |by other references .*)$work/borrowed" "$CLUSTER_DIR"/logs/node-1*
-    expect "the calls" 'Unpublish$' "$(story lent)"
-    nsenter -t "$agent" -m umount "$work/borrowed" || fail "umount"
-    until_output 60 "it is released" 'Unstage$' story lent
+        grep -qE "still mounted (at |by other references .*)$work/borrowed-$1" "$CLUSTER_DIR"/logs/node-1*
+    expect "the calls" 'Unpublish$' "$(story "$1")"
+    nsenter -t "$agent" -m umount "$work/borrowed-$1" || fail "umount"
+    until_output 60 "it is released" 'Unstage$' story "$1"
+}
+
+foreign_mount() {
+    step "a disk that another program has mounted is not unstaged"
+    disk_make "$work/data/lent"
+    lend lent
+}
+
+on_node() { read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent" && nsenter -t "$agent" -m "$@" || fail "$*"; }
+pools=/var/lib/kubelet/plugins/pools # the driver sees mounts there
+
+# Like a network file system, a tmpfs has major number 0.
+foreign_mount_of_pool() {
+    step "nor is a volume on a file system with major number 0"
+    on_node mount --mkdir -t tmpfs pool "$pools/memory"
+    on_node mkdir "$pools/memory/volume"
+    ln -s "$pools/memory/volume" "$work/data/pooled"
+    lend pooled
+    on_node umount "$pools/memory"
+}
+
+one_share_twice() {
+    step "neither a driver's source nor another volume on the same share holds up unstaging"
+    on_node mount --mkdir -t tmpfs share "$pools/share"
+    ln -s "$pools/share" "$work/data/first" && ln -s "$pools/share" "$work/data/second"
+    must create -f <(csi_claim first && user first "$idle" first)
+    runs first
+    must create -f <(csi_claim second && user second "$idle" second)
+    runs second
+
+    remove first
+    until_output 40 "the first is released" 'Unstage$' story first
+    remove second
+    until_output 40 "the second is released" 'Unstage$' story second
+    on_node umount "$pools/share"
 }
 
 in_use() {
