@@ -589,8 +589,11 @@ bool pod_status_is_replaced(const struct json *object, struct pod_status_mark ma
     return now.version > mark.version && now.hash != mark.hash && (!now.is_final || now.phase == mark.phase);
 }
 
-bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark, struct slice phase)
+bool pod_status_omits_phase(const struct json *object, struct pod_status_mark mark, bool is_static, struct slice phase)
 {
+    /* Only a response may have shown another writer's final phase so far. A static pod can start again. */
+    if (mark.is_final && !is_static)
+        return true;
     return (version_of(object) > mark.version ? hash_bytes(json_string_at(object, "status.phase")) : mark.phase) == hash_bytes(phase);
 }
 

@@ -44,8 +44,8 @@ struct pod_status_mark pod_status_mark(struct slice object);
 bool pod_status_is_final(const struct json *object);
 /* True if `object` is newer than the mark and differs from it, unless it has another phase that is final. */
 bool pod_status_is_replaced(const struct json *object, struct pod_status_mark mark);
-/* True if the newer of `object` and the mark has that phase. */
-bool pod_status_has_phase(const struct json *object, struct pod_status_mark mark, struct slice phase);
+/* True if a patch must not name that phase: the newer of `object` and the mark has it, or the mark's is final. */
+bool pod_status_omits_phase(const struct json *object, struct pod_status_mark mark, bool is_static, struct slice phase);
 /* True if the marked phase is another one, unless it is final or unknown. */
 bool pod_status_lacks_phase(struct pod_status_mark mark, uint64_t phase_hash);
 

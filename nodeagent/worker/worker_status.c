@@ -116,9 +116,7 @@ static void status_build(struct pod_worker *w, struct buf *out)
 static void omit_stored_phase(struct pod_worker *w, struct json *status)
 {
     const struct slice phase = json_string_at(status, "phase");
-    /* Only a response may have shown another writer's final phase so far. */
-    const bool is_final = !w->pod->is_static && w->status.stored.is_final;
-    if (!is_final && !pod_status_has_phase(newest_object(w), w->status.stored, phase))
+    if (!pod_status_omits_phase(newest_object(w), w->status.stored, w->pod->is_static, phase))
         return;
 
     w->status.omitted_phase = hash_bytes(phase);

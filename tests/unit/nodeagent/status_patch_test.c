@@ -146,10 +146,17 @@ static void the_newer_of_watch_and_response_tells_the_phase(void **state UNUSED)
     struct json_doc *d = json_doc_new();
     const struct json *watched = parse(d, "{'metadata':{'resourceVersion':'5'},'status':{'phase':'Running'}}");
 
-    assert_true(pod_status_has_phase(watched, (struct pod_status_mark){0}, SLICE("Running")));
-    assert_true(pod_status_has_phase(watched, pod_status_mark(STORED("4", "Pending", "False")), SLICE("Running")));
-    assert_false(pod_status_has_phase(watched, pod_status_mark(STORED("6", "Pending", "False")), SLICE("Running")));
-    assert_false(pod_status_has_phase(NULL, (struct pod_status_mark){0}, SLICE("Pending")));
+    assert_true(pod_status_omits_phase(watched, (struct pod_status_mark){0}, false, SLICE("Running")));
+    assert_true(
+        pod_status_omits_phase(watched, pod_status_mark(STORED("4", "Pending", "False")), false, SLICE("Running")));
+    assert_false(
+        pod_status_omits_phase(watched, pod_status_mark(STORED("6", "Pending", "False")), false, SLICE("Running")));
+    assert_false(pod_status_omits_phase(NULL, (struct pod_status_mark){0}, false, SLICE("Pending")));
+
+    const struct pod_status_mark failed = pod_status_mark(STORED("6", "Failed", "False"));
+    assert_true(pod_status_omits_phase(watched, failed, false, SLICE("Running")));
+    assert_true(pod_status_omits_phase(watched, failed, false, SLICE("Succeeded")));
+    assert_false(pod_status_omits_phase(watched, failed, true, SLICE("Running")));
     json_doc_free(d);
 }
 
