@@ -35,6 +35,7 @@ struct release_record {
 
 bool release_is_known(const struct apiserver *a) { return a->release_record->step > STEP_READING; }
 bool release_is_imported(const struct apiserver *a) { return a->release_record->imported != 0; }
+bool release_has_new_defaults(const struct apiserver *a) { return a->release_record->strict_data; }
 
 unsigned release_own_minor(const struct apiserver *a)
 {

@@ -22,7 +22,8 @@ void release_free(struct release_record *r);
 
 bool release_is_known(const struct apiserver *a);
 bool release_is_imported(const struct apiserver *a);
-unsigned release_own_minor(const struct apiserver *a); /* the newest version that this server would serve */
+bool release_has_new_defaults(const struct apiserver *a); /* the key has "strictData"; the flag does not count */
+unsigned release_own_minor(const struct apiserver *a);    /* the newest version that this server would serve */
 void release_observe(struct apiserver *a, const struct kv_range_result *leases, const struct kv_range_result *record);
 
 #endif

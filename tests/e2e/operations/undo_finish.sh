@@ -374,8 +374,9 @@ suspended_sync() {
     merge lea '{"spec": {"path": "bad"}}' application paused
     for round in 1 2 3; do syncs paused "$round"; done
     merge lea '{"spec": {"suspend": true}}' application paused
-    undoes application/paused
-    expect "the warning" '^CAUTION: .* resumes that controller' "$out"
+    fails_with 1 'nothing was written: the last change may be a suspension' application/paused --yes
+    has true .spec.suspend application paused
+    fails_with 0 '^CAUTION: .* resumes that controller' application/paused --dry-run
     expect "the mistake" '^    spec.path: "good" → "bad"$' "$out"
     refuse "the controller's writes" '"argo"' "$out"
     mentions 'applications.example.com/paused -n default: changed by "lea"'
@@ -383,6 +384,30 @@ suspended_sync() {
     merge lea '{"spec": {"path": "worse"}}' application paused
     undoes application/paused
     refuse "another kind of change" '^CAUTION' "$out"
+}
+# The refusal needs no rights beyond the object's own. A cluster that 1.1 has created only warns.
+suspension_by_release() {
+    local record
+    application older
+    merge lea '{"spec": {"path": "bad"}}' application older
+    merge lea '{"spec": {"suspend": true}}' application older
+    must create role applications --verb get,list,update,patch --resource applications.example.com
+    must create rolebinding applications --role applications --user lea
+    on 1 "$bin/keelson" kubeconfig --user lea --dir "$work/1" >"$work/lea" 2>/dev/null || fail "kubeconfig"
+    fails_with 1 'the last change may be a suspension' application/older --yes --kubeconfig "$work/lea"
+
+    record=$(rsctl get --print-value-only /registry/release) || fail "rsctl get"
+    set_record '{"minor":36,"created":36}' false
+    undoes application/older
+    expect "the warning" '^CAUTION: .* resumes that controller' "$out"
+    has 'bad ' '.spec.path} {.spec.suspend' application older
+    set_record "$record" true
+}
+rsctl() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@"); }
+set_record() { # the cluster's record of its release, what the API then reports
+    rsctl put /registry/release "$1" >/dev/null || fail "rsctl put"
+    until_output 30 "the API server has read the record" "\"newDefaults\":$2" \
+        kubectl get --raw '/keelson.io/v1/archive/changes?select=*/*/*/.'
 }
 revision_of() { grep -B1 -m1 "^    $1" <<<"$out" | sed -nE 's/.*\(revision ([0-9]+)\)$/\1/p'; } # field
 # The manual's steps for the Application.
@@ -396,6 +421,7 @@ gitops_steps() {
  status: {resources: [{name: web}, {name: data, requiresPruning: true}]}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"path":"bad"}}'
     must -n argocd patch application shop --type merge -p '{"spec":{"syncPolicy":{"automated":null}}}'
+    fails_with 1 'the last change may be a suspension' application/shop -n argocd --yes
     undoes application/shop -n argocd --dry-run
     expect "the warning" '^CAUTION' "$out"
     mistake=$(revision_of spec.path) suspension=$(revision_of spec.syncPolicy)
@@ -520,6 +546,7 @@ all="earlier_change conflict later_value stuck_pod cluster_wide requested_sync w
 all+=" other_work unconsented_claim spare_claim deleted_file one_of_several drained_node unreported_request"
 all+=" unlinked_deletions unlinked_changes retained_volume"
 all+=" claim_in_new_namespace forced_claim stale_token read_values suspended_sync gitops_steps healed_namespace"
+all+=" suspension_by_release"
 for scenario in ${SCENARIOS:-$all used_volume stuck_namespace registered_node new_host}; do
     step "$scenario"
     "$scenario"

@@ -10,7 +10,7 @@
 
 #define PLACES_MAX 50         /* with more, all changes are read */
 #define OWNERS_BYTES_MAX 3000 /* the UIDs in one request */
-#define SITTING_MS 3600000    /* one user's changes within this time may be a mistake and a reaction to it */
+#define SITTING_MS 3600000    /* two changes within this time may be a mistake and a reaction to it */
 #define BEYOND_ALL_REVISIONS "576460752303423488"
 
 /* Takes `query`. */
@@ -23,6 +23,7 @@ static int get_page(struct undo_session *s, char *query, struct json_doc *d, str
     mem_free(query);
 
     *ret = status == 200 ? r.response : NULL;
+    s->has_new_defaults |= json_bool_at(*ret, "newDefaults", false);
     if (status == 200)
         return 0;
     if (status == 403 || (status == 404 && r.response == NULL))
@@ -306,8 +307,9 @@ static int choose(struct undo_session *s, struct last_change last, struct err *r
     if (earlier == NULL || earlier->event != EVENT_CHANGED)
         return 0;
 
-    if (last.change->event == EVENT_CHANGED && strcmp(earlier->user, last.change->user) == 0 &&
-        last.change->time_ms - earlier->time_ms < SITTING_MS && stays(s->graph.doc, last, earlier))
+    s->follows_mistake = last.change->event == EVENT_CHANGED && last.change->time_ms - earlier->time_ms < SITTING_MS &&
+                         stays(s->graph.doc, last, earlier);
+    if (s->follows_mistake && strcmp(earlier->user, last.change->user) == 0)
         undo_mention(s, last.object, earlier);
 
     const struct undo_scope other = {

@@ -27,7 +27,9 @@ struct undo_session {
     bool lacks_states;  /* an API server of an earlier release has responded */
     bool lacks_hidden;  /* likewise, to a question about dependents that the caller may not list */
 
-    bool undoes_switch; /* the last change, which the command does not name, may have suspended a controller */
+    bool undoes_switch;    /* the last change, which the command does not name, may have suspended a controller */
+    bool follows_mistake;  /* a recent change before that one still has an effect */
+    bool has_new_defaults; /* keelson 1.2 or later has created the cluster, so no script of 1.1 relies on it */
 
     struct map forbidden; /* "RESOURCE/NAMESPACE" of each list that was refused; no namespace stands for all */
 

@@ -193,6 +193,11 @@ static int check_unattended(struct undo_session *s, bool is_open_ended, struct e
     const int64_t since = s->plan.scope.after, current = s->position;
     if (s->gaps.size > 0 && !s->options->force)
         return err_set(reterr, ERR_CONFLICT, "add --force to accept the gap");
+    if (s->undoes_switch && s->follows_mistake && s->has_new_defaults)
+        return err_set(reterr, ERR_CONFLICT,
+                       "the last change may be a suspension after a mistake. To undo the mistake, run the command for "
+                       "the change before it. To undo the last change, add --revision %" PRId64,
+                       s->plan.scope.until);
     if (!is_open_ended || since == 0 || since > AGE_WITHOUT_UNIT_MAX ||
         (since > current / 2 && !deletes_data(&s->graph)))
         return 0;
