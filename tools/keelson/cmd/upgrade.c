@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "tools/keelson/doctor/doctor.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/remote/remote.h"
 #include "tools/keelson/upgrade/all_hosts.h"
@@ -74,8 +75,11 @@ int keelson_upgrade(struct keelson_args a)
     };
     struct cluster c = {0};
     int code = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &directory, &c, NULL);
-    if (code < 0)
+    const bool has_run = code < 0; /* the help exits with 0 too */
+    if (has_run)
         code = run(&all, &c, to);
+    if (code == 0 && has_run && !all.rolls_back && to == NULL)
+        old_defaults_print(&c);
     buf_release(&all.packages);
     buf_release(&all.skipped);
     return code;

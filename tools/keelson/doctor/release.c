@@ -1,14 +1,18 @@
-/* The notes of keelson doctor about an upgraded cluster: the Kubernetes version that it serves, and the users and
- * objects that the setting strictRules would affect. */
+/* The notes of keelson doctor about an upgraded cluster: the Kubernetes version that it serves, the users and
+ * objects that the setting strictRules would affect, and the safer defaults that it lacks. */
 #include "common/base.h"
 #include "tools/keelson/doctor/doctor.h"
 
+#include "apiserver/kinds/internal_keys.h"
 #include "common/ip.h"
 #include "common/kube/fields.h"
 #include "common/kube/version.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "tools/keelson/backup/handover.h"
+#include "tools/keelson/health/verdict.h"
 #include "tools/keelson/settings/settings.h"
+#include "tools/keelson/store/members.h"
 
 #include <stdlib.h>
 
@@ -279,7 +283,56 @@ void doctor_release(struct doctor *d)
     }
     buf_release(&metrics);
 
-    if (d->c->prune_manifests && !d->c->confirm_pruned_data)
+    /* Without a quorum, a read of the store would wait. */
+    if (d->facts == NULL || (d->facts->store.code == 0 && verdict_has_quorum(&d->facts->masters)))
+        old_defaults_print(d->c);
+}
+
+/* --- defaults that only new clusters have --- */
+
+static bool lacks_identity(const struct cluster *c, struct json_doc *d)
+{
+    struct buf text = {0};
+    const bool is_read = handover_encryption(c, &text, NULL) == 0 && text.size > 0;
+    const struct json *encryption = is_read ? handover_parse_encryption(d, buf_slice(&text)) : NULL;
+    buf_release(&text);
+
+    for (struct json_iterator i = json_iterate(json_get(encryption, "resources")); json_next(&i);) {
+        bool has = false;
+        for (struct json_iterator p = json_iterate(json_get(i.value, "providers")); json_next(&p);)
+            has |= json_get(p.value, "identity") != NULL;
+        if (!has)
+            return true;
+    }
+    return false;
+}
+
+static void note_lenient_data(const struct cluster *c)
+{
+    static const char advice[] = "once all masters are upgraded, add --strict-data to arguments.apiserver: see "
+                                 "\"Stored data\" in docs/reference/upgrade-rules.md";
+    const struct kv_op read = {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(RELEASE_KEY)}}};
+    struct json_doc *d = json_doc_new();
+    struct json *record = NULL;
+    struct buf text = {0};
+    struct err why;
+    const bool is_lenient = members_do(c, &read, &text, &why) == 0 &&
+                            (text.size == 0 || json_parse(d, buf_slice(&text), &record, &why) == 0) &&
+                            !json_bool_at(record, RELEASE_STRICT_DATA, false);
+
+    if (is_lenient && lacks_identity(c, d))
+        doctor_note(advice, "this upgraded cluster reads unencrypted objects even without the provider identity");
+    if (is_lenient && json_int_at(record, "imported", 0) != 0)
+        doctor_note(advice, "this upgraded cluster skips the rules of imported CRDs that do not compile");
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+void old_defaults_print(const struct cluster *c)
+{
+    if (c->prune_manifests && !c->confirm_pruned_data)
         doctor_note("apply manifests.confirmData: true, as new clusters have",
                     "manifests.prune can delete Namespaces and claims without a confirmation");
+    if (cluster_has_master(c) && !list_has_flag(c->apiserver_arguments, "strict-data"))
+        note_lenient_data(c);
 }
