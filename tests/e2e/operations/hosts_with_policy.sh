@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A master joins, and a cluster is restored, although a policy refuses to write the objects that init has created.
 . tests/e2e/lib/lib.sh
-hosts=2
+hosts=3
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
 
@@ -59,11 +59,11 @@ policy endpoints | kubectl apply -f - >/dev/null || fail "the policy for Endpoin
 succeeds 1 snapshot save "$work/later"
 succeeds 2 down --break-quorum
 succeeds 1 down --break-quorum
-restore=(snapshot restore "$work/later" --key "$work/key" --host h2)
-is_refused "exempt the group system:masters .* --kubeconfig $work/2/admin.kubeconfig" 2 "${restore[@]}"
-expect "the log" "cannot write .* endpoints.*Policy 'frozen'" "$(host 2 logs apiserver 2>&1)"
-use 2
+restore=(snapshot restore "$work/later" --key "$work/key" --host h3)
+is_refused "exempt the group system:masters .* --kubeconfig $work/3/admin.kubeconfig" 3 "${restore[@]}"
+expect "the log" "cannot write .* endpoints.*Policy 'frozen'" "$(host 3 logs apiserver 2>&1)"
+use 3
 exemption='{"name": "others", "expression": "!(\"system:masters\" in request.userInfo.groups)"}'
 kubectl patch validatingadmissionpolicy frozen --type merge -p "{\"spec\": {\"matchConditions\": [$exemption]}}" ||
     fail "the exemption"
-succeeds 2 "${restore[@]}"
+succeeds 3 "${restore[@]}"

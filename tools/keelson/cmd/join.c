@@ -244,11 +244,12 @@ static int join_store(struct joining *j, bool is_retired, struct err *reterr)
     return rv;
 }
 
-/* Only once cluster.json exists, because a reserved address keeps the host from joining as a node. */
+/* Only once cluster.json exists, because a reserved address keeps the host from joining as a node.
+ * The supervisor publishes the same until it succeeds. */
 static int publish_master(const struct cluster *c, struct err *reterr)
 {
     struct api *a = cluster_admin(c, reterr);
-    const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
+    const int rv = a == NULL ? ERR_TLS : install_warn_of_refusal(permissions_publish(a, c, reterr), reterr);
     if (rv == 0)
         kubelets_advise(a, c);
     api_close(a);

@@ -254,9 +254,20 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
         parent_remove(c, data);
     mem_free(data);
 
-    static const char *const names[] = {
-        "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "apiservers.slow", "nemesis",
-        "retired", "former-masters", "former-nodes", UNFINISHED_APPLY, UNFINISHED_REMOVE,  UNFINISHED_UPGRADE};
+    static const char *const names[] = {"pki",
+                                        "pids",
+                                        "logs",
+                                        "apiservers",
+                                        "apiservers.epoch",
+                                        "apiservers.slow",
+                                        "nemesis",
+                                        "retired",
+                                        "former-masters",
+                                        "former-nodes",
+                                        UNPUBLISHED_FILE,
+                                        UNFINISHED_APPLY,
+                                        UNFINISHED_REMOVE,
+                                        UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         directory_remove(path);

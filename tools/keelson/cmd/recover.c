@@ -166,7 +166,7 @@ static int recover(struct recovering *r, struct err *reterr)
     }
     if (rv == 0)
         rv = install_start_alone(c, reterr);
-    if (rv == 0) /* the host may have changed its address while there was no quorum */
+    if (rv >= 0) /* the host may have changed its address while there was no quorum */
         rv = membership_move(c, reterr);
     return rv == 0 ? put_aside(r, reterr) : rv;
 }

@@ -210,8 +210,14 @@ static int restore(struct restoring *r, struct err *reterr)
         rv = put_in_place(r, all, rv == 0, reterr);
     if (rv == 0)
         rv = install_start_alone(c, reterr);
-    if (rv == 0)
+    const bool lists_others = rv == 1;
+    if (rv >= 0)
         rv = trial_decide(c, all, r->wish, reterr);
+    if (rv == 0 && lists_others && c->trial)
+        return err_set(reterr, ERR_UNAVAILABLE,
+                       "the pods of a trial would reach the original's masters: exempt the group system:masters with "
+                       "kubectl --kubeconfig %s/admin.kubeconfig, and run the command again",
+                       c->directory);
     return rv;
 }
 

@@ -23,13 +23,13 @@
 #include <unistd.h>
 
 #include "common/ip.h"
+#include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_net.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/membership/reserved.h"
 #include "tools/keelson/pki/keys.h"
 
 #define POD_ADDRESSES_MS 30000
@@ -305,8 +305,9 @@ int install_check_same(const struct install_options *o, const struct cluster *c,
 /* An interrupted or older `keelson down` may have left these. */
 static void remove_stale_files(const struct cluster *c)
 {
-    static const char *const names[] = {"apiservers",   "apiservers.epoch", "apiservers.slow", "former-masters",
-                                        "former-nodes", "unfinished",       UNFINISHED_APPLY,  UNFINISHED_UPGRADE};
+    static const char *const names[] = {"apiservers",     "apiservers.epoch", "apiservers.slow",
+                                        "former-masters", "former-nodes",     "unfinished",
+                                        UNFINISHED_APPLY, UNFINISHED_UPGRADE, UNPUBLISHED_FILE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         state_remove(c, names[i]);
 }
@@ -417,10 +418,13 @@ static size_t master_count(const struct json *endpoints)
     return json_size(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
 }
 
-static bool names_only(const struct json *endpoints, const char *address)
+static bool names_master(const struct json *endpoints, const char *address)
 {
     const struct json *addresses = json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses");
-    return json_size(addresses) == 1 && slice_is(json_string_at(json_element(addresses, 0), "ip"), address);
+    for (struct json_iterator i = json_iterate(addresses); json_next(&i);)
+        if (slice_is(json_string_at(i.value, "ip"), address))
+            return true;
+    return false;
 }
 
 static bool names_any_master(const struct json *endpoints) { return master_count(endpoints) > 0; }
@@ -431,15 +435,38 @@ int install_await_masters(struct api *a, struct err *reterr)
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
 }
 
+int install_warn_of_refusal(int rv, const struct err *why)
+{
+    if (rv != ERR_UNAVAILABLE) /* the code of a refusal */
+        return rv;
+
+    (void)fflush(stdout);
+    (void)fprintf(
+        stderr,
+        "keelson: warning: the cluster runs, but has refused a write: %s\n"
+        "This master repeats it, and other hosts may fail to join until it succeeds. If the policy or webhook "
+        "keeps refusing it, exempt the group system:masters\n",
+        why->message);
+    return 0;
+}
+
 /* The restored Endpoints of a single master name one master too, until this API server has first written them. */
 static int await_only_master(struct api *a, const struct cluster *c, struct json_doc *d, struct err *reterr)
 {
-    struct json *endpoints;
+    const char *own = c->members[0].address;
+    struct json *endpoints = NULL;
     for (const uint64_t end_ms = monotonic_ms() + MASTERS_MS; monotonic_ms() < end_ms; sleep_ms(LOOK_MS)) {
         const int rv = api_await(a, MASTERS_PATH, NULL, MASTERS_MS, d, &endpoints, reterr);
-        if (rv != 0 || names_only(endpoints, c->members[0].address))
+        if (rv != 0 || (master_count(endpoints) == 1 && names_master(endpoints, own)))
             return rv;
     }
+
+    /* The API server repeats its write. Until then, hosts and pods find only the masters that are listed: they must
+     * find this one. */
+    if (names_master(endpoints, own) &&
+        api_send(a, "PATCH", MASTERS_PATH "?dryRun=All", json_new_object(d), reterr) >= 400 &&
+        install_warn_of_refusal(reterr->code, reterr) == 0)
+        return 1;
     return err_set(reterr, ERR_TIMEOUT,
                    "the endpoints of the Service kubernetes still name another master. If keelson logs apiserver shows "
                    "that a policy or webhook refuses them, exempt the group system:masters from it with kubectl "
@@ -457,12 +484,10 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
         const struct api_deletion evidence = {.exception = "every version describes the former masters"};
         const int status = api_delete(a, "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade",
                                       evidence, d, &response, reterr);
-        rv = status == 404 ? 0 : api_result(status, reterr);
+        rv = MIN(status, 0); /* if admission refuses this, the Lease expires */
     }
     if (rv == 0)
         rv = obsolete_masters_remember(a, c, reterr);
-    if (rv == 0)
-        rv = reserved_remove(a, NULL, reterr);
     if (rv == 0)
         rv = await_only_master(a, c, d, reterr);
     json_doc_free(d);

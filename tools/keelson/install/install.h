@@ -58,16 +58,22 @@ int install_start_node(const struct cluster *c, struct err *reterr);
 /* Returns ERR_INVALID with the reason that the process has printed before it exited. */
 int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr);
 
-/* After the other masters were lost: starts this host so that it never uses them again, removes what joining hosts
- * learn of them, and waits until the API names only this master. */
+/* After the other masters were lost: starts this host so that it never uses them again, and waits until the API names
+ * only this master. install_finish removes the rest of what joining hosts learn of them.
+ * Returns 1 after a warning, if admission keeps the others listed beside this master. */
 int install_start_alone(struct cluster *c, struct err *reterr);
 
 /* Keeps rsctl from loading another cluster's certificates when it only works on local files. */
 void install_clear_rsctl_env(void);
 
 /* Publishes what other hosts need to join, and prints their join commands. `is_repair`: after a restore or a
- * recovery, which only warn if there are none. */
+ * recovery, which only warn if the API refuses either. */
 int install_finish(struct cluster *c, bool is_repair, struct err *reterr);
+/* The supervisor's task that publishes what the API has refused then. */
+int64_t install_unpublished_due_s(const struct cluster *c);
+int install_unpublished_run(const struct cluster *c, struct err *reterr);
+/* For the result of a write that this master repeats by itself. A refusal gives a warning and 0, anything else `rv`. */
+int install_warn_of_refusal(int rv, const struct err *why);
 
 /* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
 int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/node_labels.h"
 
+#include "common/kube/merge_patch.h"
 #include "common/kube/node_cloud.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
@@ -87,7 +88,7 @@ static int patch(struct api *a, const struct cluster *before, const struct clust
         json_set_string(d, json_ensure_object(d, change, "metadata"), "resourceVersion",
                         json_string_at(node, "metadata.resourceVersion"));
     }
-    if (status == 200)
+    if (status == 200 && merge_patch_changes(change, node))
         status = api_request(a, "PATCH", path, change, d, &node, reterr);
     if (status == 403 && taints != NULL)
         status = err_set(reterr, ERR_FORBIDDEN,

@@ -4,13 +4,16 @@
 #include "tools/keelson/install/install.h"
 
 #include <stdio.h>
+#include <time.h>
 
 #include "common/crypto/pki_request.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/kubelets.h"
 #include "tools/keelson/install/token.h"
+#include "tools/keelson/membership/reserved.h"
 #include "tools/keelson/state/files.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/lineage.h"
 
@@ -189,6 +192,44 @@ static int publish_all_permissions(struct api *a, const struct cluster *c, struc
     return rv;
 }
 
+static int publish_cluster(struct api *a, const struct cluster *c, bool is_repair, struct err *reterr)
+{
+    int rv = is_repair ? reserved_remove_former(a, c, reterr) : 0;
+    if (rv == 0)
+        rv = publish_all_permissions(a, c, reterr);
+    if (rv == 0)
+        rv = install_publish_ca(a, c, reterr);
+    if (rv == 0)
+        state_remove(c, UNPUBLISHED_FILE);
+    return rv;
+}
+
+/* The pods of a webhook may wait for the node that the rest of the command starts. */
+static int publish_or_defer(struct api *a, const struct cluster *c, bool is_repair, struct err *reterr)
+{
+    const int rv = publish_cluster(a, c, is_repair, reterr);
+    if (rv == 0 || !is_repair || install_warn_of_refusal(rv, reterr) != 0)
+        return rv;
+    return state_write(c, UNPUBLISHED_FILE, SLICE(""), reterr);
+}
+
+/* A further recovery must first read the names that this task removes. */
+int64_t install_unpublished_due_s(const struct cluster *c)
+{
+    return state_exists(c, UNPUBLISHED_FILE) && !unfinished_is(c, "recover") ? time(NULL) : 0;
+}
+
+int install_unpublished_run(const struct cluster *c, struct err *reterr)
+{
+    if (install_unpublished_due_s(c) == 0) /* a retry does not ask for that */
+        return 0;
+
+    struct api *a = cluster_admin(c, reterr);
+    const int rv = a == NULL ? ERR_TLS : publish_cluster(a, c, true, reterr);
+    api_close(a);
+    return rv;
+}
+
 /* A webhook whose pods cannot run yet refuses the tokens, but the repaired cluster works without them. */
 static int print_joins(struct api *a, const struct cluster *c, bool is_repair, struct err *reterr)
 {
@@ -215,9 +256,7 @@ int install_finish(struct cluster *c, bool is_repair, struct err *reterr)
     const bool first = !c->exists;
     char key[SEALED_KEY_TEXT];
     struct api *a = cluster_admin(c, reterr);
-    int rv = a == NULL ? ERR_TLS : publish_all_permissions(a, c, reterr);
-    if (rv == 0)
-        rv = install_publish_ca(a, c, reterr);
+    int rv = a == NULL ? ERR_TLS : publish_or_defer(a, c, is_repair, reterr);
     if (rv == 0)
         rv = install_await_masters(a, reterr);
     if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {

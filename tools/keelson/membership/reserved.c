@@ -53,17 +53,42 @@ int reserved_addresses(struct api *a, struct store_addresses *all, struct err *r
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
-int reserved_remove(struct api *a, const char *host, struct err *reterr)
+/* A store that has just started may not know a name yet, which could then be any. */
+static bool may_be_member(const struct members_state *s, struct slice host)
+{
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+        if (slice_is(host, m->name) || (m->name[0] == '\0' && s->count > 1))
+            return true;
+    return false;
+}
+
+/* Without `host`, it removes all masters that are not in `kept`. */
+static int remove_masters(struct api *a, const char *host, const struct members_state *kept, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
     int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
-    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);)
-        if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)) &&
-            (host == NULL || slice_is(slice_from(i.key, strlen(HOST_RESERVED_MASTER)), host)))
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);) {
+        if (!slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)))
+            continue;
+        const struct slice name = slice_from(i.key, strlen(HOST_RESERVED_MASTER));
+        if (host != NULL ? slice_is(name, host) : !may_be_member(kept, name))
             json_set(d, data, i.key.data, json_new_null(d));
+    }
     if (json_size(data) > 0)
         status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
     json_doc_free(d);
     return status == 404 ? 0 : api_result(status, reterr);
+}
+
+int reserved_remove(struct api *a, const char *host, struct err *reterr)
+{
+    return remove_masters(a, host, NULL, reterr);
+}
+
+int reserved_remove_former(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct members_state s;
+    const int rv = members_fetch(c, &s, reterr);
+    return rv == 0 ? remove_masters(a, NULL, &s, reterr) : rv;
 }

@@ -10,6 +10,8 @@
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr);
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr);
 int reserved_addresses(struct api *a, struct store_addresses *all, struct err *reterr); /* adds those of all masters */
-int reserved_remove(struct api *a, const char *host, struct err *reterr);               /* `host` NULL: all masters */
+int reserved_remove(struct api *a, const char *host, struct err *reterr);
+/* Removes the masters that are no members of this host's store. */
+int reserved_remove_former(struct api *a, const struct cluster *c, struct err *reterr);
 
 #endif

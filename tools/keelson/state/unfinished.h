@@ -17,6 +17,8 @@ int unfinished_refuse(const struct cluster *c, const char *command, struct err *
 #define UNFINISHED_APPLY "unfinished-apply"
 #define UNFINISHED_REMOVE "unfinished-remove"   /* it has only the name of the master */
 #define UNFINISHED_UPGRADE "unfinished-upgrade" /* its second line names the member that is being restarted */
+/* An empty file: the API has refused the last writes of a restore or a recovery, so the supervisor repeats them. */
+#define UNPUBLISHED_FILE "unpublished"
 /* Calls `see` with the arguments of each of those that has left this host half changed. */
 void unfinished_changes(const struct cluster *c, void (*see)(void *arg, const char *arguments), void *arg);
 /* Appends a space and `word`, quoted if a shell would change it. */

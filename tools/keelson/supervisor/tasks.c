@@ -18,6 +18,7 @@
 #include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/install.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/manifests/manifests.h"
 #include "tools/keelson/pki/rotation.h"
@@ -54,6 +55,7 @@ static const struct task {
     {VIRTUAL_ADDRESS_TASK, virtual_address_due_s, virtual_address_run, .inputs = 0},
     {"identities", identities_due_s, identities_run, .inputs = 0},
     {"permissions", permissions_due_s, permissions_publish_run, .pause_s = INT32_MAX},
+    {"publish", install_unpublished_due_s, install_unpublished_run, .inputs = 0},
     {"older-nodes", permissions_due_s, permissions_follow_run, OLDER_NODES_S, .inputs = CHANGE_PERMISSIONS},
     {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS,
      backup_is_due_at_start},

@@ -7,6 +7,7 @@
 
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/state/generated.h"
+#include "tools/keelson/state/unfinished.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/network_parts.h"
@@ -178,7 +179,8 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
 {
     const bool marks =
         to->nodes > 0 && (strcmp(from->labels, to->labels) != 0 || strcmp(from->taints, to->taints) != 0);
-    const bool moves = names_differ(from, to) || from->trial != to->trial;
+    /* A restore publishes the address afterwards, and there survives a refusal. */
+    const bool moves = names_differ(from, to) || (from->trial != to->trial && !unfinished_is(to, "snapshot"));
     if (!marks && !moves)
         return 0;
     char own[80]; /* in a trial, the load balancer may just have started */

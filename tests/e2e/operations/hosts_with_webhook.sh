@@ -1,0 +1,76 @@
+#!/usr/bin/env bash
+# check-all: operations
+# A master joins, and a cluster is restored, although a webhook that is down refuses their writes. The master repeats
+# those once the webhook is gone. Needs root.
+. tests/e2e/lib/lib.sh
+hosts=2
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+
+refusal='warning: the cluster runs, but has refused a write:'
+dead_webhook() { # resources
+    kubectl apply -f - >/dev/null <<END || fail "the webhook"
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: dead}
+webhooks:
+- name: dead.example.com
+  admissionReviewVersions: [v1]
+  sideEffects: None
+  clientConfig: {url: "https://127.0.0.1:1/"}
+  rules:
+  - {apiGroups: [""], apiVersions: [v1], operations: ["*"], resources: [$1]}
+  - {apiGroups: [coordination.k8s.io], apiVersions: [v1], operations: [DELETE], resources: [leases]}
+END
+    until_output 30 "the webhook applies" dead.example.com try_write
+}
+try_write() { kubectl create configmap c --dry-run=server 2>&1 || true; }
+remove_webhook() { kubectl delete validatingwebhookconfiguration dead >/dev/null || fail "delete the webhook"; }
+reserved() { kubectl -n kube-system get configmap keelson-reserved-names -o json | jq -r '.data | keys | join(" ")'; }
+endpoints() { kubectl get endpoints kubernetes -o 'jsonpath={.subsets[*].addresses[*].ip}'; }
+
+echo 'node: {labels: {disk: ssd}}' >"$work/config"
+succeeds 1 init --host h1 --pods --config "$work/config"
+take_lines "$out"
+use 1
+
+step "a Node that has its labels needs no write"
+dead_webhook 'configmaps, nodes'
+succeeds 1 join
+
+step "a master joins"
+succeeds 2 "${master[@]}" --host h2
+expect "the join" "$refusal .*dead.example.com" "$out"
+remove_webhook
+until_output 90 "its supervisor reserves its names" '^master.h1 master.h2$' reserved
+
+step "a restore at the address of the second master"
+until_output 60 "both masters serve" "^$network.1 $network.2$" endpoints
+kubectl -n kube-system create -f - >/dev/null <<<'{"apiVersion": "coordination.k8s.io/v1", "kind": "Lease",
+    "metadata": {"name": "keelson-upgrade"}}' || fail "the Lease that an upgrade leaves"
+dead_webhook 'configmaps, endpoints, nodes'
+succeeds 1 snapshot save "$work/saved"
+cp "$work/1/backup.key" "$work/key" || fail "copy the key"
+remove_webhook
+succeeds 2 down --break-quorum
+succeeds 1 down --break-quorum
+
+restore=(snapshot restore "$work/saved" --key "$work/key" --host h1 --pods)
+succeeds 2 "${restore[@]}"
+expect "the Endpoints" "$refusal .*endpoints/kubernetes.*dead.example.com" "$out"
+expect "the ConfigMap" "$refusal .*keelson-reserved-names.*dead.example.com" "$out"
+expect "the restore" "^ready: " "$out"
+use 2
+until_output 60 "status names the refusal" dead.example.com host 2 status
+
+step "the master repeats the writes"
+remove_webhook
+until_output 90 "the former master's names are free" '^master.h1$' reserved
+until_output 30 "cluster-info" "server: https://$network.2:6443" \
+    kubectl -n kube-public get configmap cluster-info -o yaml
+until_output 30 "the Endpoints" "^$network.2$" endpoints
+until_true 30 "the supervisor is done" test ! -e "$work/2/unpublished"
+
+step "a trial must not list the original's masters"
+succeeds 2 down --break-quorum
+is_refused "the pods of a trial would reach the original's masters" 2 "${restore[@]}" --trial
