@@ -60,6 +60,18 @@ if can_check "a port that no other test takes" namespaces; then
         "$(python3 -c "$listen" "$port" "$bin/keelson" up --dir "$CLUSTER_DIR" 2>&1)"
 fi
 
+step "a new cluster leaves the ports of the stopped one"
+for member in node-1 master-1 balance; do as docker kill "$member" >/dev/null; done
+ports() { jq '.members[0].portBase' "$CLUSTER_DIR/cluster.json"; }
+for other in "$work"/other-{1,2,3,4}; do # one directory in 32 gets the same ports
+    mkdir -m 777 "$other"
+    out=$(CLUSTER_DIR=$other as docker up --masters 1 --nodes 0 --keep=false) || fail "keelson up: $out"
+    taken=$(CLUSTER_DIR=$other ports)
+    expect "down" "nothing is left" "$(CLUSTER_DIR=$other as docker down)"
+    [ "$taken" = "$(ports)" ] || break
+done
+[ "$taken" != "$(ports)" ] || fail "each new cluster takes the port $taken"
+
 step "a stopped cluster names the flags that it cannot follow"
 for member in node-1 master-1 balance; do as docker kill "$member" >/dev/null; done
 out=$(as docker up --masters 1 --nodes 2 --keep=false --apiserver-arguments "--event-ttl 10m") ||

@@ -14,6 +14,7 @@
 #define PORT_END 60000
 #define PORTS_PER_MEMBER 10
 #define PORTS_PER_CLUSTER 100
+#define FIRST_RANGES 32 /* above 20000 are the ports of common servers, and those of the tests */
 
 /* --- ports --- */
 
@@ -52,9 +53,10 @@ static bool range_reserve(unsigned first)
     return true;
 }
 
+/* A stopped cluster holds no port. So the search begins at a range that depends on the directory, as for a subnet. */
 int loopback_ports_choose(struct cluster *c, struct err *reterr)
 {
-    unsigned first = PORT_FIRST;
+    unsigned first = PORT_FIRST + (unsigned)(strtoul(c->tag, NULL, 16) % FIRST_RANGES) * PORTS_PER_CLUSTER;
     while (first < PORT_END && !range_reserve(first))
         first += PORTS_PER_CLUSTER;
     if (first >= PORT_END)
