@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# In a new cluster, manifests.prune deletes an object that may hold or guard data only after a confirmation. Needs root.
+# In a new cluster, manifests.prune deletes an object that may hold or protect data only after a confirmation. Needs root.
 own_mounts=1 hosts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/hosts.bash
@@ -41,7 +41,7 @@ step "a renamed file, and objects that leave the middle of another"
 mv "$files"/shop.yaml{,.bak}
 { object ConfigMap first && object ConfigMap last; } >"$files/.app.yaml" && mv "$files"/{.,}app.yaml
 for held in "PersistentVolumeClaim "{orders,middle} "Secret token" "Pod scratch" "Configuration guard"; do
-    reports "$held: it may hold or guard data, so nothing is pruned\. "
+    reports "$held: it may hold or protect data, so nothing is pruned\. "
 done
 reports "Namespace shop: "
 expect "the claims" '^middle orders $' "$(live pvc -A)"

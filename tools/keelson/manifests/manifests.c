@@ -513,7 +513,7 @@ static int delete_unused(struct pass *p, struct json *entry, struct err *reterr)
         return exists;
     if (user == NULL)
         return err_set(reterr, ERR_CONFLICT,
-                       "it may hold or guard data%s. To delete the missing objects, run: touch %s/" CONFIRMATION,
+                       "it may hold or protect data%s. To delete the missing objects, run: touch %s/" CONFIRMATION,
                        p->c->confirm_pruned_data ? ", so nothing is pruned" : ", and a file may be cut off",
                        p->c->directory);
 
