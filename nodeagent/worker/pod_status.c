@@ -304,8 +304,11 @@ static void unmet_gates(const struct builder *b, struct buf *out)
 static bool is_cut_short(const struct builder *b)
 {
     struct pod alive = *b->pod;
+    struct pod_observed observed = *b->observed;
+    if (alive.deleting) /* the deletion has also ended its sandbox */
+        observed.sandbox = POD_SANDBOX_READY;
     alive.deleting = false;
-    return strcmp(pod_phase(&alive, b->observed), "Pending") == 0;
+    return strcmp(pod_phase(&alive, &observed), "Pending") == 0;
 }
 
 static void put_ready_conditions(struct builder *b, struct json *conditions, const char *phase)

@@ -30,6 +30,16 @@ lost_sandbox() {
     fi
     expect "the runs of its init container" '^ran$' "$(xargs <"$work/m/init")"
     remove once
+
+    step "a deletion between two containers loses no sandbox"
+    init=$(container init '' true)
+    apply "{apiVersion: v1, kind: Pod, metadata: {name: held, finalizers: [example.com/hold]},
+        spec: {restartPolicy: Never, initContainers: [$init], containers: [$main]}}"
+    until_output 60 "the second waits" ConfigError get pod/held '.status.containerStatuses[0].state'
+    must delete pod held --wait=false
+    until_output 30 "the pod fails" '^Failed$' get pod/held .status.phase
+    expect "its readiness" '^ContainersNotReady$' "$(get pod/held '.status.conditions[?(@.type=="Ready")].reason')"
+    must patch pod held --type merge -p '{"metadata": {"finalizers": null}}'
 }
 
 # Runs the script of keelson-pods.service for this node, on a host that shuts down and has no agent.
