@@ -58,6 +58,7 @@ succeeds 1 down --break-quorum
 restore=(snapshot restore "$work/saved" --key "$work/key" --host h1 --pods)
 succeeds 2 "${restore[@]}"
 expect "the Endpoints" "$refusal .*endpoints/kubernetes.*dead.example.com" "$out"
+expect "the bindings" "also creates the bindings for cluster-info" "$out"
 expect "the ConfigMap" "$refusal .*keelson-reserved-names.*dead.example.com" "$out"
 expect "the restore" "^ready: " "$out"
 use 2

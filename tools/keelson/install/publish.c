@@ -210,6 +210,10 @@ static int publish_or_defer(struct api *a, const struct cluster *c, bool is_repa
     const int rv = publish_cluster(a, c, is_repair, reterr);
     if (rv == 0 || !is_repair || install_warn_of_refusal(rv, reterr) != 0)
         return rv;
+
+    (void)fprintf(stderr,
+                  "It then also creates the bindings for cluster-info and for new nodes' certificates again, if "
+                  "you had deleted them\n");
     return state_write(c, UNPUBLISHED_FILE, SLICE(""), reterr);
 }
 

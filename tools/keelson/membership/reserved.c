@@ -89,6 +89,6 @@ int reserved_remove(struct api *a, const char *host, struct err *reterr)
 int reserved_remove_former(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct members_state s;
-    const int rv = members_fetch(c, &s, reterr);
+    const int rv = members_fetch_confirmed(c, &s, reterr);
     return rv == 0 ? remove_masters(a, NULL, &s, reterr) : rv;
 }
