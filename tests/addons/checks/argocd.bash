@@ -115,6 +115,15 @@ kubectl create namespace argocd >/dev/null &&
 rolled_out argocd statefulset/argocd-application-controller \
     deployment/argocd-{redis,repo-server,server,dex-server,applicationset-controller,notifications-controller}
 
+# Dex exits if it starts before argocd-server has generated its key. No other restart is allowed.
+restarts() { # label selector
+    kubectl -n argocd get pods -l "$1" -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount}'
+}
+dex_log() { kubectl -n argocd logs deployment/argocd-dex-server -c dex "$@"; } # flags
+until_output 120 "Dex has read its settings" 'dex is not configured' dex_log
+dex_restarts=$(restarts app.kubernetes.io/name=argocd-dex-server) || fail "the pod of Dex"
+[ "$dex_restarts" = 0 ] || expect "the reason for Dex's restart" 'server.secretkey is missing' "$(dex_log --previous)"
+
 commit first 1Gi
 for application in "${applications[@]}"; do
     kubectl create namespace "$application" >/dev/null || fail "namespace $application"
@@ -158,8 +167,8 @@ stops_writing
 
 without_each_master deploy 1073741824
 heals # which needs its watches
-refuse_output "restarts of its containers" '[1-9]' \
-    kubectl -n argocd get pods -o 'jsonpath={.items[*].status.containerStatuses[*].restartCount}'
+expect "no further restart of Dex" "^$dex_restarts$" "$(restarts app.kubernetes.io/name=argocd-dex-server)"
+refuse_output "restarts of the other containers" '[1-9]' restarts app.kubernetes.io/name!=argocd-dex-server
 
 kubectl -n argocd delete applications --all --timeout "$((120 * patience))s" >/dev/null || fail "the Applications stay"
 for application in "${applications[@]}"; do
