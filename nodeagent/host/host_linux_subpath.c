@@ -285,7 +285,6 @@ static int bind_below(struct json_doc *d, struct json *entry, int machine, const
     struct part p = {
         .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1};
     int tree SCOPED_FD = shared ? machine_mount_get(machine, &p, reterr) : mount_get(&p, reterr);
-    const int place SCOPED_FD = p.place;
 
     int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
     if (rv == 0 && json_bool_at(entry, "slave", false))
@@ -294,6 +293,7 @@ static int bind_below(struct json_doc *d, struct json *entry, int machine, const
         rv = machine_options_read(&p, machine, reterr);
     if (rv == 0 && p.is_on_other_mount)
         options_put(d, entry, &p);
+    scoped_fd_close(&p.place);
 
     if (rv == 0)
         rv = mount_put(tree, target, reterr);
