@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# In a new cluster, manifests.prune deletes an object that may hold or protect data only after a confirmation. Needs root.
+# In a new cluster, manifests.prune deletes an object that may hold or protect data only after a confirmation.
+# Needs root.
 own_mounts=1 hosts=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/hosts.bash
