@@ -388,19 +388,19 @@ suspended_sync() {
 # The refusal needs no rights beyond the object's own. A cluster that 1.1 has created only warns.
 suspension_by_release() {
     local record
-    application older
-    merge lea '{"spec": {"path": "bad"}}' application older
-    merge lea '{"spec": {"suspend": true}}' application older
+    application upgraded
+    merge lea '{"spec": {"path": "bad"}}' application upgraded
+    merge lea '{"spec": {"suspend": true}}' application upgraded
     must create role applications --verb get,list,update,patch --resource applications.example.com
     must create rolebinding applications --role applications --user lea
     on 1 "$bin/keelson" kubeconfig --user lea --dir "$work/1" >"$work/lea" 2>/dev/null || fail "kubeconfig"
-    fails_with 1 'the last change may be a suspension' application/older --yes --kubeconfig "$work/lea"
+    fails_with 1 'the last change may be a suspension' application/upgraded --yes --kubeconfig "$work/lea"
 
     record=$(rsctl get --print-value-only /registry/release) || fail "rsctl get"
     set_record '{"minor":36,"created":36}' false
-    undoes application/older
+    undoes application/upgraded
     expect "the warning" '^CAUTION: .* resumes that controller' "$out"
-    has 'bad ' '.spec.path} {.spec.suspend' application older
+    has 'bad ' '.spec.path} {.spec.suspend' application upgraded
     set_record "$record" true
 }
 rsctl() { (. "$work/1/rsctl.env" && on 1 "$bin/rsctl" "$@"); }
