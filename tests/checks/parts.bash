@@ -294,8 +294,8 @@ group_verdicts() {
 
 group_debian() {
     skips_of_make_test
-    step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
     step alone 120 "make up and make test on bare Debian 13" tests/machines/bare.sh trixie
+    step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
 }
 
 group_image() {
