@@ -64,10 +64,11 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
 }
 
 /* The target of the backup command also has the files that had expired before the list was made. Each of those ends
- * exactly where the next one begins. */
-static void mark_replaced(struct archive_index *x, const char *cluster, const struct json *names)
+ * exactly where the next one begins. Returns the time at which the last listed file ends. */
+static int64_t mark_listed(struct archive_index *x, const char *cluster, const struct json *names)
 {
     struct archive_entry listed, oldest = {0};
+    int64_t last_ms = 0;
     struct map set = {0};
     for (struct json_iterator i = json_iterate(names); json_next(&i);) {
         const struct slice name = json_string(i.value);
@@ -75,6 +76,7 @@ static void mark_replaced(struct archive_index *x, const char *cluster, const st
             continue;
         if (set.size == 0 || listed.after < oldest.after)
             oldest = listed;
+        last_ms = MAX(last_ms, listed.end_ms);
         (void)map_put(&set, name, x);
     }
 
@@ -88,6 +90,24 @@ static void mark_replaced(struct archive_index *x, const char *cluster, const st
         e->is_replaced |= had_expired || map_get(&set, slice_str(name)) != NULL;
     }
     map_release(&set);
+    return last_ms;
+}
+
+/* The target also has the files of masters that have left, which no record lists. Only their times tell them from the
+ * new store's. `copy` is the earliest time at which the record was sent there, so it shows a clock that was set back. */
+static void mark_replaced(struct archive_index *x, const struct archive_timeline *t, int64_t copy,
+                          const struct json *names)
+{
+    const int64_t last_ms = mark_listed(x, t->cluster, names);
+    const struct archive_timeline *former = archive_timeline_of(x, t->cluster);
+    const bool was_known = former != NULL && !is_restore(former) && former->time_ms > last_ms; /* to another master */
+    if (was_known || copy / 1000 < t->time_ms)
+        return;
+
+    for (size_t i = 0; i < x->total; i++) {
+        struct archive_entry *e = &x->entries[i];
+        e->is_replaced |= belongs_to(e, t->cluster) && e->end_ms < t->time_ms;
+    }
 }
 
 static bool record_parse(const struct json *record, const struct archive_entry *e, struct archive_timeline *t)
@@ -125,12 +145,12 @@ int archive_timeline_load(struct archive_index *x, const struct archive_entry *e
     struct archive_timeline t = {0};
     if (rv == 0 && (json_parse(d, buf_slice(&text), &record, NULL) != 0 || !record_parse(record, e, &t)))
         rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: replace it with a copy, or move it away", path);
+    if (rv == 0 && !is_restore(&t))
+        mark_replaced(x, &t, e->copy, json_get(record, "replaced"));
     if (rv == 0) {
         ARRAY_GROW(x->timelines, x->timeline_count, x->timeline_capacity, 4);
         x->timelines[x->timeline_count++] = t;
     }
-    if (rv == 0 && !is_restore(&t))
-        mark_replaced(x, t.cluster, json_get(record, "replaced"));
 
     json_doc_free(d);
     buf_release(&text);

@@ -29,6 +29,13 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
 /* Adds the record that `e` names, which counts after the next archive_index_order. ERR_CORRUPT. */
 int archive_timeline_load(struct archive_index *x, const struct archive_entry *e, const char *path, struct err *reterr);
 
+/* The backup command gets the records again with each file that has no duration. That is a base, so that a new target
+ * has them too, or the file after a jump of the clock, so that readers know of the jump. */
+static inline bool archive_timelines_go_with(const struct archive_entry *e)
+{
+    return !e->is_timeline && e->begin_ms == e->end_ms;
+}
+
 /* The cluster's last replacement, or else its restore. NULL: it has no record. */
 struct archive_timeline *archive_timeline_of(const struct archive_index *x, const char *cluster);
 /* The revision at which the history continues, if `revision` is a fork or was abandoned; otherwise `revision`. */

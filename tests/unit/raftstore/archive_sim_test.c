@@ -1,6 +1,7 @@
 /* Seeded chains of writes, backups, restores, imports, compactions, clock jumps and power cuts. The archiver, its files
  * and its readers are real, and the store is a model. A time must give the state that the store had then, or be refused.
- * The clock jumps at most once between two files.
+ * The clock jumps at most once between two files. The backup command's target is read too. In every other world the clock
+ * never jumps, and the target has the files of a second master, which leaves before an import.
  *
  *   SEED=1 SEEDS=10000 build/release/unit/archive_sim_test */
 #include "tests/test.h"
@@ -15,6 +16,7 @@
 #include "raftstore/archive/tail.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
+#include <errno.h>
 #include <inttypes.h>
 
 #include "raftstore/archive/difference.h"
@@ -53,6 +55,7 @@ static struct {
     struct prng prng;
     struct arena memory;
     struct archive archive;
+    struct archive target, other; /* of the backup command; of the second master */
 
     struct revision revisions[REVISIONS_MAX];
     size_t count;
@@ -244,13 +247,40 @@ static void reread(const char *cluster)
     archive_index_release(&old);
 }
 
-static int publish(UNUSED struct archive_append *a, const struct archive_entry *e, const char *from, const char *to,
+static void send_file(struct archive_entry e)
+{
+    char *from = archive_entry_path(&world.archive.index, &e);
+    e.copy = e.is_timeline ? world.wall_ms * 1000 : 0;
+    char *to = archive_entry_path(&world.target.index, &e);
+
+    REQUIRE(link(from, to) == 0 || errno == EEXIST);
+    mem_free(from);
+    mem_free(to);
+}
+
+/* As the supervisor does it. */
+static void copy_to_target(struct archive_append *a, const struct archive_entry *e)
+{
+    const struct archive_index *x = &world.archive.index;
+    if (e->is_base && e->last == 1 && archive_timeline_of(x, a->cluster) != NULL) {
+        a->needs_base = true;
+        return;
+    }
+
+    for (size_t i = 0; archive_timelines_go_with(e) && i < x->timeline_count; i++)
+        send_file(archive_timeline_entry(&x->timelines[i]));
+    send_file(*e);
+}
+
+static int publish(struct archive_append *a, const struct archive_entry *e, const char *from, const char *to,
                    struct err *reterr)
 {
     if (world.renames_left-- <= 0)
         return err_set(reterr, ERR_IO, "the power has failed");
     totals.differences += e->has_differences;
-    return rename(from, to);
+    REQUIRE(rename(from, to) == 0);
+    copy_to_target(a, e);
+    return 0;
 }
 
 static void expect_gap(UNUSED struct archive_append *a, UNUSED int64_t first, UNUSED int64_t last)
@@ -412,6 +442,23 @@ static void check_history(void)
 
 static void append_all(void) { run_archiver(INT64_MAX); }
 
+static void exchange(struct archive *a, struct archive *b)
+{
+    const struct archive former = *a;
+    *a = *b;
+    *b = former;
+}
+
+static void append_on_other_master(void)
+{
+    if (world.revisions[0].store->is_replaced || world.current->store != world.revisions[0].store)
+        return;
+
+    exchange(&world.archive, &world.other);
+    append_all();
+    exchange(&world.archive, &world.other);
+}
+
 static void back_up(void)
 {
     write_some();
@@ -445,6 +492,8 @@ static void jump(void)
         cut_power();
     append_all();
 }
+
+static void jump_or_other_master(void) { (world.seed / 4 % 2 == 0 ? jump : append_on_other_master)(); }
 
 static void expire(void)
 {
@@ -526,19 +575,24 @@ static void world_begin(uint64_t seed)
     world.boot = 1;
     prng_seed(&world.prng, seed);
     scratch_archive_make(&world.archive);
+    scratch_archive_make(&world.target);
+    scratch_archive_make(&world.other);
     world.backup = commit(NULL, store_new(), 1);
 }
 
 static void world_end(void)
 {
     scratch_archive_remove(&world.archive);
+    scratch_archive_remove(&world.target);
+    scratch_archive_remove(&world.other);
     arena_clear(&world.memory);
 }
 
 static void run_seed(uint64_t seed)
 {
-    static void (*const events[])(void) = {append_all, append_all, append_all, write_some, back_up, restore,
-                                           restore,    cut_power,  compact,    expire,     jump,    import};
+    static void (*const events[])(void) = {
+        append_all, append_all, append_all, write_some,           back_up, restore, restore,
+        cut_power,  compact,    expire,     jump_or_other_master, import};
     world_begin(seed);
     for (size_t i = 0; i < EVENTS; i++)
         events[below(ARRAY_LEN(events))]();
@@ -550,6 +604,11 @@ static void run_seed(uint64_t seed)
     for (size_t i = 0; i < QUESTIONS; i++)
         (void)check_time(&world.revisions[below(world.count)]);
 
+    exchange(&world.archive, &world.target);
+    reread(world.current->store->cluster);
+    REQUIRE(check_state(world.current->number) != NULL);
+    for (size_t i = 0; i < world.count; i++)
+        (void)check_state(world.revisions[i].number);
     world_end();
 }
 
@@ -561,7 +620,7 @@ static uint64_t number_from(const char *variable, uint64_t fallback)
 
 static void a_time_gives_the_state_of_that_time(UNUSED void **state)
 {
-    const uint64_t first = number_from("SEED", 1), count = number_from("SEEDS", 100);
+    const uint64_t first = number_from("SEED", 1), count = number_from("SEEDS", 200);
     for (uint64_t seed = first; seed < first + count; seed++)
         run_seed(seed);
 
@@ -633,10 +692,31 @@ static void an_original_that_outlives_a_drill_makes_latest_ambiguous(UNUSED void
     world_end();
 }
 
+static void a_master_that_records_an_import_late_hides_nothing(UNUSED void **state)
+{
+    world_begin(1);
+    while (world.current->number < 50) /* more than the new store gets, so that the other master notices the import */
+        write_some();
+    append_on_other_master();
+    append_all();
+    import();
+    const int64_t imported = world.current->number;
+
+    exchange(&world.archive, &world.other);
+    compact();
+    append_all();
+
+    exchange(&world.archive, &world.target);
+    reread(NULL);
+    assert_int_equal(world.archive.index.timeline_count, 2);
+    assert_non_null(check_state(imported));
+    world_end();
+}
+
 static int remove_failed_archive(UNUSED void **state)
 {
     if (world.archive.index.directory != NULL)
-        scratch_archive_remove(&world.archive);
+        world_end();
     return 0;
 }
 
@@ -674,6 +754,7 @@ int main(void)
         cmocka_unit_test_teardown(the_file_after_a_gap_has_no_time_of_the_gap, remove_failed_archive),
         cmocka_unit_test_teardown(a_sleep_of_the_host_is_no_jump, remove_failed_archive),
         cmocka_unit_test_teardown(an_original_that_outlives_a_drill_makes_latest_ambiguous, remove_failed_archive),
+        cmocka_unit_test_teardown(a_master_that_records_an_import_late_hides_nothing, remove_failed_archive),
     };
     return RUN_TESTS(tests);
 }

@@ -97,7 +97,6 @@ static bool may_be_sent_already(const struct archiver *a, const struct archive_e
            (has_joined(a->c) || archive_timeline_of(&a->archive.index, a->c->id) != NULL);
 }
 
-/* The records go with each base, so that a new target of the backup command gets them too. */
 static int mark(struct archiver *a, const struct archive_entry *e, struct err *reterr)
 {
     if (may_be_sent_already(a, e)) {
@@ -105,7 +104,7 @@ static int mark(struct archiver *a, const struct archive_entry *e, struct err *r
         return 0;
     }
 
-    const int rv = e->is_base ? mark_records(a, reterr) : 0;
+    const int rv = archive_timelines_go_with(e) ? mark_records(a, reterr) : 0;
     return rv == 0 ? archive_copy_mark(a->c, e, reterr) : rv;
 }
 
