@@ -5,8 +5,8 @@
 
 enum store_purpose {
     STORE_FOR_ANYTHING, /* refused */
-    STORE_FOR_UPKEEP,   /* an update that deletions depend on: accepted until the log itself runs out of space */
-    STORE_FOR_DELETION, /* a step of a deletion: accepted */
+    STORE_FOR_UPKEEP,   /* an update that deletions depend on: accepted until the log has space only for deletions */
+    STORE_FOR_DELETION, /* a step of a deletion: accepted until the log has space only for elections */
 };
 
 #endif

@@ -403,7 +403,7 @@ static void session_opened(struct client_call *k, struct unpack *u)
     calls_ready(c);
 }
 
-/* Who may do nothing at all may not open a session either: those that wait for one hear it. */
+/* The client has no permission, or the log no space. The writes that wait for the session fail with that error. */
 static void session_refused(struct client_call *k, const struct err *why)
 {
     struct store_client *c = k->client;
@@ -674,7 +674,7 @@ static void call_failed(struct client_call *k, const struct store_result *head)
         return;
     }
     err_set(&why, head->status, "%.*s", (int)MIN(head->message.size, (size_t)400), head->message.data);
-    if (k->call == NULL && head->status == ERR_PERMISSION) {
+    if (k->call == NULL && (head->status == ERR_PERMISSION || head->status == ERR_NO_SPACE)) {
         session_refused(k, &why);
     } else if (k->parted) {
         call_done(k, head->status, &why); /* what was told of cannot be taken back */

@@ -1443,6 +1443,11 @@ uint64_t consensus_leader(const struct consensus *c)
 
 bool consensus_ready(const struct consensus *c) { return c->role == ROLE_LEADER && c->commit >= c->own_term_index; }
 
+bool consensus_leads_alone(const struct consensus *c)
+{
+    return c->role == ROLE_LEADER && c->change_count == 1 && alone(c) && c->commit + 1 >= c->own_term_index;
+}
+
 uint64_t consensus_transferee(const struct consensus *c)
 {
     return c->role == ROLE_LEADER ? raft_transferee(&c->raft) : 0;

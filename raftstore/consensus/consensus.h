@@ -132,6 +132,8 @@ uint64_t consensus_stored_index(const struct consensus *c); /* the durable index
 uint64_t consensus_match(const struct consensus *c, uint64_t member);
 /* True once an entry of the leader's own term is committed (R4): before it no reads and no membership change. */
 bool consensus_ready(const struct consensus *c);
+/* True if it leads as the only voter and has committed all entries of earlier terms. Reads then need no no-op (R4). */
+bool consensus_leads_alone(const struct consensus *c);
 bool consensus_installing(const struct consensus *c);
 uint64_t consensus_next_timeout_ms(const struct consensus *c);
 uint64_t consensus_transferee(const struct consensus *c); /* 0: no transfer is under way */

@@ -13,6 +13,7 @@
 #define APPEND_BYTES (1024ull * 1024)
 #define INFLIGHT_ENTRIES_MIN 16
 #define INFLIGHT_ENTRIES_MAX 65536
+#define HELD_MAX 1024
 
 uint64_t driver_now_ms(struct driver *d) { return clock_monotonic_ms(&d->env->clock); }
 
@@ -69,8 +70,11 @@ static void send_message(struct driver *d, const struct message *m)
     }
 }
 
+/* A term can wait for free space for days. Further messages are dropped, as a network may drop them. */
 static void hold(struct driver_write *w, const struct message *m)
 {
+    if (w->held_count == HELD_MAX)
+        return;
     ARRAY_GROW(w->held, w->held_count, w->held_capacity, 8);
     w->held[w->held_count++] = *m;
 }
@@ -743,6 +747,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .role = consensus_role(d->consensus),
         .log_bytes = d->wal == NULL ? 0 : driver_log_bytes(d),
         .log_prepared_bytes = d->wal == NULL ? 0 : wal_prepared_bytes(d->wal),
+        .log_is_full = d->wal != NULL && wal_is_full(d->wal),
         .allowance_ms = d->delays.allowance_ms,
         .stalled_ms = driver_stalled_ms(d),
         .disk_hangs = driver_disk_hangs(d),

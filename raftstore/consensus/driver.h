@@ -127,6 +127,7 @@ struct driver_status {
     enum role role;
     uint64_t log_bytes;
     uint64_t log_prepared_bytes; /* that the log can write on a full disk */
+    bool log_is_full;            /* a write waits for free space */
     uint64_t allowance_ms; /* to add to the timeout of a request, for slow disks and links */
     uint64_t stalled_ms;   /* for how long the others have committed without this member; 0: it keeps up */
     bool disk_hangs;       /* it may still apply entries, and serve */

@@ -196,7 +196,7 @@ void read_index_turn(struct driver *d)
     if (list_empty(&d->reads_new))
         return;
     uint64_t leader = consensus_leader(d->consensus);
-    if (consensus_ready(d->consensus))
+    if (consensus_ready(d->consensus) || (wal_is_full(d->wal) && consensus_leads_alone(d->consensus)))
         begin_round(d);
     else if (leader == 0)
         fail_list(d, &d->reads_new, ERR_NOT_LEADER);

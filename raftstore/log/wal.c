@@ -256,6 +256,7 @@ static void fail(struct wal *w, const struct err *why, const char *doing)
     err_wrap(&e, e.code, "log: %s", doing);
     w->writer = WAL_FAILED;
     loop_timer_stop(&w->env->loop, &w->seal);
+    loop_timer_stop(&w->env->loop, &w->retry);
     loop_timer_stop(&w->env->loop, &w->remove);
     w->options.failed(w->options.arg, &e);
 }
@@ -349,15 +350,35 @@ static void spare_fill(struct wal *w);
 
 static bool spare_is_lacking(const struct wal *w) { return w->writer == WAL_WAITING && w->spare.filled < w->spare.needed; }
 
-/* The piece held no data, and is written again as a whole. Until then the log uses the space that it has. */
+bool wal_is_full(const struct wal *w) { return spare_is_lacking(w) && w->spare.is_postponed; }
+
+static void retry_due(struct timer *t)
+{
+    struct wal *w = container_of(t, struct wal, retry);
+    if (w->writer != WAL_HEADER)
+        spare_fill(w);
+}
+
+/* The piece held no data, and is written again as a whole. Until then the log uses the space that it has, or waits. */
 static void spare_postpone(struct wal *w, const struct err *why)
 {
-    if (w->spare.retry_ms == 0)
+    if (w->writer == WAL_FAILED || w->writer == WAL_CLOSED)
+        return;
+    if (!w->spare.is_postponed)
         log_warn(w->env->log, "the disk is full: the log continues in its prepared space", "prepared_bytes=%llu why=\"%s\"",
                  (unsigned long long)wal_prepared_bytes(w), why->message);
-    w->spare.retry_ms = clock_monotonic_ms(&w->env->clock) + SPARE_RETRY_MS;
-    if (w->writer == WAL_WAITING)
+    w->spare.is_postponed = true;
+    loop_timer_start(&w->env->loop, &w->retry, SPARE_RETRY_MS);
+    if (w->writer == WAL_WAITING && !spare_is_lacking(w))
         kick(w);
+}
+
+/* A new log refuses a disk that could not hold its first whole segment even if it were empty. */
+static bool disk_is_too_small(const struct wal *w)
+{
+    struct disk_space space;
+    return w->spare.number <= 2 && disk_space(&w->env->disk, &space, NULL) == 0 &&
+           space.total_bytes <= w->options.segment_bytes;
 }
 
 static void spare_done(struct disk_job *job, int status, const struct err *why)
@@ -365,13 +386,12 @@ static void spare_done(struct disk_job *job, int status, const struct err *why)
     struct wal *w = container_of(job, struct wal, spare.job);
     w->jobs--;
     w->spare.busy = false;
-    const bool is_new_log = w->spare.number <= 2; /* its first whole segment must fit: the disk is too small otherwise */
-    if (status == ERR_NO_SPACE && !is_new_log && !spare_is_lacking(w)) {
+    if (status == ERR_NO_SPACE && !disk_is_too_small(w)) {
         spare_postpone(w, why);
     } else if (status != 0) {
         fail(w, why, w->spare.name);
     } else if (w->writer != WAL_CLOSED) {
-        w->spare.retry_ms = 0;
+        w->spare.is_postponed = false;
         w->spare.filled += job->kind == DISK_CREATE ? job->size : job->bytes.size;
         if (w->writer == WAL_WAITING)
             kick(w);
@@ -392,7 +412,7 @@ static void spare_fill(struct wal *w)
     struct wal_spare *s = &w->spare;
     if (s->busy || s->filled >= s->target || w->writer == WAL_FAILED || spare_can_wait(w))
         return;
-    if (w->writer != WAL_WAITING && clock_monotonic_ms(&w->env->clock) < s->retry_ms)
+    if (w->writer != WAL_WAITING && s->is_postponed && timer_armed(&w->retry))
         return;
     uint64_t n = MIN(s->target - s->filled, (uint64_t)ZERO_BYTES);
     if (s->filled == 0) {
@@ -413,7 +433,7 @@ static void spare_fill(struct wal *w)
  * a disk that other members may be starting from too. A reset starts short again, because a slow disk has no whole spare. */
 static bool spare_enough(const struct wal *w, uint64_t size)
 {
-    uint64_t least = w->current_open && !w->reset_wanted && w->spare.retry_ms == 0 ? MIN(2 * w->current_size, w->spare.target) : 0;
+    uint64_t least = w->current_open && !w->reset_wanted && !w->spare.is_postponed ? MIN(2 * w->current_size, w->spare.target) : 0;
     return !w->spare.busy && w->spare.filled >= MAX(size, least);
 }
 
@@ -727,6 +747,7 @@ void wal_close(struct wal *w, void (*closed)(void *arg), void *arg)
 {
     ASSERT(w->writer != WAL_CLOSED);
     loop_timer_stop(&w->env->loop, &w->seal);
+    loop_timer_stop(&w->env->loop, &w->retry);
     loop_timer_stop(&w->env->loop, &w->remove);
     w->writer = WAL_CLOSED;
     closing_begin(&w->close, closed, arg);
@@ -785,6 +806,7 @@ struct wal_opening *wal_open_begin(struct env *env, const struct wal_options *o,
     list_init(&w->queue);
     list_init(&w->writing);
     timer_init(&w->seal, seal_due);
+    timer_init(&w->retry, retry_due);
     timer_init(&w->remove, remove_due);
     deferred_init(&w->close_turn, close_turn);
     w->zeros = mem_zalloc(ZERO_BYTES);

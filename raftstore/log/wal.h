@@ -1,6 +1,7 @@
 /* The write-ahead log: entries, term and vote in preallocated, checksummed segments; an acknowledged block is never
  * rewritten. Layout in docs/internals/formats.md, byte by byte. Asynchronous writes through the disk seam; opening is synchronous.
- * A failed write or sync is reported once through `failed` and the process must stop: nothing is retried. */
+ * A failed write or sync is reported once through `failed` and the process must stop: nothing is retried. Only the zeros of
+ * the next segment are written again after a full disk, and appends wait for them. */
 #ifndef RAFTSTORE_WAL_H
 #define RAFTSTORE_WAL_H
 
@@ -87,6 +88,7 @@ uint64_t wal_last_removable(const struct wal *w, uint64_t index); /* in the segm
 uint64_t wal_segment_count(const struct wal *w);
 bool wal_is_starting(const struct wal *w); /* a write would wait for the creation of this run's first segment */
 uint64_t wal_prepared_bytes(const struct wal *w); /* allocated, and not used yet */
+bool wal_is_full(const struct wal *w);            /* a write waits until the disk has free space */
 uint64_t wal_sync_ms(const struct wal *w); /* what each of the last syncs took at least, or the age of a stalled one */
 void wal_release(struct wal *w, uint64_t index);  /* entries up to `index` are no longer needed; whole segments go, at the rate of remove_bytes */
 /* After an installed snapshot: the log is empty and begins behind `index`. done->done once that is durable. */

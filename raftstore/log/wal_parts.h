@@ -44,7 +44,7 @@ enum wal_writer { WAL_IDLE, WAL_WAITING, WAL_HEADER, WAL_WRITING, WAL_FAILED, WA
 struct wal_spare {
     uint64_t number, filled, target; /* zeros written so far and wanted; ready when equal */
     uint64_t needed;                 /* by the batch that waits for it */
-    uint64_t retry_ms;               /* the disk was full: when to go on; 0: it was not */
+    bool is_postponed;               /* the disk had no space for the last piece */
     bool busy;
     char name[WAL_NAME_MAX];
     struct disk_job job;
@@ -88,6 +88,7 @@ struct wal {
     struct wal_spare spare;
     char *zeros;
     struct timer seal;
+    struct timer retry;      /* armed while the spare waits for free space */
     struct timer remove;     /* armed while released segments wait for their removal */
     uint64_t released_index; /* of the latest wal_release */
     struct deferred close_turn;

@@ -234,7 +234,7 @@ static void run_tick(struct timer *t)
     writes_tick(s);
     members_tick(s);
     snapshot_streams_tick(s);
-    if (!s->quarantined) { /* these derive commands for all members from this member's state */
+    if (!s->quarantined && !s->space.stops_writes) { /* these derive commands for all members from this member's state */
         leases_tick(s);
         tokens_tick(s);
         compact_tick(s);

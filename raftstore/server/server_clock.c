@@ -6,7 +6,8 @@
  * A new leader that has not applied all that others have stamped does not know how late they are. Its clock stands until then: it
  * could be ahead of theirs, and end early what they have renewed.
  *
- * Time in which no client could renew a lease is left out: while this member knew no leader, and while its process did not run.
+ * Time in which no client could renew a lease is left out: while this member knew no leader, while it refused all writes
+ * for lack of space, and while its process did not run.
  * So is an entry's wait for its commit beyond a second, because renewals queue behind it. That wait earns no grace period: on
  * disks that are always so slow, no lease would ever expire.
  * A member that was cut off alone is therefore behind until it applies the next entry, which can only lengthen a lease. */
@@ -23,7 +24,7 @@ void server_clock_tick(struct server *s)
     const uint64_t now = server_now_ms(s), elapsed = now - s->clock.own_ms;
     const bool stalled = elapsed >= STALL_MS;
     s->clock.commit_wait_ms += s->proposals > 0 ? elapsed : 0;
-    const bool can_renew = s->leaderless_ms == 0 && s->clock.commit_wait_ms <= COMMIT_COUNTED_MS;
+    const bool can_renew = s->leaderless_ms == 0 && !s->space.stops_writes && s->clock.commit_wait_ms <= COMMIT_COUNTED_MS;
     const uint64_t counted = stalled || !can_renew ? 0 : elapsed;
     s->clock.cluster_ms += counted;
     s->clock.serving_ms = stalled || server_leaderless(s) ? 0 : s->clock.serving_ms + counted;

@@ -1,5 +1,6 @@
 /* A leader whose disk is full or slow transfers leadership to a member with a better one. The server's tick calls it.
- * A member with a full disk is never chosen, so leadership cannot alternate between a full and a slow one. */
+ * Only a leader whose log is used up chooses a member with a full disk, so leadership cannot alternate between a full and a
+ * slow one. */
 #include "common/base.h"
 
 #include "raftstore/server/server_internal.h"
@@ -43,11 +44,12 @@ static uint64_t successor(struct server *s)
 {
     const struct server_consensus *consensus = &s->options.consensus;
     const struct configuration *c = server_configuration(s, true);
-    if (s->space.low ? !majority_has_space(s) : !majority_is_faster(s))
+    const bool is_better = s->space.low ? majority_has_space(s) : majority_is_faster(s);
+    if (!is_better && !(space_is_used_up(s) && reports_others_have_log_space(s))) /* they could still delete */
         return 0;
     for (const struct member *m = c->members; m < c->members + c->count; m++)
-        if (m->voter && !m->witness && has_space(s, m->id) && consensus->in_sync(consensus->impl, m->id) &&
-            (s->space.low || consensus->outpaced(consensus->impl, m->id)))
+        if (m->voter && !m->witness && (is_better ? has_space(s, m->id) : reports_log_has_space(s, m->id)) &&
+            consensus->in_sync(consensus->impl, m->id) && (s->space.low || consensus->outpaced(consensus->impl, m->id)))
             return m->id;
     return 0;
 }

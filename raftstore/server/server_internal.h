@@ -74,6 +74,7 @@ struct member_report {
     uint64_t member;
     bool low, agrees;
     bool has_reserve;     /* while it is low: its space_has_reserve. Earlier releases report none */
+    bool is_used_up;      /* its space_is_used_up */
     struct checkpoint at; /* compared with our own there */
     unsigned formats;     /* that its clients read */
 };
@@ -90,6 +91,7 @@ struct retention {
 
 struct server_space {
     bool low;
+    bool stops_writes; /* it led at the last poll, and its log or a majority's was used up */
     uint64_t free_bytes, polled_ms, admitted_bytes; /* admitted_bytes: since it was polled */
 };
 
@@ -234,6 +236,7 @@ void server_clock_follow(struct server *s, uint64_t index); /* the entry was app
 /* server_space.c */
 void space_tick(struct server *s);
 bool space_has_reserve(struct server *s); /* this member's log has space for more than deletions */
+bool space_is_used_up(struct server *s);  /* this member's log has space for elections at most */
 bool space_over_quota(struct server *s);
 int space_admit(struct server *s, const struct store_command *c, struct err *reterr); /* leader; ERR_NO_SPACE */
 
@@ -249,8 +252,11 @@ void reports_restored(struct server *s);
 void reports_tick(struct server *s);
 /* Leader: voters whose disk is low; *ret_silent: others that are not there to take anything. */
 size_t reports_low(struct server *s, size_t *ret_silent, size_t *ret_voters);
-void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve);
+void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve, bool is_used_up);
 bool reports_majority_has_reserve(struct server *s); /* with the leader, which must have one */
+bool reports_log_has_space(const struct server *s, uint64_t member); /* it has reported, and its log is not used up */
+bool reports_majority_is_used_up(struct server *s);                  /* every majority with the leader needs such a log */
+bool reports_others_have_log_space(struct server *s);                /* a majority without the leader */
 void scrub_tick(struct server *s);
 
 /* server_member.c */

@@ -171,7 +171,8 @@ static void on_report(struct server *s, uint64_t from, struct unpack *u)
     uint64_t index = unpack_uint(u), hash = unpack_uint(u), formats = u->bad || u->in.size == 0 ? FORMATS_RELEASED : unpack_uint(u);
     struct buf values = {0};
     if (!u->bad && u->in.size > 0) {
-        serve_report_reserve(s, from, unpack_bool(u));
+        const bool has_reserve = unpack_bool(u), is_used_up = unpack_bool(u);
+        serve_report_reserve(s, from, has_reserve, is_used_up);
         return;
     }
     if (!unpack_done(u) || !serve_report(s, from, low, index, hash, (unsigned)MIN(formats, (uint64_t)s->options.formats)))

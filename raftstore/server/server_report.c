@@ -62,18 +62,42 @@ static bool told_reserve(const struct server *s, uint64_t member)
     return true;
 }
 
-bool reports_majority_has_reserve(struct server *s)
+bool reports_log_has_space(const struct server *s, uint64_t member)
+{
+    for (size_t i = 0; i < s->report_count; i++)
+        if (s->reports[i].member == member)
+            return !s->reports[i].is_used_up;
+    return false;
+}
+
+/* True if the other voters that respond and pass `test` are a majority, with this member if `counts_self`. */
+static bool majority_passes(struct server *s, bool counts_self, bool (*test)(const struct server *s, uint64_t member))
 {
     const struct server_consensus *consensus = &s->options.consensus;
     const struct configuration *c = server_configuration(s, false);
     const bool settled = consensus->settled != NULL && consensus->settled(consensus->impl);
-    size_t n = 1;
+    size_t n = counts_self;
 
     for (const struct member *m = c->members; m < c->members + c->count; m++)
-        if (m->voter && m->id != s->options.member_id && told_reserve(s, m->id))
+        if (m->voter && m->id != s->options.member_id && test(s, m->id))
             n += !settled || consensus->live(consensus->impl, m->id);
-    return space_has_reserve(s) && n > configuration_voters(c) / 2;
+    return n > configuration_voters(c) / 2;
 }
+
+bool reports_majority_has_reserve(struct server *s)
+{
+    return space_has_reserve(s) && majority_passes(s, true, told_reserve);
+}
+
+bool reports_majority_is_used_up(struct server *s)
+{
+    for (size_t i = 0; i < s->report_count; i++)
+        if (s->reports[i].is_used_up)
+            return !majority_passes(s, true, reports_log_has_space);
+    return false;
+}
+
+bool reports_others_have_log_space(struct server *s) { return majority_passes(s, false, reports_log_has_space); }
 
 /* --- quarantine --- */
 
@@ -160,7 +184,12 @@ static bool judge(struct server *s, const struct member_report *r)
     return false;
 }
 
-void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve) { report_of(s, member)->has_reserve = has_reserve; }
+void serve_report_reserve(struct server *s, uint64_t member, bool has_reserve, bool is_used_up)
+{
+    struct member_report *r = report_of(s, member);
+    r->has_reserve = has_reserve;
+    r->is_used_up = is_used_up;
+}
 
 bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, uint64_t hash, unsigned formats)
 {
@@ -170,6 +199,7 @@ bool serve_report(struct server *s, uint64_t member, bool low, uint64_t index, u
         log_warn(s->env->log, low ? "a member's disk is nearly full" : "a member's disk has free space again", "member=%016llx",
                  (unsigned long long)member);
     r->low = low;
+    r->is_used_up &= low;
     r->formats = formats;
     if (!checkpoint_at(s, index, &own))
         return false; /* it is ahead of us, or far behind: the next report */
@@ -221,6 +251,7 @@ static void send_reserve(struct server *s)
     for (int i = 0; i < 3; i++) /* index, hash and formats */
         pack_uint(&values, 0);
     pack_bool(&values, space_has_reserve(s));
+    pack_bool(&values, space_is_used_up(s));
     (void)link_request(s, STORE_REPORT, buf_slice(&values)); /* else the next one */
     buf_release(&values);
 }

@@ -3,7 +3,8 @@
  * way back; the floor is what they and the snapshots of a full store need. A client can mark the puts that its deletions
  * need (purpose.h).
  *
- * (A snapshot that cannot be written would end the member; a log that cannot be cut behind it, later.)
+ * The log's last space is left to elections, so that members that restart on a full disk still serve reads. From then on the
+ * leader refuses every write.
  *
  * The leader judges, for it alone submits: when its own disk is low, when so many voters are low that the rest of those who are
  * there are no majority, or when the live state is above the quota. What the others have comes with their reports (server_report.c). */
@@ -12,6 +13,7 @@
 #include "raftstore/server/server_internal.h"
 
 #define DELETIONS_SHARE 32 /* of the floor: at most 8 MiB, or a thousand small entries */
+#define ELECTIONS_SHARE 16 /* of the deletions' share: at most 512 KiB, or about 30 elections */
 
 /* The floor is what must be left when the next snapshot, as large as the state at most, stands beside the last one. Free
  * again only when there is clearly more, so that it does not flap. */
@@ -24,6 +26,20 @@ static uint64_t bytes_needed(struct server *s)
 uint64_t server_space_floor(uint64_t total_bytes)
 {
     return MIN(MAX(SPACE_FLOOR_BYTES, total_bytes / 100), total_bytes / 4);
+}
+
+static bool must_stop_writes(struct server *s)
+{
+    return server_leads(s) && (space_is_used_up(s) || reports_majority_is_used_up(s));
+}
+
+static void note_stop(struct server *s)
+{
+    const bool stops = must_stop_writes(s);
+    if (stops && !s->space.stops_writes)
+        log_warn(s->env->log, "the log's space is used up: deletions are refused too", "free_bytes=%llu prepared_bytes=%llu",
+                 (unsigned long long)s->space.free_bytes, (unsigned long long)server_status(s).log_prepared_bytes);
+    s->space.stops_writes = stops;
 }
 
 void space_tick(struct server *s)
@@ -44,13 +60,14 @@ void space_tick(struct server *s)
     }
     if (s->options.space_floor_bytes == 0)
         s->options.space_floor_bytes = server_space_floor(space.total_bytes);
-    bool low = space.free_bytes < bytes_needed(s);
+    bool low = space.free_bytes < bytes_needed(s) || server_status(s).log_is_full; /* inodes or a quota may lack */
     if (low != s->space.low)
         log_warn(s->env->log, low ? "the disk is nearly full: writes are refused" : "the disk has free space again: writes are accepted",
                  "free_bytes=%llu floor_bytes=%llu", (unsigned long long)space.free_bytes,
                  (unsigned long long)s->options.space_floor_bytes);
     s->space.low = low;
     s->space.free_bytes = space.free_bytes;
+    note_stop(s);
     if (s->options.consensus.reclaim != NULL) /* a snapshot that does not fit would take the log's last space */
         s->options.consensus.reclaim(s->options.consensus.impl, low && space.free_bytes > mvcc_bytes(server_store(s)),
                                      low ? 0 : space.free_bytes - bytes_needed(s));
@@ -84,11 +101,15 @@ static bool command_grows(const struct store_command *asked, struct arena *arena
            (ops_grow(txn.success, txn.success_count) || ops_grow(txn.failure, txn.failure_count));
 }
 
-bool space_has_reserve(struct server *s)
+static bool log_has_share(struct server *s, uint64_t share)
 {
-    const uint64_t left_bytes = s->space.free_bytes + server_status(s).log_prepared_bytes;
-    return left_bytes >= MIN(s->options.space_floor_bytes, SPACE_FLOOR_BYTES) / DELETIONS_SHARE;
+    const struct driver_status d = server_status(s);
+    const uint64_t left_bytes = d.log_is_full ? 0 : s->space.free_bytes + d.log_prepared_bytes;
+    return left_bytes >= MIN(s->options.space_floor_bytes, SPACE_FLOOR_BYTES) / share;
 }
+
+bool space_has_reserve(struct server *s) { return log_has_share(s, DELETIONS_SHARE); }
+bool space_is_used_up(struct server *s) { return s->space.low && !log_has_share(s, DELETIONS_SHARE * ELECTIONS_SHARE); }
 
 /* Upkeep never ends, so it leaves the log's last space to deletions. */
 static bool may_use_reserve(struct server *s, enum store_purpose purpose)
@@ -128,6 +149,10 @@ int space_admit(struct server *s, const struct store_command *c, struct err *ret
     s->space.admitted_bytes += c->body.size;
     space_tick(s); /* by bytes too: what is written in a second may be more than the floor */
     int status = room(s, &why);
+    if (status != 0 && must_stop_writes(s)) {
+        s->metrics.no_space_total++;
+        return store_err(reterr, STORE_NO_SPACE, "the log of the leader or of too many members has no space left: free disk space");
+    }
     if (status == 0 || may_use_reserve(s, c->purpose))
         return 0;
     bool grows = command_grows(c, &s->arena);

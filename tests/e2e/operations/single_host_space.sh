@@ -69,10 +69,10 @@ until_true 30 "writes are accepted" writes
 
 step "a pod fills the disk"
 # For the later steps: a node under pressure admits no pod.
-for writer in restart reboot; do
+for writer in restart reboot used-up; do
     pod "$writer" '' 'until [ -e /tmp/go ]; do sleep 1; done; while :; do cat /dev/zero >>/tmp/fill; sleep 0.1; done'
 done | kubectl create -f - >/dev/null || fail "create the later writers"
-kubectl wait --for condition=Ready pod/restart pod/reboot --timeout 90s >/dev/null || fail "the later writers"
+kubectl wait --for condition=Ready pod/{restart,reboot,used-up} --timeout 90s >/dev/null || fail "the later writers"
 pod writer '' 'cat /dev/zero >/tmp/fill; sleep 9999' | kubectl create -f - >/dev/null || fail "create the writer"
 until_output 120 "it is evicted" Evicted kubectl get pod writer -o 'jsonpath={.status.reason}'
 until_true 60 "its space returns" has_space
@@ -127,3 +127,25 @@ for file in "$work"/1/pids/.*.{raftstore,nodeagent}; do mv "$file" "${file/pids\
 cat /dev/zero >"$work/1/crumbs" 2>/dev/null # the blocks that this has freed
 for member in master balance node; do host 1 start "$member" || fail "start $member"; done
 recovers reboot
+
+# Removes the zeros behind the log's last batch, as if hours of writes on a full disk had used them.
+use_up_log() {
+    local file last at bytes
+    for file in "$work"/1/data/master/store/log-*; do
+        if grep -qa KSEGG123 "$file"; then last=$file; else rm "$file"; fi
+    done
+    at=$(grep -abo KBAT "$last" | awk -F: '$1 % 4096 == 0 { at = $1 } END { print at + 0 }')
+    bytes=$(od -An -tu4 -j $((at + 28)) -N4 "$last")
+    truncate -s $((at == 0 ? 4096 : (at + 48 + bytes + 4095) / 4096 * 4096)) "$last"
+}
+
+step "the same, with the store's log used up"
+fill_unnoticed used-up
+for member in balance master node; do host 1 kill "$member" >/dev/null || fail "kill $member"; done
+use_up_log
+cat /dev/zero >"$work/1/log-space" 2>/dev/null
+for member in master balance; do host 1 start "$member" || fail "start $member"; done
+until_true 60 "the API serves reads" kubectl get pod bystander
+until_true 30 "deletions are refused" is_refused delete configmap moving
+host 1 start node || fail "start the node"
+recovers used-up

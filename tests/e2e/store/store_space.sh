@@ -88,6 +88,36 @@ wait "${pids[member]}" 2>/dev/null
 start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
 [ "$(rs get big/after --prefix --keys-only | grep -c .)" = 4 ] || fail "the log after a full disk"
 ok "the member outlasts a disk with no byte free"
+
+restart_full() {
+    kill -9 "${pids[member]}"
+    wait "${pids[member]}" 2>/dev/null
+    cat /dev/zero >>"$dir/small/ballast" 2>/dev/null
+    start --data "$dir/small/data" --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m
+}
+refuses_deletion() { ! rs del "$1" >/dev/null 2>"$dir/err" && grep -q "$refusal" "$dir/err"; }
+current_term() { rs endpoint status -w fields | sed -n 's/^"RaftTerm" : //p' | tail -1; }
+rs put last value >/dev/null || fail "the last write"
+cat /dev/zero >"$dir/small/ballast" 2>/dev/null
+await "the disk is full" disk_is_low
+for n in $(seq 2000); do # each takes about 8 KiB of the log
+    cat /dev/zero >>"$dir/small/ballast" 2>/dev/null
+    rs del "$(printf %06000d "$n")" >/dev/null 2>"$dir/err" || break
+done
+grep -q "$refusal" "$dir/err" || fail "deletion $n: $(cat "$dir/err")"
+for n in $(seq 12); do # until a start finds no space for its term, which the next one then takes again
+    term=$(current_term)
+    restart_full
+    [ "$(rs get last --print-value-only)" = value ] || fail "reading after restart $n"
+    refuses_deletion last || fail "a deletion after restart $n: $(cat "$dir/err")"
+done
+[ "$(current_term)" = "$term" ] || fail "the restarts have not used up the log"
+rm "$dir/small/ballast"
+await "writes are accepted again" rs put resumed value
+restart_full
+[ "$(rs get last --print-value-only) $(rs get resumed --print-value-only)" = "value value" ] || fail "the log after its wait"
+rm "$dir/small/ballast"
+ok "with its log used up, the member starts, reads, refuses all writes, and continues when space returns"
 kill -TERM "${pids[member]}"
 wait "${pids[member]}" || fail "no clean end"
 

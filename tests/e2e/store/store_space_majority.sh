@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Three members on small disks of their own (tmpfs; needs root). One of them low on room: writes go on. Two: what grows is refused,
 # at every member, whoever leads; reads, deletions and compactions go on; with room again at one of them writes go on by themselves.
-# Ports 24311-24333.
+# Then the logs use up their prepared space, on one member and on all. Ports 24311-24333.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 . tests/support/permissions.bash
@@ -21,14 +21,19 @@ await() { # what, command: until it succeeds, 15 s at most
 all=127.0.0.1:24321,127.0.0.1:24322,127.0.0.1:24323
 members=00000000000000d1=127.0.0.1:24311,00000000000000d2=127.0.0.1:24312,00000000000000d3=127.0.0.1:24313
 clients=00000000000000d1=127.0.0.1:24321,00000000000000d2=127.0.0.1:24322,00000000000000d3=127.0.0.1:24323
+floor=16m
+start() { # member
+    local i=$1
+    "$bin/raftstore" --member-id 00000000000000d$i --cluster-id 0123456789abcdef0123456789abcdef --members $members --clients $clients \
+        --listen-peer 127.0.0.1:2431$i --listen-client 127.0.0.1:2432$i --listen-http 127.0.0.1:2433$i --data "$dir/$i/data" \
+        --space-floor $floor --segment-bytes 2m --snapshot-log-bytes 4m >>"$dir/$i.log" 2>&1 &
+    pids[$i]=$!
+    disown
+}
 for i in 1 2 3; do
     mkdir "$dir/$i"
     mount -t tmpfs -o size=96m tmpfs "$dir/$i" || fail "cannot mount a small tmpfs"
-    "$bin/raftstore" --member-id 00000000000000d$i --cluster-id 0123456789abcdef0123456789abcdef --members $members --clients $clients \
-        --listen-peer 127.0.0.1:2431$i --listen-client 127.0.0.1:2432$i --listen-http 127.0.0.1:2433$i --data "$dir/$i/data" \
-        --space-floor 16m --segment-bytes 2m --snapshot-log-bytes 4m >>"$dir/$i.log" 2>&1 &
-    pids[$i]=$!
-    disown
+    start $i
 done
 export RSCTL_ENDPOINTS=$all
 for i in 1 2 3; do await "member $i is ready" curl -fs http://127.0.0.1:2433$i/readyz; done
@@ -79,3 +84,53 @@ await "writes go on by themselves" put $all after
 equal() { [ "$(rs endpoint hashkv 2>/dev/null | awk -F', ' '{ print $3, $5 }' | sort | uniq -c | grep -c '^ *2 ')" = 1 ]; }
 await "both members have the same state" equal
 ok "with room again writes go on by themselves; nothing had to be cleared"
+
+has_exited() { ! kill -0 "${pids[$1]}" 2>/dev/null; }
+restart() { # members
+    local i
+    for i; do kill -9 "${pids[$i]}" 2>/dev/null; done # one is already down
+    for i; do await "member $i exits" has_exited "$i"; done
+    for i; do start "$i"; done
+}
+reads_at() { [ "$(rs --endpoints "127.0.0.1:2432$1" get after --print-value-only)" = value ]; }
+has_spare() { [ "$(stat -c %s "$dir/$1"/data/log-* | tail -1)" = 2097152 ]; }
+fill() { cat /dev/zero >>"$dir/$1/ballast" 2>/dev/null; }
+delete() { rs del "$(printf %020000d 1)" >/dev/null 2>"$dir/err"; }
+is_deletion_refused() { ! delete && grep -q "$refusal" "$dir/err"; }
+restart_prepared() {
+    local i
+    restart 1 2 3
+    for i in 1 2 3; do await "member $i reads" reads_at $i; done
+    await "a deletion" delete
+    for i in 1 2 3; do await "member $i has prepared its next segment" has_spare $i; done
+}
+
+floor=256m # every disk is below it, and elections keep their whole share of the log
+restart_prepared
+leader=$(number) || fail "no member leads"
+for _ in $(seq 200); do # more than two segments
+    fill "$leader"
+    await "a deletion while the log of member $leader is being used up" delete
+done
+[ "$(number)" != "$leader" ] || fail "a member whose log is used up still leads"
+! has_exited "$leader" || fail "member $leader has exited"
+restart "$leader"
+await "the member starts with its log used up" low "$leader" 1
+await "a deletion after that" delete
+rm "$dir/$leader/ballast"
+await "it catches up" reads_at "$leader"
+ok "a leader whose log is used up transfers leadership, restarts, and catches up when space returns"
+
+restart_prepared
+for _ in $(seq 400); do
+    for i in 1 2 3; do fill $i; done
+    ! is_deletion_refused || break
+done
+await "deletions are refused" is_deletion_refused
+for _ in 1 2 3; do
+    restart 1 2 3
+    for i in 1 2 3; do await "member $i reads after a restart with no byte free" reads_at $i; done
+done
+rm "$dir"/?/ballast
+await "deletions resume" delete
+ok "all logs are used up: deletions are refused, and the members still elect a leader and serve reads"

@@ -676,6 +676,21 @@ static void implausible_is_refused(void **state)
     fixture_end(&f);
 }
 
+/* A restarted single voter has committed its whole log before its no-op is on its disk. */
+static void single_voter_can_read_at_once(void **state)
+{
+    struct fixture f;
+    const struct entry entries[] = {{3, ENTRY_COMMAND, NULL}, {4, ENTRY_COMMAND, NULL}};
+    struct consensus_start start = {.configuration = {.members = {{.id = 1, .voter = true}}, .count = 1}, .term = 4, .vote = 1,
+                                    .first_index = 1, .entries = entries, .entry_count = 2};
+    (void)state;
+    fixture_start(&f, &start);
+    assert_false(consensus_ready(f.c));
+    assert_true(consensus_leads_alone(f.c));
+    assert_int_equal(consensus_commit_index(f.c), 2);
+    fixture_end(&f);
+}
+
 /* A single voter leads at once, in a new term, and is ready when its own no-op is on its disk (R4). */
 static void single_voter(void **state)
 {
@@ -727,6 +742,7 @@ int main(void)
         cmocka_unit_test(append_and_ack),       cmocka_unit_test(append_below_commit),
         cmocka_unit_test(rejection_skips_run),  cmocka_unit_test(change_in_the_middle),
         cmocka_unit_test(implausible_is_refused), cmocka_unit_test(single_voter),
+        cmocka_unit_test(single_voter_can_read_at_once),
         cmocka_unit_test(later_change_is_rolled_back), cmocka_unit_test(learner_votes_when_asked),
         cmocka_unit_test(refused_pre_vote_tells_the_term), cmocka_unit_test(changes_are_checked),
         cmocka_unit_test(old_append_is_rejected), cmocka_unit_test(restarted_member_is_asked_anew),

@@ -30,7 +30,7 @@ struct node {
     size_t applied;        /* entries */
     bool lags;             /* it applies them only for a linearizable read */
     bool catching_up;
-    uint64_t stalled_ms, allowance_ms;
+    uint64_t stalled_ms, allowance_ms, log_prepared_bytes;
 };
 
 struct cluster {
@@ -165,6 +165,7 @@ static void status(void *impl, struct driver_status *ret)
                                   .catching_up = node->catching_up,
                                   .stalled_ms = node->stalled_ms,
                                   .allowance_ms = node->allowance_ms,
+                                  .log_prepared_bytes = node->log_prepared_bytes,
                                   .applied_index = node->applied};
     ret->role = node->cluster->leader == at ? ROLE_LEADER : ROLE_FOLLOWER;
 }
@@ -898,10 +899,19 @@ static void disk_floor(void **state)
     space.free_bytes = 10ull << 30;
     wait_for(k, has_space, &k->nodes[0]);
     space.free_bytes = 0;
+    for (int i = 0; i < NODES; i++)
+        k->nodes[i].log_prepared_bytes = 1 << 20;
     wait_for(k, no_space, &k->nodes[0]);
     for (int i = 0; i < 2; i++) {
         assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_UPKEEP), ERR_NO_SPACE);
         assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_DELETION), 0);
+    }
+    k->nodes[0].log_prepared_bytes = 100 << 10;
+    for (int i = 0; i < 2; i++) {
+        struct store_client *without_session = client_of(k, i, 1);
+        assert_int_equal(status_for(k, clients[i], &write, STORE_FOR_DELETION), ERR_NO_SPACE);
+        assert_int_equal(write_status(k, without_session, &erase), ERR_NO_SPACE);
+        close_client(k, without_session);
     }
     space.free_bytes = 10ull << 30;
     wait_for(k, has_space, &k->nodes[0]);

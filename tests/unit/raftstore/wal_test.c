@@ -554,6 +554,53 @@ static void restarts_on_full_disk(void **state)
     assert_true(torn > 19); /* more than one in some round */
 }
 
+/* The disk fills before a new log has a segment, and later when it has used up what it prepared. */
+static void waits_for_space(void **state)
+{
+    struct fixture f;
+    (void)state;
+    setup(&f);
+    f.node->disk.is_full = true;
+    assert_ok(open_log(&f, options(&f), 0, 0));
+    append(&f, 1, 1, 1, 100);
+    run(&f, 5000);
+    assert_int_equal(f.failures, 0);
+    assert_int_equal(f.done, 0);
+    f.node->disk.is_full = false;
+    run(&f, 1500);
+    assert_int_equal(f.done, 1);
+
+    f.node->disk.is_full = true;
+    while (f.done == wal_last_index(f.wal)) {
+        append(&f, f.done + 1, 1, 1, 100);
+        run(&f, 5000);
+    }
+    const unsigned acknowledged = f.done;
+    for (int start = 0; start < 3; start++) {
+        assert_int_equal(f.failures, 0);
+        assert_true(wal_is_full(f.wal));
+        assert_int_equal(f.done, acknowledged);
+        crash(&f);
+        assert_ok(open_log(&f, options(&f), 0, 0));
+        assert_int_equal(f.state.entry_count, acknowledged);
+        hard_state(&f, 2, 9);
+        append(&f, acknowledged + 1, 2, 1, 100);
+        run(&f, 5000);
+    }
+
+    f.node->disk.is_full = false;
+    run(&f, 1500);
+    assert_false(wal_is_full(f.wal));
+    assert_int_equal(f.done, acknowledged + 2);
+    crash(&f);
+    assert_ok(open_log(&f, options(&f), 0, 0));
+    assert_int_equal(f.state.term, 2);
+    for (unsigned index = 1; index <= acknowledged + 1; index++)
+        check_entry(&f, index, index <= acknowledged ? 1 : 2);
+    close_log(&f);
+    teardown(&f);
+}
+
 /* A log that does not contain the snapshot's entry is void, and stays so. */
 static void snapshot_voids(void **state)
 {
@@ -739,6 +786,7 @@ int main(void)
         cmocka_unit_test(torn_tail),      cmocka_unit_test(bit_flip),       cmocka_unit_test(long_zeros),     cmocka_unit_test(short_first_segment),
         cmocka_unit_test(wrong_identity),
         cmocka_unit_test(restarts_on_full_disk),
+        cmocka_unit_test(waits_for_space),
         cmocka_unit_test(unknown_format), cmocka_unit_test(full_disk),      cmocka_unit_test(snapshot_voids),
         cmocka_unit_test(real_disk),      cmocka_unit_test(released_segments_are_removed_one_by_one),
         cmocka_unit_test(reset_during_a_rotation), cmocka_unit_test(reset_waits_for_no_whole_segment),
