@@ -300,21 +300,11 @@ static void unmet_gates(const struct builder *b, struct buf *out)
     }
 }
 
-/* It is Failed only because it was deleted before all of its containers had started. */
-static bool is_cut_short(const struct builder *b)
-{
-    struct pod alive = *b->pod;
-    struct pod_observed observed = *b->observed;
-    if (alive.deleting) /* the deletion has also ended its sandbox */
-        observed.sandbox = POD_SANDBOX_READY;
-    alive.deleting = false;
-    return strcmp(pod_phase(&alive, &observed), "Pending") == 0;
-}
-
 static void put_ready_conditions(struct builder *b, struct json *conditions, const char *phase)
 {
     struct buf message = {0}, gates = {0};
-    bool over = strcmp(phase, "Succeeded") == 0, failed = strcmp(phase, "Failed") == 0 && !is_cut_short(b);
+    bool over = strcmp(phase, "Succeeded") == 0;
+    bool failed = strcmp(phase, "Failed") == 0 && !pod_is_cut_short(b->pod, b->observed);
     unready(b, false, "unready", &message);
     bool ready = message.size == 0 && pod_init_done(b->pod, b->observed) && !failed && !over;
     const char *reason = ready ? "" : over ? "PodCompleted" : failed ? "PodFailed" : "ContainersNotReady";

@@ -274,9 +274,9 @@ bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o)
     return ((p->deleting || o->expired) && has_stopped(p, o)) || has_lost_only_sandbox(p, o);
 }
 
-const char *pod_phase(const struct pod *p, const struct pod_observed *o)
+/* `never`: what has not started never will, and a Job waits for a final phase. */
+static const char *phase_of(const struct pod *p, const struct pod_observed *o, bool never)
 {
-    const bool never = pod_is_abandoned(p, o); /* what has not started never will, and a Job waits for a final phase */
     bool waiting = false, active = false, failed = false;
     if (o->imposed_phase != NULL)
         return o->imposed_phase;
@@ -295,6 +295,16 @@ const char *pod_phase(const struct pod *p, const struct pod_observed *o)
     if (never && (waiting || active))
         return "Failed";
     return waiting ? "Pending" : active ? "Running" : failed ? "Failed" : "Succeeded";
+}
+
+const char *pod_phase(const struct pod *p, const struct pod_observed *o)
+{
+    return phase_of(p, o, pod_is_abandoned(p, o));
+}
+
+bool pod_is_cut_short(const struct pod *p, const struct pod_observed *o)
+{
+    return p->deleting && strcmp(phase_of(p, o, false), "Pending") == 0;
 }
 
 bool pod_is_over(const struct pod *p, const struct pod_observed *o)

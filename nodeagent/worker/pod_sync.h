@@ -168,6 +168,7 @@ bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all tha
 /* Nothing of it runs, and it was deleted, has expired, or has lost its sandbox and must not be initialized again. */
 bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o);
 const char *pod_phase(const struct pod *p, const struct pod_observed *o);
+bool pod_is_cut_short(const struct pod *p, const struct pod_observed *o); /* it was deleted while it was pending */
 bool pod_is_over(const struct pod *p, const struct pod_observed *o); /* it will be Succeeded or Failed, but may still run */
 bool pod_is_stopping(const struct pod *p, const struct pod_observed *o); /* it is deleted, halted or over */
 bool pod_has_sandbox_remains(const struct pod_observed *o); /* a sandbox, or the memory that is kept for the next one */
