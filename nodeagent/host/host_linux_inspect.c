@@ -47,31 +47,13 @@ static const char *type_of(mode_t mode)
     }
 }
 
-/* Enters the host's mount namespace, and returns whether it has the same file at that path. */
-static bool is_same_on_host(const char *path, const struct stat *st)
-{
-    struct stat there;
-    const char *host = getenv(HOST_MOUNTS_VARIABLE);
-    const int fd SCOPED_FD = host == NULL ? -1 : open(host, O_RDONLY | O_CLOEXEC);
-    return fd >= 0 && setns(fd, CLONE_NEWNS) == 0 && stat(path, &there) == 0 && there.st_dev == st->st_dev &&
-           there.st_ino == st->st_ino;
-}
-
-/* A remount on the host does not propagate to the node's copy of that mount, so the host's options count. */
 static void options_put(struct json_doc *d, struct json *o, const char *path, const struct stat *st)
 {
-    struct buf mounts = {0};
-    unsigned restrictions = host_restrictions(path, &mounts);
-    bool is_read_only = host_mount_is_read_only(path, &mounts);
-    if (is_same_on_host(path, st)) {
-        buf_reset(&mounts);
-        restrictions |= host_restrictions(path, &mounts);
-        is_read_only = host_mount_is_read_only(path, &mounts);
-    }
-
-    json_set_int(d, o, "restrictions", restrictions);
-    json_set_bool(d, o, "readOnly", is_read_only);
-    buf_release(&mounts);
+    const char *host = getenv(HOST_MOUNTS_VARIABLE);
+    const int fd SCOPED_FD = host == NULL ? -1 : open(host, O_RDONLY | O_CLOEXEC);
+    host_mount_describe(path, NULL, d, o);
+    if (fd >= 0 && setns(fd, CLONE_NEWNS) == 0)
+        host_mount_describe(path, st, d, o);
 }
 
 static void describe(const char *path, const struct stat *st, char **names)

@@ -60,6 +60,18 @@ unsigned host_restrictions(const char *path, struct buf *table)
     return found;
 }
 
+void host_mount_describe(const char *path, const struct stat *same, struct json_doc *d, struct json *o)
+{
+    struct stat st;
+    if (same != NULL && (stat(path, &st) != 0 || st.st_dev != same->st_dev || st.st_ino != same->st_ino))
+        return;
+
+    struct buf table = {0};
+    json_set_int(d, o, "restrictions", json_int_at(o, "restrictions", 0) | host_restrictions(path, &table));
+    json_set_bool(d, o, "readOnly", host_mount_is_read_only(path, &table));
+    buf_release(&table);
+}
+
 /* Returns the line's device and the directory on it that is mounted, such as "98:0 /". */
 static struct slice source_of(struct slice line, struct slice *ret_target)
 {

@@ -141,10 +141,9 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
 /* One entry of the list. */
 struct part {
     const char *root, *path;
-    int place;              /* `path`, once it is open */
-    bool is_on_other_mount; /* than `root`; only then is the rest set */
-    bool is_read_only;
-    unsigned restrictions;
+    int place; /* `path`, once it is open */
+    struct json_doc *doc;
+    struct json *options; /* NULL unless `place` is on another mount than `root` */
 };
 
 /* Returns a descriptor of the namespace to come back to, or an error. */
@@ -173,19 +172,15 @@ static uint64_t mount_id(int fd)
     return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 ? st.stx_mnt_id : 0;
 }
 
-static void options_read(struct part *p, int fd)
+static void options_read(struct part *p, int fd, const struct stat *same)
 {
-    struct buf mounts = {0};
     char *path SCOPED_TEXT = mem_printf("/proc/self/fd/%d", fd);
-    p->restrictions |= host_restrictions(path, &mounts);
-    p->is_read_only = host_mount_is_read_only(path, &mounts);
-    buf_release(&mounts);
+    host_mount_describe(path, same, p->doc, p->options);
 }
 
-/* As in `inspect`, the host's options count if it has the same file there, because a remount does not propagate. */
 static int machine_options_read(struct part *p, int machine, struct err *reterr)
 {
-    struct stat st, there;
+    struct stat st;
     char real[PATH_MAX] = "";
     char *link SCOPED_TEXT = mem_printf("/proc/self/fd/%d", p->place);
     if (readlink(link, real, sizeof real - 1) < 0 || fstat(p->place, &st) != 0)
@@ -197,8 +192,8 @@ static int machine_options_read(struct part *p, int machine, struct err *reterr)
         return ours;
 
     const int fd SCOPED_FD = open_resolving(AT_FDCWD, real, 0, RESOLVE_NO_SYMLINKS);
-    if (fd >= 0 && fstat(fd, &there) == 0 && there.st_dev == st.st_dev && there.st_ino == st.st_ino)
-        options_read(p, fd);
+    if (fd >= 0)
+        options_read(p, fd, &st);
     return machine_leave(ours, here, reterr);
 }
 
@@ -217,9 +212,10 @@ static int mount_get(struct part *p, struct err *reterr)
     if (place < 0)
         return err_set_errno(reterr, -place, "open the path in the volume");
 
-    p->is_on_other_mount = mount_id(place) != mount_id(volume);
-    if (p->is_on_other_mount)
-        options_read(p, place);
+    if (mount_id(place) != mount_id(volume)) {
+        p->options = json_new_object(p->doc);
+        options_read(p, place, NULL);
+    }
 
     int tree = open_tree(place, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
     return tree >= 0 ? tree : err_set_errno(reterr, errno, "stat the path");
@@ -272,27 +268,29 @@ static int mount_make_slave(int tree, struct err *reterr)
                : err_set_errno(reterr, errno, "set its mount propagation");
 }
 
-static void options_put(struct json_doc *d, struct json *entry, const struct part *p)
+static void options_put(struct json_doc *d, struct json *entry, struct json *options)
 {
-    struct json *options = json_ensure_object(d, entry, "options");
-    json_set_bool(d, options, "readOnly", p->is_read_only || json_bool_at(entry, "asked.readOnly", false));
-    json_set_int(d, options, "restrictions", p->restrictions | json_int_at(entry, "asked.restrictions", 0));
+    if (json_bool_at(entry, "asked.readOnly", false))
+        json_set_bool(d, options, "readOnly", true);
+    json_set_int(d, options, "restrictions",
+                 json_int_at(options, "restrictions", 0) | json_int_at(entry, "asked.restrictions", 0));
+    json_set(d, entry, "options", options);
 }
 
 static int bind_below(struct json_doc *d, struct json *entry, int machine, const char *target, struct err *reterr)
 {
     const bool shared = json_bool_at(entry, "shared", false);
     struct part p = {
-        .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1};
+        .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1, .doc = d};
     int tree SCOPED_FD = shared ? machine_mount_get(machine, &p, reterr) : mount_get(&p, reterr);
 
     int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
     if (rv == 0 && json_bool_at(entry, "slave", false))
         rv = mount_make_slave(tree, reterr);
-    if (rv == 0 && p.is_on_other_mount && !shared && machine >= 0)
+    if (rv == 0 && p.options != NULL && !shared && machine >= 0)
         rv = machine_options_read(&p, machine, reterr);
-    if (rv == 0 && p.is_on_other_mount)
-        options_put(d, entry, &p);
+    if (rv == 0 && p.options != NULL)
+        options_put(d, entry, p.options);
     scoped_fd_close(&p.place);
 
     if (rv == 0)

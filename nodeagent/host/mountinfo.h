@@ -3,12 +3,20 @@
 #define NODEAGENT_HOST_MOUNTINFO_H
 
 #include "common/base.h"
+
+#include <sys/stat.h>
+
 #include "common/buf.h"
+#include "common/encoding/json.h"
 
 /* An agent that leaves the host's mount namespace sets this variable to a path of that namespace, for its helpers. */
 #define HOST_MOUNTS_VARIABLE "NODEAGENT_HOST_MOUNTS"
 
 bool host_mount_is_read_only(const char *path, struct buf *table); /* `table` is as for host_restrictions */
+
+/* Sets "readOnly" in `o`, and adds to its "restrictions". With `same`, it does nothing unless `path` is that file, and
+ * asks the file system about that. A remount does not propagate, so callers repeat this among the host's mounts. */
+void host_mount_describe(const char *path, const struct stat *same, struct json_doc *d, struct json *o);
 
 /* Finds the volume whose mount point ends in `ending`, and appends another of its mount points that does not. False:
  * there is none. Copies of a directory above a mount point keep its ending. */
