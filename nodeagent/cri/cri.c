@@ -730,7 +730,9 @@ static void on_staged(struct runtime_work *w, int status)
 {
     struct call *c = container_of(w, struct call, w);
     struct json *by_target = NULL;
-    const int rv = status < 0 ? status : host_subpaths_options(c->directory, c->doc, &by_target, &w->err);
+    int rv = status;
+    if (rv == 0)
+        rv = host_list_read(c->directory, HOST_SUBPATH_OPTIONS, HOST_SUBPATHS_BYTES_MAX, c->doc, &by_target, &w->err);
     if (rv < 0) {
         finish(c, rv);
         return;

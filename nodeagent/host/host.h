@@ -232,11 +232,12 @@ void host_users_unstage(void); /* once the container has it */
  * both. ERR_INVALID: one leads out, or cannot be shared.
  *
  * A part also has its "target" in the container, and what its pod has "asked" for: {"readOnly", "restrictions"}. If it
- * is on another mount than `root`, the list is written again with "options": those together with that mount's. */
+ * is on another mount than `root`, FOLDER/HOST_SUBPATH_OPTIONS.json gets those together with that mount's, under
+ * the key "target". They replace the options that came from the volume's root. */
 #define HOST_SUBPATHS "subpaths"
+#define HOST_SUBPATH_OPTIONS "subpath-options"
+#define HOST_SUBPATHS_BYTES_MAX ((size_t)1024 * 1024) /* of either file */
 int host_subpaths_mount(const char *folder, int machine_mounts, int node_mounts, struct err *reterr);
-/* Afterwards: `*ret` has these "options" by "target". They replace the options that came from the volume's root. */
-int host_subpaths_options(const char *folder, struct json_doc *d, struct json **ret, struct err *reterr);
 
 /* The shim: `nodeagent shim …` (see host_linux_shim.c). Returns the exit code of the process. */
 #define HOST_SHIM_CONFIG 3    /* the container cannot be configured as its pod wants it */

@@ -152,7 +152,8 @@ static struct json *options_replace(struct json_doc *d, const struct json *befor
 static int subpaths_restrict(struct rootfs *r, struct json *config, struct err *reterr)
 {
     struct json *by_target = NULL;
-    const int rv = host_subpaths_options(r->directory, r->doc, &by_target, reterr);
+    const int rv =
+        host_list_read(r->directory, HOST_SUBPATH_OPTIONS, HOST_SUBPATHS_BYTES_MAX, r->doc, &by_target, reterr);
     for (struct json_iterator at = json_iterate(json_get(config, "mounts")); rv == 0 && json_next(&at);) {
         const struct json *wanted = json_get(by_target, json_string_at(at.value, "destination").data);
         if (wanted != NULL)
@@ -162,7 +163,7 @@ static int subpaths_restrict(struct rootfs *r, struct json *config, struct err *
 }
 
 /* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
-static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
+static int config_complete(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
     struct buf target = {0};
     struct json *config = NULL;
@@ -217,7 +218,7 @@ static int user_set(struct rootfs *r, struct err *reterr)
         rv = former_group_keep(r, user, reterr);
     if (rv == 0)
         rv = user_report(r, user, reterr);
-    return rv < 0 ? rv : user_store(r, user, is_listed, reterr);
+    return rv < 0 ? rv : config_complete(r, user, is_listed, reterr);
 }
 
 /* --- the image's VOLUMEs --- */

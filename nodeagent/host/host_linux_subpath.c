@@ -23,7 +23,6 @@
 #include "nodeagent/host/mountinfo.h"
 #include "nodeagent/host/netns_mounts.h"
 
-#define LIST_BYTES_MAX (1024 * 1024)
 #define RACES_MAX 64 /* retries when a name changes during the lookup */
 
 /* Returns an O_PATH descriptor or -errno. */
@@ -268,16 +267,18 @@ static int mount_make_slave(int tree, struct err *reterr)
                : err_set_errno(reterr, errno, "set its mount propagation");
 }
 
-static void options_put(struct json_doc *d, struct json *entry, struct json *options)
+static void options_put(struct json_doc *d, const struct json *entry, struct json *options, struct json *by_target)
 {
     if (json_bool_at(entry, "asked.readOnly", false))
         json_set_bool(d, options, "readOnly", true);
     json_set_int(d, options, "restrictions",
                  json_int_at(options, "restrictions", 0) | json_int_at(entry, "asked.restrictions", 0));
-    json_set(d, entry, "options", options);
+    if (json_string_at(entry, "target").data != NULL) /* an earlier release may have written the list */
+        json_set(d, by_target, json_string_at(entry, "target").data, options);
 }
 
-static int bind_below(struct json_doc *d, struct json *entry, int machine, const char *target, struct err *reterr)
+static int bind_below(struct json_doc *d, const struct json *entry, int machine, const char *target,
+                      struct json *by_target, struct err *reterr)
 {
     const bool shared = json_bool_at(entry, "shared", false);
     struct part p = {
@@ -290,7 +291,7 @@ static int bind_below(struct json_doc *d, struct json *entry, int machine, const
     if (rv == 0 && p.options != NULL && !shared && machine >= 0)
         rv = machine_options_read(&p, machine, reterr);
     if (rv == 0 && p.options != NULL)
-        options_put(d, entry, p.options);
+        options_put(d, entry, p.options, by_target);
     scoped_fd_close(&p.place);
 
     if (rv == 0)
@@ -317,12 +318,12 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    char *file = mem_printf("%s/" HOST_SUBPATHS ".json", directory);
+    char *options_file SCOPED_TEXT = mem_printf("%s/" HOST_SUBPATH_OPTIONS ".json", directory);
     char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
-    int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
+    int rv = host_list_read(directory, HOST_SUBPATHS, HOST_SUBPATHS_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
         rv = host_mkdirs(targets, 0700, reterr);
-    bool has_options = false;
+    struct json *by_target = json_new_object(d);
     struct json_iterator at = json_iterate(list);
     for (size_t i = 0; rv == 0 && json_next(&at); i++) {
         const char *volume = json_string(json_get(at.value, "volume")).data,
@@ -333,37 +334,18 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_node(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)
-            rv = err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file);
+            rv = err_set(reterr, ERR_CORRUPT, "%s.json has an invalid format", targets);
         else if (shared && mounts < 0)
             rv = err_set(reterr, ERR_INVALID,
                          "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
-        else if ((rv = bind_below(d, at.value, mounts, target, reterr)) < 0)
+        else if ((rv = bind_below(d, at.value, mounts, target, by_target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
-        has_options |= json_get(at.value, "options") != NULL;
         mem_free(target);
     }
-    if (rv == 0 && has_options)
-        rv = host_json_write(file, list, 0640, reterr);
-    mem_free(file);
+    if (rv == 0 && json_size(by_target) > 0)
+        rv = host_json_write(options_file, by_target, 0640, reterr);
     mem_free(targets);
     json_doc_free(d);
     return rv;
-}
-
-int host_subpaths_options(const char *directory, struct json_doc *d, struct json **ret, struct err *reterr)
-{
-    struct json *list = NULL;
-    const int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
-    if (rv < 0)
-        return rv;
-
-    *ret = json_new_object(d);
-    for (struct json_iterator at = json_iterate(list); json_next(&at);) {
-        const struct json *options = json_get(at.value, "options");
-        const char *target = json_string_at(at.value, "target").data;
-        if (options != NULL && target != NULL)
-            json_set(d, *ret, target, json_copy(d, options));
-    }
-    return 0;
 }
