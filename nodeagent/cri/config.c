@@ -202,6 +202,13 @@ static void put_process(struct json_doc *d, struct json *config, const struct po
     json_set_bool(d, config, "tty", c->tty);
 }
 
+/* With "readonly", runc drops the restrictions of the source's mount. Without it, runc 1.1 keeps all options, but
+ * runc 1.4 drops them all, even `ro`. So it is omitted only where the file system itself refuses writes. */
+bool cri_config_is_read_only(const struct oci_bind *b)
+{
+    return b->read_only && !(b->read_only_filesystem && b->restrictions != 0);
+}
+
 static void put_mounts(struct json_doc *d, struct json *config, const struct cri_config_options *o)
 {
     static const int propagation[] = {
@@ -211,7 +218,7 @@ static void put_mounts(struct json_doc *d, struct json *config, const struct cri
         struct json *mount = json_new_object(d);
         json_set_str(d, mount, "container_path", o->binds[i].target);
         json_set_str(d, mount, "host_path", o->binds[i].source);
-        json_set_bool(d, mount, "readonly", o->binds[i].read_only);
+        json_set_bool(d, mount, "readonly", cri_config_is_read_only(&o->binds[i]));
         json_set_bool(d, mount, "recursive_read_only", o->binds[i].recursive);
         json_set_int(d, mount, "propagation", propagation[o->binds[i].propagation]);
         json_append(mounts, mount);

@@ -45,6 +45,7 @@ int cri_config_check_volumes(const struct pod *p, const char *runtime, struct er
 struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_options *o);
 /* ERR_INVALID as in oci_spec_build. */
 int cri_config_container(struct json_doc *d, const struct cri_config_options *o, struct json **ret, struct err *reterr);
+bool cri_config_is_read_only(const struct oci_bind *b); /* the "readonly" of its mount */
 struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const struct pod_container *c,
                                   const struct host_facts *host);
 

@@ -740,11 +740,11 @@ static void on_staged(struct runtime_work *w, int status)
 
     for (struct json_iterator at = json_iterate(json_get(c->config, "mounts")); json_next(&at);) {
         const struct json *options = json_get(by_target, json_string_at(at.value, "container_path").data);
-        const bool is_read_only = json_bool_at(options, "readOnly", false);
-
-        /* The staged mount has its options already, and runc's remount for "readonly" would drop the restrictions. */
-        if (options != NULL && (!is_read_only || json_int_at(options, "restrictions", 0) == 0))
-            json_set_bool(c->doc, at.value, "readonly", is_read_only);
+        const struct oci_bind bind = {.read_only = json_bool_at(options, "readOnly", false),
+                                      .read_only_filesystem = json_bool_at(options, "readOnlyFilesystem", false),
+                                      .restrictions = (unsigned)json_int_at(options, "restrictions", 0)};
+        if (options != NULL)
+            json_set_bool(c->doc, at.value, "readonly", cri_config_is_read_only(&bind));
     }
     container_create(c);
 }

@@ -46,6 +46,13 @@ bool host_mount_is_read_only(const char *path, struct buf *table)
     return slice_has_prefix(mount_find(path, table), SLICE("ro"));
 }
 
+bool host_filesystem_is_read_only(const char *path, struct buf *table)
+{
+    const struct slice line = mount_find(path, table);
+    const char *last = slice_has_prefix(line, SLICE("ro")) ? memrchr(line.data, ' ', line.size) : NULL;
+    return last != NULL && strncmp(last, " ro", strlen(" ro")) == 0;
+}
+
 unsigned host_restrictions(const char *path, struct buf *table)
 {
     struct slice line = mount_find(path, table);
@@ -69,6 +76,7 @@ void host_mount_describe(const char *path, const struct stat *same, struct json_
     struct buf table = {0};
     json_set_int(d, o, "restrictions", json_int_at(o, "restrictions", 0) | host_restrictions(path, &table));
     json_set_bool(d, o, "readOnly", host_mount_is_read_only(path, &table));
+    json_set_bool(d, o, "readOnlyFilesystem", host_filesystem_is_read_only(path, &table));
     buf_release(&table);
 }
 

@@ -269,8 +269,10 @@ static int mount_make_slave(int tree, struct err *reterr)
 
 static void options_put(struct json_doc *d, const struct json *entry, struct json *options, struct json *by_target)
 {
-    if (json_bool_at(entry, "asked.readOnly", false))
+    if (json_bool_at(entry, "asked.readOnly", false)) {
         json_set_bool(d, options, "readOnly", true);
+        json_set_bool(d, options, "readOnlyFilesystem", false); /* as in oci_bind */
+    }
     json_set_int(d, options, "restrictions",
                  json_int_at(options, "restrictions", 0) | json_int_at(entry, "asked.restrictions", 0));
     if (json_string_at(entry, "target").data != NULL) /* an earlier release may have written the list */

@@ -25,7 +25,7 @@ static inline size_t host_guard_arguments(const char *root, const char *key, con
 }
 
 /* `inspect PID PATH nothing|file|directory|volume MODE [NAME…]` creates a missing PATH as that, and describes it as
- *   {"type", "mode", "uid", "gid", "major", "minor", "restrictions", "readOnly", "names"}
+ *   {"type", "mode", "uid", "gid", "major", "minor", "restrictions", "readOnly", "readOnlyFilesystem", "names"}
  * "type" is a hostPath type, and is absent if PATH is. "names" has each NAME that exists in PATH. A volume is a
  * directory whose parent gets HOST_VOLUMES_MODE if it is new. PATH is among the mounts of PID, unless that is 0. */
 int host_inspect_main(int argc, char **argv);

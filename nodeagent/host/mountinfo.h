@@ -14,8 +14,12 @@
 
 bool host_mount_is_read_only(const char *path, struct buf *table); /* `table` is as for host_restrictions */
 
-/* Sets "readOnly" in `o`, and adds to its "restrictions". With `same`, it does nothing unless `path` is that file, and
- * asks the file system about that. A remount does not propagate, so callers repeat this among the host's mounts. */
+/* Whether both the mount and its file system are read-only. */
+bool host_filesystem_is_read_only(const char *path, struct buf *table);
+
+/* Sets "readOnly" and "readOnlyFilesystem" in `o`, and adds to its "restrictions". With `same`, it asks the file
+ * system, and does nothing unless `path` is that file. A remount does not propagate, so callers repeat this on the
+ * host. */
 void host_mount_describe(const char *path, const struct stat *same, struct json_doc *d, struct json *o);
 
 /* Finds the volume whose mount point ends in `ending`, and appends another of its mount points that does not. False:

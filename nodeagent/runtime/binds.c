@@ -125,6 +125,12 @@ bool binds_is_read_only(const struct pod_mount *m, const struct pod_volume *real
     return m->read_only || real->read_only || real->kind == POD_VOLUME_FILES;
 }
 
+/* Not counting `ro` among a PersistentVolume's mount options, which a kubelet does not pass to the runtime. */
+static bool requests_read_only(const struct pod *p, const struct pod_mount *m, const struct pod_volume *real)
+{
+    return binds_is_read_only(m, volume_claim_has_option(real, "ro") ? volume_named(p, m->volume) : real);
+}
+
 /* crun would mount it without the options that the administrator gave the file system or the PersistentVolume. */
 static unsigned restrictions_of(const struct pod_volume *real, const struct json *found)
 {
@@ -167,9 +173,12 @@ static int bind_volume(struct binds *b, const struct volumes *volumes, const str
 
     const bool is_image = real.kind == POD_VOLUME_IMAGE;
     const bool is_read_only_on_host = json_bool_at(found, "readOnly", false); /* crun would remount it as writable */
+    const bool is_of_filesystem =
+        !requests_read_only(b->pod, m, &real) && json_bool_at(found, "readOnlyFilesystem", false);
     b->binds[b->count++] = (struct oci_bind){.source = source,
                                              .target = m->path,
                                              .read_only = binds_is_read_only(m, &real) || is_read_only_on_host,
+                                             .read_only_filesystem = is_of_filesystem,
                                              .propagation = m->propagation,
                                              .recursive = m->recursive != POD_RECURSIVE_NEVER && b->can_recurse,
                                              .restrictions = restrictions_of(&real, found),

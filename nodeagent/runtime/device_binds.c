@@ -52,9 +52,12 @@ static unsigned restrictions_named(const struct json *options, const char *exec,
 static void options_inherit(struct oci_bind *bind, const struct json *options, struct buf *mount_table)
 {
     const unsigned lifted = restrictions_named(options, "exec", "suid", "dev");
-    if (!bind->read_only)
-        bind->restrictions |= host_restrictions(bind->source, mount_table) & ~lifted;
-    bind->read_only |= host_mount_is_read_only(bind->source, mount_table);
+    if (bind->read_only)
+        return;
+
+    bind->restrictions |= host_restrictions(bind->source, mount_table) & ~lifted;
+    bind->read_only = host_mount_is_read_only(bind->source, mount_table);
+    bind->read_only_filesystem = host_filesystem_is_read_only(bind->source, mount_table);
 }
 
 /* As under a kubelet, a volume at the same path wins, and a missing source is created. */
@@ -66,8 +69,7 @@ static int plugin_mount_add(struct binds *b, const struct json *m, struct buf *m
                             .read_only = json_bool_at(m, "read_only", false)};
     const int rv = host_stat(bind.source, &st) == ERR_NOT_FOUND ? host_mkdirs(bind.source, 0755, reterr) : 0;
 
-    if (!is_for_cri(b)) /* as under a kubelet; runc would drop the other options of a read-only mount */
-        options_inherit(&bind, NULL, mount_table);
+    options_inherit(&bind, NULL, mount_table);
     bind_put(b, bind, false);
     return rv;
 }
@@ -92,7 +94,7 @@ static int cdi_mount_add(struct binds *b, const struct json *m, struct buf *moun
     if (json_has(options, "slave") || json_has(options, "rslave"))
         bind.propagation = POD_MOUNTS_FROM_NODE;
     bind.restrictions = restrictions_named(options, "noexec", "nosuid", "nodev");
-    if (bind.filesystem == NULL && !is_for_cri(b))
+    if (bind.filesystem == NULL)
         options_inherit(&bind, options, mount_table);
     bind_put(b, bind, true);
     return 0;

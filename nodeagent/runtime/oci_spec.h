@@ -13,6 +13,7 @@
 struct oci_bind {
     const char *source, *target;
     bool read_only;
+    bool read_only_filesystem; /* `read_only` was not requested, and only repeats the state of the file system */
     enum pod_propagation propagation;
     bool recursive;        /* the mounts below it are read-only, too */
     unsigned restrictions; /* HOST_NO_EXEC and the like */

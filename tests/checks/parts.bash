@@ -188,7 +188,8 @@ group_kubelet() {
     for test in runtime_classes pod_features device_plugins dra_drivers huge_pages new_image interrupted_pods; do e2e 15 "$test" E2E_RUNTIME=containerd; done
     for test in device_plugins dra_drivers huge_pages new_image interrupted_pods probe_times simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
     e2e 15 volume_rules E2E_AGENT=kubelet
-    e2e 15 volume_rules E2E_RUNTIME=containerd "STEPS=propagation host_mounts_stay covered_sub_path sub_path_options"
+    e2e 15 volume_rules E2E_RUNTIME=containerd \
+        "STEPS=propagation host_mounts_stay covered_sub_path sub_path_options read_only_disk read_only_mount"
     e2e 15 eviction_order E2E_AGENT=kubelet
 }
 

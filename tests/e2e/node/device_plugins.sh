@@ -4,6 +4,7 @@
 # check-all: kubelet
 . tests/e2e/lib/devices.bash
 disks_make
+mount --mkdir -t tmpfs guarded /run/guarded && mount -o remount,bind,ro,nosuid /run/guarded || fail "mount"
 up
 health() { put plugin/devices '{"devices": [{"id": "a", "health": "'"$1"'"}, {"id": "b", "health": "'"$2"'", "topology": {"nodes": [{"id": 1}]}}, {"id": "c", "health": "Unhealthy"}]}'; }
 amounts() { kubectl get node node-1 -o json | jq -r --arg r "example.com/$1" '.status | "\(.capacity[$r]) \(.allocatable[$r])"'; }
@@ -18,7 +19,7 @@ inert=' /opt/inert tmpfs ro,nosuid,noexec'
 for name in a b; do
     put "plugin/$name" '{"envs": {"DISK": "'$name'", "OWN": "plugin"},
         "mounts": [{"container": "/opt/tools", "host": "'"$work/tools"'", "read_only": true},
-        {"container": "/opt/inert", "host": "/run/inert"},
+        {"container": "/opt/inert", "host": "/run/inert"}, {"container": "/opt/guarded", "host": "/run/guarded"},
         {"container": "/opt/programs", "host": "/run/inert", "read_only": true}],
         "devices": [{"container": "/dev/disk", "host": "'"${disk[$name]}"'", "permissions": "r"}, {"container": "/dev/control", "host": "/dev/zero", "permissions": "rw"}]}'
 done
@@ -35,6 +36,11 @@ expect "a write to the device" 'Operation not permitted' "$(inside one/main 'ech
 expect "a write to the mount" 'Read-only file system' "$(inside one/main 'touch /opt/tools/new')"
 expect "a mount keeps the host's options" "$inert" "$(inside one/main 'cat /proc/mounts')"
 expect "but not one that asks to be read-only" ' /opt/programs tmpfs ro,relatime' "$(inside one/main 'cat /proc/mounts')"
+if on_containerd; then
+    id=$(get pod/one '.status.containerStatuses[0].containerID')
+    expect "a read-only mount of the host, for any version of runc" '"ro"' "$(containerd_ask node-1 containers info \
+        "${id#*//}" | jq '.Spec.mounts[] | select(.destination == "/opt/guarded").options')"
+fi
 expect "the other container" '^nothing$' "$(inside one/other 'test ! -e /dev/disk -a ! -e /opt/tools && echo ${DISK:-nothing}')"
 cannot_open one/other b
 cannot_open one/main a

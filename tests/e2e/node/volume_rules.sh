@@ -5,7 +5,7 @@
 # shellcheck disable=SC2016 # scripts for containers
 common="separate_volumes block_paths shared_growth deleted_claim groups sub_paths changed_label damaged_disk read_only"
 common+=" options host_path_options foreign_mount memory_outlives_sandbox propagation"
-common+=" sub_path_options foreign_mount_of_pool"
+common+=" sub_path_options read_only_disk read_only_mount foreign_mount_of_pool"
 own="host_mounts_stay covered_sub_path one_share_twice slow_repair slow_staging false_unpublish in_use shutdown"
 . tests/e2e/lib/devices.bash
 . tests/e2e/lib/storage.bash
@@ -18,10 +18,11 @@ END
 PATH=$work/path:$PATH
 # The node inherits these mounts.
 mkdir -p /run/disks/backup && mount --bind -o ro /run/disks/backup /run/disks/backup || fail "mount"
-for name in inert:noexec,nosuid,nodev both:ro,noexec,nosuid,nodev late:rw closed:noexec closed/open:rw; do
+for name in inert:noexec,nosuid,nodev both:ro,noexec,nosuid,nodev late:rw closed:noexec closed/open:rw guarded:rw; do
     mount --mkdir -t tmpfs -o "${name#*:}" disk "/run/disks/${name%:*}" || fail "mount $name"
 done
 mount -o remount,bind,ro,noexec /run/disks/closed && ln -s backup /run/disks/link || fail "remount"
+mount -o remount,bind,ro,nosuid /run/disks/guarded || fail "remount"
 . tests/e2e/lib/csi.bash
 ! on_kubelet || own=
 
@@ -181,6 +182,42 @@ sub_path_options() {
     # The tests' containerd has its own mount namespace, which the remount does not reach.
     on_kubelet || on_containerd || expect "a remount since the node's start" ' /late tmpfs ro,noexec,' "$out"
     remove parted
+}
+
+read_only_disk() {
+    step "a volume on a read-only file system keeps the restrictions of the host's mount"
+    must create -f <(
+        claim archive "local: {path: /run/disks/both}, mountOptions: [ro]"
+        volumes='{name: h, hostPath: {path: /run/disks/both}},' mounts='{name: h, mountPath: /h},' \
+            user visitor "$idle" archive
+    )
+    runs visitor
+    out=$(kubectl exec visitor -- cat /proc/mounts)
+    expect "a hostPath" ' /h tmpfs ro,nosuid,nodev,noexec,' "$out"
+    expect "a PersistentVolume with ro" ' /archive tmpfs ro,nosuid,nodev,noexec,' "$out"
+    remove visitor
+}
+
+# A kubelet passes this with runc 1.1, but not with runc 1.4.
+read_only_mount() {
+    local id path
+    step "a read-only mount of a writable file system stays read-only, also with restrictions"
+    must create -f <(
+        volumes='{name: d, hostPath: {path: /run/disks}}, {name: g, hostPath: {path: /run/disks/guarded}},' \
+            mounts='{name: d, mountPath: /g/part, subPath: guarded}, {name: g, mountPath: /g/whole},' \
+            user guest "$idle"
+    )
+    runs guest
+    for path in /g/part /g/whole; do
+        expect "a write to $path" 'Read-only file system' "$(kubectl exec guest -- touch "$path/file" 2>&1)"
+    done
+
+    if on_containerd; then
+        id=$(get pod/guest '.status.containerStatuses[0].containerID')
+        expect "what any version of runc gets" '^ro ro$' "$(containerd_ask node-1 containers info "${id#*//}" |
+            jq -r '.Spec.mounts[] | select(.destination | startswith("/g/")).options[]' | grep -x 'r[ow]' | xargs)"
+    fi
+    remove guest
 }
 
 propagation() {
