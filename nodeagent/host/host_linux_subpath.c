@@ -316,6 +316,20 @@ static bool is_of_node(const char *path)
     return false;
 }
 
+/* A shared part must stay a peer, and cannot be made a slave later if the host's disk covers it. So it is mounted in a
+ * tmpfs, which host_detach can always make a slave with all that is below it. */
+static int targets_make(const char *targets, const struct json *list, struct err *reterr)
+{
+    bool has_shared = false;
+    for (struct json_iterator at = json_iterate(list); json_next(&at);)
+        has_shared |= json_bool_at(at.value, "shared", false);
+
+    const int rv = host_mkdirs(targets, 0700, reterr);
+    if (rv == 0 && has_shared && mount("tmpfs", targets, "tmpfs", 0, "mode=0700") != 0)
+        return err_set_errno(reterr, errno, "mount a tmpfs at %s", targets);
+    return rv;
+}
+
 int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -324,7 +338,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
     char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
     int rv = host_list_read(directory, HOST_SUBPATHS, HOST_SUBPATHS_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
-        rv = host_mkdirs(targets, 0700, reterr);
+        rv = targets_make(targets, list, reterr);
     struct json *by_target = json_new_object(d);
     struct json_iterator at = json_iterate(list);
     for (size_t i = 0; rv == 0 && json_next(&at); i++) {

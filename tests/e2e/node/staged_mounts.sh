@@ -23,10 +23,32 @@ step "from keelson down to a container's attempt"
 for path in run run/uid run/uid/containers{,/run/0}; do removes containers/run/0/subpaths/0 "$path"; done
 for path in run run/uid run/uid/memory; do removes memory/shared/data "$path"; done
 
+step "a Bidirectional subPath that the host's disk covers, if its mount point cannot be removed"
+covered() { # subPath
+    mkdir -p run/uid/0 || fail "mkdir"
+    echo '[{"volume": "v", "root": "'"$PWD"'/host", "path": "'"$1"'", "shared": true}]' >run/uid/0/subpaths.json
+    "$bin/nodeagent" stage "$PWD/run/uid/0" || fail "stage $1"
+    mount -t tmpfs late "host/$1" && touch "host/$1/file" && [ -e run/uid/0/subpaths/0/file ] || fail "cover $1"
+}
+has_stayed() {
+    [ -e "host/$1/file" ] || fail "$1: the host's disk was unmounted"
+    refuse "$1: the pod's mounts" "$PWD/run" "$(</proc/self/mountinfo)"
+}
+
+covered read-only
+mount -o remount,ro "$PWD" && "$bin/nodeagent" remove --unmount "$PWD/run/uid" && mount -o remount,rw "$PWD" ||
+    fail "unmount on a read-only disk"
+has_stayed read-only
+
+export ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 # the search for leaks fails under strace
+covered initramfs
+strace -fo /dev/null -e inject=pivot_root:error=EINVAL "$bin/nodeagent" remove --unmount "$PWD/run/uid" ||
+    fail "unmount without pivot_root"
+has_stayed initramfs
+
 step "without a new mount namespace"
 stage containers/main/0/subpaths/0
-# The search for leaks fails under strace.
-out=$(ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 strace -fo /dev/null -e inject=unshare:error=ENOSPC \
+out=$(strace -fo /dev/null -e inject=unshare:error=ENOSPC \
     "$bin/nodeagent" remove --unmount "$PWD/run/uid" "$PWD/run/uid" 2>&1) && fail "the helper has succeeded"
 expect "its error" 'detach .*No space left' "$out"
 [ -e host/disk/file ] || fail "the failure has reached the host"
