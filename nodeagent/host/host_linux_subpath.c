@@ -23,7 +23,6 @@
 #include "nodeagent/host/mountinfo.h"
 #include "nodeagent/host/netns_mounts.h"
 
-#define LIST_BYTES_MAX (1024 * 1024)
 #define RACES_MAX 64 /* retries when a name changes during the lookup */
 
 /* Returns an O_PATH descriptor or -errno. */
@@ -141,10 +140,9 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
 /* One entry of the list. */
 struct part {
     const char *root, *path;
-    int place;              /* `path`, once it is open */
-    bool is_on_other_mount; /* than `root`; only then is the rest set */
-    bool is_read_only;
-    unsigned restrictions;
+    int place; /* `path`, once it is open */
+    struct json_doc *doc;
+    struct json *options; /* NULL unless `place` is on another mount than `root` */
 };
 
 /* Returns a descriptor of the namespace to come back to, or an error. */
@@ -173,19 +171,15 @@ static uint64_t mount_id(int fd)
     return statx(fd, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_MNT_ID, &st) == 0 ? st.stx_mnt_id : 0;
 }
 
-static void options_read(struct part *p, int fd)
+static void options_read(struct part *p, int fd, const struct stat *same)
 {
-    struct buf mounts = {0};
     char *path SCOPED_TEXT = mem_printf("/proc/self/fd/%d", fd);
-    p->restrictions |= host_restrictions(path, &mounts);
-    p->is_read_only = host_mount_is_read_only(path, &mounts);
-    buf_release(&mounts);
+    host_mount_describe(path, same, p->doc, p->options);
 }
 
-/* As in `inspect`, the host's options count if it has the same file there, because a remount does not propagate. */
 static int machine_options_read(struct part *p, int machine, struct err *reterr)
 {
-    struct stat st, there;
+    struct stat st;
     char real[PATH_MAX] = "";
     char *link SCOPED_TEXT = mem_printf("/proc/self/fd/%d", p->place);
     if (readlink(link, real, sizeof real - 1) < 0 || fstat(p->place, &st) != 0)
@@ -197,8 +191,8 @@ static int machine_options_read(struct part *p, int machine, struct err *reterr)
         return ours;
 
     const int fd SCOPED_FD = open_resolving(AT_FDCWD, real, 0, RESOLVE_NO_SYMLINKS);
-    if (fd >= 0 && fstat(fd, &there) == 0 && there.st_dev == st.st_dev && there.st_ino == st.st_ino)
-        options_read(p, fd);
+    if (fd >= 0)
+        options_read(p, fd, &st);
     return machine_leave(ours, here, reterr);
 }
 
@@ -217,9 +211,10 @@ static int mount_get(struct part *p, struct err *reterr)
     if (place < 0)
         return err_set_errno(reterr, -place, "open the path in the volume");
 
-    p->is_on_other_mount = mount_id(place) != mount_id(volume);
-    if (p->is_on_other_mount)
-        options_read(p, place);
+    if (mount_id(place) != mount_id(volume)) {
+        p->options = json_new_object(p->doc);
+        options_read(p, place, NULL);
+    }
 
     int tree = open_tree(place, "", OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC | AT_EMPTY_PATH | AT_RECURSIVE);
     return tree >= 0 ? tree : err_set_errno(reterr, errno, "stat the path");
@@ -272,27 +267,33 @@ static int mount_make_slave(int tree, struct err *reterr)
                : err_set_errno(reterr, errno, "set its mount propagation");
 }
 
-static void options_put(struct json_doc *d, struct json *entry, const struct part *p)
+static void options_put(struct json_doc *d, const struct json *entry, struct json *options, struct json *by_target)
 {
-    struct json *options = json_ensure_object(d, entry, "options");
-    json_set_bool(d, options, "readOnly", p->is_read_only || json_bool_at(entry, "asked.readOnly", false));
-    json_set_int(d, options, "restrictions", p->restrictions | json_int_at(entry, "asked.restrictions", 0));
+    if (json_bool_at(entry, "asked.readOnly", false)) {
+        json_set_bool(d, options, "readOnly", true);
+        json_set_bool(d, options, "readOnlyFilesystem", false); /* as in oci_bind */
+    }
+    json_set_int(d, options, "restrictions",
+                 json_int_at(options, "restrictions", 0) | json_int_at(entry, "asked.restrictions", 0));
+    if (json_string_at(entry, "target").data != NULL) /* an earlier release may have written the list */
+        json_set(d, by_target, json_string_at(entry, "target").data, options);
 }
 
-static int bind_below(struct json_doc *d, struct json *entry, int machine, const char *target, struct err *reterr)
+static int bind_below(struct json_doc *d, const struct json *entry, int machine, const char *target,
+                      struct json *by_target, struct err *reterr)
 {
     const bool shared = json_bool_at(entry, "shared", false);
     struct part p = {
-        .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1};
+        .root = json_string_at(entry, "root").data, .path = json_string_at(entry, "path").data, .place = -1, .doc = d};
     int tree SCOPED_FD = shared ? machine_mount_get(machine, &p, reterr) : mount_get(&p, reterr);
 
     int rv = tree < 0 ? tree : mount_restrict(tree, (unsigned)json_int_at(entry, "restrictions", 0), reterr);
     if (rv == 0 && json_bool_at(entry, "slave", false))
         rv = mount_make_slave(tree, reterr);
-    if (rv == 0 && p.is_on_other_mount && !shared && machine >= 0)
+    if (rv == 0 && p.options != NULL && !shared && machine >= 0)
         rv = machine_options_read(&p, machine, reterr);
-    if (rv == 0 && p.is_on_other_mount)
-        options_put(d, entry, &p);
+    if (rv == 0 && p.options != NULL)
+        options_put(d, entry, p.options, by_target);
     scoped_fd_close(&p.place);
 
     if (rv == 0)
@@ -315,16 +316,30 @@ static bool is_of_node(const char *path)
     return false;
 }
 
+/* A shared part must stay a peer, and cannot be made a slave later if the host's disk covers it. So it is mounted in a
+ * tmpfs, which host_detach can always make a slave with all that is below it. */
+static int targets_make(const char *targets, const struct json *list, struct err *reterr)
+{
+    bool has_shared = false;
+    for (struct json_iterator at = json_iterate(list); json_next(&at);)
+        has_shared |= json_bool_at(at.value, "shared", false);
+
+    const int rv = host_mkdirs(targets, 0700, reterr);
+    if (rv == 0 && has_shared && mount("tmpfs", targets, "tmpfs", 0, "mode=0700") != 0)
+        return err_set_errno(reterr, errno, "mount a tmpfs at %s", targets);
+    return rv;
+}
+
 int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    char *file = mem_printf("%s/" HOST_SUBPATHS ".json", directory);
+    char *options_file SCOPED_TEXT = mem_printf("%s/" HOST_SUBPATH_OPTIONS ".json", directory);
     char *targets = mem_printf("%s/" HOST_SUBPATHS, directory);
-    int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
+    int rv = host_list_read(directory, HOST_SUBPATHS, HOST_SUBPATHS_BYTES_MAX, d, &list, reterr);
     if (rv == 0 && list != NULL)
-        rv = host_mkdirs(targets, 0700, reterr);
-    bool has_options = false;
+        rv = targets_make(targets, list, reterr);
+    struct json *by_target = json_new_object(d);
     struct json_iterator at = json_iterate(list);
     for (size_t i = 0; rv == 0 && json_next(&at); i++) {
         const char *volume = json_string(json_get(at.value, "volume")).data,
@@ -335,37 +350,18 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         bool shared = json_bool_at(at.value, "shared", false);
         int mounts = root != NULL && is_of_node(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)
-            rv = err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file);
+            rv = err_set(reterr, ERR_CORRUPT, "%s.json has an invalid format", targets);
         else if (shared && mounts < 0)
             rv = err_set(reterr, ERR_INVALID,
                          "volume %s: the agent has no file descriptor of the host's mount namespace", volume);
-        else if ((rv = bind_below(d, at.value, mounts, target, reterr)) < 0)
+        else if ((rv = bind_below(d, at.value, mounts, target, by_target, reterr)) < 0)
             (void)err_wrap(reterr, rv, "failed to prepare %s%s%svolume %s", *path == '\0' ? "" : "subPath ",
                            expression != NULL ? expression : path, *path == '\0' ? "" : " of ", volume);
-        has_options |= json_get(at.value, "options") != NULL;
         mem_free(target);
     }
-    if (rv == 0 && has_options)
-        rv = host_json_write(file, list, 0640, reterr);
-    mem_free(file);
+    if (rv == 0 && json_size(by_target) > 0)
+        rv = host_json_write(options_file, by_target, 0640, reterr);
     mem_free(targets);
     json_doc_free(d);
     return rv;
-}
-
-int host_subpaths_options(const char *directory, struct json_doc *d, struct json **ret, struct err *reterr)
-{
-    struct json *list = NULL;
-    const int rv = host_list_read(directory, HOST_SUBPATHS, LIST_BYTES_MAX, d, &list, reterr);
-    if (rv < 0)
-        return rv;
-
-    *ret = json_new_object(d);
-    for (struct json_iterator at = json_iterate(list); json_next(&at);) {
-        const struct json *options = json_get(at.value, "options");
-        const char *target = json_string_at(at.value, "target").data;
-        if (options != NULL && target != NULL)
-            json_set(d, *ret, target, json_copy(d, options));
-    }
-    return 0;
 }
