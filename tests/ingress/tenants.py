@@ -179,6 +179,29 @@ def gateway_for(host: str) -> dict:
     )
 
 
+def listening(namespace: str, host: str, has_tls: bool = False) -> dict:
+    listener = {"name": "one", "port": 80, "protocol": "HTTP", "hostname": host}
+    listener["allowedRoutes"] = {"namespaces": {"from": "All"}}
+    if has_tls:
+        listener |= {"port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "site"}]}}
+
+    spec = {"gatewayClassName": "keelson", "listeners": [listener]}
+    return thing(GATEWAY_API, "Gateway", f"g{next(numbers)}", namespace, spec=spec)
+
+
+def publish_listener(gateway: dict) -> None:
+    line = f"{gateway['metadata']['namespace']} listens {gateway['spec']['listeners'][0]['hostname']}"
+    put(gateway)
+    until("the listener's line", lambda: line in recorded_claims())
+
+
+def attached(namespace: str, host: str, *gateways: dict) -> dict:
+    made = route(f"r{next(numbers)}", host, "/", "one")
+    made["metadata"]["namespace"] = namespace
+    made["spec"]["parentRefs"] = [{key: one["metadata"][key] for key in ["namespace", "name"]} for one in gateways]
+    return made
+
+
 def early_wildcard() -> None:
     """Its place does not pass to a later listener for a single name."""
     publish(named("stranger", "s.early.test", tls="*.early.test"), gateway_for("parked.test"))
@@ -222,6 +245,35 @@ def deleted_gateway() -> None:
 
     delete(made)
     until("the next line", lambda: get("orphan.test/").seen.get("pod") == "stranger")
+
+
+def recreated_listener() -> None:
+    """Its route keeps the host from a rival listener, and from that one's route."""
+    first, rival = (listening(namespace, "again.test") for namespace in ["default", "stranger"])
+    for made in [first, rival]:
+        publish_listener(made)
+    publish(attached("owner", "again.test", first))
+    await_record(["again.test"])
+    publish(attached("stranger", "again.test", rival))
+
+    delete(first)
+    until("a record without the listener", lambda: "default listens again.test" not in recorded_claims())
+    publish_listener(first)
+    publish()
+    assert get("again.test/").seen.get("pod") == "owner"
+
+
+def later_certificates() -> None:
+    """A host that moves up to its listener keeps the certificate of a later one."""
+    for host, namespace in [("a.same.test", "default"), ("a.two.test", "stranger")]:
+        first, second = listening("default", host), listening(namespace, f"*{host[1:]}", has_tls=True)
+        for made in [first, second]:
+            publish_listener(made)
+
+        publish(named("owner", host) if namespace == "default" else attached("owner", host, first, second))
+        await_record([host])
+        publish(named("owner", f"later.{host}"))
+        assert shows(host, namespace), host
 
 
 def deleted_definition() -> None:
@@ -279,6 +331,8 @@ consent()
 early_wildcard()
 detached_route()
 deleted_gateway()
+recreated_listener()
+later_certificates()
 deleted_definition()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):
