@@ -194,7 +194,9 @@ def explain(case: Case, key: str, ours: dict[str, object], theirs: dict[str, obj
     if case.protocol == "1.0" and re.match("GET|DELETE", case.request.start) and case.request.body:
         return "HTTP/1.0" if ours["client start"] == "own 413" else None
     if IS_OLD_HAPROXY and side == "client" and case.protocol == "h2" and case.response.is_cut:
-        if case.response.framing == "chunks":
+        may_fill_buffer = len(case.response.body) > 2**17
+        is_grpc = case.response.values("content-type") == ["application/grpc"]  # its client would miss the trailers
+        if case.response.framing == "chunks" and (may_fill_buffer or is_grpc):
             return "cut responses"
     if key in ("pod content-length", "pod transfer-encoding") and case.request.framing == "chunks":
         if case.site == "streamed" or not case.request.body:  # nginx adds a length if its first read has everything

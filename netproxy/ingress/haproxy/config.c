@@ -268,12 +268,23 @@ static const char access_log[] =
     "    http-after-response set-var(txn.server) res.fhdr(x-keelson-server) if { be_name buffered counted successor }\n"
     "    http-after-response del-header x-keelson-server\n";
 
+/* See router/truncation.lua. No later rule may change the response that it appends. A client itself notices a body that
+ * is shorter than its length, and a gRPC call without its trailers. */
+static const char truncation[] =
+    ".if version_before(2.7)\n"
+    "    filter lua.truncation\n"
+    "    http-response lua.watch_end if { fc_http_major 2 } !{ res.hdr(content-length) -m found } "
+    "!{ res.hdr(content-type) -m beg application/grpc }\n"
+    "    http-after-response allow if { var(txn.is_cut) -m found }\n"
+    ".endif\n";
+
 /* A pod may read another name than HAProxy in a host such as "a:80,b". */
 static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
                          struct buf *out)
 {
     buf_append_str(out, "frontend requests\n");
     put_binds(m, g, o, out);
+    buf_append_str(out, truncation);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
                         "    http-request deny deny_status 400 if { req.fhdr(host) -m sub / , ? @ '#' }\n"
                         "    http-request set-var(txn.port) so_name,field(2,-)\n"
@@ -327,6 +338,7 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
                "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
                o->secret, o->secret, PROOF(o));
+    buf_append_str(out, truncation);
     if (o->access_log[0] != '\0')
         buf_append_str(out, "    http-after-response set-header x-keelson-server %b/%s\n");
     buf_append_str(out, lookups);

@@ -6,7 +6,7 @@
 /* clang-format off */
 #define MODULES(X) \
     X(access) X(body) X(buffering) X(filters) X(guards) X(main) X(matching) X(meter) X(passwords) X(pattern) \
-    X(relay) X(request) X(sites) X(spool) X(subrequest) X(successor) X(targets)
+    X(relay) X(request) X(sites) X(spool) X(subrequest) X(successor) X(targets) X(truncation)
 /* clang-format on */
 
 /* The Makefile names the files as this object's sources. */

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# On the real HAProxy: chunked uploads get a length, open connections follow their pods (tests/ingress/traffic.py), and
-# no namespace changes a response for another's host (tests/ingress/tenants.py). Needs root.
+# On the real HAProxy: chunked uploads get a length, open connections follow their pods (tests/ingress/traffic.py), a
+# response that breaks off is an error (truncation.py), and no namespace changes a response for another's host
+# (tenants.py). Needs root.
 #   SEED=n   begins with that history          SEEDS=n   runs that many          HAPROXY_PROGRAM=PATH   another HAProxy
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/ingress.bash
@@ -20,6 +21,9 @@ start_ingress "$(api_url)" --address 127.0.0.1 --proxies 127.0.0.9 --max-buffere
 
 step "uploads and open connections"
 API=$(api_url) ingress_python traffic.py || fail "the cases"
+
+step "responses that break off"
+API=$(api_url) ingress_python truncation.py || fail "the responses"
 
 step "namespaces"
 API=$(api_url) ingress_python tenants.py || fail "the histories"
