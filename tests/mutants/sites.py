@@ -39,7 +39,7 @@ PATTERNS = {
         Pattern(r"\b(?P<site>file_write_durably)\b", "file_write"),
         Pattern(r"\b(?P<site>O_DSYNC)\b", "0"),
         Pattern(r", (?P<site>FILE_DURABLE)(,|\)|};)", "FILE_WRITE_SOON"),
-        Pattern(rf"(\.|job->)sync = {VALUE}", "false"),
+        Pattern(rf"(\.|job->)sync = (?!\(struct ){VALUE}", "false"),
     ],
     "precondition": [
         Pattern(

@@ -128,8 +128,6 @@ static bool add_host(struct gateway_work *w, struct attached *a, const struct li
                                     host_owner_name(owner, &m->arena));
         return false;
     }
-    if (l->door == 0 && host.size > 0 && m->claims != NULL)
-        map_put(&m->attached, model_tenant_key(m, slice_from(host, host.data[0] == '*'), l->gateway), m);
     add_matches(w, a, l, (struct gateway_match){l->door, host, l->protocol == LISTENER_TLS, .fallback = owner != NULL});
     return true;
 }

@@ -133,18 +133,12 @@ static void find_in_record(struct host_owners *o, struct slice record)
 static void settle_claim(struct host_owners *o, struct host_claim *c)
 {
     const enum owner_kind kind = c->claimant.kind;
-    const struct host_owner *earlier = kind == OWNER_CERTIFICATE ? NULL : host_owners_find(o, c->pattern);
     const struct host_owner *winner = kind == OWNER_CERTIFICATE ? NULL : host_owners_claim(o, c->pattern, c->claimant);
 
     if (kind == OWNER_ROUTE && winner != NULL && winner->kind == OWNER_LISTENER)
         return;
     if (map_get(&o->by_line, c->line) == NULL)
         map_put(&o->by_line, c->line, c);
-
-    struct host_claim *first = map_get(&o->by_line, c->line);
-    const struct host_claim *parent = earlier == NULL ? NULL : map_get(&o->by_line, o->claims[earlier->rank].line);
-    if (winner == NULL && parent != NULL && parent < first && first->parent == NULL)
-        first->parent = parent;
 }
 
 void claim_order_settle(struct host_owners *o, struct slice record)
@@ -221,33 +215,6 @@ static struct slice *inherited_lines(const struct host_owners *o)
     return lines;
 }
 
-/* The claims of the next record, with NULL at the end. Each line moves up to its parent, behind that one's earlier
- * descendants. Otherwise a rival between the two would get the host when the parent goes, or is created again. */
-static const struct host_claim **recorded_claims(const struct host_owners *o)
-{
-    const struct host_claim **claims = arena_alloc(o->arena, (o->by_line.size + 1) * sizeof *claims);
-    struct {
-        size_t descendants, next_place;
-    } *trees = arena_alloc(o->arena, (o->claim_count + 1) * sizeof *trees);
-    size_t next_root_place = 0;
-
-    for (size_t i = o->claim_count; i-- > 0;)
-        if (o->claims[i].parent != NULL)
-            trees[o->claims[i].parent - o->claims].descendants += trees[i].descendants + 1;
-
-    for (size_t i = 0; i < o->claim_count; i++) {
-        const struct host_claim *c = &o->claims[i];
-        if (map_get(&o->by_line, c->line) != c)
-            continue;
-
-        size_t *place = c->parent == NULL ? &next_root_place : &trees[c->parent - o->claims].next_place;
-        claims[*place] = c;
-        trees[i].next_place = *place + 1;
-        *place += trees[i].descendants + 1;
-    }
-    return claims;
-}
-
 /* `sizes`: namespace → size_t *, the bytes of its lines. Returns false if the line exceeds its namespace's share. */
 static bool print_line(struct slice line, struct map *sizes, size_t share_bytes, struct buf *out)
 {
@@ -262,14 +229,16 @@ static bool print_line(struct slice line, struct map *sizes, size_t share_bytes,
     return *size <= share_bytes;
 }
 
-static void print_within(const struct host_claim *const *claims, const struct slice *inherited, size_t share_bytes,
+static void print_within(const struct host_owners *o, const struct slice *inherited, size_t share_bytes,
                          struct buf *out, struct map *omitted)
 {
     struct map sizes = {0};
 
-    for (size_t i = 0; claims[i] != NULL; i++) {
-        const struct host_claim *c = claims[i];
+    for (size_t i = 0; i < o->claim_count; i++) {
+        const struct host_claim *c = &o->claims[i];
         const struct slice namespace = namespace_of(c->claimant.object);
+        if (map_get(&o->by_line, c->line) != c)
+            continue;
 
         if (!print_line(c->line, &sizes, share_bytes, out) && map_get(omitted, namespace) == NULL)
             map_put(omitted, namespace, (void *)(uintptr_t)c->claimant.object);
@@ -283,14 +252,13 @@ static void print_within(const struct host_claim *const *claims, const struct sl
 
 void claim_order_print(const struct host_owners *o, struct buf *out, struct map *ret_omitted)
 {
-    const struct host_claim **claims = recorded_claims(o);
     const struct slice *inherited = inherited_lines(o);
     size_t share_bytes = CLAIMS_BYTES_MAX;
 
     do {
         buf_reset(out);
         map_release(ret_omitted);
-        print_within(claims, inherited, share_bytes, out, ret_omitted);
+        print_within(o, inherited, share_bytes, out, ret_omitted);
         share_bytes /= 2;
     } while (out->size > CLAIMS_BYTES_MAX);
 }

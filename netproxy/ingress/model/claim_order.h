@@ -1,6 +1,6 @@
 /* The order in which namespaces have claimed hosts. An object's age does not give it, because an old object can gain a
  * host at any time. So a ConfigMap records the order, with a line for each claim. Claims that it lacks follow by age.
- * A claim that an earlier owner admits moves up to that owner. Pure. */
+ * Pure. */
 #ifndef NETPROXY_INGRESS_MODEL_CLAIM_ORDER_H
 #define NETPROXY_INGRESS_MODEL_CLAIM_ORDER_H
 

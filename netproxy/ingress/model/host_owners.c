@@ -91,19 +91,10 @@ static bool yields(const struct host_owners *o, const struct host_owner *claiman
     return claimant->kind != OWNER_INGRESS || owner->kind == OWNER_ROUTE;
 }
 
-/* Such a claimant gets a host from any listener, because that serves no request. */
-static bool bypasses(const struct host_owner *claimant, const struct host_owner *owner)
-{
-    return owner->kind == OWNER_LISTENER && !same_namespace(claimant->object, owner->object) &&
-           (claimant->kind == OWNER_INGRESS || (claimant->kind == OWNER_ROUTE && claimant->state >= CLAIM_ORPHANED));
-}
-
 const struct host_owner *host_owners_check(const struct host_owners *o, struct slice pattern,
                                            struct host_owner claimant)
 {
     const struct host_owner *owner = host_owners_find(o, pattern);
-    while (owner != NULL && owner->predecessor != NULL && bypasses(&claimant, owner))
-        owner = owner->predecessor;
     return owner != NULL && yields(o, &claimant, owner) ? owner : NULL;
 }
 
@@ -137,9 +128,6 @@ const struct host_owner *host_owners_claim(struct host_owners *o, struct slice p
         return NULL;
     struct host_owner *added = arena_alloc(o->arena, sizeof *added);
     *added = claimant;
-    if (o->is_exclusive) /* a namespace's equal listeners count as one */
-        added->predecessor =
-            equal != NULL && claimant.kind == OWNER_LISTENER ? equal->predecessor : host_owners_find(o, pattern);
     map_put(&o->by_pattern, pattern, added);
     return NULL;
 }

@@ -37,9 +37,6 @@ struct host_owner {
     const struct json *gateway; /* NULL for an Ingress */
     size_t rank;                /* with isolation: its place among all claims */
     enum claim_state state;
-
-    /* With isolation: the earlier owner that has left it the host, or NULL. */
-    const struct host_owner *predecessor;
 };
 
 struct host_claim {
@@ -47,9 +44,6 @@ struct host_claim {
     struct host_owner claimant;
     struct slice line;  /* its text in the record */
     size_t recorded_at; /* the line's offset there, or SIZE_MAX */
-
-    /* For the first claim of a line: that of the earlier owner that admits it, or NULL. */
-    const struct host_claim *parent;
 };
 
 struct host_owners {

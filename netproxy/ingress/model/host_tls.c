@@ -25,14 +25,6 @@ static struct slice domain_of(struct slice host)
     return is_name ? slice_from(host, slice_find(host, '.')) : SLICE("");
 }
 
-static bool follows_listener_of(const struct host_owner *owner, const struct json *gateway)
-{
-    for (const struct host_owner *earlier = owner->predecessor; earlier != NULL; earlier = earlier->predecessor)
-        if (earlier->kind == OWNER_LISTENER && model_same_namespace(earlier->object, gateway))
-            return true;
-    return false;
-}
-
 /* Whether an Ingress or a Gateway may set the certificate or the redirect of a host, by the pattern `named`. */
 static bool may_secure(const struct settling *s, const struct json *object, struct slice host, struct slice named)
 {
@@ -44,12 +36,6 @@ static bool may_secure(const struct settling *s, const struct json *object, stru
         return true;
     if (m->claims == NULL)
         return model_by_age(&object, &owner->object) < 0;
-
-    /* The owner may have taken an early listener's place, and thus precede these Gateways. */
-    if (is_gateway && !slice_equal(host, named) && follows_listener_of(owner, object))
-        return true;
-    if (is_gateway && map_get(&m->attached, model_tenant_key(m, host, object)) != NULL)
-        return true;
 
     const bool is_wildcard = host.data[0] == '.'; /* the hosts of its own namespace may depend on it */
     return (is_gateway || is_wildcard) && claim_order_tls_rank(m->claims, object, named) < owner->rank;

@@ -563,7 +563,6 @@ void model_release(struct model *m)
     route_map_release(&m->guards);
     json_doc_free(m->doc);
     map_release(&m->tls_hosts);
-    map_release(&m->attached);
     map_release(&m->secure);
     map_release(&m->plain);
     map_release(&m->exceptions);

@@ -108,7 +108,6 @@ struct model {
     struct problem *problems;
     size_t route_count, orphan_count, certificate_count, served_count, problem_count;
     struct map tls_hosts;     /* "host namespace" → the oldest Ingress that asks for a redirect to HTTPS */
-    struct map attached;      /* "host namespace", if a Gateway of that namespace serves a route for the host */
     struct map secure, plain; /* hosts, as in routes, that have that redirect; those that lack their wildcard's */
     struct map exceptions;    /* ".example.com" → struct wildcard_exceptions * */
     struct map excepted;      /* the hosts in those */
@@ -142,8 +141,6 @@ void model_problem(struct model *m, const struct json *object, const char *reaso
 bool model_charge(struct model *m, struct shares *s, const struct json *object, size_t amount);
 const char *model_file(struct model *m, struct slice pem);       /* returns its name */
 bool model_is_older(const struct json *a, const struct json *b); /* by at least a second */
-/* "host namespace" */
-struct slice model_tenant_key(struct model *m, struct slice host, const struct json *object);
 /* If the object is among `excluded`, adds a problem and returns its message. Otherwise NULL. */
 const char *model_excludes(struct model *m, const struct map *excluded, const struct json *object);
 /* True for a DNS name, which may begin with "*.". HAProxy's files contain such names unquoted. */

@@ -1,17 +1,11 @@
-/* Whole passes of the ingress: a namespace keeps its host through mistakes, and through caches that lag.
- * SEEDS=n: so many random histories; SEED=n: that one alone. */
+/* Whole passes of the ingress: a namespace keeps its host through mistakes, and through caches that lag. */
 #include "tests/test.h"
 
 #include "common/encoding/yaml.h"
-#include "common/env/random.h"
 #include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/pass.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 #define BOTH "owner serves a.b.test\\nstranger serves a.b.test\\n"
-#define SHARING "owner serves a.b.test\\nthird serves a.b.test\\nstranger serves a.b.test\\n"
 #define INHERITED "owner inherits a.b.test x infra\\n"
 #define WILDCARD "owner inherits *.b.test x owner\\n"
 #define RULES "rules: [{host: a.b.test}]"
@@ -174,7 +168,7 @@ static void an_unlisted_wildcard_keeps_its_hosts(UNUSED void **state)
 
 static void a_detached_route_still_shares_its_host(UNUSED void **state)
 {
-    RECORD("infra listens *.b.test\\n" SHARING, "");
+    RECORD("infra listens *.b.test\\n" BOTH "third serves a.b.test\\n", "");
     ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
     ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: typo, namespace: infra}"));
     ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{name: x, namespace: infra}"));
@@ -263,7 +257,7 @@ static void an_orphan_keeps_its_host_from_a_rival_listener(UNUSED void **state)
 
 static void an_orphan_still_shares_its_host_with_its_gateway(UNUSED void **state)
 {
-    RECORD("owner serves a.b.test\\ninfra listens a.b.test\\n" THIRD "stranger serves a.b.test\\n" RIVAL INHERITED, "");
+    RECORD(BOTH "infra listens a.b.test\\n" RIVAL THIRD INHERITED, "");
     ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
     ADD(INPUT_GATEWAYS, "third", OPEN_LISTENER);
     ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: typo, name: x}"));
@@ -290,7 +284,7 @@ static void a_detached_route_stays_recorded_as_inheriting(UNUSED void **state)
 
 static void an_orphan_prefers_a_gateway_that_exists(UNUSED void **state)
 {
-    RECORD("infra listens a.b.test\\n" SHARING "owner inherits a.b.test x gone\\n" INHERITED, "");
+    RECORD("infra listens a.b.test\\n" BOTH THIRD "owner inherits a.b.test x gone\\n" INHERITED, "");
     ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
     ADD(INPUT_HTTP_ROUTES, "owner", INHERITS_FROM("{namespace: infra, name: typo}, {namespace: gone, name: x}"));
     ADD(INPUT_HTTP_ROUTES, "third", ROUTE_TO("{namespace: infra, name: x}"));
@@ -357,262 +351,6 @@ static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
     expect_owner("owner");
 }
 
-/* --- histories --- */
-
-#define LINES_MAX 128
-
-static void renew_pass(void)
-{
-    struct pass next = {.config = p.config, .doc = json_doc_new(), .snapshot = p.snapshot};
-
-    memcpy(next.versions, p.versions, sizeof next.versions);
-    memset(&p.snapshot, 0, sizeof p.snapshot);
-    pass_release(&p);
-    p = next;
-}
-
-static void store_record(const struct slice *lines, size_t count)
-{
-    struct buf text = {0};
-
-    buf_append_str(&text, "{metadata: {name: " INGRESS_CLAIMS_NAME ", namespace: kube-system}, data: {claims: \"");
-    for (size_t i = 0; i < count; i++)
-        buf_printf(&text, "%.*s\\n", SLICE_ARGS(lines[i]));
-    buf_append_str(&text, "\"}}");
-
-    renew_pass();
-    add_text(INPUT_CLAIMS, text.data);
-    buf_release(&text);
-}
-
-static size_t split_record(struct slice record, struct slice ret[LINES_MAX])
-{
-    size_t count = 0;
-    while (record.size > 0) {
-        assert_true(count < LINES_MAX);
-        ret[count++] = slice_cut(&record, '\n');
-    }
-    return count;
-}
-
-/* Runs passes, and stores their records, until one changes nothing. */
-static void settle(void)
-{
-    for (int passes = 0; passes < 4; passes++) {
-        struct slice lines[LINES_MAX];
-
-        renew_pass();
-        pass_run(&p);
-        if (p.claims_record == NULL)
-            return;
-        store_record(lines, split_record(json_string_at(p.claims_record, "data.claims"), lines));
-    }
-    fail_msg("the record keeps changing");
-}
-
-static int begin_empty(void **state)
-{
-    begin(state);
-    MAP_RELEASE_WITH(&p.snapshot.objects[INPUT_INGRESSES], object_unref);
-    settle();
-    return 0;
-}
-
-enum { EXACT, NARROW, WIDE, NONE };
-static const char *const hostnames[] = {[EXACT] = "a.b.test", [NARROW] = "*.b.test", [WIDE] = "*.test", [NONE] = ""};
-
-/* A route names all Gateways of a namespace: those of "infra" for "owner", or else its own. */
-static void print_spec(enum input_kind kind, const char *namespace, size_t host, struct buf *out)
-{
-    if (kind == INPUT_INGRESSES) {
-        buf_printf(out, "ingressClassName: x, rules: [{host: '%s'}]", hostnames[host]);
-    } else if (kind == INPUT_GATEWAYS) {
-        buf_printf(out,
-                   "gatewayClassName: x, listeners: [{name: l, port: 80, protocol: HTTP, hostname: '%s',"
-                   "allowedRoutes: {namespaces: {from: All}}}]",
-                   hostnames[host]);
-    } else {
-        buf_printf(out, host == NONE ? "rules: [{}]%s" : "rules: [{}], hostnames: ['%s']", hostnames[host]);
-        buf_append_str(out, ", parentRefs: [");
-        for (size_t i = 0; i < ARRAY_LEN(hostnames); i++)
-            buf_printf(out, "{namespace: %s, name: gateways%zu},",
-                       strcmp(namespace, "owner") == 0 ? "infra" : namespace, i);
-        buf_append_str(out, "]");
-    }
-}
-
-static const char *name_of(enum input_kind kind)
-{
-    static const char *const names[INPUT_KINDS] = {
-        [INPUT_INGRESSES] = "ingresses", [INPUT_GATEWAYS] = "gateways", [INPUT_HTTP_ROUTES] = "routes"};
-    return names[kind];
-}
-
-/* Creates the object, or deletes it if it exists. */
-static void toggle(enum input_kind kind, const char *namespace, size_t host)
-{
-    char *key = mem_printf("%s/%s%zu", namespace, name_of(kind), host);
-    struct buf text = {0};
-
-    renew_pass();
-    struct object *old = map_remove(&p.snapshot.objects[kind], slice_str(key));
-    buf_printf(&text, "{metadata: {namespace: %s, name: %s%zu}, spec: {", namespace, name_of(kind), host);
-    print_spec(kind, namespace, host, &text);
-    buf_append_str(&text, "}}");
-    if (old == NULL)
-        add_text(kind, text.data);
-    settle();
-
-    object_unref(old);
-    buf_release(&text);
-    mem_free(key);
-}
-
-static void a_listener_that_is_created_again_keeps_its_route(void **state)
-{
-    static const size_t cases[][3] = {
-        /* the listener, its rival, and the route */
-        {EXACT, EXACT, EXACT}, {EXACT, EXACT, NONE},   {EXACT, NARROW, EXACT},
-        {WIDE, EXACT, EXACT},  {NARROW, NARROW, NONE}, {NARROW, WIDE, NARROW},
-    };
-
-    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        begin_empty(state);
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        toggle(INPUT_GATEWAYS, "third", cases[i][1]);
-        toggle(INPUT_HTTP_ROUTES, "owner", cases[i][2]);
-        toggle(INPUT_HTTP_ROUTES, "third", NONE);
-        expect_owner("owner");
-
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        expect_owner("owner");
-        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
-        expect_owner("owner");
-        end(state);
-    }
-}
-
-static void a_host_outlasts_the_wildcard_that_gave_it(UNUSED void **state)
-{
-    toggle(INPUT_INGRESSES, "owner", NARROW);
-    toggle(INPUT_INGRESSES, "stranger", EXACT);
-    toggle(INPUT_INGRESSES, "owner", EXACT);
-    toggle(INPUT_INGRESSES, "owner", NARROW);
-    expect_owner("owner");
-}
-
-static void a_listener_does_not_open_a_wildcards_host(UNUSED void **state)
-{
-    toggle(INPUT_INGRESSES, "owner", NARROW);
-    toggle(INPUT_GATEWAYS, "owner", EXACT);
-    toggle(INPUT_INGRESSES, "stranger", EXACT);
-    expect_owner("owner");
-}
-
-/* A route may owe its host to an Ingress of its namespace, which unlike itself does not yield to an older listener. */
-static bool holds_by_itself(const struct host_owner *owner)
-{
-    const struct slice namespace = json_string_at(owner->object, "metadata.namespace");
-    struct map_entry *e;
-    if (owner->kind != OWNER_ROUTE)
-        return owner->kind == OWNER_INGRESS;
-
-    for (size_t at = 0; (e = map_next(&p.snapshot.objects[INPUT_INGRESSES], &at)) != NULL;)
-        if (slice_equal(((struct object *)e->value)->namespace, namespace))
-            return false;
-    return owner->state == CLAIM_SERVED;
-}
-
-static void print_owners(struct buf *out)
-{
-    static const char *const hosts[] = {"a.b.test", "c.b.test", "d.c.b.test", "c.test"};
-
-    for (size_t i = 0; i < ARRAY_LEN(hosts); i++) {
-        const struct host_owner *owner = host_owners_find(&p.model.owners, slice_str(hosts[i]));
-        const bool serves = owner != NULL && owner->kind != OWNER_LISTENER;
-        buf_printf(out, "%s ", serves ? json_string_at(owner->object, "metadata.namespace").data : "-");
-    }
-}
-
-/* An older release, or an edit, may leave the lines in any order. Moving them up must not change an owner. */
-static void expect_same_owners_in_any_order(struct prng *prng, uint64_t seed)
-{
-    struct buf record = {0}, before = {0}, after = {0};
-    struct slice lines[LINES_MAX];
-    struct map omitted = {0};
-
-    claim_order_print(&p.claims.owners, &record, &omitted);
-    const size_t count = split_record(buf_slice(&record), lines);
-    for (size_t i = 1; i < count; i++) {
-        const size_t other = prng_next(prng) % (i + 1);
-        const struct slice line = lines[i];
-        lines[i] = lines[other];
-        lines[other] = line;
-    }
-
-    store_record(lines, count);
-    pass_run(&p);
-    print_owners(&before);
-    settle();
-    print_owners(&after);
-    if (strcmp(before.data, after.data) != 0)
-        fail_msg("SEED=%llu: the owners %shave become %s", (unsigned long long)seed, before.data, after.data);
-
-    buf_release(&record);
-    buf_release(&before);
-    buf_release(&after);
-}
-
-static void one_history(uint64_t seed)
-{
-    static const char *const namespaces[] = {"infra", "owner", "third", "stranger"};
-    static const enum input_kind kinds[] = {INPUT_GATEWAYS, INPUT_HTTP_ROUTES, INPUT_INGRESSES};
-    char holder[32] = "", object[32] = "";
-    struct buf steps = {0};
-    struct prng prng;
-
-    prng_seed(&prng, seed);
-    for (int step = 0; step < 40; step++) {
-        const size_t actor = prng_next(&prng) % ARRAY_LEN(namespaces);
-        const enum input_kind kind = actor == 0 ? INPUT_GATEWAYS : kinds[prng_next(&prng) % ARRAY_LEN(kinds)];
-        const size_t host = prng_next(&prng) % ARRAY_LEN(hostnames);
-        char name[32];
-
-        (void)snprintf(name, sizeof name, "%s%zu", name_of(kind), host);
-        buf_printf(&steps, " %s/%s", namespaces[actor], name);
-        if (strcmp(namespaces[actor], holder) == 0 && strcmp(name, object) == 0)
-            holder[0] = '\0';
-        toggle(kind, namespaces[actor], host);
-
-        const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
-        const struct slice now = json_string_at(owner == NULL ? NULL : owner->object, "metadata.namespace");
-        if (holder[0] != '\0' && !slice_is(now, holder) && !(slice_is(now, "infra") && strcmp(holder, "owner") == 0))
-            fail_msg("SEED=%llu: %s/%s has lost its host after%s", (unsigned long long)seed, holder, object,
-                     steps.data);
-
-        if (owner != NULL && holds_by_itself(owner)) {
-            (void)snprintf(holder, sizeof holder, "%.*s", SLICE_ARGS(now));
-            (void)snprintf(object, sizeof object, "%s", json_string_at(owner->object, "metadata.name").data);
-        }
-    }
-    buf_release(&steps);
-    expect_same_owners_in_any_order(&prng, seed);
-}
-
-/* Whatever other objects come and go, a host stays with the namespace of an Ingress or route that has got it. */
-static void random_histories(void **state)
-{
-    const char *one = getenv("SEED"), *many = getenv("SEEDS");
-    const uint64_t first = one == NULL ? 1 : strtoull(one, NULL, 10);
-    const uint64_t wanted = many == NULL ? 25 : strtoull(many, NULL, 10), count = one == NULL ? wanted : 1;
-
-    for (uint64_t seed = first; seed < first + count; seed++) {
-        begin_empty(state);
-        one_history(seed);
-        end(state);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -641,10 +379,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
         cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
-        cmocka_unit_test(a_listener_that_is_created_again_keeps_its_route),
-        cmocka_unit_test_setup_teardown(a_host_outlasts_the_wildcard_that_gave_it, begin_empty, end),
-        cmocka_unit_test_setup_teardown(a_listener_does_not_open_a_wildcards_host, begin_empty, end),
-        cmocka_unit_test(random_histories),
     };
     return RUN_TESTS(tests);
 }

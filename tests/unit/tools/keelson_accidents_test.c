@@ -10,8 +10,8 @@
 #include "tools/keelson/state/files.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
-UNLINKED(api_open, directory_make, directory_sync, file_write_durably, plan_api_address, plan_domain, plan_endpoint,
-         plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env, plan_warnings);
+UNLINKED(api_open, directory_make, directory_sync, file_write, file_write_durably, plan_api_address, plan_domain,
+         plan_endpoint, plan_kubeconfig, plan_parse, plan_print, plan_ranges, plan_rsctl_env, plan_warnings);
 
 #define SECRET "{\"apiVersion\":\"v1\",\"kind\":\"Secret\"}"
 

@@ -81,8 +81,8 @@ static void warn_of_old_haproxy(void)
     struct err why;
     if (host_output(&version, &why, KEELSON_HAPROXY, "-v", NULL) == 0 &&
         slice_has_prefix(buf_slice(&version), SLICE("HAProxy version 2.6.")))
-        (void)fprintf(stderr, "keelson: warning: over HTTP/2, HAProxy 2.6 can in rare cases end a transfer that breaks "
-                              "off as if it were complete: prefer HAProxy 3.0\n");
+        (void)fprintf(stderr, "keelson: warning: over HTTP/2, HAProxy 2.6 can end a transfer that breaks off as if it "
+                              "were complete: prefer HAProxy 3.0\n");
     buf_release(&version);
 }
 
