@@ -547,6 +547,13 @@ void driver_peer_started(struct driver *d, uint64_t member)
 
 static void wal_failed(void *arg, const struct err *why) { driver_fail(arg, why); }
 
+/* One voter of several exits instead. While it responded, the others would count on it, and keep their logs for it. */
+static bool wal_may_wait(void *arg)
+{
+    const struct driver *d = arg;
+    return d->consensus != NULL && consensus_leads_alone(d->consensus);
+}
+
 static void driver_free(struct driver *d)
 {
     prefault_end(&d->growth, &d->env->disk);
@@ -687,6 +694,7 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
         .cache_bytes = o->cache_bytes,
         .batch_bytes = o->batch_bytes,
         .failed = wal_failed,
+        .may_wait = wal_may_wait,
         .arg = d,
         .sync_seconds = o->sync_seconds,
     };

@@ -386,7 +386,8 @@ static void spare_done(struct disk_job *job, int status, const struct err *why)
     struct wal *w = container_of(job, struct wal, spare.job);
     w->jobs--;
     w->spare.busy = false;
-    if (status == ERR_NO_SPACE && !disk_is_too_small(w)) {
+    const bool can_postpone = !spare_is_lacking(w) || (w->options.may_wait != NULL && w->options.may_wait(w->options.arg));
+    if (status == ERR_NO_SPACE && can_postpone && !disk_is_too_small(w)) {
         spare_postpone(w, why);
     } else if (status != 0) {
         fail(w, why, w->spare.name);

@@ -1,7 +1,7 @@
 /* The write-ahead log: entries, term and vote in preallocated, checksummed segments; an acknowledged block is never
  * rewritten. Layout in docs/internals/formats.md, byte by byte. Asynchronous writes through the disk seam; opening is synchronous.
  * A failed write or sync is reported once through `failed` and the process must stop: nothing is retried. Only the zeros of
- * the next segment are written again after a full disk, and appends wait for them. */
+ * the next segment are written again after a full disk. */
 #ifndef RAFTSTORE_WAL_H
 #define RAFTSTORE_WAL_H
 
@@ -23,6 +23,7 @@ struct wal_options {
     size_t batch_bytes;     /* a batch ends with the entry that reaches it; 0: 1 MiB, which is also the most */
     uint64_t cache_bytes;   /* of entries kept in memory; 0 means 8 MiB */
     void (*failed)(void *arg, const struct err *why);
+    bool (*may_wait)(void *arg); /* for free space, when a write finds none; otherwise the log fails. NULL: no */
     void *arg;
     struct metric *sync_seconds; /* of each batch: written and on the disk; NULL: nobody asks */
 };

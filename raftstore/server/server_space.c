@@ -37,7 +37,8 @@ static void note_stop(struct server *s)
 {
     const bool stops = must_stop_writes(s);
     if (stops && !s->space.stops_writes)
-        log_warn(s->env->log, "the log's space is used up: deletions are refused too", "free_bytes=%llu prepared_bytes=%llu",
+        log_warn(s->env->log, "the log of this member or of too many others is used up: deletions are refused too",
+                 "free_bytes=%llu prepared_bytes=%llu",
                  (unsigned long long)s->space.free_bytes, (unsigned long long)server_status(s).log_prepared_bytes);
     s->space.stops_writes = stops;
 }

@@ -113,13 +113,12 @@ for _ in $(seq 200); do # more than two segments
     await "a deletion while the log of member $leader is being used up" delete
 done
 [ "$(number)" != "$leader" ] || fail "a member whose log is used up still leads"
-! has_exited "$leader" || fail "member $leader has exited"
-restart "$leader"
-await "the member starts with its log used up" low "$leader" 1
+await "it exits, so that the others do not count on it" has_exited "$leader"
 await "a deletion after that" delete
 rm "$dir/$leader/ballast"
+start "$leader"
 await "it catches up" reads_at "$leader"
-ok "a leader whose log is used up transfers leadership, restarts, and catches up when space returns"
+ok "a leader whose log is used up transfers leadership, exits, and catches up when space returns"
 
 restart_prepared
 for _ in $(seq 400); do

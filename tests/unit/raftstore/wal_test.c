@@ -554,14 +554,18 @@ static void restarts_on_full_disk(void **state)
     assert_true(torn > 19); /* more than one in some round */
 }
 
+static bool always(UNUSED void *arg) { return true; }
+
 /* The disk fills before a new log has a segment, and later when it has used up what it prepared. */
 static void waits_for_space(void **state)
 {
     struct fixture f;
     (void)state;
     setup(&f);
+    struct wal_options waiting = options(&f);
+    waiting.may_wait = always;
     f.node->disk.is_full = true;
-    assert_ok(open_log(&f, options(&f), 0, 0));
+    assert_ok(open_log(&f, waiting, 0, 0));
     append(&f, 1, 1, 1, 100);
     run(&f, 5000);
     assert_int_equal(f.failures, 0);
@@ -581,7 +585,7 @@ static void waits_for_space(void **state)
         assert_true(wal_is_full(f.wal));
         assert_int_equal(f.done, acknowledged);
         crash(&f);
-        assert_ok(open_log(&f, options(&f), 0, 0));
+        assert_ok(open_log(&f, waiting, 0, 0));
         assert_int_equal(f.state.entry_count, acknowledged);
         hard_state(&f, 2, 9);
         append(&f, acknowledged + 1, 2, 1, 100);
@@ -593,7 +597,7 @@ static void waits_for_space(void **state)
     assert_false(wal_is_full(f.wal));
     assert_int_equal(f.done, acknowledged + 2);
     crash(&f);
-    assert_ok(open_log(&f, options(&f), 0, 0));
+    assert_ok(open_log(&f, waiting, 0, 0));
     assert_int_equal(f.state.term, 2);
     for (unsigned index = 1; index <= acknowledged + 1; index++)
         check_entry(&f, index, index <= acknowledged ? 1 : 2);
