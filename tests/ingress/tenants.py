@@ -263,17 +263,17 @@ def recreated_listener() -> None:
     assert get("again.test/").seen.get("pod") == "owner"
 
 
-def later_certificates() -> None:
-    """A host that moves up to its listener keeps the certificate of a later one."""
-    for host, namespace in [("a.same.test", "default"), ("a.two.test", "stranger")]:
-        first, second = listening("default", host), listening(namespace, f"*{host[1:]}", has_tls=True)
-        for made in [first, second]:
-            publish_listener(made)
+def wildcard_route() -> None:
+    """It gives its Gateway no say in the certificate of another namespace's wildcard."""
+    publish(named("owner", "*.wild.test"))
+    await_record(["*.wild.test"])
+    gateway = listening("stranger", "*.wild.test", has_tls=True)
+    publish_listener(gateway)
+    publish(attached("stranger", "*.wild.test", gateway))
+    assert not shows("a.wild.test", "stranger")
 
-        publish(named("owner", host) if namespace == "default" else attached("owner", host, first, second))
-        await_record([host])
-        publish(named("owner", f"later.{host}"))
-        assert shows(host, namespace), host
+    publish(named("owner", "*.wild.test", "/more", tls="*.wild.test"))
+    assert shows("a.wild.test", "owner")
 
 
 def deleted_definition() -> None:
@@ -332,7 +332,7 @@ early_wildcard()
 detached_route()
 deleted_gateway()
 recreated_listener()
-later_certificates()
+wildcard_route()
 deleted_definition()
 start = int(os.environ.get("SEED", random.randrange(10**9) if "SEEDS" in os.environ else 1))
 for one in range(start, start + int(os.environ.get("SEEDS", 2))):

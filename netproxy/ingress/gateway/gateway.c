@@ -118,10 +118,8 @@ static bool add_host(struct gateway_work *w, struct attached *a, const struct li
     struct model *m = w->model;
     if (!l->good || a->rule_count == 0 || listener_cedes(l, host))
         return true;
-    const struct host_owner *owner =
-        l->door != 0
-            ? NULL
-            : host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, .gateway = l->gateway});
+    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .listener = l->hostname};
+    const struct host_owner *owner = l->door != 0 ? NULL : host_owners_claim(&m->owners, host, claimant);
     if (owner != NULL && host.size > 0) {
         if (a->taken == NULL)
             a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the %s", SLICE_ARGS(host),
@@ -155,7 +153,8 @@ static const char *attach(struct gateway_work *w, struct attached *a, struct lis
 /* A mistake in a route, or a listener without its certificate, must not hand the hosts to another namespace. */
 static void hold_hosts(struct gateway_work *w, struct attached *a, const struct listeners *of, const struct listener *l)
 {
-    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .state = CLAIM_BROKEN};
+    const struct host_owner claimant = {OWNER_ROUTE, a->route, l->gateway, .state = CLAIM_BROKEN,
+                                        .listener = l->hostname};
     const bool is_served = a->invalid == NULL && l->good && a->rule_count > 0;
     struct slice hosts[GATEWAY_HOSTNAMES_MAX];
 

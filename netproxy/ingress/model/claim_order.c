@@ -107,6 +107,12 @@ static int by_precedence(const void *x, const void *y)
     return order != 0 ? order : compare_sizes(a->claimant.rank, b->claimant.rank);
 }
 
+static size_t offset_of(const struct map *lines, struct slice record, struct slice line)
+{
+    const char *place = map_get(lines, line);
+    return place == NULL ? SIZE_MAX : (size_t)(place - record.data);
+}
+
 static void find_in_record(struct host_owners *o, struct slice record)
 {
     struct map lines = {0}; /* line → its first place in the record */
@@ -120,10 +126,13 @@ static void find_in_record(struct host_owners *o, struct slice record)
     for (size_t i = 0; i < o->claim_count; i++) {
         struct host_claim *c = &o->claims[i];
         c->line = line_of(o->arena, c->claimant.object, c->claimant.kind, c->pattern);
-
-        const char *place = map_get(&lines, c->line);
-        c->recorded_at = place == NULL ? SIZE_MAX : (size_t)(place - record.data);
+        c->recorded_at = offset_of(&lines, record, c->line);
         c->claimant.rank = i;
+
+        if (c->claimant.listener.size > 0) {
+            const struct slice line = line_of(o->arena, c->claimant.gateway, OWNER_LISTENER, c->claimant.listener);
+            c->claimant.precedes_listener = c->recorded_at < offset_of(&lines, record, line);
+        }
     }
     map_release(&lines);
 }

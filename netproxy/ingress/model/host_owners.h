@@ -37,6 +37,9 @@ struct host_owner {
     const struct json *gateway; /* NULL for an Ingress */
     size_t rank;                /* with isolation: its place among all claims */
     enum claim_state state;
+
+    struct slice listener;  /* for a route: the hostname of the listener that admits it, or empty */
+    bool precedes_listener; /* its line is older than that listener's, which was thus created again */
 };
 
 struct host_claim {

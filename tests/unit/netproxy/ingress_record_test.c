@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/yaml.h"
+#include "common/env/random.h"
 #include "netproxy/ingress/model/claim_order.h"
 #include "netproxy/ingress/pass.h"
 
@@ -351,6 +352,184 @@ static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
     expect_owner("owner");
 }
 
+/* --- histories --- */
+
+#define LINES_MAX 128
+
+static void renew_pass(void)
+{
+    struct pass next = {.config = p.config, .doc = json_doc_new(), .snapshot = p.snapshot};
+
+    memcpy(next.versions, p.versions, sizeof next.versions);
+    memset(&p.snapshot, 0, sizeof p.snapshot);
+    pass_release(&p);
+    p = next;
+}
+
+static void store_record(const struct slice *lines, size_t count)
+{
+    struct buf text = {0};
+
+    buf_append_str(&text, "{metadata: {name: " INGRESS_CLAIMS_NAME ", namespace: kube-system}, data: {claims: \"");
+    for (size_t i = 0; i < count; i++)
+        buf_printf(&text, "%.*s\\n", SLICE_ARGS(lines[i]));
+    buf_append_str(&text, "\"}}");
+
+    renew_pass();
+    add_text(INPUT_CLAIMS, text.data);
+    buf_release(&text);
+}
+
+static size_t split_record(struct slice record, struct slice ret[LINES_MAX])
+{
+    size_t count = 0;
+    while (record.size > 0) {
+        assert_true(count < LINES_MAX);
+        ret[count++] = slice_cut(&record, '\n');
+    }
+    return count;
+}
+
+/* Runs passes, and stores their records, until one changes nothing. */
+static void settle(void)
+{
+    for (int passes = 0; passes < 4; passes++) {
+        struct slice lines[LINES_MAX];
+
+        renew_pass();
+        pass_run(&p);
+        if (p.claims_record == NULL)
+            return;
+        store_record(lines, split_record(json_string_at(p.claims_record, "data.claims"), lines));
+    }
+    fail_msg("the record keeps changing");
+}
+
+static int begin_empty(void **state)
+{
+    begin(state);
+    MAP_RELEASE_WITH(&p.snapshot.objects[INPUT_INGRESSES], object_unref);
+    settle();
+    return 0;
+}
+
+enum { EXACT, NARROW, WIDE, NONE };
+static const char *const hostnames[] = {[EXACT] = "a.b.test", [NARROW] = "*.b.test", [WIDE] = "*.test", [NONE] = ""};
+
+/* A route names all Gateways of a namespace: those of "infra" for "owner", or else its own. */
+static void print_spec(enum input_kind kind, const char *namespace, size_t host, struct buf *out)
+{
+    if (kind == INPUT_INGRESSES) {
+        buf_printf(out, "ingressClassName: x, rules: [{host: '%s'}]", hostnames[host]);
+    } else if (kind == INPUT_GATEWAYS) {
+        buf_printf(out,
+                   "gatewayClassName: x, listeners: [{name: l, port: 80, protocol: HTTP, hostname: '%s',"
+                   "allowedRoutes: {namespaces: {from: All}}}]",
+                   hostnames[host]);
+    } else {
+        buf_printf(out, host == NONE ? "rules: [{}]%s" : "rules: [{}], hostnames: ['%s']", hostnames[host]);
+        buf_append_str(out, ", parentRefs: [");
+        for (size_t i = 0; i < ARRAY_LEN(hostnames); i++)
+            buf_printf(out, "{namespace: %s, name: gateways%zu},",
+                       strcmp(namespace, "owner") == 0 ? "infra" : namespace, i);
+        buf_append_str(out, "]");
+    }
+}
+
+static const char *name_of(enum input_kind kind)
+{
+    static const char *const names[INPUT_KINDS] = {
+        [INPUT_INGRESSES] = "ingresses", [INPUT_GATEWAYS] = "gateways", [INPUT_HTTP_ROUTES] = "routes"};
+    return names[kind];
+}
+
+/* Creates the object, or deletes it if it exists. */
+static void toggle(enum input_kind kind, const char *namespace, size_t host)
+{
+    char *key = mem_printf("%s/%s%zu", namespace, name_of(kind), host);
+    struct buf text = {0};
+
+    renew_pass();
+    struct object *old = map_remove(&p.snapshot.objects[kind], slice_str(key));
+    buf_printf(&text, "{metadata: {namespace: %s, name: %s%zu}, spec: {", namespace, name_of(kind), host);
+    print_spec(kind, namespace, host, &text);
+    buf_append_str(&text, "}}");
+    if (old == NULL)
+        add_text(kind, text.data);
+    settle();
+
+    object_unref(old);
+    buf_release(&text);
+    mem_free(key);
+}
+
+static void a_listener_that_is_created_again_keeps_its_route(void **state)
+{
+    static const size_t cases[][3] = {
+        /* the listener, its rival, and the route */
+        {EXACT, EXACT, EXACT}, {EXACT, EXACT, NONE},   {EXACT, NARROW, EXACT},
+        {WIDE, EXACT, EXACT},  {NARROW, NARROW, NONE}, {NARROW, WIDE, NARROW},
+    };
+
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        begin_empty(state);
+        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
+        toggle(INPUT_GATEWAYS, "third", cases[i][1]);
+        toggle(INPUT_HTTP_ROUTES, "owner", cases[i][2]);
+        toggle(INPUT_HTTP_ROUTES, "third", NONE);
+        expect_owner("owner");
+
+        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
+        expect_owner("owner");
+        toggle(INPUT_GATEWAYS, "infra", cases[i][0]);
+        expect_owner("owner");
+        end(state);
+    }
+}
+
+/* The namespace of the route or Ingress that has the host, or "". */
+static struct slice holder(void)
+{
+    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
+    return owner == NULL || owner->kind == OWNER_LISTENER ? SLICE("")
+                                                          : json_string_at(owner->object, "metadata.namespace");
+}
+
+/* The route of "owner" keeps its host while "infra" creates a Gateway again. Rivals serve no wildcard here: an older one
+ * takes the host when the listener goes, which is a known fault. */
+static void random_histories(void **state)
+{
+    static const char *const rivals[] = {"third", "stranger"};
+    static const enum input_kind kinds[] = {INPUT_GATEWAYS, INPUT_GATEWAYS, INPUT_HTTP_ROUTES, INPUT_INGRESSES};
+    size_t held = 0;
+
+    for (uint64_t seed = 1; seed <= 200; seed++) {
+        struct prng prng;
+        prng_seed(&prng, seed);
+        begin_empty(state);
+        const size_t listener = prng_next(&prng) % NONE, route_step = prng_next(&prng) % 6;
+        toggle(INPUT_GATEWAYS, "infra", listener);
+
+        for (size_t step = 0; step < 8; step++) {
+            const enum input_kind kind = kinds[prng_next(&prng) % ARRAY_LEN(kinds)];
+            const char *rival = rivals[prng_next(&prng) % ARRAY_LEN(rivals)];
+            if (step == route_step)
+                toggle(INPUT_HTTP_ROUTES, "owner", EXACT);
+            toggle(kind, rival, kind == INPUT_GATEWAYS ? prng_next(&prng) % ARRAY_LEN(hostnames) : EXACT);
+        }
+
+        const bool holds = slice_is(holder(), "owner");
+        for (int turn = 0; holds && turn < 2; turn++) {
+            toggle(INPUT_GATEWAYS, "infra", listener);
+            if (!slice_is(holder(), "owner"))
+                fail_msg("seed %llu: the route has lost its host in turn %d", (unsigned long long)seed, turn);
+        }
+        held += holds;
+        end(state);
+    }
+    assert_true(held > 50);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -379,6 +558,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
         cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
+        cmocka_unit_test(a_listener_that_is_created_again_keeps_its_route),
+        cmocka_unit_test(random_histories),
     };
     return RUN_TESTS(tests);
 }

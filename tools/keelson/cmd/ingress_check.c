@@ -29,7 +29,7 @@ static const char common_differences[] =
     "  unencoded targets: over HTTP/1, a non-ASCII byte in a path or query gives 400\n"
     "  forwarded headers: only --proxies may send Forwarded, and X-Forwarded-Host does not replace Host\n"
     "  HTTP/1.0: the pod gets that version too, and GET, HEAD or DELETE with a body gives 413\n"
-    "  cut responses: over HTTP/2, HAProxy 2.6 can in rare cases end a response without Content-Length that breaks "
+    "  cut responses: over HTTP/2, HAProxy 2.6 can in some cases end a response without Content-Length that breaks "
     "off as if it were complete\n"
     "  cut uploads: to a backend with HTTP/2, HAProxy 2.6 ends an upload without Content-Length that breaks off as if "
     "it were complete\n"
