@@ -70,7 +70,7 @@ static void send_message(struct driver *d, const struct message *m)
     }
 }
 
-/* A term can wait for free space for days. Further messages are dropped, as a network may drop them. */
+/* A single voter's term can wait for free space for days. Further messages are dropped, as a network may drop them. */
 static void hold(struct driver_write *w, const struct message *m)
 {
     if (w->held_count == HELD_MAX)

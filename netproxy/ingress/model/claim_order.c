@@ -100,6 +100,8 @@ static int by_precedence(const void *x, const void *y)
 
     if (order == 0)
         order = compare_sizes(a->claimant.state, b->claimant.state);
+    if (order == 0) /* a further Gateway must not end the sharing of a host */
+        order = compare_sizes(a->claimant.precedes_listener, b->claimant.precedes_listener);
     if (order == 0)
         order = slice_compare(creation_of(a), creation_of(b));
     if (order == 0)
@@ -129,7 +131,10 @@ static void find_in_record(struct host_owners *o, struct slice record)
         c->recorded_at = offset_of(&lines, record, c->line);
         c->claimant.rank = i;
 
-        if (c->claimant.listener.size > 0) {
+        /* A wildcard that moves to its namespace's own Gateway would take the hosts of its former neighbours. */
+        if (c->claimant.listener.size > 0 &&
+            (c->pattern.data[0] != '*' ||
+             !slice_equal(namespace_of(c->claimant.object), namespace_of(c->claimant.gateway)))) {
             const struct slice line = line_of(o->arena, c->claimant.gateway, OWNER_LISTENER, c->claimant.listener);
             c->claimant.precedes_listener = c->recorded_at < offset_of(&lines, record, line);
         }

@@ -86,7 +86,7 @@ static bool yields(const struct host_owners *o, const struct host_owner *claiman
         return owner->kind != OWNER_LISTENER;
     if (same_namespace(claimant->gateway, owner->gateway))
         return false;
-    if (claimant->precedes_listener) /* it keeps what it held without that listener */
+    if (claimant->precedes_listener) /* that listener may have been created again */
         return owner->kind != OWNER_LISTENER;
     if (o->is_exclusive && claimant->kind == OWNER_INGRESS && owner->kind == OWNER_INGRESS)
         return !host_owner_admits(owner, claimant->object);

@@ -39,7 +39,7 @@ struct host_owner {
     enum claim_state state;
 
     struct slice listener;  /* for a route: the hostname of the listener that admits it, or empty */
-    bool precedes_listener; /* its line is older than that listener's, which was thus created again */
+    bool precedes_listener; /* its namespace's line is older than that listener's */
 };
 
 struct host_claim {

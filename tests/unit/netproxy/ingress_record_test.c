@@ -352,6 +352,29 @@ static void a_refusal_on_one_node_removes_no_line(UNUSED void **state)
     expect_owner("owner");
 }
 
+static void a_further_gateway_of_the_owner_ends_no_sharing(UNUSED void **state)
+{
+    RECORD("infra listens a.b.test\\nowner serves a.b.test\\n" THIRD "owner listens a.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "infra", OPEN_LISTENER);
+    ADD(INPUT_GATEWAYS, "owner", OPEN_LISTENER);
+    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x}, {name: x, namespace: infra}"));
+    pass_run(&p);
+
+    const struct host_owner *owner = host_owners_find(&p.model.owners, SLICE("a.b.test"));
+    assert_slice_equal(json_string_at(owner->gateway, "metadata.namespace"), "infra");
+}
+
+static void a_wildcard_route_takes_no_neighbour_to_its_own_gateway(UNUSED void **state)
+{
+    RECORD("infra listens *.b.test\\nthird routes *.b.test\\nowner serves a.b.test\\nthird listens *.b.test\\n", "");
+    ADD(INPUT_GATEWAYS, "infra", SHARED("{from: All}"));
+    ADD(INPUT_GATEWAYS, "third", SHARED("{from: Same}"));
+    ADD(INPUT_HTTP_ROUTES, "owner", ROUTE_TO("{name: x, namespace: infra}"));
+    ADD(INPUT_HTTP_ROUTES, "third", "spec: {rules: [{}], parentRefs: [{name: x}]}");
+    pass_run(&p);
+    expect_owner("owner");
+}
+
 /* --- histories --- */
 
 #define LINES_MAX 128
@@ -558,6 +581,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_rejected_route_holds_no_host_of_a_foreign_gateway, begin, end),
         cmocka_unit_test_setup_teardown(a_route_that_yields_to_a_listener_has_no_line, begin, end),
         cmocka_unit_test_setup_teardown(a_refusal_on_one_node_removes_no_line, begin, end),
+        cmocka_unit_test_setup_teardown(a_further_gateway_of_the_owner_ends_no_sharing, begin, end),
+        cmocka_unit_test_setup_teardown(a_wildcard_route_takes_no_neighbour_to_its_own_gateway, begin, end),
         cmocka_unit_test(a_listener_that_is_created_again_keeps_its_route),
         cmocka_unit_test(random_histories),
     };
