@@ -135,7 +135,7 @@ use_up_log() {
         if grep -qa KSEGG123 "$file"; then last=$file; else rm "$file"; fi
     done
     at=$(grep -abo KBAT "$last" | awk -F: '$1 % 4096 == 0 { at = $1 } END { print at + 0 }')
-    bytes=$(od -An -tu4 -j $((at + 28)) -N4 "$last")
+    bytes=$(od -An -tu4 --endian=big -j $((at + 28)) -N4 "$last")
     truncate -s $((at == 0 ? 4096 : (at + 48 + bytes + 4095) / 4096 * 4096)) "$last"
 }
 
