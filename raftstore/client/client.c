@@ -231,9 +231,15 @@ static void run_tick(struct timer *t)
 {
     struct store_client *c = container_of(t, struct store_client, tick);
     loop_timer_start(&c->env->loop, &c->tick, beat_delay_ms(&c->env->clock, CLIENT_PING_MS, 0));
+    const uint64_t now = now_ms(c), interval_ms = now - c->ticked_ms;
+    c->ticked_ms = now;
     if (!connected(c))
         return;
-    if (now_ms(c) - c->heard_ms >= CLIENT_SILENCE_MS + 2 * c->round_trip_ms) {
+
+    /* Timers run before reads, so a response can be waiting after a stall of this process. */
+    if (interval_ms > CLIENT_PING_MS + CLIENT_LATE_MS)
+        c->heard_ms = MIN(now, c->heard_ms + interval_ms - CLIENT_PING_MS);
+    if (now - c->heard_ms >= CLIENT_SILENCE_MS + 2 * c->round_trip_ms) {
         client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds or more");
         return;
     }
@@ -273,6 +279,7 @@ struct store_client *store_client_new(struct env *env, const struct store_client
     leader_init(c);
     timer_init(&c->retry, start_connecting);
     timer_init(&c->tick, run_tick);
+    c->ticked_ms = now_ms(c);
     deferred_init(&c->flush, run_flush);
     deferred_init(&c->end, run_end);
     loop_timer_start(&env->loop, &c->retry, 0);

@@ -15,6 +15,7 @@
 #define CLIENT_CONNECT_MS 800u /* twice as long each time all endpoints have been tried in vain: some are far away */
 #define CLIENT_CONNECT_MAX_MS 6400u
 #define CLIENT_PING_MS 500
+#define CLIENT_LATE_MS 100 /* a later tick shows that the process has stalled */
 #define CLIENT_SILENCE_MS 1500 /* and two round trips */
 #define CLIENT_UNSERVED_MS 3000 /* a shorter timeout says nothing about the member */
 #define CLIENT_ROUNDS_QUICK 50 /* through all endpoints; who finds nobody for so long asks less often */
@@ -91,7 +92,7 @@ struct store_client {
     struct net_conn net;
     struct buf in, out;
     bool held; /* the first frame of `in` waits for the codec */
-    uint64_t heard_ms, dialled_ms;
+    uint64_t heard_ms, dialled_ms, ticked_ms;
     uint64_t round_trip_ms; /* of the last ping, or of connecting */
     struct timer retry, tick;
     struct deferred flush, end;

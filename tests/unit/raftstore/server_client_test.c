@@ -12,7 +12,7 @@
 #include "raftstore/client/client_internal.h"
 #include "raftstore/etcd/front.h"
 #include "raftstore/etcd/messages.h"
-#include "raftstore/server/server.h"
+#include "raftstore/server/server_internal.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -833,7 +833,13 @@ static bool no_space(void *arg)
     server_metrics(((struct node *)arg)->server, &m);
     return m.space_low;
 }
-static bool has_space(void *arg) { return !no_space(arg); }
+
+/* The others poll at times of their own, and report afterwards. */
+static bool has_space(void *arg)
+{
+    size_t silent, voters;
+    return reports_low(((struct node *)arg)->server, &silent, &voters) == 0;
+}
 
 static int status_for(struct cluster *k, struct store_client *c, const struct kv_op *op, enum store_purpose purpose)
 {
@@ -955,6 +961,27 @@ static void client_leaves_after_a_timeout(void **state)
 
     put(k, c, "a", "2");
     assert_int_not_equal(c->member_id, first);
+    close_client(k, c);
+}
+
+/* Simulates a silence that ends with a tick. True if the client hangs up then. */
+static bool leaves_after_silence(struct store_client *c, bool has_stalled)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&c->env->clock), silence_ms = CLIENT_SILENCE_MS + 2 * c->round_trip_ms;
+    c->heard_ms = now_ms - silence_ms;
+    c->ticked_ms = has_stalled ? c->heard_ms : now_ms;
+    loop_timer_stop(&c->env->loop, &c->tick);
+    c->tick.fire(&c->tick);
+    return c->state != CLIENT_READY;
+}
+
+static void a_stalled_client_keeps_its_member(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 1, 2);
+    put(k, c, "a", "1");
+    assert_false(leaves_after_silence(c, true));
+    assert_true(leaves_after_silence(c, false));
     close_client(k, c);
 }
 
@@ -1935,6 +1962,7 @@ int main(void)
         STORY(addition_is_answered_when_committed),
         STORY(absence_is_reported_when_committed), STORY(formats_of_clients),
         STORY(watch_leaves_a_stalled_member), STORY(client_leaves_after_a_timeout), STORY(search_starts_at_home),
+        STORY(a_stalled_client_keeps_its_member),
         STORY(watch_filters), STORY(watch_of_the_future), STORY(a_lagging_member_knows_a_new_lease), STORY(disk_floor),     STORY(odd_one_out),
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
         STORY(codec),         STORY(users),
