@@ -3,6 +3,7 @@
 #include "raftstore/archive/append.h"
 
 #include "common/text_file.h"
+#include "raftstore/archive/breaks.h"
 #include "raftstore/archive/encrypted.h"
 #include "raftstore/archive/timeline.h"
 
@@ -28,14 +29,21 @@ static int file_begin(struct archive_append *a)
     ASSERT(a->writer.path == NULL);
 
     const struct archive_reading now = reading_now(a);
-    struct buf head = {0};
-    if (now.revision != 0)
-        archive_reading_print(&now, a->head, &head);
+    struct buf own = {0}, head = {0};
+    if (a->entry.is_base)
+        archive_breaks_print(a->archive, &(struct archive_entry){.after = a->entry.after, .begin_ms = now.wall_ms},
+                             a->head, &own);
     else
-        buf_append_slice(&head, a->head);
+        buf_append_slice(&own, a->head);
+
+    if (now.revision != 0)
+        archive_reading_print(&now, buf_slice(&own), &head);
+    else
+        buf_append_slice(&head, buf_slice(&own));
 
     const int rv =
         archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key, buf_slice(&head), &a->failure);
+    buf_release(&own);
     buf_release(&head);
     return rv;
 }
@@ -144,6 +152,7 @@ static void base_begin(struct archive_append *a, void (*done)(struct store_call 
 {
     ASSERT(a->writer.path == NULL);
 
+    archive_index_order(&a->archive->index, a->cluster);
     const struct kv_range all = {.span = {SLICE("\0"), SLICE("\0")}, .revision = a->entry.after};
     a->entry.is_base = true;
     a->entry.begin_ms = 0;
@@ -248,22 +257,39 @@ static void tail_begin(struct archive_append *a)
 
 /* --- the beginning of a timeline --- */
 
+/* A record's name has its time, which a clock that was set back can show twice. */
+static int64_t unused_time(const struct archive_index *x, int64_t time_ms)
+{
+    for (size_t i = 0; i < x->timeline_count;)
+        if (x->timelines[i++].time_ms == time_ms) {
+            time_ms--;
+            i = 0;
+        }
+    return time_ms;
+}
+
 /* The store has the archive's ID and another past, as after an import. */
 static void record_replacement(struct archive_append *a)
 {
     struct archive_index *x = &a->archive->index;
     struct archive_timeline t = {
-        .fork = a->entry.after, .start = a->entry.after, .time_ms = clock_wall_ms(&a->env->clock)};
+        .fork = a->entry.after, .start = a->entry.after, .time_ms = unused_time(x, clock_wall_ms(&a->env->clock))};
     memcpy(t.cluster, a->cluster, sizeof t.cluster);
     const struct archive_entry e = archive_timeline_entry(&t);
     char *part = mem_printf("%s/" ARCHIVE_PART, x->directory), *path = archive_entry_path(x, &e);
 
-    if (check_cluster(a) == 0 && archive_timeline_write(x, &t, part, &a->failure) == 0 &&
+    struct archive_index listed = {0};
+    archive_breaks_read(a->archive, &listed);
+    for (size_t i = 0; i < x->total; i++)
+        archive_index_add(&listed, &x->entries[i]);
+
+    if (check_cluster(a) == 0 && archive_timeline_write(&listed, &t, part, &a->failure) == 0 &&
         a->publish(a, &e, part, path, &a->failure) == 0)
         (void)archive_timeline_load(x, &e, path, &a->failure); /* it sets the failure */
 
     a->before = (struct archive_reading){0};
     a->entry.after = a->entry.begin_ms = 0;
+    archive_index_release(&listed);
     mem_free(part);
     mem_free(path);
 }

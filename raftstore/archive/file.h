@@ -11,7 +11,8 @@
 
 #define ARCHIVE_PART "unfinished" /* the name of the file that is being written */
 #define ARCHIVE_HEAD_BYTES_MAX (1024 * 1024)
-#define ARCHIVE_READING_BYTES_MAX 512 /* a reading adds at most so much to a head */
+#define ARCHIVE_BREAKS_MAX 64
+#define ARCHIVE_ADDED_BYTES_MAX (512 + ARCHIVE_BREAKS_MAX * ARCHIVE_NAME_MAX) /* to a head: a reading, and breaks */
 
 extern const struct sealed_format archive_format;
 

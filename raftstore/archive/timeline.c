@@ -63,33 +63,35 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "write %s", path);
 }
 
-/* The target of the backup command also has the files that had expired before the list was made. Each of those ends
- * exactly where the next one begins. Returns the time at which the last listed file ends. */
+#define POINT(revision, time_ms) slice_of((const int64_t[]){(revision), (time_ms)}, 2 * sizeof(int64_t))
+
+/* The target of the backup command also has the files that had expired before the list was made. Each of those is
+ * listed too (breaks.h), or ends exactly where the next one begins. Returns the time at which the last listed file ends. */
 static int64_t mark_listed(struct archive_index *x, const char *cluster, const struct json *names)
 {
-    struct archive_entry listed, oldest = {0};
     int64_t last_ms = 0;
-    struct map set = {0};
+    struct map set = {0}, beginnings = {0};
     for (struct json_iterator i = json_iterate(names); json_next(&i);) {
+        struct archive_entry listed;
         const struct slice name = json_string(i.value);
         if (name.size == 0 || !archive_entry_parse(name.data, &listed))
             continue;
-        if (set.size == 0 || listed.after < oldest.after)
-            oldest = listed;
         last_ms = MAX(last_ms, listed.end_ms);
         (void)map_put(&set, name, x);
+        (void)map_put(&beginnings, POINT(listed.after, listed.begin_ms), x);
     }
 
     for (size_t i = x->total; i-- > 0;) {
         struct archive_entry *e = &x->entries[i];
         char name[ARCHIVE_NAME_MAX];
         archive_entry_name(e, name);
-        const bool had_expired = belongs_to(e, cluster) && e->last == oldest.after && e->end_ms == oldest.begin_ms;
+        const bool had_expired = belongs_to(e, cluster) && map_get(&beginnings, POINT(e->last, e->end_ms)) != NULL;
         if (had_expired)
-            oldest = *e;
+            (void)map_put(&beginnings, POINT(e->after, e->begin_ms), x);
         e->is_replaced |= had_expired || map_get(&set, slice_str(name)) != NULL;
     }
     map_release(&set);
+    map_release(&beginnings);
     return last_ms;
 }
 

@@ -713,6 +713,41 @@ static void a_master_that_records_an_import_late_hides_nothing(UNUSED void **sta
     world_end();
 }
 
+static void write_until_all_has_expired(void)
+{
+    for (const int64_t last = world.current->number; world.archive.index.entries[0].after <= last;) {
+        append_all();
+        expire();
+        reread(world.current->store->cluster);
+    }
+}
+
+static void expired_files_are_replaced_although_the_clock_went_back(UNUSED void **state)
+{
+    for (int has_gap = 0; has_gap < 2; has_gap++) {
+        world_begin(1);
+        append_all();
+        if (has_gap) {
+            compact();
+            append_all();
+            write_until_all_has_expired();
+        }
+
+        world.wall_ms -= 3000000 * (int64_t)TICK_MS;
+        append_all();
+        write_until_all_has_expired();
+        write_until_all_has_expired(); /* also the bases that have seen the jump */
+        import();
+
+        exchange(&world.archive, &world.target);
+        reread(world.current->store->cluster);
+        for (size_t i = 0; i < world.archive.index.count; i++)
+            assert_true(world.archive.index.entries[i].end_ms < NOON);
+        assert_non_null(check_state(world.current->number));
+        world_end();
+    }
+}
+
 static int remove_failed_archive(UNUSED void **state)
 {
     if (world.archive.index.directory != NULL)
@@ -755,6 +790,7 @@ int main(void)
         cmocka_unit_test_teardown(a_sleep_of_the_host_is_no_jump, remove_failed_archive),
         cmocka_unit_test_teardown(an_original_that_outlives_a_drill_makes_latest_ambiguous, remove_failed_archive),
         cmocka_unit_test_teardown(a_master_that_records_an_import_late_hides_nothing, remove_failed_archive),
+        cmocka_unit_test_teardown(expired_files_are_replaced_although_the_clock_went_back, remove_failed_archive),
     };
     return RUN_TESTS(tests);
 }

@@ -71,7 +71,7 @@ static int prepare_head(struct archiver *a, struct err *reterr)
             json_append(list, json_copy(d, i.value));
     json_set(d, head, "encryption", list);
     json_print(head, &a->head);
-    if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX - ARCHIVE_READING_BYTES_MAX)
+    if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX - ARCHIVE_ADDED_BYTES_MAX)
         rv = err_set(reterr, ERR_TOO_LARGE, "the encryption configuration is too large for the archive");
     buf_release(&current);
     json_doc_free(d);
