@@ -236,9 +236,10 @@ static void run_tick(struct timer *t)
     if (!connected(c))
         return;
 
-    /* Timers run before reads, so a response can be waiting after a stall of this process. */
+    /* Timers run before reads, so a response can be waiting after a stall of this process. A late tick counts as half a
+     * period: that leaves time to read a pong, and a client that always stalls still leaves a dead member. */
     if (interval_ms > CLIENT_PING_MS + CLIENT_LATE_MS)
-        c->heard_ms = MIN(now, c->heard_ms + interval_ms - CLIENT_PING_MS);
+        c->heard_ms = MIN(now, c->heard_ms + interval_ms - CLIENT_PING_MS / 2);
     if (now - c->heard_ms >= CLIENT_SILENCE_MS + 2 * c->round_trip_ms) {
         client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds or more");
         return;

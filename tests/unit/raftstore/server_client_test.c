@@ -964,12 +964,11 @@ static void client_leaves_after_a_timeout(void **state)
     close_client(k, c);
 }
 
-/* Simulates a silence that ends with a tick. True if the client hangs up then. */
-static bool leaves_after_silence(struct store_client *c, bool has_stalled)
+/* Simulates a tick that comes `interval_ms` after the last one. True if the client hangs up. */
+static bool leaves_at_tick(struct store_client *c, uint64_t interval_ms)
 {
-    const uint64_t now_ms = clock_monotonic_ms(&c->env->clock), silence_ms = CLIENT_SILENCE_MS + 2 * c->round_trip_ms;
-    c->heard_ms = now_ms - silence_ms;
-    c->ticked_ms = has_stalled ? c->heard_ms : now_ms;
+    c->heard_ms -= interval_ms;
+    c->ticked_ms = clock_monotonic_ms(&c->env->clock) - interval_ms;
     loop_timer_stop(&c->env->loop, &c->tick);
     c->tick.fire(&c->tick);
     return c->state != CLIENT_READY;
@@ -980,8 +979,11 @@ static void a_stalled_client_keeps_its_member(void **state)
     struct cluster *k = *state;
     struct store_client *c = client_of(k, 1, 2);
     put(k, c, "a", "1");
-    assert_false(leaves_after_silence(c, true));
-    assert_true(leaves_after_silence(c, false));
+    c->round_trip_ms = 0;
+
+    c->heard_ms = clock_monotonic_ms(&c->env->clock) - 2 * CLIENT_PING_MS - 10; /* the last tick has pinged */
+    assert_false(leaves_at_tick(c, 2000));
+    assert_true(leaves_at_tick(c, 2000));
     close_client(k, c);
 }
 
