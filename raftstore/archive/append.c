@@ -278,18 +278,17 @@ static void record_replacement(struct archive_append *a)
     const struct archive_entry e = archive_timeline_entry(&t);
     char *part = mem_printf("%s/" ARCHIVE_PART, x->directory), *path = archive_entry_path(x, &e);
 
-    struct archive_index listed = {0};
-    archive_breaks_read(a->archive, &listed);
-    for (size_t i = 0; i < x->total; i++)
-        archive_index_add(&listed, &x->entries[i]);
+    struct archive_index breaks = {0};
+    archive_breaks_read(a->archive, &breaks);
+    t.breaks = &breaks;
 
-    if (check_cluster(a) == 0 && archive_timeline_write(&listed, &t, part, &a->failure) == 0 &&
+    if (check_cluster(a) == 0 && archive_timeline_write(x, &t, part, &a->failure) == 0 &&
         a->publish(a, &e, part, path, &a->failure) == 0)
         (void)archive_timeline_load(x, &e, path, &a->failure); /* it sets the failure */
 
     a->before = (struct archive_reading){0};
     a->entry.after = a->entry.begin_ms = 0;
-    archive_index_release(&listed);
+    archive_index_release(&breaks);
     mem_free(part);
     mem_free(path);
 }

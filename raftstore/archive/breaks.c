@@ -33,10 +33,15 @@ static void find_breaks(const struct archive *a, const struct archive_entry *bas
             break;
     }
 
-    for (size_t i = 0; i < x->count; i++) {
-        const struct archive_entry *e = &x->entries[i], *next = i + 1 < x->count ? e + 1 : base;
-        if (e->last != next->after || e->end_ms != next->begin_ms)
-            archive_index_add(ret, e);
+    const struct archive_entry *before = NULL;
+    for (size_t i = 0; i <= x->count; i++) {
+        const struct archive_entry *e = i < x->count ? &x->entries[i] : base;
+        if (e->is_base && e->last == 1) /* the empty store is the same in each history */
+            continue;
+
+        if (before != NULL && (before->last != e->after || before->end_ms != e->begin_ms))
+            archive_index_add(ret, before);
+        before = e;
     }
 }
 

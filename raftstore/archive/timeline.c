@@ -31,16 +31,27 @@ struct archive_entry archive_timeline_entry(const struct archive_timeline *t)
     return e;
 }
 
+static void names_print(const struct archive_index *x, const char *cluster, struct buf *out)
+{
+    for (size_t i = 0, listed = 0; i < x->total; i++) {
+        char name[ARCHIVE_NAME_MAX];
+        archive_entry_name(&x->entries[i], name);
+        if (strcmp(x->entries[i].cluster, cluster) == 0)
+            buf_printf(out, "%s\n\"%s\"", listed++ > 0 ? "," : "", name);
+    }
+}
+
+/* 1.1 follows the names back only from the oldest of `replaced`, so the breaks must not be among those. */
 static void record_print(const struct archive_index *x, const struct archive_timeline *t, struct buf *out)
 {
     buf_printf(out, "{\"parent\":\"%s\",\"fork\":%" PRId64 ",\"start\":%" PRId64 ",\"time\":%" PRId64 ",\"replaced\":[",
                t->parent, t->fork, t->start, t->time_ms);
+    if (!is_restore(t))
+        names_print(x, t->cluster, out);
 
-    for (size_t i = 0, listed = 0; !is_restore(t) && i < x->total; i++) {
-        char name[ARCHIVE_NAME_MAX];
-        archive_entry_name(&x->entries[i], name);
-        if (strcmp(x->entries[i].cluster, t->cluster) == 0)
-            buf_printf(out, "%s\n\"%s\"", listed++ > 0 ? "," : "", name);
+    if (t->breaks != NULL) {
+        buf_append_str(out, "],\"breaks\":[");
+        names_print(t->breaks, t->cluster, out);
     }
     buf_append_str(out, "]}\n");
 }
@@ -66,7 +77,7 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
 #define POINT(revision, time_ms) slice_of((const int64_t[]){(revision), (time_ms)}, 2 * sizeof(int64_t))
 
 /* The target of the backup command also has the files that had expired before the list was made. Each of those is
- * listed too (breaks.h), or ends exactly where the next one begins. Returns the time at which the last listed file ends. */
+ * among the breaks, or ends exactly where the next one begins. Returns the time at which the last listed file ends. */
 static int64_t mark_listed(struct archive_index *x, const char *cluster, const struct json *names)
 {
     int64_t last_ms = 0;
@@ -98,9 +109,11 @@ static int64_t mark_listed(struct archive_index *x, const char *cluster, const s
 /* The target also has the files of masters that have left, which no record lists. Only their times tell them from the
  * new store's. `copy` is the earliest time at which the record was sent there, so it shows a clock that was set back. */
 static void mark_replaced(struct archive_index *x, const struct archive_timeline *t, int64_t copy,
-                          const struct json *names)
+                          const struct json *record)
 {
-    const int64_t last_ms = mark_listed(x, t->cluster, names);
+    const int64_t last_ms = mark_listed(x, t->cluster, json_get(record, "replaced"));
+    (void)mark_listed(x, t->cluster, json_get(record, "breaks"));
+
     const struct archive_timeline *former = archive_timeline_of(x, t->cluster);
     const bool was_known = former != NULL && !is_restore(former) && former->time_ms > last_ms; /* to another master */
     if (was_known || copy / 1000 < t->time_ms)
@@ -148,7 +161,7 @@ int archive_timeline_load(struct archive_index *x, const struct archive_entry *e
     if (rv == 0 && (json_parse(d, buf_slice(&text), &record, NULL) != 0 || !record_parse(record, e, &t)))
         rv = err_set(reterr, ERR_CORRUPT, "%s is damaged: replace it with a copy, or move it away", path);
     if (rv == 0 && !is_restore(&t))
-        mark_replaced(x, &t, e->copy, json_get(record, "replaced"));
+        mark_replaced(x, &t, e->copy, record);
     if (rv == 0) {
         ARRAY_GROW(x->timelines, x->timeline_count, x->timeline_capacity, 4);
         x->timelines[x->timeline_count++] = t;

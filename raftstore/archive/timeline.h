@@ -19,7 +19,8 @@ struct archive_timeline {
     char parent[ARCHIVE_CLUSTER_TEXT]; /* empty: the store was replaced */
     int64_t fork, start;               /* for a replacement, both are the last revision of the replaced store */
     int64_t time_ms;
-    bool is_followed; /* the index's history passes through it */
+    const struct archive_index *breaks; /* only for writing a replacement's record; see breaks.h */
+    bool is_followed;                   /* the index's history passes through it */
 };
 
 struct archive_entry archive_timeline_entry(const struct archive_timeline *t); /* names its file */

@@ -722,6 +722,23 @@ static void write_until_all_has_expired(void)
     }
 }
 
+static size_t count_replaced_names(void)
+{
+    const struct archive_entry e = archive_timeline_entry(&world.archive.index.timelines[0]);
+    char *path = archive_entry_path(&world.archive.index, &e);
+    struct buf text = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *record;
+    assert_ok(text_file_read(path, &text, NULL));
+    assert_ok(json_parse(d, buf_slice(&text), &record, NULL));
+
+    const size_t count = json_size(json_get(record, "replaced"));
+    json_doc_free(d);
+    buf_release(&text);
+    mem_free(path);
+    return count;
+}
+
 static void expired_files_are_replaced_although_the_clock_went_back(UNUSED void **state)
 {
     for (int has_gap = 0; has_gap < 2; has_gap++) {
@@ -737,12 +754,14 @@ static void expired_files_are_replaced_although_the_clock_went_back(UNUSED void 
         append_all();
         write_until_all_has_expired();
         write_until_all_has_expired(); /* also the bases that have seen the jump */
+        const size_t kept = world.archive.index.total;
         import();
+        assert_int_equal(count_replaced_names(), kept); /* 1.1 relies on that */
 
         exchange(&world.archive, &world.target);
         reread(world.current->store->cluster);
         for (size_t i = 0; i < world.archive.index.count; i++)
-            assert_true(world.archive.index.entries[i].end_ms < NOON);
+            assert_true(world.archive.index.entries[i].last == 1 || world.archive.index.entries[i].end_ms < NOON);
         assert_non_null(check_state(world.current->number));
         world_end();
     }
