@@ -79,6 +79,27 @@ time_etcd() { # delay; sets $etcd_ms
     etcd_ms=$took_ms
 }
 
+# Followers stand only when their entries are written. The former leader lacks the entry, so it only votes.
+founders 3
+launch 1 2 3
+serves 1 2 3
+lead 1
+term=$(field 1 term)
+for i in 1 2 3; do disk $i hold-write "$marker"; done
+in_background put 1 put key "$marker"
+for i in 1 2 3; do until_true 30 "member $i begins to write the entry" is_held $i; done
+crash 1
+launch 1
+until_true 30 "member 1 is back" shows 1 "role "
+
+disk 2 slow 1000
+until_true 30 "member 2 stands" exceeds 2 term "$term"
+disk 3 slow 300
+until_true 60 "a write" can_write 1 20
+has_logged 2 "\"became leader\" term=$((term + 1)) " || fail "member 2 has not won its election"
+! has_logged 3 "\"became candidate\" term=$((term + 1)) " || fail "member 3 has stood while member 2 wrote its vote"
+ok "a follower that finishes its write later does not split the vote"
+
 [ $# -gt 0 ] || set -- 450 800 2000
 for delay_ms in "$@"; do
     founders 3

@@ -633,6 +633,22 @@ static void failed_election_returns_to_pre_vote(void **state)
     fixture_end(&f);
 }
 
+/* R32 */
+static void writing_follower_forgets_a_silent_leader(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.term = 4});
+    assert_ok(receive(&f, 4, 0, 0, 1, 4, 0, 0, NULL));
+    tick(&f, 1100);
+    assert_false(gets_vote(&f, 1110, 5, 4, 9));
+
+    tick(&f, 3000);
+    assert_false(asks(&f, 2));
+    assert_true(gets_vote(&f, 3010, 5, 4, 9));
+    fixture_end(&f);
+}
+
 static bool sends_entries(const struct fixture *f, uint64_t to)
 {
     bool sends = false;
@@ -753,6 +769,7 @@ int main(void)
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
         cmocka_unit_test(single_voter_with_a_learner_awaits_a_leader),        cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
+        cmocka_unit_test(writing_follower_forgets_a_silent_leader),
         cmocka_unit_test(learner_waits_for_the_first_commit), cmocka_unit_test(log_is_tried_before_a_snapshot),
     };
     return RUN_TESTS(tests);
