@@ -158,7 +158,7 @@ def tunnel() -> None:
             browser.sendall(b"x")
             assert pod.recv(1) == b"x"
             streams = Controller.ask("show sess")
-    assert len(re.findall("rx=(?:1h|59m)", streams)) == 2, streams
+    assert len(re.findall("re?x=(?:1h|59m)", streams)) == 2, streams  # 3.0 says rex
 
 
 def cancelled() -> None:
