@@ -30,7 +30,7 @@
  *   R29 a candidate whose election times out asks for pre-votes again
  *   R30 a learner gets no uncommitted entry until its leader has committed one of its own term
  *   R31 a leader tries the beginning of its log before it resorts to a snapshot
- *   R32 a follower that is still writing entries forgets a silent leader
+ *   R32 a follower that yields to a candidate forgets a silent leader instead of standing
  *   R16 what the core only asserts in its own debug build is asserted here
  *
  * The rules repair known cases. Against the unknown ones, no update leaves before tally.h has verified it. */
@@ -95,6 +95,7 @@ struct consensus {
     uint64_t silent_until_ms;   /* R22: no votes before, unless one has */
     uint64_t witness_index;     /* of the newest configuration with a witness */
     bool witness, waited;       /* R23; waited: a timeout has passed since a leader was heard */
+    bool yields; /* R32 */
     struct bytes *nothing;      /* data of every no-op */
     struct message *messages;   /* of the update */
     size_t message_capacity;
@@ -888,15 +889,14 @@ int consensus_restarted(struct consensus *c, uint64_t now_ms, uint64_t member, s
 
 uint64_t consensus_named_index(const struct consensus *c) { return c->named_index; }
 
-/* The core does not let go of the leader of a follower that cannot stand itself (R18, R32), and lets one stand that lacks what is
- * committed (R22), or that is to let others go first (R23). */
+/* The core does not let go of the leader of a follower that cannot stand itself (R18), and lets one stand that lacks what is
+ * committed (R22), or that is to let others go first (R23, R32). */
 static void forget_silent_leader(struct consensus *c)
 {
     const struct member *self = configuration_member(&newest_change(c)->configuration, c->raft.id);
     struct raft *r = &c->raft;
-    bool waits = lacks_named(c) || (c->witness && !c->waited);
-    const bool is_writing = r->last_stored < trail_last(&r->trail);
-    if (role_of(c) != ROLE_FOLLOWER || (self != NULL && self->voter && !waits && !is_writing) ||
+    bool waits = lacks_named(c) || (c->witness && !c->waited) || c->yields;
+    if (role_of(c) != ROLE_FOLLOWER || (self != NULL && self->voter && !waits) ||
         c->now_ms - MIN(c->now_ms, (uint64_t)r->election_timer_start) < r->follower_state.randomized_election_timeout)
         return;
     raft_free(r->follower_state.current_leader.address);
@@ -906,6 +906,8 @@ static void forget_silent_leader(struct consensus *c)
         r->election_timer_start = c->now_ms;
     c->waited = true;
 }
+
+void consensus_set_yielding(struct consensus *c, bool yields) { c->yields = yields; }
 
 int consensus_tick(struct consensus *c, uint64_t now_ms, struct consensus_update *ret)
 {

@@ -111,6 +111,8 @@ uint64_t consensus_named_index(const struct consensus *c);
 /* The leader's connection broke: stand for (pre-)election after `delay_ms` unless it is heard of before. Only ever shortens
  * the wait; harmless for a leader or candidate. */
 void consensus_hurry(struct consensus *c, uint64_t now_ms, unsigned delay_ms);
+/* While it is set, a follower whose leader is silent forgets that leader at a tick, and does not stand. */
+void consensus_set_yielding(struct consensus *c, bool yields);
 /* `member` is reachable. A leader counts it for the majority without which it steps down. A follower of that member restarts its
  * election timer. */
 void consensus_heard(struct consensus *c, uint64_t now_ms, uint64_t member);

@@ -263,6 +263,7 @@ static void tick_due(struct timer *t)
         loop_timer_start(&d->env->loop, &d->tick, DRIVER_PULSE_MS);
         return;
     }
+    consensus_set_yielding(d->consensus, driver_patience_is_too_late(d));
     int rv = consensus_tick(d->consensus, driver_now_ms(d), &u);
     carry_out_checked(d, rv, &u, "tick");
 }

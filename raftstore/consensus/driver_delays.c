@@ -47,7 +47,7 @@ static void ping(struct driver *d, size_t place, uint64_t now_ms)
     const bool is_fast = t->ponged_ms >= t->pinged_ms && t->recent.ms[0] < STEP_MS && !driver_loss_is_suspected(d);
     const bool is_calm = is_fast && consensus_leader(d->consensus) != 0 && !consensus_in_grace(d->consensus);
     const bool begins_slow_vote = /* another member can stand before the next ping is due */
-        driver_patience_is_voting(d) && d->delays.write_ms >= STEP_MS && t->pinged_ms < d->barrier->began_ms;
+        driver_patience_is_voting(d) && d->delays.write_ms >= STEP_MS && t->pinged_ms <= d->barrier->began_ms;
     if (!begins_slow_vote && now_ms - t->pinged_ms < (is_calm ? PING_MS : d->options.heartbeat_ms))
         return;
 

@@ -275,6 +275,7 @@ void driver_patience_received(struct driver *d, const struct message *m); /* aft
 bool driver_patience_ignores(const struct driver *d, const struct message *m);
 void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms); /* a term or vote has become durable */
 bool driver_patience_lasts(struct driver *d);                                  /* the election timer must not fire yet */
+bool driver_patience_is_too_late(struct driver *d); /* for the first election: another member has begun it */
 void driver_patience_ping(struct driver *d, struct contact *c);                /* the leader sends it an append */
 
 /* driver_removal.c */

@@ -75,6 +75,13 @@ bool driver_patience_lasts(struct driver *d)
            (now_ms < d->patience.others_until_ms && may_await_voter(d));
 }
 
+/* A follower stands only when its entries are written, so with a slow disk it can still have its leader when another
+ * member is voting. One whose disk hangs has no slow write to show, and keeps its leader: its vote would only delay. */
+bool driver_patience_is_too_late(struct driver *d)
+{
+    return driver_now_ms(d) < d->patience.until_ms && d->delays.write_ms >= d->options.heartbeat_ms;
+}
+
 bool driver_patience_is_voting(struct driver *d)
 {
     return consensus_leader(d->consensus) == 0 && consensus_vote(d->consensus) != 0 && d->barrier != NULL &&

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Three members whose syncs are all slow replace a leader that restarts, no later than three members of etcd do.
-# Both have their default settings. The arguments are delays in milliseconds.
+# Both have their default settings. The arguments are delays in milliseconds. Two cases with single slow disks come first.
 # check-all: store
 # release build: it compares times
 cd "$(dirname "$0")/../../.." || exit
@@ -99,6 +99,20 @@ until_true 60 "a write" can_write 1 20
 has_logged 2 "\"became leader\" term=$((term + 1)) " || fail "member 2 has not won its election"
 ! has_logged 3 "\"became candidate\" term=$((term + 1)) " || fail "member 3 has stood while member 2 wrote its vote"
 ok "a follower that finishes its write later does not split the vote"
+
+# A follower whose disk hangs must not grant a pre-vote, because its vote would keep the others waiting for 5 s.
+founders 3
+launch 1 2 3
+serves 1 2 3
+lead 1
+disk 3 hold-write "$marker"
+at 1 put key "$marker" >/dev/null || fail "a write without member 3"
+until_true 30 "member 3 begins to write the entry" is_held 3
+leader=1
+time_write 2 restart_leader launch
+result="beside a hung disk, writes resume after $took_ms ms"
+((took_ms < 5000)) || fail "$result, which includes the wait for its vote"
+ok "$result"
 
 [ $# -gt 0 ] || set -- 450 800 2000
 for delay_ms in "$@"; do

@@ -634,12 +634,13 @@ static void failed_election_returns_to_pre_vote(void **state)
 }
 
 /* R32 */
-static void writing_follower_forgets_a_silent_leader(void **state)
+static void yielding_follower_forgets_a_silent_leader(void **state)
 {
     struct fixture f;
     (void)state;
     fixture_start(&f, &(struct consensus_start){.term = 4});
-    assert_ok(receive(&f, 4, 0, 0, 1, 4, 0, 0, NULL));
+    assert_ok(receive(&f, 4, 0, 0, 0, 4, 0, 0, NULL));
+    consensus_set_yielding(f.c, true);
     tick(&f, 1100);
     assert_false(gets_vote(&f, 1110, 5, 4, 9));
 
@@ -769,7 +770,7 @@ int main(void)
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
         cmocka_unit_test(single_voter_with_a_learner_awaits_a_leader),        cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
-        cmocka_unit_test(writing_follower_forgets_a_silent_leader),
+        cmocka_unit_test(yielding_follower_forgets_a_silent_leader),
         cmocka_unit_test(learner_waits_for_the_first_commit), cmocka_unit_test(log_is_tried_before_a_snapshot),
     };
     return RUN_TESTS(tests);
