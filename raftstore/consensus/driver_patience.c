@@ -76,7 +76,7 @@ bool driver_patience_lasts(struct driver *d)
 }
 
 /* A follower stands only when its entries are written, so with a slow disk it can still have its leader when another
- * member is voting. One whose disk hangs has no slow write to show, and keeps its leader: its vote would only delay. */
+ * member is voting. One whose fast disk has hung keeps its leader, because its vote would only delay the others. */
 bool driver_patience_is_too_late(struct driver *d)
 {
     return driver_now_ms(d) < d->patience.until_ms && d->delays.write_ms >= d->options.heartbeat_ms;

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Three members whose syncs are all slow replace a leader that restarts, no later than three members of etcd do.
-# Both have their default settings. The arguments are delays in milliseconds. Two cases with single slow disks come first.
+# Both have their default settings. The arguments are delays in milliseconds.
+# Two cases with single slow disks come first.
 # check-all: store
 # release build: it compares times
 cd "$(dirname "$0")/../../.." || exit
