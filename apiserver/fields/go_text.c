@@ -43,9 +43,9 @@ void go_text(const struct json *v, struct buf *out)
 
 const char *go_type_word(const struct json *v)
 {
-    static const char *const words[] = {
-        [JSON_NONE] = "null",     [JSON_NULL] = "null",   [JSON_BOOL] = "bool",    [JSON_NUMBER] = "number",
-        [JSON_STRING] = "string", [JSON_ARRAY] = "array", [JSON_OBJECT] = "object"};
+    static const char *const words[] = {[JSON_NONE] = "null",     [JSON_NULL] = "null",     [JSON_BOOL] = "bool",
+                                        [JSON_NUMBER] = "number", [JSON_STRING] = "string", [JSON_ARRAY] = "array",
+                                        [JSON_OBJECT] = "object"};
     return words[json_type(v)];
 }
 

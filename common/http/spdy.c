@@ -153,11 +153,11 @@ static int headers_read(struct spdy *s, struct slice block, struct spdy_event *e
 static int control_read(struct spdy *s, unsigned type, unsigned flags, struct slice body, struct spdy_event *e,
                         struct err *reterr)
 {
-    static const uint8_t least[] = {
-        [SYN_STREAM] = 10, [SYN_REPLY] = 4, [RST_STREAM] = 8, [PING] = 4, [GOAWAY] = 4, [HEADERS] = 4};
-    static const enum spdy_kind kinds[] = {
-        [SYN_STREAM] = SPDY_OPEN, [SYN_REPLY] = SPDY_REPLY, [RST_STREAM] = SPDY_RESET,
-        [PING] = SPDY_PING,       [GOAWAY] = SPDY_LEAVE,    [HEADERS] = SPDY_REPLY};
+    static const uint8_t least[] = {[SYN_STREAM] = 10, [SYN_REPLY] = 4, [RST_STREAM] = 8,
+                                    [PING] = 4,        [GOAWAY] = 4,    [HEADERS] = 4};
+    static const enum spdy_kind kinds[] = {[SYN_STREAM] = SPDY_OPEN,  [SYN_REPLY] = SPDY_REPLY,
+                                           [RST_STREAM] = SPDY_RESET, [PING] = SPDY_PING,
+                                           [GOAWAY] = SPDY_LEAVE,     [HEADERS] = SPDY_REPLY};
     if (type >= ARRAY_LEN(least) || least[type] == 0)
         return 0;
     if (body.size < least[type])

@@ -26,7 +26,7 @@ static bool compares(struct slice value, const struct json *values, bool greater
 
 bool node_requirement_holds(const struct json *requirement, struct slice value)
 {
-    struct slice operator= json_string_at(requirement, "operator");
+    struct slice operator = json_string_at(requirement, "operator");
     const struct json *values = json_get(requirement, "values");
     bool present = value.data != NULL;
     if (slice_is(operator, "In"))

@@ -313,7 +313,7 @@ static void update_in_place(struct daemons *s, struct daemon_pod *pods, size_t n
             s->lacking++;
             delete_surplus(s, old);
         }
-    } else if (clear && old != NULL && new == NULL &&is_available(s, old) && s->lacking < s->unavailable) {
+    } else if (clear && old != NULL && new == NULL && is_available(s, old) && s->lacking < s->unavailable) {
         s->lacking++;
         delete_surplus(s, old);
     }
@@ -335,11 +335,11 @@ static void update_with_surge(struct daemons *s, struct daemon_pod *pods, size_t
             delete_surplus(s, old); /* it gets no successor, so it serves until all other nodes do */
     } else if (!serving) {
         s->extra += !clear || (old != NULL && new != NULL && !is_available(s, new));
-        if (clear && old != NULL && new != NULL &&is_available(s, new))
+        if (clear && old != NULL && new != NULL && is_available(s, new))
             delete_surplus(s, old);
         else if (clear && old != NULL && new == NULL && !is_available(s, old))
             create(s, pods[0].node);
-    } else if (clear && old != NULL && new == NULL &&is_available(s, old) && s->extra < s->surge) {
+    } else if (clear && old != NULL && new == NULL && is_available(s, old) && s->extra < s->surge) {
         s->extra++;
         create(s, pods[0].node);
     }

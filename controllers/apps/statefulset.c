@@ -194,7 +194,7 @@ static bool fill(struct stateful *s)
         if (pod == NULL)
             create(s, ordinal);
         else if (pod->ended)
-            delete (s, pod);
+            delete(s, pod);
         else if (!pod->running && !pod->deleting)
             (void)statefulset_claims(s->view, s->plan, s->set, ordinal, pod); /* a claim may have been deleted */
         else if (!pod->deleting)
@@ -243,7 +243,7 @@ static bool shrink(struct stateful *s)
             continue;
         if (s->ordered && (pod->deleting || (!is_healthy(s, pod) && i != first_unhealthy)))
             return false;
-        delete (s, pod);
+        delete(s, pod);
         if (s->ordered)
             return false;
     }
@@ -275,7 +275,7 @@ static void update(struct stateful *s)
         if (!is_of(m->pod, s->update) && !m->pod->deleting) {
             if (is_healthy(s, m->pod) && spare-- <= 0)
                 return;
-            delete (s, m->pod);
+            delete(s, m->pod);
             missing++;
         } else {
             missing += !is_healthy(s, m->pod);

@@ -114,7 +114,7 @@ void job_pods_end(struct job *j)
     for (size_t i = 0, n = 0; i < j->count && !j->plan->cut; i++) {
         if (j->pods[i].state != JOB_POD_ACTIVE)
             continue;
-        delete (j, j->pods[i].object);
+        delete(j, j->pods[i].object);
         if (first)
             plan_waits(j->plan); /* for the removal of finalizers */
         first = false;
@@ -160,7 +160,7 @@ bool job_pods_remove(struct job *j, int64_t wanted)
     for (size_t i = 0; i < n; i++)
         job_pod_release(j->plan, surplus.pods[i]);
     for (size_t i = 0; i < n; i++) {
-        delete (j, surplus.pods[i]);
+        delete(j, surplus.pods[i]);
         if (i == 0 && j->plan->count > first)
             plan_waits(j->plan); /* until they can no longer be counted */
     }

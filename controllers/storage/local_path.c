@@ -294,7 +294,7 @@ static void found(void *arg, struct object *o)
 static bool has_node(const struct view *v, struct plan *plan, struct slice hostname)
 {
     char key[] = HOSTNAME, *value = arena_strdup(&plan->arena, hostname);
-    struct selector_term term = {.key = key, .operator= SELECTOR_EQUAL, .values = &value, .value_count = 1};
+    struct selector_term term = {.key = key, .operator = SELECTOR_EQUAL, .values = &value, .value_count = 1};
     bool there = view_get(v, "nodes", hostname) != NULL;
     if (!there)
         view_matching(v, "nodes", (struct slice){0}, &(struct selector){&term, 1}, found, &there);

@@ -641,7 +641,7 @@ static void learn_addresses(struct ingress *n)
 static void node_changed(void *arg, struct object *old, struct object *new)
 {
     struct ingress *n = arg;
-    if (n->unsynced > 0 || (old != NULL && new != NULL &&nodes_same(old, new)))
+    if (n->unsynced > 0 || (old != NULL && new != NULL && nodes_same(old, new)))
         return;
     learn_addresses(n);
     settle_in(n, INGRESS_SETTLE_MS);

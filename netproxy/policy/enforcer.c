@@ -97,7 +97,7 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
 {
     struct enforcer *g = arg;
     (void)old;
-    for (size_t i = 0; new != NULL &&i < g->count; i++)
+    for (size_t i = 0; new != NULL && i < g->count; i++)
         policy_index_pod(&g->sides[i].index, new);
     schedule_send(g);
 }
@@ -114,7 +114,7 @@ static void namespace_changed(void *arg, struct object *old, struct object *new)
 {
     struct enforcer *g = arg;
     (void)old;
-    for (size_t i = 0; new != NULL &&i < g->count; i++)
+    for (size_t i = 0; new != NULL && i < g->count; i++)
         policy_index_namespace(&g->sides[i].index, new);
     schedule_send(g);
 }

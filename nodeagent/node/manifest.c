@@ -138,7 +138,7 @@ int manifest_read(struct slice text, const struct manifest_source *s, manifest_p
     struct json_doc *d = json_doc_new();
     struct buf json = {0};
     struct json *tree = NULL, *list = json_new_array(d);
-    char(*uids)[2 * UID_BYTES + 1] = NULL;
+    char (*uids)[2 * UID_BYTES + 1] = NULL;
     int rv = yaml_to_json(text, &json, reterr);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&json), &tree, reterr);

@@ -144,8 +144,8 @@ static void on_node(void *arg, struct object *old, struct object *new)
     struct pod_admission *m = arg;
     struct json_doc *d = json_doc_new();
     (void)old;
-    if (new != NULL && m->a->report != NULL &&
-        !m->a->close.begun &&report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
+    if (new != NULL && m->a->report != NULL && !m->a->close.begun &&
+        report_put_extended(d, json_new_object(d), pod_admission_node_object(m, d)))
         report_changed(m->a->report);
     json_doc_free(d);
 }

@@ -90,7 +90,7 @@ static void list_take(struct map *lists, struct slice label, struct listed one)
 static void demanded(const struct selector_term *t, struct buf *ret)
 {
     buf_reset(ret);
-    if ((t->operator== SELECTOR_EQUAL || t->operator== SELECTOR_IN) && t->value_count == 1)
+    if ((t->operator == SELECTOR_EQUAL || t->operator == SELECTOR_IN) && t->value_count == 1)
         buf_printf(ret, "%s=%s", t->key, t->values[0]);
 }
 

@@ -378,7 +378,10 @@ static void call_as_i386(const char *word)
 /* Every argument is invalid, so no call does anything: the error shows whether a filter stopped it. */
 static void step_calls(const char *word)
 {
-#define CALL(name) {#name, SYS_##name}
+#define CALL(name)                                                                                                     \
+    {                                                                                                                  \
+        #name, SYS_##name                                                                                              \
+    }
     static const struct {
         const char *name;
         long number;

@@ -12,7 +12,7 @@
 /* The only selectable field of a node is its name. */
 void check_node_fields(struct check *c, const struct json *v)
 {
-    struct slice operator= json_string_at(v, "operator");
+    struct slice operator = json_string_at(v, "operator");
     struct err why;
     if (!slice_is(operator, "In") && !slice_is(operator, "NotIn"))
         check_fail_text_at(c, "operator", CHECK_INVALID, operator, "not a valid selector operator");
@@ -149,7 +149,7 @@ void check_node_selector_values(struct check *c, const struct json *v)
 /* --- a new pod's labels in its selectors --- */
 
 static void add_requirements(struct json_doc *d, struct json *term, const char *list, const char *operator,
-                             const struct map * labels)
+                             const struct map *labels)
 {
     struct json *selector = json_get(term, "labelSelector");
     for (struct json_iterator i = json_iterate(json_get(term, list)); selector != NULL && json_next(&i);) {

@@ -60,7 +60,7 @@ static const struct slice none = {0};
 /* The one label value that a term requires. data is NULL if the term allows several. */
 static struct slice demanded(const struct selector_term *t)
 {
-    bool one = t->operator== SELECTOR_EQUAL ||(t->operator== SELECTOR_IN && t->value_count == 1);
+    bool one = t->operator == SELECTOR_EQUAL || (t->operator == SELECTOR_IN && t->value_count == 1);
     return one ? slice_str(t->values[0]) : none;
 }
 

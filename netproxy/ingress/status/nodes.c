@@ -22,7 +22,7 @@ bool nodes_same(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"status.addresses"};
     struct slice a, b;
-    return old->ready == new->ready &&json_pick(bytes_slice(old->json), paths, 1, &a, NULL) == 0 &&
+    return old->ready == new->ready && json_pick(bytes_slice(old->json), paths, 1, &a, NULL) == 0 &&
            json_pick(bytes_slice(new->json), paths, 1, &b, NULL) == 0 && slice_equal(a, b);
 }
 

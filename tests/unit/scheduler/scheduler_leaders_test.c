@@ -135,7 +135,7 @@ static void add_pod(struct world *w)
 {
     const unsigned template = (unsigned)below(&w->sim, 6);
     char apart[256] = "", label[32] = "";
-    if (template <3) {
+    if (template < 3) {
         (void)snprintf(label, sizeof label, "'apart':'%u'", template);
         (void)snprintf(apart, sizeof apart,
                        "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{"

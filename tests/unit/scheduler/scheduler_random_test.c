@@ -34,8 +34,7 @@ struct pod {
     struct thing is;
 };
 
-struct template
-{
+struct template {
     struct buf labels, spec;
     int priority;
     unsigned namespace;

@@ -109,12 +109,11 @@ static int change_act(struct procedure *p, const struct phase_step *step, struct
 
 static int reconfigure(struct master *m, unsigned wanted, struct err *reterr)
 {
-    struct change c = {
-        .procedure = {.phases = change_phases, .act = change_act, .facts = change_facts},
-        .m = m,
-        .settings = {[CHANGE_TO_WANTED] = wanted, [CHANGE_TO_OLD] = m->saved.settings},
-        .restarts = {
-            [CHANGE_TO_WANTED] = wanted != m->saved.settings ? ALL_PROCESSES : m->stale, [CHANGE_TO_OLD] = m->stale}};
+    struct change c = {.procedure = {.phases = change_phases, .act = change_act, .facts = change_facts},
+                       .m = m,
+                       .settings = {[CHANGE_TO_WANTED] = wanted, [CHANGE_TO_OLD] = m->saved.settings},
+                       .restarts = {[CHANGE_TO_WANTED] = wanted != m->saved.settings ? ALL_PROCESSES : m->stale,
+                                    [CHANGE_TO_OLD] = m->stale}};
     c.facts = (c.restarts[CHANGE_TO_WANTED] != 0 && serves(m) ? CHANGE_INTERRUPTS : 0u) |
               (m->previous.exists ? 0u : CHANGE_IS_FIRST);
     return procedure_run(&c.procedure, CHANGE_PREPARE, reterr);

@@ -9,9 +9,10 @@
 #define CLASSES "/apis/networking.k8s.io/v1/ingressclasses"
 #define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
-/* The Makefile names the file as this object's source. */
-__asm__(".section .rodata\ngateway_definitions:\n.incbin \"examples/gateway-definitions.yaml\"\n.byte 0\n.previous\n");
-extern const char gateway_definitions[] __attribute__((visibility("hidden")));
+/* ccache:disable, because it does not notice that an embedded file has changed. */
+static const unsigned char gateway_definitions[] = {
+#embed "../../../examples/gateway-definitions.yaml"
+};
 
 /* An existing class keeps its controller, which cannot be changed. */
 static int set_nginx_class(struct api *a, bool is_served, struct json_doc *d, struct err *reterr)
@@ -44,7 +45,8 @@ static int add_definitions(struct api *a, struct json_doc *d, struct err *reterr
         json_get(json_at(response, "metadata.annotations"), "gateway.networking.k8s.io/bundle-version") != NULL)
         return 0;
     int rv = status == 404 ? 0 : api_result(status, reterr);
-    if (rv == 0 && (rv = yaml_documents_to_json(slice_str(gateway_definitions), &text, reterr)) == 0)
+    if (rv == 0 &&
+        (rv = yaml_documents_to_json(slice_of(gateway_definitions, sizeof gateway_definitions), &text, reterr)) == 0)
         rv = json_parse(d, buf_slice(&text), &all, reterr);
     for (struct json_iterator i = json_iterate(all); rv == 0 && json_next(&i);) {
         buf_reset(&text);

@@ -159,8 +159,8 @@ void plan_pods6(const struct member *m, char *text, size_t size)
 
 struct ip_range plan_range(const struct cluster *c, enum range_kind kind, enum ip_family family)
 {
-    static const char *const defaults[][IP_FAMILIES] = {
-        [RANGE_PODS] = {"10.244.0.0/16", "fd00:10:244::/48"}, [RANGE_SERVICES] = {"10.96.0.0/16", "fd00:10:96::/112"}};
+    static const char *const defaults[][IP_FAMILIES] = {[RANGE_PODS] = {"10.244.0.0/16", "fd00:10:244::/48"},
+                                                        [RANGE_SERVICES] = {"10.96.0.0/16", "fd00:10:96::/112"}};
     struct ip_range range;
     for (struct slice rest = slice_str(kind == RANGE_PODS ? c->cluster_cidr : c->service_cidr); rest.size > 0;)
         if (ip_network_read(slice_trim(slice_cut(&rest, ',')), &range) && ip_family(&range.first) == family)
