@@ -11,15 +11,18 @@ $(IN_CONTAINER):
 else
 
 CONFIG ?= release
-CC ?= gcc
-ifeq ($(CONFIG),cov)
-CC := clang
+# GCC 16 builds the product. Clang has the coverage and the fuzzer, and Debian has no GCC 16 for cross builds.
+CLANG := clang-22
+ifneq ($(filter cov fuzz,$(CONFIG)),)
+CC := $(CLANG)
+else ifeq ($(origin CC),default)
+CC := gcc
 endif
 # ARCH=arm64 on the command line builds for that architecture, into build/arm64. The scripts learn it from tools/target.bash.
 ARCH :=
 export KEELSON_CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(ARCH)))
 ifeq ($(KEELSON_CROSS),arm64)
-CC := aarch64-linux-gnu-gcc
+CC := $(CLANG) --target=aarch64-linux-gnu --gcc-toolchain=/usr
 SYSROOT := --sysroot=$(shell tools/deps_sysroot.sh arm64)
 $(if $(filter optimized,$(CONFIG)),$(error CONFIG=optimized cannot be used with ARCH=arm64: the training must run on that architecture))
 $(foreach goal,$(filter-out all build unit deb dist build/%,$(MAKECMDGOALS)),$(error make $(goal) cannot be used with ARCH=arm64))
@@ -27,7 +30,7 @@ else ifneq ($(KEELSON_CROSS),)
 $(error ARCH=$(ARCH): the only other architecture that can be built here is arm64)
 endif
 # The one C++ file, common/cel/regex.cc, is built by the same family of compilers.
-CXX_OF_CC = $(subst clang,clang++,$(subst gcc,g++,$(CC)))
+CXX_OF_CC = $(subst clang,clang++,$(subst gcc,g++,$(firstword $(CC)))) $(wordlist 2,$(words $(CC)),$(CC))
 # Objects of another clone or branch are taken from its cache, where it is installed. That they name the folder of their first build is nothing to us.
 CCACHE := $(if $(findstring ccache,$(CC))$(filter training optimized,$(CONFIG)),,$(shell command -v ccache))
 export CCACHE_NOHASHDIR = 1
@@ -41,10 +44,10 @@ WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-protot
 # A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
 WERROR ?= $(filter-out release training optimized,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
-# Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture, and clang has zeroed locals from 16 on.
+# Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture.
 if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
 HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
-    $(foreach flag,-fcf-protection -mbranch-protection=standard -ftrivial-auto-var-init=zero,$(call if_accepted,$(flag)))
+    -ftrivial-auto-var-init=zero $(foreach flag,-fcf-protection -mbranch-protection=standard,$(call if_accepted,$(flag)))
 # `make up` keeps only line numbers, which gives the same code sooner.
 DEBUG_FLAGS := -g
 CFLAGS_release := -O2 $(DEBUG_FLAGS) $(HARDEN)
@@ -60,15 +63,16 @@ PROFILED := $(if $(filter optimized,$(CONFIG)),build/profile/complete)
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
 # The sanitizers and branch coverage, for the long checks. Clang's counters live in a mapped file, so a killed process loses none.
-# Unlike gcc, clang reports NULL + 0, which empty arrays rely on and C2y defines.
 COVERAGE := -fprofile-instr-generate=/dev/null -fcoverage-mapping -mllvm -runtime-counter-relocation -fcoverage-compilation-dir=. -Qunused-arguments
-CFLAGS_cov := $(CFLAGS_san) -fno-sanitize=pointer-overflow $(COVERAGE)
+CFLAGS_cov := $(CFLAGS_san) $(COVERAGE)
 # Counts basic blocks, for tests/cost.
 CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := $(CFLAGS_san) $(COVERAGE) -fsanitize=fuzzer-no-link -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
-CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
+# For {0}, gcc zeroes only a union's first member. Clang zeroes all of it, and the padding.
+ZEROING := $(call if_accepted,-fzero-init-padding-bits=all)
+CFLAGS := -std=gnu23 $(ZEROING) -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
-CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
+CXXFLAGS := -std=c++23 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpackc)
 LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllhttp -lyyjson -lyaml -lz -lisal -lraft -lnftnl -lmnl -lldns -lnghttp2 -lre2 -lpcre2-8 -lcrypt -lstdc++ -lpthread -lm
 
@@ -261,15 +265,6 @@ $(B)/commit-$(COMMIT).c:
 $(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),,new-commit)
 	@$(CC) $(CFLAGS) -fno-lto -c -o $@ $<
 
-# These files become part of the objects.
-$(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
-$(B)/common/kube/flags/flag_table.o: common/kube/flags/table.txt
-$(B)/netproxy/ingress/router/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
-$(B)/tools/keelson/install/ingress_objects.o: examples/gateway-definitions.yaml
-# Link-time optimization does not see the symbols that their assembler statements define.
-EMBEDDING := $(if $(PROFILED),$(shell grep -rl --include='*.c' '\.incbin' $(wildcard $(FOLDERS)) tools/keelson))
-$(call objects,$(EMBEDDING)): private CFLAGS += -fno-lto
-
 define library
 $(B)/lib$(1).a: $(call objects,$(call sources,$(1)))
 	@rm -f $$@ && ar rcs $$@ $$^
@@ -401,10 +396,10 @@ $(B)/device-driver: $(B)/tests/devices/driver.o $(B)/libcommon.a
 # What the fault scripts put under a store (jepsen/README.md). Optimised, without sanitizers: they run inside release programs.
 $(B)/faults/%.so: jepsen/faults/%.c common/base.h
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -fPIC -shared -o $@ $<
+	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu23 $(ZEROING) -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -fPIC -shared -o $@ $<
 $(B)/faults/%: jepsen/faults/%.c common/base.h
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -o $@ $<
+	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu23 $(ZEROING) -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -o $@ $<
 
 # Under CONFIG=fuzz (clang) a fuzzer, else a program that replays seeds and what was found.
 FUZZERS := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(filter-out %/main.c,$(wildcard tests/fuzz/*.c)))

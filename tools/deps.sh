@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Installs what is needed, from Debian; only the JavaScript client, linter and type checker and the Lua formatter come from npm, and Helm and CoreDNS from conda-forge.
+# GCC 16 and, for the tests, Node.js 26 must be on PATH, because Debian 12 and 13 have neither.
 # Idempotent; with everything present it needs neither network nor root.
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh packages only Debian's packages of those; tests/run gets the rest while its first tests run
@@ -30,35 +31,44 @@ cross="" machine="" training=""
 [ "$what" != arm64-machine ] || machine=$what what=arm64
 [ "$what" != arm64 ] || cross=$what what=run
 
-build="gcc g++ make pkg-config dpkg-dev patchelf"
+require() { # least major version, name, command that prints its version…
+    local found
+    found=$("${@:3}" 2>/dev/null | tr -d v) || found=""
+    [[ ${found%%.*} =~ ^[0-9]+$ ]] && ((${found%%.*} >= $1)) ||
+        die "keelson needs $2 $1 or later, but $3 on PATH is ${found:-missing}. These ways work here:
+  - Install $2 $1, and put it first on PATH (docs/install.md).
+  - With Docker or Podman, $here/container/make.sh up or test runs in a container that has it.
+  - A release's package or tarball needs no compiler."
+}
+require 16 GCC gcc -dumpversion
+require 16 GCC g++ -dumpversion
+[ "$what" = run ] || require 26 Node.js node --version
+
+build="gcc g++ make pkg-config dpkg-dev patchelf" # Debian's gcc builds the earlier releases, as it did then
 libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libisal-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev"
 run="crun umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
 carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the tarball and the images
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 python3-h2 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 python3-h2 chromium chromium-driver libcmocka-dev clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22 shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry skopeo valgrind strace \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
-12) libraries="$libraries libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;
+12) libraries="$libraries libmsgpack-dev" ;;
 13) libraries="$libraries libmsgpack-c-dev" ;;
 esac
 peer="iperf3 wrk"
 want="$build $libraries $run $training"
-[ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
+[ -z "$cross" ] || want="$want crossbuild-essential-$cross clang-22 qemu-user"
 [ -z "$machine" ] || want="$want qemu-system-arm cpio"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
-[ "$what" != long ] || want="$want llvm user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
+[ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
 libfaketime xfsprogs btrfs-progs"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
-if [ "$what" != run ]; then
-    command -v node >/dev/null || want="$want nodejs"
-    command -v npm >/dev/null || want="$want npm"
-fi
 
 installed() { dpkg-query -W -f='${db:Status-Abbrev}${Version}' "$1" 2>/dev/null | grep '^ii' | cut -c4-; }
 

@@ -109,16 +109,16 @@ of() { grep -E "$1" <<<"$new"; } # pattern of names
 of '\.(c|cc|h)$' | grep -v '^tests/' | xargs -r grep -HnE '/\* (See \S+\.h\b|[Oo]f |--- (what|who|whom|whose|which) )' |
     complain 'a comment without a subject: it begins with "See x.h" or "of", or it is a heading without a noun'
 run_tool "the rules for new files in docs/internals/style.md" tools/plain.py <<<"$new"
-of '\.(c|cc|h)$' | cached clang-format-19 run_tool "formatting: run make fmt" clang-format-19 --dry-run --Werror
+of '\.(c|cc|h)$' | cached clang-format-22 run_tool "formatting: run make fmt" clang-format-22 --dry-run --Werror
 # clang-tidy reports on every header that a file includes, so its warnings are limited to the newer files here.
 tidy() { # compiler flags…; the file names come from standard input
     local output
-    output=$(xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy --quiet "$@" -- $0 -I. 2>&1' "$*") ||
+    output=$(xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy-22 --quiet "$@" -- $0 -I. 2>&1' "$*") ||
         { grep -v ' generated\.$' <<<"$output"; echo "it exited with an error"; } | complain "clang-tidy failed"
     sed -E "s|^($PWD/)?(\./)?||" <<<"$output" | sed -n '/: warning: /p' | sort -u | awk -F: 'NR == FNR { newer[$0]; next } $1 in newer' <(echo "$newer") - | complain "clang-tidy"
 }
-of '\.c$' | cached clang-tidy tidy -std=gnu17 -D_GNU_SOURCE -DKEELSON_VERSION=__FILE__
-of '\.cc$' | cached clang-tidy tidy -std=c++17
+of '\.c$' | cached clang-tidy-22 tidy -std=gnu23 -D_GNU_SOURCE -DKEELSON_VERSION=__FILE__
+of '\.cc$' | cached clang-tidy-22 tidy -std=c++23
 scripts=$({ of '\.bash$'; of '^(tests|tools|jepsen)/' | xargs -r grep -lE '^#!.*\b(ba)?sh$'; } | sort -u)
 # A sourced file is followed only if it is an argument too.
 check_scripts() {

@@ -6,20 +6,34 @@
 
 #define ROOT "/ui"
 
-/* A file's bytes as the two symbols NAME and NAME_end; the Makefile names the files as this object's sources. */
-#define FILE_BYTES(name, file)                                                                                         \
-    __asm__(".section .rodata\n" #name ":\n.incbin \"apiserver/ui/" file "\"\n" #name "_end:\n.byte 0\n.previous\n");  \
-    extern const char name[] __attribute__((visibility("hidden"))), name##_end[] __attribute__((visibility("hidden")))
-
-FILE_BYTES(ui_page_html, "page.html");
-FILE_BYTES(ui_page_css, "page.css");
-FILE_BYTES(ui_page_js, "page.js");
-FILE_BYTES(ui_api_js, "api.js");
-FILE_BYTES(ui_dom_js, "dom.js");
-FILE_BYTES(ui_kinds_js, "kinds.js");
-FILE_BYTES(ui_detail_js, "detail.js");
-FILE_BYTES(ui_changes_js, "changes.js");
-FILE_BYTES(ui_icon_svg, "icon.svg");
+/* ccache:disable, because it does not notice that an embedded file has changed. */
+static const unsigned char page_html[] = {
+#embed "page.html"
+};
+static const unsigned char page_css[] = {
+#embed "page.css"
+};
+static const unsigned char page_js[] = {
+#embed "page.js"
+};
+static const unsigned char api_js[] = {
+#embed "api.js"
+};
+static const unsigned char dom_js[] = {
+#embed "dom.js"
+};
+static const unsigned char kinds_js[] = {
+#embed "kinds.js"
+};
+static const unsigned char detail_js[] = {
+#embed "detail.js"
+};
+static const unsigned char changes_js[] = {
+#embed "changes.js"
+};
+static const unsigned char icon_svg[] = {
+#embed "icon.svg"
+};
 
 /* Allows only these files and this server's API, and forbids framing. */
 static const char policy[] =
@@ -27,17 +41,19 @@ static const char policy[] =
     "form-action 'none'; frame-ancestors 'none'";
 
 static const struct file {
-    const char *path, *type, *begin, *end;
+    const char *path, *type;
+    const unsigned char *bytes;
+    size_t size;
 } files[] = {
-    {ROOT "/", "text/html; charset=utf-8", ui_page_html, ui_page_html_end},
-    {ROOT "/page.css", "text/css; charset=utf-8", ui_page_css, ui_page_css_end},
-    {ROOT "/page.js", "text/javascript; charset=utf-8", ui_page_js, ui_page_js_end},
-    {ROOT "/api.js", "text/javascript; charset=utf-8", ui_api_js, ui_api_js_end},
-    {ROOT "/dom.js", "text/javascript; charset=utf-8", ui_dom_js, ui_dom_js_end},
-    {ROOT "/kinds.js", "text/javascript; charset=utf-8", ui_kinds_js, ui_kinds_js_end},
-    {ROOT "/detail.js", "text/javascript; charset=utf-8", ui_detail_js, ui_detail_js_end},
-    {ROOT "/changes.js", "text/javascript; charset=utf-8", ui_changes_js, ui_changes_js_end},
-    {ROOT "/icon.svg", "image/svg+xml", ui_icon_svg, ui_icon_svg_end},
+    {ROOT "/", "text/html; charset=utf-8", page_html, sizeof page_html},
+    {ROOT "/page.css", "text/css; charset=utf-8", page_css, sizeof page_css},
+    {ROOT "/page.js", "text/javascript; charset=utf-8", page_js, sizeof page_js},
+    {ROOT "/api.js", "text/javascript; charset=utf-8", api_js, sizeof api_js},
+    {ROOT "/dom.js", "text/javascript; charset=utf-8", dom_js, sizeof dom_js},
+    {ROOT "/kinds.js", "text/javascript; charset=utf-8", kinds_js, sizeof kinds_js},
+    {ROOT "/detail.js", "text/javascript; charset=utf-8", detail_js, sizeof detail_js},
+    {ROOT "/changes.js", "text/javascript; charset=utf-8", changes_js, sizeof changes_js},
+    {ROOT "/icon.svg", "image/svg+xml", icon_svg, sizeof icon_svg},
 };
 
 bool ui_answer(struct api_request *r)
@@ -53,7 +69,7 @@ bool ui_answer(struct api_request *r)
     for (size_t i = 0; i < ARRAY_LEN(files); i++) {
         if (!slice_is(path, files[i].path))
             continue;
-        struct slice bytes = slice_of(files[i].begin, (size_t)(files[i].end - files[i].begin));
+        struct slice bytes = slice_of(files[i].bytes, files[i].size);
         r->cache.control = "no-cache";
         r->cache.policy = policy;
         request_answer_tagged(r, files[i].type, bytes, hash_bytes(bytes));

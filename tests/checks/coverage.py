@@ -39,8 +39,8 @@ def exported_functions(directory):
     includers = [s.stem for s in pathlib.Path("tests/unit").rglob("*_test.c") if '.c"' in s.read_text()]
     programs = [*BUILD.glob("bin/*"), *(p for p in BUILD.glob("unit/*") if p.name in includers)]
     with tempfile.NamedTemporaryFile() as merged:
-        subprocess.run(["llvm-profdata", "merge", "--sparse", "-o", merged.name, *profiles], check=True)
-        command = ["llvm-cov", "export", "--skip-expansions", "--instr-profile", merged.name, programs[0]]
+        subprocess.run(["llvm-profdata-22", "merge", "--sparse", "-o", merged.name, *profiles], check=True)
+        command = ["llvm-cov-22", "export", "--skip-expansions", "--instr-profile", merged.name, programs[0]]
         output = subprocess.check_output(command + [f"--object={p}" for p in programs[1:]])
     return json.loads(output)["data"][0]["functions"]
 

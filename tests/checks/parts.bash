@@ -131,7 +131,7 @@ group_threads() {
 
 group_fuzz() {
     local target seconds=${FUZZ_SECONDS:-45}
-    builds CONFIG=fuzz CC=clang fuzz-build
+    builds CONFIG=fuzz fuzz-build
     repeats .
     for target in $(basename -s .c tests/fuzz/*.c | grep -vx main); do
         shown step waits $((seconds / 60 + 15)) "$target" tests/fuzz/run "$seconds" "$target"

@@ -87,7 +87,7 @@ keep_profile() { # name
     [ -n "${profiles[$1]:-}" ] && [ -e "${raw[0]}" ] || return 0
     mkdir -p "${profiles[$1]}"
     # A process that is killed as it starts may leave half of a file.
-    llvm-profdata merge --sparse --failure-mode=all -o "${profiles[$1]}/$(file_of "$1").profdata" "${raw[@]}"
+    llvm-profdata-22 merge --sparse --failure-mode=all -o "${profiles[$1]}/$(file_of "$1").profdata" "${raw[@]}"
 }
 
 # A second run does not remove the log of a failure.

@@ -22,7 +22,9 @@ if [ "${#missing[@]}" != 0 ]; then
     trap 'rm -rf "$tree"' EXIT
     trap 'exit 130' INT TERM
     mkdir -p "$old" "$tree/source"
-    git archive "$full" | tar -x -C "$tree/source" && make -C "$tree/source" -j"$(nproc)" WARN=-w "${missing[@]/#/build/release/bin/}" >"$tree/log" 2>&1 8>&- &&
+    # Debian's compiler built the releases. They rely on {0} zeroing a whole union, which ended with gcc 15.
+    git archive "$full" | tar -x -C "$tree/source" &&
+        make -C "$tree/source" -j"$(nproc)" CC=/usr/bin/gcc WARN=-w "${missing[@]/#/build/release/bin/}" >"$tree/log" 2>&1 8>&- &&
         (cd "$tree/source/build/release/bin" && mv "${missing[@]}" "$old/")
     [ -x "$old/${missing[-1]}" ] || {
         tail -n 20 "$tree/log" >&2

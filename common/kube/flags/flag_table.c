@@ -5,8 +5,10 @@
 #include "common/duration.h"
 #include "common/separated.h"
 
-__asm__(".section .rodata\nflag_table_text:\n.incbin \"common/kube/flags/table.txt\"\n.byte 0\n.previous\n");
-extern const char flag_table_text[] __attribute__((visibility("hidden")));
+/* ccache:disable, because it does not notice that an embedded file has changed. */
+static const unsigned char flag_table_text[] = {
+#embed "table.txt"
+};
 
 static const struct {
     const char *component, *program;
@@ -67,7 +69,7 @@ static bool find(const char *program, struct slice name, bool is_flag, struct fl
 
     struct slice heading = {0};
     bool applies = false;
-    for (struct slice rest = slice_str(flag_table_text); rest.size > 0;) {
+    for (struct slice rest = slice_of(flag_table_text, sizeof flag_table_text); rest.size > 0;) {
         const struct slice line = slice_cut(&rest, '\n');
         if (slice_has_prefix(line, SLICE("[")))
             applies = separated_has(slice_of(line.data + 1, line.size - 2), ' ', slice_str(program));

@@ -3,22 +3,72 @@
 
 #include "netproxy/ingress/router/router_script.h"
 
+/* ccache:disable, because it does not notice that an embedded file has changed. */
 /* clang-format off */
-#define MODULES(X) \
-    X(access) X(body) X(buffering) X(filters) X(guards) X(main) X(matching) X(meter) X(passwords) X(pattern) \
-    X(relay) X(request) X(sites) X(spool) X(subrequest) X(successor) X(targets) X(truncation)
+static const struct {
+    const char *name;
+    const unsigned char *text;
+} modules[] = {
+    {"access", (const unsigned char[]){
+#embed "access.lua" suffix(, 0)
+    }},
+    {"body", (const unsigned char[]){
+#embed "body.lua" suffix(, 0)
+    }},
+    {"buffering", (const unsigned char[]){
+#embed "buffering.lua" suffix(, 0)
+    }},
+    {"filters", (const unsigned char[]){
+#embed "filters.lua" suffix(, 0)
+    }},
+    {"guards", (const unsigned char[]){
+#embed "guards.lua" suffix(, 0)
+    }},
+    {"main", (const unsigned char[]){
+#embed "main.lua" suffix(, 0)
+    }},
+    {"matching", (const unsigned char[]){
+#embed "matching.lua" suffix(, 0)
+    }},
+    {"meter", (const unsigned char[]){
+#embed "meter.lua" suffix(, 0)
+    }},
+    {"passwords", (const unsigned char[]){
+#embed "passwords.lua" suffix(, 0)
+    }},
+    {"pattern", (const unsigned char[]){
+#embed "pattern.lua" suffix(, 0)
+    }},
+    {"relay", (const unsigned char[]){
+#embed "relay.lua" suffix(, 0)
+    }},
+    {"request", (const unsigned char[]){
+#embed "request.lua" suffix(, 0)
+    }},
+    {"sites", (const unsigned char[]){
+#embed "sites.lua" suffix(, 0)
+    }},
+    {"spool", (const unsigned char[]){
+#embed "spool.lua" suffix(, 0)
+    }},
+    {"subrequest", (const unsigned char[]){
+#embed "subrequest.lua" suffix(, 0)
+    }},
+    {"successor", (const unsigned char[]){
+#embed "successor.lua" suffix(, 0)
+    }},
+    {"targets", (const unsigned char[]){
+#embed "targets.lua" suffix(, 0)
+    }},
+    {"truncation", (const unsigned char[]){
+#embed "truncation.lua" suffix(, 0)
+    }},
+};
 /* clang-format on */
-
-/* The Makefile names the files as this object's sources. */
-#define EMBED(name)                                                                                                    \
-    __asm__(".section .rodata\nrouter_" #name ":\n.incbin \"netproxy/ingress/router/" #name                            \
-            ".lua\"\n.byte 0\n.previous\n");                                                                           \
-    extern const char router_##name[] __attribute__((visibility("hidden")));
-MODULES(EMBED)
 
 void router_script_print(struct buf *out)
 {
-#define PRINT(name) buf_printf(out, "package.preload[\"" #name "\"] = function()\n%send\n", router_##name);
-    MODULES(PRINT)
+    for (size_t i = 0; i < ARRAY_LEN(modules); i++)
+        buf_printf(out, "package.preload[\"%s\"] = function()\n%send\n", modules[i].name, modules[i].text);
     buf_append_str(out, "require(\"main\")\n");
 }

@@ -19,7 +19,7 @@ if [ "$(id -u)" = 0 ]; then
     chown nobody "$work/pg" "$HOME"
 fi
 pg_bin=$(echo "$root"/usr/lib/postgresql/*/bin)
-unpacked=(env -C "$work/pg" LC_ALL=C.UTF-8 "PYTHONPATH=$root/usr/lib/python3/dist-packages" "LD_LIBRARY_PATH=$root/usr/lib/$(gcc -dumpmachine)")
+unpacked=(env -C "$work/pg" LC_ALL=C.UTF-8 "PYTHONPATH=$root/usr/lib/python3/dist-packages" "LD_LIBRARY_PATH=$root/usr/lib/$(gcc -print-multiarch)")
 
 # PostgreSQL outlives its Patroni, and must have ended before its folder goes.
 postmaster() { head -n 1 "$work/pg/$1/postmaster.pid" 2>/dev/null; } # node

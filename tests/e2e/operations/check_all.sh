@@ -11,7 +11,7 @@ echo /build >.gitignore
 touch tests/checks/results.txt tests/e2e/any/other.sh
 echo 1.0.0 >VERSION
 for script in tools/deps tools/deps_kube tests/support/kube_apiserver; do install /dev/stdin "$script.sh" <<<'#!/bin/sh'; done
-printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
+printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang-22 %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
 echo 'int unused(void) { return 1; }' >raftstore/unused/unused.c
 cat >raftstore/used/main.c <<'C'
 #include <signal.h>

@@ -18,7 +18,7 @@ for name in "${programs[@]}"; do
     expect "the stack protector" "__stack_chk_fail" "$symbols"
     expect "fortified functions" "__(memcpy|snprintf|vsnprintf)_chk" "$symbols"
     # The other flags leave no symbol. gcc records its flags in the debug information, as one string for all files that have the same ones.
-    recorded=$(readelf --string-dump=.debug_str "$program" | grep -E 'GNU C(17|\+\+17) ') || fail "the program has no debug information of gcc"
+    recorded=$(readelf --string-dump=.debug_str "$program" | grep -E 'GNU C(\+\+)?23 ') || fail "the program has no debug information of gcc"
     for flag in -fstack-protector-strong -fstack-clash-protection -ftrivial-auto-var-init=zero -fwrapv ${control_flow[0]:+"${control_flow[0]}"}; do
         refuse "a file without $flag" . "$(grep -vF -- " $flag" <<<"$recorded")"
     done
@@ -28,7 +28,7 @@ done
 
 step "the fortification level is 3"
 # Only that level checks a size that is computed at run time.
-flags=$(make -n -B V=1 CONFIG=release build/release/common/buf.o | grep -oE -- '-std=gnu17.* -MMD') || fail "the compiler's flags"
+flags=$(make -n -B V=1 CONFIG=release build/release/common/buf.o | grep -oE -- '-std=gnu23.* -MMD') || fail "the compiler's flags"
 cat >"$work/overflow.c" <<'C'
 #include <stdlib.h>
 #include <string.h>
