@@ -118,6 +118,10 @@ await "a deletion after that" delete
 rm "$dir/$leader/ballast"
 start "$leader"
 await "it catches up" reads_at "$leader"
+# It applies entries before it stores them. If it fetched them again below, its log would be used up before the others.
+successor=$(number) || fail "no member leads"
+kill -9 "${pids[$((successor == leader ? leader % 3 + 1 : 6 - successor - leader))]}"
+await "a deletion that needs its log" delete
 ok "a leader whose log is used up transfers leadership, exits, and catches up when space returns"
 
 restart_prepared
