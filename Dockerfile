@@ -1,14 +1,26 @@
 # keelson in a container: docs/containers.md. Docker needs BuildKit (buildx) for the compiler cache.
 #   docker build -t keelson .
 ARG BASE=docker.io/library/debian:13-slim
+ARG GCC_IMAGE=docker.io/library/gcc:16-trixie
+ARG NODE_IMAGE=docker.io/library/node:26-trixie-slim
 
+FROM $GCC_IMAGE AS gcc
+FROM $NODE_IMAGE AS node
+
+# GCC's image is no base for this stage. It replaces Debian's libstdc++, which the final image has, and removes
+# /usr/bin/gcc, which builds the earlier releases for the tests.
 FROM $BASE AS toolchain
+COPY --from=gcc /usr/local /usr/local
+RUN ln -sf gcc /usr/local/bin/cc && rm -f /usr/local/bin/go /usr/local/bin/gofmt
 WORKDIR /keelson
 COPY tools/deps.sh tools/deps_apt.sh tools/
 RUN tools/deps.sh run && tools/deps_apt.sh ccache && apt-get clean
 
 # `make test` on other systems mounts the checkout at /keelson.
 FROM toolchain AS test
+COPY --from=node /usr/local /usr/local
+# The sanitizers' libraries must match the compiler.
+RUN echo /usr/local/lib64 >/etc/ld.so.conf.d/000-local-lib.conf && ldconfig
 RUN tools/deps.sh packages && apt-get clean && git config --system safe.directory '*'
 CMD ["make", "test"]
 
@@ -41,7 +53,8 @@ RUN apt-get -q update && DEBIAN_FRONTEND=noninteractive apt-get -q -y --no-insta
 COPY --from=build /installed /
 COPY tools/container/entrypoint tools/container/await-ready /usr/local/bin/
 WORKDIR /root
-RUN ln -s /usr/local/share/doc/keelson/examples . && ! ldd /usr/local/lib/keelson/* 2>/dev/null | grep 'not found'
+# This also fails if a program needs a newer libstdc++ than Debian's.
+RUN ln -s /usr/local/share/doc/keelson/examples . && ! ldd /usr/local/lib/keelson/* 2>&1 | grep 'not found'
 ENV KUBECONFIG=/var/lib/keelson/admin.kubeconfig
 VOLUME /var/lib/keelson
 # There is no EXPOSE, because `docker run -P` would publish the port on every address.

@@ -12,7 +12,7 @@ jobs:
     outputs:
       groups: ${{ steps.list.outputs.groups }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       # Each group has a job, because a whole part can exceed a job's time limit.
       # The omitted groups run programs of other projects, which a runner does not have.
       - id: list

@@ -17,22 +17,22 @@ jobs:
       options: --privileged --init --cgroupns=host -v /dev:/dev -v /lib/modules:/lib/modules:ro -v /tmp -v /var/tmp
     steps:
       - run: apt-get update && apt-get install -y --no-install-recommends ca-certificates git make
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the earlier releases are built from the history
           persist-credentials: false
       - run: git config --system safe.directory '*'
-      - if: startsWith(inputs.arguments, 'check-all')
-        uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
           micromamba-binary-path: /usr/local/bin/micromamba
+      - run: tools/deps_toolchain.sh / gcc node
       - run: xargs make <<<"$ARGUMENTS"
         shell: bash
         env:
           ARGUMENTS: ${{ inputs.arguments }}
       - if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: ${{ inputs.name }}
           path: |

@@ -6,7 +6,8 @@
 #   tests/machines/engine.sh docker images
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-relay=172.29.0.1 base=docker.io/library/debian:13-slim
+relay=172.29.0.1
+declare -A stand_ins=([base]=debian:13-slim [gcc]=gcc:16-trixie [node]=node:26-trixie-slim) # archive: image
 die() { echo "FAILED: $*" >&2 && exit 1; }
 
 cgroup_hierarchies() { findmnt -rn -t cgroup,cgroup2 -o TARGET; }
@@ -45,7 +46,7 @@ outside() { # command…
 }
 
 enter() { # command…
-    local root=$engines/root directory
+    local root=$engines/root directory name
     mount --bind "$root" "$root"
     for directory in run home/user; do mount -t tmpfs -o mode=755 tmpfs "$root/$directory"; done
     mkdir "$root/home/user/keelson"
@@ -53,7 +54,7 @@ enter() { # command…
     chown -R 1000:1000 "$root/home/user"
 
     cd "$root"
-    touch run/base.tar && mount --bind "$engines/base.tar" run/base.tar
+    for name in "${!stand_ins[@]}"; do touch "run/$name.tar" && mount --bind "$engines/$name.tar" "run/$name.tar"; done
     echo "nameserver $relay" >run/resolv.conf && mount --bind run/resolv.conf etc/resolv.conf
     mount -t proc proc proc
     mount -t sysfs sysfs sys
@@ -68,6 +69,7 @@ enter() { # command…
 }
 
 inside() { # command…
+    local name image
     ip link set lo up
     ip address add "$relay/32" dev lo
     socat "TCP-LISTEN:3142,bind=$relay,fork" UNIX-CONNECT:/var/mirror.sock &
@@ -81,7 +83,10 @@ inside() { # command…
     docker version >/dev/null || die "Docker did not start: $(tail -n 5 /var/log/engine.log)"
 
     docker ps -aq | xargs -r docker rm -fv >/dev/null # of an interrupted run
-    docker image inspect "$base" >/dev/null 2>&1 || docker import /run/base.tar "$base" >/dev/null
+    for name in "${!stand_ins[@]}"; do
+        image=docker.io/library/${stand_ins[$name]}
+        docker image inspect "$image" >/dev/null 2>&1 || docker import "/run/$name.tar" "$image" >/dev/null
+    done
     "$@"
 }
 

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The image, examples/compose.yaml, and make on a system other than Debian, as an ordinary user runs them with Debian
-# 13's Docker and Podman (engine.sh). It prints the start times, and asserts none. Needs root and a Debian mirror.
+# 13's Docker and Podman (engine.sh). It prints the start times, and asserts none. Needs root and a Debian mirror,
+# and micromamba for the stand-ins of the images of GCC and Node.js.
 #   tests/machines/image.sh [build privileged default compose make options rootless tests release]
 # Without the stage `build`, it uses the image of the last run. The stage `release` builds HEAD, without local changes.
 cd "$(dirname "$0")/../.." || exit
@@ -71,6 +72,8 @@ stage_build() {
     step "docker build"
     must docker build -t keelson --build-arg "http_proxy=$MIRROR_RELAY" .
     echo "  $(docker images --format '{{.Size}}' keelson:latest) after $SECONDS s"
+    refuse_output "the toolchain in the image" . \
+        docker run --rm keelson find /usr/local -name 'gcc*' -o -name 'libstdc++*' -o -name 'libgcc*'
     must docker image prune -f
     must docker builder prune -f --keep-storage 8GB
 }

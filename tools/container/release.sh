@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Builds the image keelson:VERSION of the checked-out commit for this machine's architecture, as a file for
-# `docker load`. Without an engine, or with ENGINE=own, it starts the tests' engine, with a base from the mirror.
+# `docker load`. Without an engine, or with ENGINE=own, it starts the tests' engine, with a base from the mirror and
+# GCC from conda-forge.
 #   tools/container/release.sh DIRECTORY
 set -euo pipefail
 out=$(realpath "${1:?usage: tools/container/release.sh DIRECTORY}")

@@ -8,6 +8,7 @@ install /dev/stdin "$work/path/uname" <<<$'#!/bin/sh\necho Darwin'
 install /dev/stdin "$work/path/engine" <<END
 #!/bin/sh
 case \$1 in
+build) echo "\$*" >"$work/build-arguments" ;;
 container) exit 1 ;;
 info) echo "  rootless: \$ROOTLESS" ;;
 run) echo "\$*" >"$work/arguments" && echo "server: https://127.0.0.1:6443" >.cluster/admin.kubeconfig ;;
@@ -40,6 +41,34 @@ expect "a line at the start and for each tenth" '^11$' "$(grep -cE "^building: f
 expect "the last of them" "^building: file $total of $total, " "$out"
 refuse "a line for each file" '^  (CC|CXX|LD) ' "$out"
 
+step "an old or missing GCC or Node.js is refused, with the ways to go on"
+mkdir "$work/versions"
+deps_with() { # versions of gcc, g++ and node, argument of deps.sh
+    local program
+    for program in gcc g++ node; do
+        install /dev/stdin "$work/versions/$program" <<<$'#!/bin/sh\n'"${1:+echo $1}"
+        shift
+    done
+    # Past the versions, it finds no package. The mocks below then stop it, so it installs nothing.
+    ! PATH=$work/versions:$PATH "$work/checkout/tools/deps.sh" "$1" 2>&1 || echo "no refusal"
+}
+cp tools/deps.sh "$work/checkout/tools/"
+for program in versions/dpkg-query versions/sudo checkout/tools/deps_apt.sh; do
+    install /dev/stdin "$work/$program" <<<$'#!/bin/sh\nexit 1'
+done
+out=$(deps_with 14 14 v26.0.0 run)
+expect "the cause" "needs GCC 16 or later, but gcc on PATH is 14" "$out"
+expect "the advice" "container/make.sh up or test" "$out"
+expect "an old g++" "needs GCC 16 or later, but g\+\+ on PATH is 12" "$(deps_with 16.2.0 12 v26.0.0 run)"
+expect "no gcc" "gcc on PATH is missing" "$(deps_with "" 16 v26.0.0 run)"
+expect "an old node" "needs Node.js 26 or later, but node on PATH is 20.19.2" "$(deps_with 16 16 v20.19.2 packages)"
+refuse "make up without node" "needs (GCC|Node)" "$(deps_with 16 16 "" run)"
+refuse "later versions" "needs (GCC|Node)" "$(deps_with 17.1.0 17.1.0 v27.0.0 packages)"
+
+step "on Debian, the script asks for an engine"
+out=$(ENGINE=false "$work/checkout/tools/container/make.sh" up 2>&1) && fail "it succeeded: $out"
+expect "the refusal" "needs Docker or Podman" "$out"
+
 step "an engine of root"
 out=$(ROOTLESS=false INGRESS=1 make_in_container up) || fail "make up: $out"
 expect "the output" "warning: from the container" "$out"
@@ -49,5 +78,6 @@ out=$(make_in_container down) || fail "make down: $out"
 refuse_output "what is left" . find "$work/checkout" -name .cluster -o -name bin
 
 step "a rootless engine"
-out=$(ROOTLESS=true make_in_container up) || fail "make up: $out"
+out=$(ROOTLESS=true BASE_IMAGE=b GCC_IMAGE=g NODE_IMAGE=n make_in_container up) || fail "make up: $out"
+expect "the images" " BASE=b --build-arg GCC_IMAGE=g --build-arg NODE_IMAGE=n " "$(<"$work/build-arguments")"
 refuse "the privileges" "privileged|modules" "$(<"$work/arguments")"
