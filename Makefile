@@ -46,7 +46,7 @@ WERROR ?= $(filter-out release training optimized,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
 # Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture.
 if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
-HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
+HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv -fPIE \
     -ftrivial-auto-var-init=zero $(foreach flag,-fcf-protection -mbranch-protection=standard,$(call if_accepted,$(flag)))
 # `make up` keeps only line numbers, which gives the same code sooner.
 DEBUG_FLAGS := -g
@@ -90,7 +90,8 @@ SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-LINKER_release := -Wl,-z,relro,-z,now
+# Unlike Debian's GCC, one that was built from source does not make a PIE by default.
+LINKER_release := -pie -Wl,-z,relro,-z,now
 LINKER_optimized := $(LINKER_release)
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 
