@@ -90,7 +90,7 @@ class Log {
       const answer = await request(path(this.namespace, `pods/${encodeURIComponent(this.name)}/log?${query}`), { signal: abort.signal });
       set(this.note, this.previous.checked ? '' : 'Live.');
       const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
-      for (let part; !(part = await reader.read()).done; ) if (!abort.signal.aborted) this.add(part.value);
+      for (let part; !(part = await reader.read()).done;) if (!abort.signal.aborted) this.add(part.value);
       if (!abort.signal.aborted) set(this.note, this.lines ? 'The container has exited.' : 'The log is empty.');
     } catch (e) {
       if (abort.signal.aborted) return;

@@ -121,6 +121,7 @@ static bool file_read(const char *name, uint64_t *bits)
     if (file == NULL)
         return errno == ENOENT;
 
+    /* The range is checked below. NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion) */
     for (unsigned sender, receiver; fscanf(file, "%u %u", &sender, &receiver) == 2;)
         if (sender <= MASTERS_MAX && receiver <= MASTERS_MAX)
             *bits |= bit_of(sender, receiver);

@@ -92,7 +92,7 @@ function placement(seed, id) {
 }
 
 const UNITS = { '': 1000, m: 1, M: 1e9, G: 1e12, Mi: 1000 * 2 ** 20, Gi: 1000 * 2 ** 30 };
-const thousandths = (quantity = '0') => parseInt(quantity) * UNITS[quantity.replace(/\d+/, '')];
+const thousandths = (quantity = '0') => parseInt(quantity, 10) * UNITS[quantity.replace(/\d+/, '')];
 const sum = list => list.reduce((a, b) => a + b, 0);
 
 /** A generated pod has at most one init container. */

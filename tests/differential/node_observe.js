@@ -358,7 +358,7 @@ async function observeAll(rows, node, record) {
   }
   await Promise.all(
     Array.from({ length: PODS_AT_ONCE }, async (_, worker) => {
-      for (let row; (row = (worker < CPU_PODS_AT_ONCE && withCpu.shift()) || others.shift()); ) record(row, await observe(row, node, ask));
+      for (let row; (row = (worker < CPU_PODS_AT_ONCE && withCpu.shift()) || others.shift());) record(row, await observe(row, node, ask));
     }),
   );
 }

@@ -127,7 +127,7 @@ const widgets = (world, version) => `/apis/${world.group}/${version}/namespaces/
 
 /** @type {(what: string, holds: () => Promise<boolean> | boolean) => Promise<void>} */
 async function until(what, holds) {
-  for (const end = Date.now() + AWAIT_MS; !(await holds()); ) {
+  for (const end = Date.now() + AWAIT_MS; !(await holds());) {
     if (Date.now() > end) throw new Error(`waited in vain for ${what}`);
     await new Promise(resolve => {
       setTimeout(resolve, 50);
@@ -266,7 +266,7 @@ async function abandon(s) {
 async function playEpoch(sequences) {
   const waiting = sequences.filter(s => !s.over);
   const work = async () => {
-    for (let s; (s = waiting.shift()); ) for (let i = 0; i < STEPS && !s.over; i++) if (!(await play(s, nextStep(s)))) await abandon(s);
+    for (let s; (s = waiting.shift());) for (let i = 0; i < STEPS && !s.over; i++) if (!(await play(s, nextStep(s)))) await abandon(s);
   };
   await Promise.all(Array.from({ length: WORKERS }, work));
 }

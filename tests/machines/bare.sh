@@ -60,7 +60,8 @@ root_make() {
 }
 
 provide() { # gcc or node, its name in the refusal, make's target that needs it
-    [ ! -L "$root/usr/local/bin/$1" ] || return 0 # a root of an earlier run
+    # The root of an earlier run has it.
+    [ ! -L "$root/usr/local/bin/$1" ] || return 0
     echo "• make $3 without $2"
     ! inside make "$3" >"$work/log" 2>&1 || fail "make $3 succeeded"
     grep -q "keelson needs $2 or later" "$work/log" || fail "the refusal: $(tail -n 40 "$work/log")"
