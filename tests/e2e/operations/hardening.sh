@@ -18,7 +18,9 @@ for name in "${programs[@]}"; do
     expect "the stack protector" "__stack_chk_fail" "$symbols"
     expect "fortified functions" "__(memcpy|snprintf|vsnprintf)_chk" "$symbols"
     # The other flags leave no symbol. gcc records its flags in the debug information, as one string for all files that have the same ones.
-    recorded=$(readelf --string-dump=.debug_str "$program" | grep -E 'GNU C(\+\+)?23 ') || fail "the program has no debug information of gcc"
+    # Some builds of GCC have that information in their own libgcc too.
+    recorded=$(readelf --string-dump=.debug_str "$program" | grep -E 'GNU C(\+\+)?23 ' | grep -v -- -fbuilding-libgcc) ||
+        fail "the program has no debug information of gcc"
     for flag in -fstack-protector-strong -fstack-clash-protection -ftrivial-auto-var-init=zero -fwrapv ${control_flow[0]:+"${control_flow[0]}"}; do
         refuse "a file without $flag" . "$(grep -vF -- " $flag" <<<"$recorded")"
     done
