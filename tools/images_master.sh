@@ -24,13 +24,17 @@ umoci unpack --image "$work/layout:master" "$work/b" 2>/dev/null
 root=$work/b/rootfs
 mkdir -p "$root"/{bin,tmp,etc/ssl/certs,usr/share}
 chmod 1777 "$root/tmp"
+triplet=$(gcc -print-multiarch)
 loaded=$(realpath -s "$(gcc -print-file-name=libmicrohttpd.so.12)") # with dlopen, so ldd does not name it
 for part in "${parts[@]}"; do
     strip -o "$root/bin/$part" "$programs/$part"
     ldd "$programs/$part" "$loaded" | sed 's/:$//' | grep -vxF "$programs/$part" | grep -oE '/[^ ]+'
 done | sort -u | while read -r library; do
-    mkdir -p "$root$(dirname "$library")"
-    cp -L "$library" "$root$library"
+    # The image has no ld.so.cache, which leads to libraries such as those of a GCC in /usr/local.
+    path=/lib/$triplet/${library##*/}
+    [[ ${library##*/} != ld-linux* ]] || path=$library
+    mkdir -p "$root$(dirname "$path")"
+    cp -L "$library" "$root$path"
 done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for external webhooks and issuers
 # for CronJobs
