@@ -113,7 +113,9 @@ of '\.(c|cc|h)$' | cached clang-format-22 run_tool "formatting: run make fmt" cl
 # clang-tidy reports on every header that a file includes, so its warnings are limited to the newer files here.
 tidy() { # compiler flags…; the file names come from standard input
     local output
-    output=$(xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy-22 --quiet "$@" -- $0 -I. 2>&1' "$*") ||
+    # Each process prints under a lock, because a warning in the middle of another's line would be lost.
+    output=$(xargs -r -P "$(nproc)" -n 8 sh -c 'text=$(clang-tidy-22 --quiet "$@" -- $0 -I. 2>&1); status=$?
+        printf "%s\n" "$text" | flock .clang-tidy cat; exit $status' "$*") ||
         { grep -v ' generated\.$' <<<"$output"; echo "it exited with an error"; } | complain "clang-tidy failed"
     sed -E "s|^($PWD/)?(\./)?||" <<<"$output" | sed -n '/: warning: /p' | sort -u | awk -F: 'NR == FNR { newer[$0]; next } $1 in newer' <(echo "$newer") - | complain "clang-tidy"
 }
