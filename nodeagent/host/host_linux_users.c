@@ -73,8 +73,9 @@ int64_t host_users_of(int pid)
     char path[64];
     struct buf text = {0};
     long long inner = 0, base = 0;
-    (void)snprintf(path, sizeof path, "/proc/%d/uid_map", pid);          /* fits */
-    if (host_read_file(path, 0, 4096, &text, NULL) < 0 || text.size == 0 /* gone */
+    (void)snprintf(path, sizeof path, "/proc/%d/uid_map", pid); /* fits */
+    if (host_read_file(path, 0, 4096, &text, NULL) < 0 ||
+        text.size == 0 /* gone */
         /* The kernel writes it. NOLINTNEXTLINE(bugprone-unchecked-string-to-number-conversion) */
         || sscanf(text.data, "%lld %lld", &inner, &base) != 2)
         base = 0;
