@@ -45,7 +45,7 @@ WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-protot
 WERROR ?= $(filter-out release training optimized,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
 # Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture.
-if_accepted = $(shell $(CC) -Werror $(1) -E -x c /dev/null >/dev/null 2>&1 && echo $(1))
+if_accepted = $(shell $(CC) -Werror $(1) -S -o - -x c /dev/null >/dev/null 2>&1 && echo $(1))
 HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv -fPIE \
     -ftrivial-auto-var-init=zero $(foreach flag,-fcf-protection -mbranch-protection=standard,$(call if_accepted,$(flag)))
 # `make up` keeps only line numbers, which gives the same code sooner.

@@ -359,7 +359,7 @@ static void on_over(struct http2_serving *serving)
 static void on_limit(struct http2_serving *serving, enum http2_limit which)
 {
     const struct connection *c = container_of(serving, struct h2, serving)->connection;
-    http_server_hit(c->server, (enum http_server_limit)(HTTP_LIMIT_HTTP2 + which));
+    http_server_hit(c->server, (enum http_server_limit)(HTTP_LIMIT_HTTP2 + (unsigned)which));
 }
 
 static void on_read(struct net_conn *net, struct slice bytes)

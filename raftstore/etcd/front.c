@@ -270,7 +270,7 @@ static struct http2_exchange *on_begin(struct http2_serving *s)
 
 static void on_limit(struct http2_serving *s, enum http2_limit which)
 {
-    of_serving(s)->front->limits.http[HTTP_LIMIT_HTTP2 + which]++;
+    of_serving(s)->front->limits.http[HTTP_LIMIT_HTTP2 + (unsigned)which]++;
 }
 
 /* Any caller will do: the server checks all that wait for buffer space. */
