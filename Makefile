@@ -231,7 +231,7 @@ clean: ## remove build/
 
 # What only calls the code under test is compiled in half of the time so. The compiler then knows too little of what a text takes.
 $(B)/tests/unit/%.o: CFLAGS += $(if $(findstring san,$(CONFIG)),-O0 -Wno-format-truncation)
-$(B)/tests/unit/%.o: CFLAGS += $(if $(filter cov,$(CONFIG)),-O0 -Wno-string-concatenation -Wno-string-plus-int)
+$(B)/tests/unit/%.o: CFLAGS += $(if $(filter cov,$(CONFIG)),-O0) $(if $(findstring clang,$(CC)),-Wno-string-concatenation -Wno-string-plus-int)
 
 # The Makefile holds the flags: an object from before a change of them would lack the hardening.
 $(B)/%.o: %.c Makefile $(PROFILED)

@@ -178,7 +178,7 @@ static uint64_t store_hits(struct fixture *f, const char *name)
 
 static uint64_t hits(struct fixture *f, enum http2_limit which)
 {
-    return f->front == STORE ? store_hits(f, names[which]) : f->hits[HTTP_LIMIT_HTTP2 + which];
+    return f->front == STORE ? store_hits(f, names[which]) : f->hits[HTTP_LIMIT_HTTP2 + (unsigned)which];
 }
 
 static bool met[2][HTTP2_LIMIT_COUNT]; /* by any test, on each front */
