@@ -27,7 +27,8 @@ SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
 export SOURCE_DATE_EPOCH LC_ALL=C.UTF-8 TZ=UTC
 mkdir "$work/source" "$work/out"
 git -c tar.umask=022 archive HEAD | tar -x -C "$work/source"
-if [ -z "$profile" ] && [ build/profile/complete -nt VERSION ]; then # an older one is of another release
+# An older profile is of another release or compiler. GCC would only warn, and ignore it.
+if [[ -z $profile && build/profile/complete -nt VERSION && build/profile/complete -nt Makefile ]]; then
     profile=$work/profile.tar.gz
     tar -C build/profile -czf "$profile" .
 fi

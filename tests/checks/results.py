@@ -2,7 +2,7 @@
 """Keeps results.txt, which has the last run of each group. tiers.bash calls it from the repository's root.
 
 results.py record GROUP COMMIT CONFIG PASSED FAILED KNOWN SKIPPED SECONDS CPU [failed:STEP | skipped:STEP]...
-results.py due GROUP...             those that have not passed on this version
+results.py due GROUP...             those that have not passed on this version, with its compiler
 results.py oldest_first GROUP...    sorts them by their last runs, which include this clone's unrecorded ones
 results.py status GROUP...          prints all results; fails if one is no pass, or one of these groups is due
 
@@ -87,12 +87,19 @@ def record(group: str, commit: str, config: str, *rest: str) -> None:
     print(f"{verdict}: {obstacle(results[group], False)}" if failures else verdict)
 
 
+def had_other_compiler(commit: str) -> bool:
+    command = ["git", "diff", "--name-only", "-G^require [0-9]+ GCC", commit, "HEAD", "--", "tools/deps.sh"]
+    return bool(subprocess.run(command, capture_output=True, check=False).stdout)
+
+
 def obstacle(result: Result | None, is_required: bool) -> str | None:
     if failures := failures_of(result):
         steps = (f"{step} on {commit} with TEST_CONFIG={config}" for (step, config), commit in failures.items())
         return f"no pass after a fix has followed the failure of {', '.join(steps)}"
     if is_required and (not result or result.version != version()):
         return f"it has not run on {version()}"
+    if is_required and had_other_compiler(result.commit):
+        return "it has not run with the GCC that tools/deps.sh requires"
     return None
 
 

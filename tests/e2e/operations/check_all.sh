@@ -106,6 +106,11 @@ tests/check-all release >/dev/null || fail "after the tier: $(blocking)"
 for group in orphan bad; do expect "the search" "^$group$" "$(MINUTES=0 ran search)"; done
 expect "a longer search" '^bad orphan$' "$(ran search)"
 
+step "a pass with an earlier compiler does not count for a release"
+printf 'exit\nrequire 99 GCC gcc -dumpversion\n' >>tools/deps.sh && commit
+expect "the tier" '^good listed$' "$(ran release)"
+tests/check-all status >/dev/null || fail "after the tier: $(blocking)"
+
 step "only a pass of the failed step, in its configuration and on other code, clears a failure"
 cat >>tests/checks/parts.bash <<'PARTS'
 group_steps() {
