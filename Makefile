@@ -30,7 +30,8 @@ else ifneq ($(KEELSON_CROSS),)
 $(error ARCH=$(ARCH): the only other architecture that can be built here is arm64)
 endif
 # The one C++ file, common/cel/regex.cc, is built by the same family of compilers.
-CXX_OF_CC = $(subst clang,clang++,$(subst gcc,g++,$(firstword $(CC)))) $(wordlist 2,$(words $(CC)),$(CC))
+CC_NAME = $(notdir $(firstword $(CC)))
+CXX_OF_CC = $(patsubst %$(CC_NAME),%$(subst clang,clang++,$(subst gcc,g++,$(CC_NAME))),$(CC))
 # Objects of another clone or branch are taken from its cache, where it is installed. That they name the folder of their first build is nothing to us.
 CCACHE := $(if $(findstring ccache,$(CC))$(filter training optimized,$(CONFIG)),,$(shell command -v ccache))
 export CCACHE_NOHASHDIR = 1
@@ -70,6 +71,8 @@ CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := $(CFLAGS_san) $(COVERAGE) -fsanitize=fuzzer-no-link -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
 # For {0}, gcc zeroes only a union's first member. Clang zeroes all of it, and the padding.
 ZEROING := $(call if_accepted,-fzero-init-padding-bits=all)
+# Only a recipe expands it, so targets that compile nothing work with any compiler.
+CHECK_COMPILER = $(if $(ZEROING)$(findstring clang,$(CC)),,$(error keelson needs GCC 16, but $(CC) is older or missing: see docs/install.md))
 CFLAGS := -std=gnu23 $(ZEROING) -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
 CXXFLAGS := -std=c++23 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
@@ -90,8 +93,8 @@ SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-# Unlike Debian's GCC, one that was built from source does not make a PIE by default.
-LINKER_release := -pie -Wl,-z,relro,-z,now
+# A PIE, a build ID and RUNPATH are defaults of Debian's GCC, but not of other builds.
+LINKER_release := -pie -Wl,--build-id,--enable-new-dtags,-z,relro,-z,now
 LINKER_optimized := $(LINKER_release)
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 
@@ -235,7 +238,7 @@ $(B)/tests/unit/%.o: CFLAGS += $(if $(filter cov,$(CONFIG)),-O0) $(if $(findstri
 
 # The Makefile holds the flags: an object from before a change of them would lack the hardening.
 $(B)/%.o: %.c Makefile $(PROFILED)
-	@mkdir -p $(@D)
+	@mkdir -p $(@D)$(CHECK_COMPILER)
 	$(if $(V),,@echo "  CC $<";) $(CCACHE) $(CC) $(CFLAGS) $(PROFILE_NAME) -MMD -MP -c -o $@ $<
 
 $(B)/%.o: %.cc Makefile $(PROFILED)
@@ -264,7 +267,7 @@ $(B)/commit-$(COMMIT).c:
 	@mkdir -p $(@D) && rm -f $(B)/commit-*.c && echo 'const char keelson_commit[] = "$(COMMIT)";' >$@
 .PHONY: new-commit
 $(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),,new-commit)
-	@$(CC) $(CFLAGS) -fno-lto -c -o $@ $<
+	@$(CHECK_COMPILER)$(CC) $(CFLAGS) -fno-lto -c -o $@ $<
 
 define library
 $(B)/lib$(1).a: $(call objects,$(call sources,$(1)))

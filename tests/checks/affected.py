@@ -107,7 +107,7 @@ def readers_of(changed: set[str]) -> set[str]:
 
 
 def is_unlisted_input(path: str) -> bool:
-    """No dependency file lists a deleted source, or an embedded file such as a script of the web UI."""
+    """No dependency file lists a deleted source, or a file that a test reads."""
     return not path.endswith(".md") and not (path.endswith((".c", ".cc", ".h")) and os.path.exists(path))
 
 

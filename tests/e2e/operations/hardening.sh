@@ -13,6 +13,7 @@ for name in "${programs[@]}"; do
     headers=$(readelf -W --program-headers --dynamic "$program") symbols=$(readelf -W --dyn-syms "$program")
     expect "position independence" "FLAGS_1.* PIE" "$headers"
     expect "a stack that is not executable" "GNU_STACK.* RW +0x" "$headers"
+    expect "a build ID" "Build ID" "$(readelf --notes "$program")"
     expect "RELRO" "GNU_RELRO" "$headers"
     expect "full RELRO" "BIND_NOW" "$headers"
     expect "the stack protector" "__stack_chk_fail" "$symbols"

@@ -231,7 +231,8 @@ says . snapshot restore "$work/snapshot" --data-dir "$work/m1" --cluster-id 0001
 
 step "a C program for the released client library"
 msgpack=$(pkg-config --exists msgpack-c && echo msgpack-c || echo msgpackc)
-"${CC_TEST:-gcc}" -std=gnu17 -Wall -Werror -I. -o "$work/client" tests/released/client.c build/release/libraftstore.a build/release/libcommon.a \
+# With Debian's compiler, as at the time of the release.
+"${CC_TEST:-/usr/bin/gcc}" -std=gnu17 -Wall -Werror -I. -o "$work/client" tests/released/client.c build/release/libraftstore.a build/release/libcommon.a \
     -luv -lssl -lcrypto -llz4 -lxxhash "-l$msgpack" -lpthread -lm || fail "tests/released/client.c does not build"
 value=$(timeout 60 "$work/client" "${RSCTL_ENDPOINTS%%,*}" "$RSCTL_CACERT" "$RSCTL_CERT" "$RSCTL_KEY" from-c 'a value' 2>&1) || fail "the client: $value"
 expect "the value that it reads back" '^a value$' "$value"
