@@ -89,7 +89,7 @@ clients() {
     [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
     # shellcheck disable=SC2086 # one word for each package
     [ -z "$machine" ] || "$here/deps_sysroot.sh" "$machine" '?essential' "linux-image-$cross" $libraries $run \
-        libcmocka-dev gcc mount python3 xz-utils || return
+        libcmocka-dev gcc mount python3 skopeo xz-utils || return
     [ "$what" != run ] && [ "$what" != packages ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
