@@ -9,6 +9,8 @@ for program in ip{,6}tables{,-save,-restore}; do ln -s xtables-nft-multi "/usr/s
 for file in passwd group; do cp "/usr/share/base-passwd/$file.master" "/etc/$file"; done
 echo '127.0.0.1 localhost' >/etc/hosts
 touch /etc/resolv.conf
+mkdir -p /etc/ssl/certs
+cat /usr/share/ca-certificates/mozilla/*.crt >/etc/ssl/certs/ca-certificates.crt
 modprobe -a fuse loop
 
 mkdir -p build/test-images
