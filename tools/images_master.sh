@@ -8,6 +8,7 @@ set -euo pipefail
     exit 2
 }
 here=$(cd "$(dirname "$0")" && pwd)
+. "$here/target.bash"
 programs=$(cd "$1" && pwd)
 dir=$(cd "$2" && pwd)
 exec 9>"$dir.lock"
@@ -24,17 +25,11 @@ umoci unpack --image "$work/layout:master" "$work/b" 2>/dev/null
 root=$work/b/rootfs
 mkdir -p "$root"/{bin,tmp,etc/ssl/certs,usr/share}
 chmod 1777 "$root/tmp"
-triplet=$(gcc -print-multiarch)
-loaded=$(realpath -s "$(gcc -print-file-name=libmicrohttpd.so.12)") # with dlopen, so ldd does not name it
-for part in "${parts[@]}"; do
-    strip -o "$root/bin/$part" "$programs/$part"
-    ldd "$programs/$part" "$loaded" | sed 's/:$//' | grep -vxF "$programs/$part" | grep -oE '/[^ ]+'
-done | sort -u | while read -r library; do
-    # The image has no ld.so.cache, which leads to libraries such as those of a GCC in /usr/local.
-    path=/lib/$triplet/${library##*/}
-    [[ ${library##*/} != ld-linux* ]] || path=$library
-    mkdir -p "$root$(dirname "$path")"
-    cp -L "$library" "$root$path"
+for part in "${parts[@]}"; do strip -o "$root/bin/$part" "$programs/$part"; done
+loaded=/lib/$triplet/libmicrohttpd.so.12 # with dlopen, so no program names it
+libraries=$(target_libraries "$root"/bin/* "$loaded")
+for library in $libraries "$loaded" "$(target_loader "$root/bin/${parts[0]}")"; do
+    install -D "$library" "$root$library"
 done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for external webhooks and issuers
 # for CronJobs
