@@ -88,8 +88,9 @@ def record(group: str, commit: str, config: str, *rest: str) -> None:
 
 
 def had_other_compiler(commit: str) -> bool:
-    command = ["git", "diff", "--name-only", "-G^require [0-9]+ GCC", commit, "HEAD", "--", "tools/deps.sh"]
-    return bool(subprocess.run(command, capture_output=True, check=False).stdout)
+    """Also true of a commit that this clone lacks, whose compiler is unknown."""
+    command = ["git", "diff", "--quiet", "-G^require [0-9]+ GCC", commit, "HEAD", "--", "tools/deps.sh"]
+    return subprocess.run(command, capture_output=True, check=False).returncode != 0
 
 
 def obstacle(result: Result | None, is_required: bool) -> str | None:
