@@ -48,7 +48,7 @@ done
 compat=libkeelson-glibc.so.1
 newer_symbols() { readelf -W --dyn-syms "$2" | awk -v side="$1" '($7 == "UND") == (side == "needed") { print $8 }' | sed 's/@@/@/' | grep -E '@GLIBC_2\.(3[5-9]|[4-9][0-9])$' || true; }
 readelf -V "$sysroot/lib/$triplet/libc.so.6" | grep -oP 'Cnt: \d+ +Name: \KGLIBC_[\d.]+' | sed 's/$/ {};/' >"$work/versions"
-"${compiler[@]}" ${sysroot:+--sysroot="$sysroot"} -D_GNU_SOURCE -Wall -Wextra -O2 -s -fPIC -shared -o "$carried/lib/$compat" \
+"${compiler[@]}" -std=gnu23 ${sysroot:+--sysroot="$sysroot"} -D_GNU_SOURCE -Wall -Wextra -O2 -s -fPIC -shared -o "$carried/lib/$compat" \
     -Wl,-soname,$compat,--version-script="$work/versions",-z,relro,-z,now "$here/glibc_compat.c"
 newer_symbols defined "$carried/lib/$compat" >"$work/provided"
 for file in "${programs[@]}" "$carried"/lib/*.so.*; do

@@ -43,7 +43,7 @@ configure() { umoci config --created "$created" --history.created "$created" "$@
 
 umoci new --image "$layout:pause"
 begin pause
-"${compiler[@]}" -Os -static -s -o "$root/pause" "$here/../nodeagent/pause/main.c"
+"${compiler[@]}" -std=gnu23 -Os -static -s -o "$root/pause" "$here/../nodeagent/pause/main.c"
 finish pause
 configure --image "$layout:pause" --architecture "$architecture" --config.entrypoint /pause --config.workingdir /
 
@@ -63,7 +63,7 @@ cp "$curl" "$root/usr/bin/curl"
     cp -L "$sysroot$library" "$root$library"
 done
 [ -e /etc/ssl/certs/ca-certificates.crt ] && cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
-"${compiler[@]}" -O2 -D_GNU_SOURCE -static -s -o "$root/bin/demo" "$here/demo/demo.c"
+"${compiler[@]}" -std=gnu23 -O2 -D_GNU_SOURCE -static -s -o "$root/bin/demo" "$here/demo/demo.c"
 cp "$root/bin/demo" "$work/demo"
 finish base
 configure --image "$layout:base" --architecture "$architecture" --config.env PATH=/bin:/usr/bin --config.workingdir / --config.cmd /bin/demo \

@@ -1,15 +1,15 @@
 # The system that a build is for: this machine, or with KEELSON_CROSS=arm64 (`make ARCH=arm64`) the sysroot of tools/deps_sysroot.sh.
-# The scripts that make manual pages, images, the package and the archive source it.
+# The Makefile and the scripts that make manual pages, images, the package and the archive source it.
 #   $architecture    in Debian's and Go's words            $sysroot     before each of the target's paths; empty for this machine
 #   $triplet         names its directories of libraries    $toolchain   before strip
 #   $emulator        before one of its programs; empty for this machine
 #   $compiler        the words of the C compiler's command
 architecture=${KEELSON_CROSS:-$(dpkg --print-architecture)}
 if [ -z "${KEELSON_CROSS:-}" ]; then
-    sysroot="" toolchain="" emulator="" triplet=$(gcc -print-multiarch) compiler=(gcc -std=gnu23)
+    sysroot="" toolchain="" emulator="" triplet=$(gcc -print-multiarch) compiler=(gcc)
 else
     triplet=aarch64-linux-gnu toolchain=aarch64-linux-gnu- emulator=qemu-aarch64
-    compiler=(clang-22 "--target=$triplet" --gcc-toolchain=/usr -std=gnu23)
+    compiler=(clang-22 "--target=$triplet" --gcc-toolchain=/usr)
     sysroot=$("$(dirname "${BASH_SOURCE[0]}")/deps_sysroot.sh" "$architecture")
     [ -e "$sysroot/stamp" ] || { echo "$sysroot is missing: run tools/deps.sh $architecture" >&2 && exit 1; }
     export QEMU_LD_PREFIX=$sysroot

@@ -65,6 +65,14 @@ expect "an old node" "needs Node.js 26 or later, but node on PATH is 20.19.2" "$
 refuse "make up without node" "needs (GCC|Node)" "$(deps_with 16 16 "" run)"
 refuse "later versions" "needs (GCC|Node)" "$(deps_with 17.1.0 17.1.0 v27.0.0 packages)"
 
+step "a plain make refuses an older GCC too"
+compile_with() { # major version of gcc
+    install /dev/stdin "$work/gcc" <<<$'#!/bin/sh\n'"exec gcc -U__GNUC__ -D__GNUC__=$1 \"\$@\""
+    env -i "PATH=$PATH" make --dry-run "CC=$work/gcc" "B=$work/build" "$work/build/raftstore/main.o" 2>&1
+}
+expect "GCC 15" "needs GCC 16, but .*/gcc is older" "$(compile_with 15)"
+expect "GCC 17" "CC raftstore/main.c" "$(compile_with 17)"
+
 step "on Debian, the script asks for an engine"
 out=$(ENGINE=false "$work/checkout/tools/container/make.sh" up 2>&1) && fail "it succeeded: $out"
 expect "the refusal" "needs Docker or Podman" "$out"
