@@ -110,6 +110,8 @@ step "a pass with an earlier compiler does not count for a release"
 printf 'exit\nrequire 99 GCC gcc -dumpversion\n' >>tools/deps.sh && commit
 expect "the tier" '^good listed$' "$(ran release)"
 tests/check-all status >/dev/null || fail "after the tier: $(blocking)"
+sed -Ei '/^good /s/ [0-9a-f]{12} / 0123456789ab /' tests/checks/results.txt
+expect "a commit that the clone lacks" '^good$' "$(ran release)"
 
 step "only a pass of the failed step, in its configuration and on other code, clears a failure"
 cat >>tests/checks/parts.bash <<'PARTS'
