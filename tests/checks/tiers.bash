@@ -153,10 +153,16 @@ inner_outcomes() { # step, outcome, pattern of a line with a test's name; fails 
         while read -r test; do echo "$2:$(recorded_name "$1")/$(file_of "$test")"; done | grep .
 }
 
+# No later run draws them again, and the log may be lost with its machine.
+failed_seeds() { # step; fails if there are none
+    grep -am 5 VIOLATION "$(output_of "$1")" | sed -nE "s,^(VIOLATION )?seed ([0-9]+).*,failed:$(recorded_name "$1")/seed_\2,p" | grep .
+}
+
 # The tests of `make test` are named one by one, because only some of them check the docs or may be skipped.
 outcomes_of() { # step, count
     if has_failures "$2"; then
-        inner_outcomes "$1" failed '^FAILED (.*) \([0-9]+ s\): its log .*' || echo "failed:$(recorded_name "$1")"
+        inner_outcomes "$1" failed '^FAILED (.*) \([0-9]+ s\): its log .*' || failed_seeds "$1" ||
+            echo "failed:$(recorded_name "$1")"
     elif [[ $2 == "0 "* ]]; then
         echo "skipped:$(recorded_name "$1")"
     else

@@ -164,6 +164,12 @@ change code
 ONE='echo "skipped e2e/pods: why"' recorded "a skip of that test" flaky 1
 ONE='echo "skipped e2e/other: why"' recorded "a skip of another" fixed 0
 
+step "a simulation's failing seeds are recorded"
+ONE='printf "%s\n" "seed 1 members 3 ok" "VIOLATION seed 23 after 4 s" "seed 56 members 3 VIOLATION lost"; false' \
+    recorded "the lines of both simulations" 'failed.* of some_one/seed_23 [^,]*, some_one/seed_56 [^,]*$' 1
+change code
+recorded "their fix" fixed 0
+
 step "a failed row without the names of steps blocks too"
 sed -i '/^steps /s/ fixed / failed /' tests/checks/results.txt
 change page.md
