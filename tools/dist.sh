@@ -31,17 +31,22 @@ carry() { # directory, files
     install -D -t "$carried/$1" "${@:2}"
     originals+=("${@:2}")
 }
+carry_library() { # path
+    file=$(target_library "$1")
+    install -D "$file" "$carried/lib/${1##*/}"
+    originals+=("$file")
+}
 for helper in $helpers; do
     file=$(target_program "$helper")
     carry bin "$file"
 done
 for plugin in $plugins; do carry cni "$sysroot/usr/lib/cni/$plugin"; done
-for library in $loaded; do carry lib "$sysroot/lib/$triplet/$library"; done
+for library in $loaded; do carry_library "/lib/$triplet/$library"; done
 carry lib/xtables "$sysroot/usr/lib/$triplet/xtables"/lib{xt,ipt,ip6t}_*.so
 needed=$(target_libraries "${programs[@]}" "${originals[@]}")
 glibc=$(target_query -L libc6 | sed 's,.*/,,')
 for library in $needed; do
-    grep -qxF "${library##*/}" <<<"$glibc" || carry lib "$sysroot$library"
+    grep -qxF "${library##*/}" <<<"$glibc" || carry_library "$library"
 done
 
 # Debian 12's files use a few functions that glibc 2.34 lacks. A file whose newer functions are all in glibc_compat.c needs that library.

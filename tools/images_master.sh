@@ -29,7 +29,7 @@ for part in "${parts[@]}"; do strip -o "$root/bin/$part" "$programs/$part"; done
 loaded=/lib/$triplet/libmicrohttpd.so.12 # with dlopen, so no program names it
 libraries=$(target_libraries "$root"/bin/* "$loaded")
 for library in $libraries "$loaded" "$(target_loader "$root/bin/${parts[0]}")"; do
-    install -D "$library" "$root$library"
+    install -D "$(target_library "$library")" "$root$library"
 done
 [ ! -e /etc/ssl/certs/ca-certificates.crt ] || cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/" # for external webhooks and issuers
 # for CronJobs

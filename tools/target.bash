@@ -24,6 +24,17 @@ target_program() { # name: prints its file
     return 1
 }
 
+# The installation of a newer GCC can point the link libstdc++.so.6 at its own library, beside that of Debian's package.
+target_library() { # path without $sysroot: prints the package's file
+    local versions=("$sysroot$1".*) file
+    [ "${#versions[@]}" -gt 1 ] || { echo "$sysroot$1" && return; }
+    for file in "$sysroot$1" "${versions[@]}"; do
+        ! target_packages "$file" &>/dev/null || { echo "$file" && return; }
+    done
+    echo "no Debian package owns a version of $1" >&2
+    return 1
+}
+
 # Like ldd, for any architecture: prints the libraries that the files need, also indirectly. Their paths are the target's, without $sysroot.
 target_libraries() { # files
     local -A seen=()
@@ -34,7 +45,7 @@ target_libraries() { # files
             [ -z "${seen[$name]:-}" ] || continue
             [ -e "$sysroot/lib/$triplet/$name" ] || { echo "the library $name is missing for $architecture" >&2 && return 1; }
             seen[$name]=1
-            next+=("$sysroot/lib/$triplet/$name")
+            next+=("$(target_library "/lib/$triplet/$name")") || return
             echo "/lib/$triplet/$name"
         done
         files=("${next[@]}")
@@ -51,7 +62,7 @@ target_packages() { # files, with $sysroot: prints the packages that own them
     while read -r path; do
         paths+=("$sysroot/$path" "$sysroot/${path#usr/}")
     done < <(realpath --relative-to="$sysroot/" "$@")
-    found=$(target_query -S "${paths[@]}" 2>/dev/null | grep -v '^diversion ' || true)
-    [ "$(wc -l <<<"$found")" -ge "$(realpath "$@" | sort -u | wc -l)" ] || { echo "no Debian package owns one of: $*" >&2 && return 1; }
+    found=$(target_query -S "${paths[@]}" 2>/dev/null | grep -v '^diversion ' | sort -u || true)
+    [ "$(grep -c . <<<"$found")" -ge "$(realpath "$@" | sort -u | wc -l)" ] || { echo "no Debian package owns one of: $*" >&2 && return 1; }
     cut -d: -f1 <<<"$found" | sort -u
 }
