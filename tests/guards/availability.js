@@ -3,7 +3,7 @@
 const { execFileSync } = require('child_process');
 const http2 = require('http2'),
   tls = require('tls');
-const { admin, broken, directory, expect, holds, master, namespace, pidOf, progresses, range, read, unexpected, until } = require('./cluster');
+const { admin, broken, directory, expect, holds, master, namespace, pidOf, progresses, range, read, until } = require('./cluster');
 const { webhook } = require('./servers');
 
 const REQUESTS_MAX = 65536,
@@ -31,8 +31,8 @@ async function startAgain(pid) {
   await until('the apiserver is ready', async () => (await admin.send('GET', '/readyz').catch(() => null))?.status === 200);
 }
 
-// Opens watches until one is refused. Returns their number.
-async function openWatches(user, path, sessions) {
+// Opens watches until one is refused, or until there are enough. Returns their number.
+async function openWatches(user, path, sessions, enough) {
   const watch = () =>
     new Promise((resolve, reject) => {
       sessions
@@ -42,6 +42,7 @@ async function openWatches(user, path, sessions) {
         .on('error', reject);
     });
   for (let count = 0; count <= REQUESTS_MAX; count += WATCHES_AT_ONCE) {
+    if (count === enough) return count;
     if (count % WATCHES_PER_CONNECTION === 0)
       sessions.push(http2.connect(`https://${master}:6443`, { ...user.tls, maxSessionMemory: 100 }).on('error', () => {}));
     const statuses = await Promise.all(range(WATCHES_AT_ONCE, watch));
@@ -119,10 +120,13 @@ module.exports = {
     const user = await ns.user('view'),
       sessions = [];
     try {
-      const count = await openWatches(user, `${ns.api}/pods?watch=true`, sessions);
-      const response = await admin.send('GET', ns.api);
-      if (response.status === 429) return broken(`429 for the administrator after ${count} watches of a viewer`);
-      if (response.status !== 200 || count < WATCHES_PER_CONNECTION) throw unexpected({ ...response, request: `after ${count} watches` });
+      const path = `${ns.api}/pods?watch=true`;
+      const count = await openWatches(user, path, sessions);
+      if (count < WATCHES_PER_CONNECTION) throw new Error(`the viewer got only ${count} watches`);
+
+      // One request would also fit into a full pool, in the place of a controller's request that has just ended.
+      const left = await openWatches(admin, path, sessions, WATCHES_PER_CONNECTION);
+      if (left < WATCHES_PER_CONNECTION) return broken(`429 for the administrator after ${count} watches of a viewer, and ${left} of its own`);
       return holds(`only the viewer is refused, after ${count} watches`);
     } finally {
       for (const session of sessions) session.destroy();
