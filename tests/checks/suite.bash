@@ -107,6 +107,7 @@ add_programs() {
     add_simulation "a final phase behind a lagging watch" cluster-sim --seeds 31000102 --steps=0-5,8-11,28-30 --reduce 0
     add_simulation "a status after the final one" cluster-sim --seeds 2273643914 --steps=0,1,4,12 --reduce 0
     add_simulation "a restart during the final status" cluster-sim --seeds 1725533545 --steps=0,2,6,7,11 --reduce 0
+    add_simulation "a budget that is created during an eviction" cluster-sim --seeds 3844107310 --steps=0,4-7 --reduce 0
     add_simulation "outages beside a hung disk" cluster-sim --outages --seeds 2 --reduce 0
     add_simulation "outages of the virtual address" cluster-sim --outages --seeds 5,7 --reduce 0
     add_simulation "15 seeds of an undo" cluster-sim --undo --seeds 1-12,360,631,4495 --reduce 0

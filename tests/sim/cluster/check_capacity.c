@@ -105,10 +105,20 @@ static bool is_evicted(const struct json *pod)
     return is_terminating(pod) && is_disrupted_by(pod, "EvictionByEvictionAPI");
 }
 
+/* As in Kubernetes, an eviction lists the budgets once, and then deletes its pod. */
+static bool may_have_missed(const struct record *pod, const struct record *budget)
+{
+    const char *path = TEXT("/api/v1/namespaces/%s/pods/%s/eviction", pod->namespace, pod->name);
+    return users_had_in_flight(path, budget->created_us);
+}
+
 static bool is_guarded_eviction(const struct object_write *w)
 {
-    return is_serving_pod(w->before) && is_evicted(w->after) && slice_is(w->author, USER_NAME) &&
-           budget_of(w->record, w->before) != NULL;
+    if (!is_serving_pod(w->before) || !is_evicted(w->after) || !slice_is(w->author, USER_NAME))
+        return false;
+
+    const struct record *budget = budget_of(w->record, w->before);
+    return budget != NULL && !may_have_missed(w->record, budget);
 }
 
 /* As in Kubernetes, an eviction changes the budget's status only if the pod is ready and still has its labels. */
@@ -117,7 +127,8 @@ static bool is_charged_to(const struct record *pod, const struct record *budget)
     const struct version *first = pod->newest;
     while (first->previous != NULL && is_evicted(first->previous->json))
         first = first->previous;
-    if (!is_evicted(first->json) || first->previous == NULL || first->at_us < budget->created_us)
+    if (!is_evicted(first->json) || first->previous == NULL || first->at_us < budget->created_us ||
+        may_have_missed(pod, budget))
         return false;
 
     return is_serving_pod(first->previous->json) && budget_of(pod, first->previous->json) == budget;

@@ -13,6 +13,8 @@
 struct request {
     const char *method, *path, *body;
     struct request *next;
+    uint64_t sent_us, ended_us; /* its first attempt, and its final response; 0: not yet */
+    struct request *sent_before;
 };
 
 struct user {
@@ -26,6 +28,7 @@ struct user {
 
 static struct user users[USERS_MAX];
 static struct process *desk;
+static struct request *last_sent;
 
 static void proceed(void *user);
 
@@ -42,7 +45,7 @@ void user_request(struct user *u, const char *method, const char *path, const ch
         last = &(*last)->next;
 
     *last = LASTING(struct request);
-    **last = (struct request){method, path, body, NULL};
+    **last = (struct request){.method = method, .path = path, .body = body};
 }
 
 static bool is_final(const struct request *r, int status)
@@ -69,7 +72,7 @@ static const char *uid_in(struct slice body)
 static void on_response(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct user *u = call->data;
-    const struct request *r = u->requests;
+    struct request *r = u->requests;
     if (status != 0 && world.run->is_verbose)
         timeline_add("user", "%s", why->message);
     if (status != 0 && !is_final(r, status)) {
@@ -77,6 +80,7 @@ static void on_response(struct kube_call *call, int status, struct slice body, c
         return;
     }
 
+    r->ended_us = world_now();
     u->requests = r->next;
     if (strcmp(r->method, "GET") == 0 && status == 0)
         u->uid = uid_in(body);
@@ -97,8 +101,22 @@ static void expand(const struct user *u, const char *text, struct buf *out)
     }
 }
 
-static void send_request(struct user *u, const struct request *r)
+bool users_had_in_flight(const char *path, uint64_t at_us)
 {
+    for (const struct request *r = last_sent; r != NULL; r = r->sent_before)
+        if (r->sent_us < at_us && (r->ended_us == 0 || r->ended_us > at_us) && strcmp(r->path, path) == 0)
+            return true;
+    return false;
+}
+
+static void send_request(struct user *u, struct request *r)
+{
+    if (r->sent_us == 0) {
+        r->sent_us = world_now();
+        r->sent_before = last_sent;
+        last_sent = r;
+    }
+
     struct kube_client *client = desk->run.component;
     struct buf body = {0};
     expand(u, r->body, &body);
