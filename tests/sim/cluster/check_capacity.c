@@ -106,10 +106,10 @@ static bool is_evicted(const struct json *pod)
 }
 
 /* As in Kubernetes, an eviction lists the budgets once, and then deletes its pod. */
-static bool may_have_missed(const struct record *pod, const struct record *budget)
+static bool may_have_missed(const struct record *pod, const struct record *budget, uint64_t evicted_us)
 {
     const char *path = TEXT("/api/v1/namespaces/%s/pods/%s/eviction", pod->namespace, pod->name);
-    return users_had_in_flight(path, budget->created_us);
+    return users_had_in_flight(path, budget->created_us, evicted_us);
 }
 
 static bool is_guarded_eviction(const struct object_write *w)
@@ -118,7 +118,7 @@ static bool is_guarded_eviction(const struct object_write *w)
         return false;
 
     const struct record *budget = budget_of(w->record, w->before);
-    return budget != NULL && !may_have_missed(w->record, budget);
+    return budget != NULL && !may_have_missed(w->record, budget, world_now());
 }
 
 /* As in Kubernetes, an eviction changes the budget's status only if the pod is ready and still has its labels. */
@@ -128,7 +128,7 @@ static bool is_charged_to(const struct record *pod, const struct record *budget)
     while (first->previous != NULL && is_evicted(first->previous->json))
         first = first->previous;
     if (!is_evicted(first->json) || first->previous == NULL || first->at_us < budget->created_us ||
-        may_have_missed(pod, budget))
+        may_have_missed(pod, budget, first->at_us))
         return false;
 
     return is_serving_pod(first->previous->json) && budget_of(pod, first->previous->json) == budget;

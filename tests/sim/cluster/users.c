@@ -13,8 +13,12 @@
 struct request {
     const char *method, *path, *body;
     struct request *next;
-    uint64_t sent_us, ended_us; /* its first attempt, and its final response; 0: not yet */
-    struct request *sent_before;
+};
+
+struct attempt {
+    const char *path;
+    uint64_t sent_us, ended_us; /* until the latter, a server may carry it out */
+    struct attempt *earlier;
 };
 
 struct user {
@@ -22,13 +26,14 @@ struct user {
     size_t step_count, steps_begun;
     struct request *requests; /* of the current operation; the first is in flight */
     struct kube_call call;
+    struct attempt *attempt;
     const char *uid;
     bool is_busy;
 };
 
 static struct user users[USERS_MAX];
 static struct process *desk;
-static struct request *last_sent;
+static struct attempt *last_attempt;
 
 static void proceed(void *user);
 
@@ -45,7 +50,7 @@ void user_request(struct user *u, const char *method, const char *path, const ch
         last = &(*last)->next;
 
     *last = LASTING(struct request);
-    **last = (struct request){.method = method, .path = path, .body = body};
+    **last = (struct request){method, path, body, NULL};
 }
 
 static bool is_final(const struct request *r, int status)
@@ -72,7 +77,9 @@ static const char *uid_in(struct slice body)
 static void on_response(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct user *u = call->data;
-    struct request *r = u->requests;
+    const struct request *r = u->requests;
+    const bool may_still_run = status == ERR_TIMEOUT || status == ERR_EOF;
+    u->attempt->ended_us = world_now() + (may_still_run ? REQUEST_TIMEOUT_MS * MS : 0);
     if (status != 0 && world.run->is_verbose)
         timeline_add("user", "%s", why->message);
     if (status != 0 && !is_final(r, status)) {
@@ -80,7 +87,6 @@ static void on_response(struct kube_call *call, int status, struct slice body, c
         return;
     }
 
-    r->ended_us = world_now();
     u->requests = r->next;
     if (strcmp(r->method, "GET") == 0 && status == 0)
         u->uid = uid_in(body);
@@ -101,26 +107,15 @@ static void expand(const struct user *u, const char *text, struct buf *out)
     }
 }
 
-bool users_had_in_flight(const char *path, uint64_t at_us)
+static void send_request(struct user *u, const struct request *r)
 {
-    for (const struct request *r = last_sent; r != NULL; r = r->sent_before)
-        if (r->sent_us < at_us && (r->ended_us == 0 || r->ended_us > at_us) && strcmp(r->path, path) == 0)
-            return true;
-    return false;
-}
-
-static void send_request(struct user *u, struct request *r)
-{
-    if (r->sent_us == 0) {
-        r->sent_us = world_now();
-        r->sent_before = last_sent;
-        last_sent = r;
-    }
-
     struct kube_client *client = desk->run.component;
     struct buf body = {0};
     expand(u, r->body, &body);
     u->call = (struct kube_call){.done = on_response, .data = u, .timeout_ms = REQUEST_TIMEOUT_MS, .attempts_max = 1};
+    u->attempt = LASTING(struct attempt);
+    *u->attempt = (struct attempt){r->path, world_now(), UINT64_MAX, last_attempt};
+    last_attempt = u->attempt;
 
     if (strcmp(r->method, "GET") == 0)
         kube_get(client, &u->call, r->path);
@@ -131,6 +126,14 @@ static void send_request(struct user *u, struct request *r)
     else
         kube_delete(client, &u->call, r->path, buf_slice(&body));
     buf_release(&body);
+}
+
+bool users_had_in_flight(const char *path, uint64_t from_us, uint64_t until_us)
+{
+    for (const struct attempt *a = last_attempt; a != NULL; a = a->earlier)
+        if (a->sent_us < from_us && a->ended_us >= until_us && strcmp(a->path, path) == 0)
+            return true;
+    return false;
 }
 
 static const char *actor_of(const struct step *s)

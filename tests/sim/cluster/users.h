@@ -24,7 +24,8 @@ extern const struct operation operation_set_up, operation_set_webhooks, operatio
 void users_start(struct process *p);
 void users_perform(const struct step *s); /* keeps the step */
 bool users_are_idle(void);
-bool users_had_in_flight(const char *path, uint64_t at_us); /* a request for that path */
+/* Whether one attempt of a request for that path has spanned both times. */
+bool users_had_in_flight(const char *path, uint64_t from_us, uint64_t until_us);
 
 /* A body has ' for ". $UID in it stands for the UID in the response to the operation's last GET. A request is repeated
  * until the API server accepts or refuses it. */
