@@ -3,7 +3,7 @@
 const { execFileSync } = require('child_process');
 const http2 = require('http2'),
   tls = require('tls');
-const { admin, broken, directory, expect, holds, master, namespace, pidOf, progresses, range, read, until } = require('./cluster');
+const { admin, broken, directory, expect, holds, master, namespace, pidOf, progresses, range, read, unexpected, until } = require('./cluster');
 const { webhook } = require('./servers');
 
 const REQUESTS_MAX = 65536,
@@ -117,16 +117,21 @@ module.exports = {
   },
 
   async 'watches-leave-room-for-others'(ns) {
+    const other = await namespace(`${ns.name}-other`);
     const user = await ns.user('view'),
+      neighbor = await other.user('view'), // an administrator is exempt from the shares
       sessions = [];
     try {
-      const path = `${ns.api}/pods?watch=true`;
-      const count = await openWatches(user, path, sessions);
+      const count = await openWatches(user, `${ns.api}/pods?watch=true`, sessions);
       if (count < WATCHES_PER_CONNECTION) throw new Error(`the viewer got only ${count} watches`);
 
+      const response = await neighbor.send('GET', `${other.api}/pods`);
+      if (response.status === 429) return broken(`429 for another user after ${count} watches of a viewer`);
+      if (response.status !== 200) throw unexpected(response);
+
       // One request would also fit into a full pool, in the place of a controller's request that has just ended.
-      const left = await openWatches(admin, path, sessions, WATCHES_PER_CONNECTION);
-      if (left < WATCHES_PER_CONNECTION) return broken(`429 for the administrator after ${count} watches of a viewer, and ${left} of its own`);
+      const left = await openWatches(neighbor, `${other.api}/pods?watch=true`, sessions, WATCHES_PER_CONNECTION);
+      if (left < WATCHES_PER_CONNECTION) return broken(`429 for another user after ${count} watches of a viewer, and ${left} of its own`);
       return holds(`only the viewer is refused, after ${count} watches`);
     } finally {
       for (const session of sessions) session.destroy();
