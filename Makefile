@@ -71,9 +71,9 @@ CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := $(CFLAGS_san) $(COVERAGE) -fsanitize=fuzzer-no-link -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
 # For {0}, gcc zeroes only a union's first member. Clang zeroes all of it, and the padding.
 ZEROING := $(call if_accepted,-fzero-init-padding-bits=all)
-COMPILER_FITS := $(shell echo '__clang__ __GNUC__' | $(CC) -E -P -x c - 2>/dev/null | awk '$$1 == 1 || $$2 >= 16')
+COMPILER_FITS := $(shell echo '__clang_major__ __GNUC__' | $(CC) -E -P -x c - 2>/dev/null | awk '$$1 + 0 >= 22 || $$2 >= 16')
 # Only a recipe expands it, so targets that compile nothing work with any compiler.
-CHECK_COMPILER = $(if $(COMPILER_FITS),,$(error keelson needs GCC 16, but $(CC) is older or missing: see docs/install.md))
+CHECK_COMPILER = $(if $(COMPILER_FITS),,$(error keelson needs GCC 16 or clang 22, but $(CC) is older or missing: see docs/install.md))
 CFLAGS := -std=gnu23 $(ZEROING) -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
 CXXFLAGS := -std=c++23 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)

@@ -70,7 +70,7 @@ compile_with() { # major version of gcc
     install /dev/stdin "$work/gcc" <<<$'#!/bin/sh\n'"exec gcc -U__GNUC__ -D__GNUC__=$1 \"\$@\""
     env -i "PATH=$PATH" make --dry-run "CC=$work/gcc" "B=$work/build" "$work/build/raftstore/main.o" 2>&1
 }
-expect "GCC 15" "needs GCC 16, but .*/gcc is older" "$(compile_with 15)"
+expect "GCC 15" "needs GCC 16 or clang 22, but .*/gcc is older" "$(compile_with 15)"
 expect "GCC 17" "CC raftstore/main.c" "$(compile_with 17)"
 
 step "on Debian, the script asks for an engine"
