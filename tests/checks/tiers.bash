@@ -155,7 +155,8 @@ inner_outcomes() { # step, outcome, pattern of a line with a test's name; fails 
 
 # No later run draws them again, and the log may be lost with its machine.
 failed_seeds() { # step; fails if there are none
-    grep -am 5 VIOLATION "$(output_of "$1")" | sed -nE "s,^(VIOLATION )?seed ([0-9]+).*,failed:$(recorded_name "$1")/seed_\2,p" | grep .
+    grep -am 5 VIOLATION "$(output_of "$1")" |
+        sed -nE "s,^(VIOLATION )?seed ([0-9]+).*,failed:$(recorded_name "$1")/seed_\2,p" | grep .
 }
 
 # The tests of `make test` are named one by one, because only some of them check the docs or may be skipped.
