@@ -108,8 +108,7 @@ static bool is_evicted(const struct json *pod)
 /* As in Kubernetes, an eviction lists the budgets once, and then deletes its pod. */
 static bool may_have_missed(const struct record *pod, const struct record *budget, uint64_t evicted_us)
 {
-    const char *path = TEXT("/api/v1/namespaces/%s/pods/%s/eviction", pod->namespace, pod->name);
-    return users_had_in_flight(path, budget->created_us, evicted_us);
+    return users_had_in_flight(path_of_eviction(pod), budget->created_us, evicted_us);
 }
 
 static bool is_guarded_eviction(const struct object_write *w)

@@ -20,6 +20,7 @@ static const char *path_of_pod(const struct record *pod)
 {
     return core_path(pod->namespace, TEXT("pods/%s", pod->name));
 }
+const char *path_of_eviction(const struct record *pod) { return TEXT("%s/eviction", path_of_pod(pod)); }
 
 static void create(struct user *u, const char *collection, const char *name, const char *members)
 {
@@ -234,7 +235,7 @@ static const char *drain(struct user *u, const struct step *s)
     FOR_EACH(pod, "Pod")
     {
         if (field_is(pod->json, "spec.nodeName", node->name) && !record_is(record_controller(pod), "DaemonSet"))
-            create(u, TEXT("%s/eviction", path_of_pod(pod)), pod->name, "'apiVersion':'policy/v1','kind':'Eviction'");
+            create(u, path_of_eviction(pod), pod->name, "'apiVersion':'policy/v1','kind':'Eviction'");
     }
     return TEXT("drains %s", node->name);
 }

@@ -7,6 +7,7 @@
 #define USER_NAME "admin"
 #define USERS_MAX 16
 
+struct record;
 struct user;
 
 struct operation {
@@ -20,6 +21,7 @@ struct operation {
 extern const struct operation operations[]; /* the first creates an application */
 extern const size_t operation_count;
 extern const struct operation operation_set_up, operation_set_webhooks, operation_lift_guards;
+const char *path_of_eviction(const struct record *pod);
 
 void users_start(struct process *p);
 void users_perform(const struct step *s); /* keeps the step */
