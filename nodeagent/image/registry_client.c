@@ -184,8 +184,7 @@ static void bearer_send(struct registry_request *r, struct slice token)
  * not take its token along a redirect. */
 static void other_token_get(struct registry_request *r, const struct registry_response *response)
 {
-    buf_append_slice(&r->other_url, response->other_origin);
-    buf_append_slice(&r->other_url, response->other_path);
+    buf_append_slice(&r->other_url, response->last_url);
     buf_reset(&r->input);
     buf_append_str(&r->input, "fail\n");
     registry_http_token_request(&r->input, response->other_challenge, NULL, NULL, false);
@@ -260,13 +259,14 @@ static void on_response(struct registry_request *r, int code)
     struct registry_client *c = r->client;
     const struct registry_response response = registry_http_response(buf_slice(&r->run.output), buf_slice(&r->url));
     const bool had_all_bytes = response.code == 416 && r->received_bytes > 0;
+    const bool wants_other_token = response.other_challenge.size > 0 && response.last_url.size > 0;
     c->has_responded |= response.code != 0;
 
     if (had_all_bytes || (code == 0 && response.code / 100 == 2)) {
         if (image_digest_valid(response.digest))
             memcpy(r->digest, response.digest.data, response.digest.size);
         finish(r, 0);
-    } else if (response.code == 401 && response.other_origin.size > 0 && r->other_url.size == 0) {
+    } else if (response.code == 401 && wants_other_token && r->other_url.size == 0) {
         other_token_get(r, &response);
     } else if (response.code == 401 && response.challenge.size > 0 && !r->has_logged_in && r->other_url.size == 0) {
         buf_reset(&r->challenge);
@@ -358,6 +358,7 @@ static void request_send(struct registry_request *r)
     buf_append_str(&r->input, REGISTRY_HTTP_ANY_SCHEME);
     registry_http_option(&r->input, "url", "", buf_slice(is_elsewhere ? &r->other_url : &r->url));
     registry_http_option(&r->input, "dump-header", "", SLICE("-"));
+    buf_append_str(&r->input, "write-out = \"\\n" REGISTRY_HTTP_LAST_URL "%{url_effective}\"\n");
     registry_http_option(&r->input, "output", "", slice_str(r->output == NULL ? "/dev/null" : r->output));
     if (r->is_blob) /* "fail" keeps the body of an error out of the file */
         buf_printf(&r->input, "fail\nno-buffer\n%s", r->lacks_ranges ? "" : "continue-at = \"-\"\n");

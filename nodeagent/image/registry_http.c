@@ -118,6 +118,12 @@ static struct slice origin_of(struct slice url)
 
 static unsigned number_of(struct slice text) { return text.size == 0 ? 0 : (unsigned)strtoul(text.data, NULL, 10); }
 
+static bool leaves_origin(struct slice location, struct slice url)
+{
+    const bool is_path = !begins(location, "//") && slice_find(location, ':') >= slice_find(location, '/');
+    return !is_path && !slice_equal(origin_of(location), origin_of(url));
+}
+
 static void challenge_note(struct registry_response *r, struct slice challenge, bool is_elsewhere)
 {
     const bool is_bearer = registry_http_is_bearer(challenge);
@@ -130,7 +136,6 @@ static void challenge_note(struct registry_response *r, struct slice challenge, 
 struct registry_response registry_http_response(struct slice headers, struct slice url)
 {
     struct registry_response r = {0};
-    struct slice origin = origin_of(url), path = {0}; /* where the last redirect led */
     bool is_elsewhere = false;
     while (headers.size > 0) {
         struct slice line = slice_cut(&headers, '\n'), value = slice_of(line.data, slice_find(line, '\r'));
@@ -140,10 +145,9 @@ struct registry_response registry_http_response(struct slice headers, struct sli
         if (begins(line, "HTTP/")) {
             r = (struct registry_response){.code = (int)(number_of(value) % 1000)};
         } else if (begins(line, "location:") && r.code / 100 == 3) {
-            const bool is_path = begins(value, "/") && !begins(value, "//");
-            origin = is_path ? origin : origin_of(value);
-            path = is_path ? value : slice_from(value, origin.size);
-            is_elsewhere |= !slice_equal(origin, origin_of(url));
+            is_elsewhere |= leaves_origin(value, url);
+        } else if (begins(line, REGISTRY_HTTP_LAST_URL)) {
+            r.last_url = value;
         } else if (begins(line, "docker-content-digest:")) {
             r.digest = value;
         } else if (begins(line, "retry-after:")) {
@@ -151,11 +155,6 @@ struct registry_response registry_http_response(struct slice headers, struct sli
         } else if (begins(line, "www-authenticate:")) {
             challenge_note(&r, value, is_elsewhere);
         }
-    }
-
-    if (r.other_challenge.size > 0) {
-        r.other_origin = origin;
-        r.other_path = path;
     }
     return r;
 }

@@ -7,6 +7,8 @@
 #include "common/encoding/json.h"
 
 #define REGISTRY_HTTP_ANY_SCHEME "proto = \"=http,https\"\n" /* also for redirects */
+/* curl adds this line to the headers. A server can imitate it, so it does not decide who gets the login. */
+#define REGISTRY_HTTP_LAST_URL "last-url:"
 
 /* These append lines of curl's configuration. No value can add a line, an option or a header. */
 void registry_http_option(struct buf *out, const char *name, const char *prefix, struct slice value);
@@ -19,9 +21,9 @@ void registry_http_token_request(struct buf *out, struct slice challenge, const 
 struct registry_response {
     int code; /* 0: there was none */
     struct slice digest;
-    struct slice challenge;                /* empty after a redirect to another server, which must not get the login */
-    struct slice other_origin, other_path; /* where the last redirect led; without an origin, that is not known */
-    struct slice other_challenge;          /* that server's Bearer challenge */
+    struct slice challenge;       /* empty after a redirect to another server, which must not get the login */
+    struct slice other_challenge; /* that server's Bearer challenge */
+    struct slice last_url;        /* where the redirects led */
     unsigned retry_after_s;
 };
 

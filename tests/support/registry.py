@@ -13,6 +13,7 @@ These files in LAYOUT have an effect:
   held-NAME   while it exists, large blobs of the repository NAME stop after their first bytes. Their paths are printed
   limited     a manifest's GET returns 429
   plain       the token service is named with the scheme http
+  relative    the redirects of alias/… name no scheme
   server.pem  a certificate and its key, for TLS. Clients need the same certificate
 """
 
@@ -114,7 +115,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if code == 307:
             self.send_header("Location", f"http://localhost:{server.server_port}/storage/cut{self.path}")
         if code == 302:
-            self.send_header("Location", f"http://localhost:{server.server_port}/other{self.path}")
+            named = "" if os.path.exists(f"{layout}/relative") else "http:"
+            self.send_header("Location", f"{named}//localhost:{server.server_port}/other{self.path}")
         if code == 401 and self.path.startswith("/other/"):
             realm = f"http://localhost:{server.server_port}/anonymous"
             self.send_header("WWW-Authenticate", f'Bearer realm="{realm}",service="other",scope="real"')

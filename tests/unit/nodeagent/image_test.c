@@ -719,6 +719,12 @@ static void the_target_of_a_redirect_gets_its_own_token(void **state)
     shell(f, "[ $(grep -c 'GET /v2/real/pause/blobs/.* 200' $1/requests) = 2 ]", NULL);
 }
 
+static void a_redirect_needs_no_scheme(void **state)
+{
+    shell(*state, "touch $1/layout/relative", NULL);
+    the_target_of_a_redirect_gets_its_own_token(state);
+}
+
 static void a_download_stops_at_its_size(void **state)
 {
     static const char *const names[] = {"long/pause:1", "long/pause:long"};
@@ -952,6 +958,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(a_download_continues_where_it_broke_off, setup, teardown),
         cmocka_unit_test_setup_teardown(the_target_of_a_redirect_gets_its_own_token, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_redirect_needs_no_scheme, setup, teardown),
         cmocka_unit_test_setup_teardown(a_download_stops_at_its_size, setup, teardown),
         cmocka_unit_test_setup_teardown(a_rate_limit_does_not_block_a_present_image, setup, teardown),
         cmocka_unit_test_setup_teardown(a_loopback_registry_needs_no_setting, setup, teardown),

@@ -65,32 +65,35 @@ static void only_the_registry_may_ask_for_the_login(void **state)
 {
     (void)state;
     static const struct {
-        const char *url, *first, *second, *challenge, *other_url;
+        const char *url, *first, *second;
+        bool gets_login;
     } rows[] = {
-        {"https://r.test/v2/a", "/x", "/v2/b", "Bearer realm=x", ""},
-        {"https://r.test/v2/a", "/x", "https://r.test/b", "Bearer realm=x", ""},
-        {"https://r.test/v2/a", "/x", "http://r.test/b", "", "http://r.test/b"},
-        {"https://r.test/v2/a", "/x", "https://r.test.other/b", "", "https://r.test.other/b"},
-        {"https://r.test/v2/a", "//other/x", "/b", "", ""},
-        {"https://r.test/v2/a", "https://other:5000/x", "/b", "", "https://other:5000/b"},
-        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", "", "https://r.test/b"},
-        {"http://r.test/v2/a", "/x", "http://r.test/b", "Bearer realm=x", ""},
-        {"http://r.test/v2/a", "/x", "http://r.test:81/b", "", "http://r.test:81/b"},
+        {"https://r.test/v2/a", "/x", "/v2/b", true},
+        {"https://r.test/v2/a", "x", "../b/sha256:0", true},
+        {"https://r.test/v2/a", "/x", "https://r.test/b", true},
+        {"https://r.test/v2/a", "/x", "http://r.test/b", false},
+        {"https://r.test/v2/a", "/x", "https://r.test.other/b", false},
+        {"https://r.test/v2/a", "/x", "https:/other/b", false},
+        {"https://r.test/v2/a", "//other/x", "/b", false},
+        {"https://r.test/v2/a", "https://other:5000/x", "/b", false},
+        {"https://r.test/v2/a", "https://other:5000/x", "b", false},
+        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", false},
+        {"http://r.test/v2/a", "/x", "http://r.test/b", true},
+        {"http://r.test/v2/a", "/x", "http://r.test:81/b", false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct buf text = {0}, other_url = {0};
+        struct buf text = {0};
         buf_printf(&text,
                    "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\n"
-                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
-                   rows[i].first, rows[i].second);
+                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n"
+                   "last-url: %s\r\n\r\n\nlast-url:https://last/b",
+                   rows[i].first, rows[i].second, rows[i].url);
         const struct registry_response r = registry_http_response(buf_slice(&text), slice_str(rows[i].url));
-        if (r.other_origin.size > 0)
-            buf_printf(&other_url, "%.*s%.*s", SLICE_ARGS(r.other_origin), SLICE_ARGS(r.other_path));
 
         assert_int_equal(r.code, 401);
-        assert_slice_equal(r.challenge, rows[i].challenge);
-        assert_slice_equal(buf_slice(&other_url), rows[i].other_url);
-        buf_release(&other_url);
+        assert_slice_equal(r.challenge, rows[i].gets_login ? "Bearer realm=x" : "");
+        assert_slice_equal(r.other_challenge, rows[i].gets_login ? "" : "Bearer realm=x");
+        assert_slice_equal(r.last_url, "https://last/b");
         buf_release(&text);
     }
 }
