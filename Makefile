@@ -3,7 +3,9 @@
 # On other systems than Debian 12 and 13, these targets use a container. macOS has make 3.81, which must skip the rest.
 IN_CONTAINER := up down images test
 SYSTEM := $(shell [ ! -e /etc/os-release ] || . /etc/os-release; echo "$$ID-$$VERSION_ID")
-ifneq ($(if $(filter debian-12 debian-13,$(SYSTEM)),,$(filter $(IN_CONTAINER),$(MAKECMDGOALS))),)
+# On Debian, only the targets of a cluster that is already in a container do.
+OF_CLUSTER := $(if $(wildcard $(or $(CLUSTER_DIR),.cluster)/container),up down images)
+ifneq ($(filter $(if $(filter debian-12 debian-13,$(SYSTEM)),$(OF_CLUSTER),$(IN_CONTAINER)),$(MAKECMDGOALS)),)
 .PHONY: $(IN_CONTAINER)
 .NOTPARALLEL:
 $(IN_CONTAINER):
@@ -47,11 +49,11 @@ WERROR ?= $(filter-out release training optimized,$(CONFIG))
 WARN += $(if $(WERROR),-Werror)
 # Hardening of release builds (docs/internals/guards.md). Control-flow protection has a flag for each architecture.
 if_accepted = $(shell $(CC) -Werror $(1) -S -o - -x c /dev/null >/dev/null 2>&1 && echo $(1))
-HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv -fPIE \
+HARDEN := -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=3 -fstack-protector-strong -fstack-clash-protection -fwrapv \
     -ftrivial-auto-var-init=zero $(foreach flag,-fcf-protection -mbranch-protection=standard,$(call if_accepted,$(flag)))
 # `make up` keeps only line numbers, which gives the same code sooner.
 DEBUG_FLAGS := -g
-CFLAGS_release := -O2 $(DEBUG_FLAGS) $(HARDEN)
+CFLAGS_release := -O2 $(DEBUG_FLAGS) -fPIE $(HARDEN)
 # What a release ships: the same flags, link-time optimization, and a profile of the build `training` (tools/train.sh).
 # Code that the training has not reached is optimized as usual. Both builds inline differently, so gcc warns of impossible paths.
 CFLAGS_training := $(CFLAGS_release) -g0 -fprofile-generate -Wno-error

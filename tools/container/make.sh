@@ -1,6 +1,6 @@
 #!/bin/sh
 # make up, down, images and test on systems other than Debian 12 and 13, through Docker or Podman (docs/containers.md).
-# On a Debian without GCC 16, users run it directly. Variables come from the environment.
+# On a Debian without GCC 16, users run it directly for up and test. Variables come from the environment.
 # This is POSIX sh, for macOS too.
 #   tools/container/make.sh up|down|images|test
 set -eu
@@ -9,8 +9,6 @@ root=$(pwd -P)
 directory=${CLUSTER_DIR:-.cluster}
 case $directory in /*) ;; *) directory=$root/$directory ;; esac
 record=$directory/container # the engine, and the name of the container and of its volume
-make="make"
-[ -n "${MAKELEVEL:-}" ] || make=$0 # on Debian, make down would not remove the container
 
 die() { echo "keelson: $*" >&2 && exit 1; }
 name_for() { echo "keelson-$(echo "$1" | cksum | cut -d' ' -f1)"; } # path
@@ -86,14 +84,14 @@ make_up() {
     [ ! -e "$directory/cluster.json" ] || die "$directory has a cluster outside a container: set another CLUSTER_DIR"
     find_cluster
     if [ -e "$record" ] && is_running; then
-        echo "the cluster in the container $name is running: nothing changed ($make down deletes it)"
+        echo "the cluster in the container $name is running: nothing changed (make down deletes it)"
     else
         start_container
     fi
 
     if ! "$engine" exec "$name" await-ready 2>/dev/null; then
         "$engine" logs "$name" >&2
-        die "the cluster did not start; $make down deletes its container and its data"
+        die "the cluster did not start; make down deletes its container and its data"
     fi
     write_commands
     "$engine" logs "$name" 2>&1 | grep -vE '^(ready: |export |on the host)' || true
@@ -121,7 +119,7 @@ make_down() {
 
 make_images() {
     find_cluster
-    is_running || die "make images imports PostgreSQL into a running cluster: run $make up first"
+    is_running || die "make images imports PostgreSQL into a running cluster: run $0 up first"
     ! is_rootless || { echo "the nodes are simulated, so they need no image" && return; }
     build --target postgres -t localhost/keelson-postgres
     "$engine" run --rm --log-driver none localhost/keelson-postgres | "$engine" exec -i "$name" keelson image import -

@@ -82,7 +82,11 @@ out=$(ROOTLESS=false INGRESS=1 make_in_container up) || fail "make up: $out"
 expect "the output" "warning: from the container" "$out"
 expect "the privileges" " --privileged -v /lib/modules:/lib/modules:ro " "$(<"$work/arguments")"
 expect "the ports" '^(-p 127.0.0.1 ?){3}$' "$(grep -oE -- '-p [^:]*' "$work/arguments" | xargs -d '\n')"
-out=$(make_in_container down) || fail "make down: $out"
+
+step "make down finds that container, also on Debian"
+cp Makefile VERSION "$work/checkout"
+out=$(env -i "PATH=$work/path:$PATH" make -C "$work/checkout" down 2>&1) || fail "make down: $out"
+expect "the output" "only the image is left" "$out"
 refuse_output "what is left" . find "$work/checkout" -name .cluster -o -name bin
 
 step "a rootless engine"
