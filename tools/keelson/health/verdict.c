@@ -475,7 +475,7 @@ void verdict_on_work(const struct health_probe *f, const struct verdict *v)
                    mem_printf("check the cable, the interface and the switch port of %s", m->name));
         else if (m->is_stuck)
             report(v, mem_printf("the store of the master %s responds, but makes no progress", m->name),
-                   mem_printf("check the disk and the network of %s", m->name));
+                   mem_printf("check the disk and the network of %s, or wait if it receives a snapshot", m->name));
         else if (m->is_leaderless && has_leader(&f->masters))
             report(v, mem_printf("the store of the master %s is cut off from the leader", m->name),
                    mem_strdup("check that the masters reach each other on port 2380"));
