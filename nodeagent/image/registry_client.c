@@ -257,7 +257,8 @@ static bool retry(struct registry_request *r, const struct registry_response *re
 static void on_response(struct registry_request *r, int code)
 {
     struct registry_client *c = r->client;
-    const struct registry_response response = registry_http_response(buf_slice(&r->run.output), buf_slice(&r->url));
+    const struct registry_response response =
+        registry_http_response(buf_slice(&r->run.output), buf_slice(&r->run.errors), buf_slice(&r->url));
     const bool had_all_bytes = response.code == 416 && r->received_bytes > 0;
     const bool wants_other_token = response.other_challenge.size > 0 && response.last_url.size > 0;
     c->has_responded |= response.code != 0;
@@ -357,8 +358,7 @@ static void request_send(struct registry_request *r)
     buf_append_slice(&r->input, buf_slice(is_elsewhere ? &r->other_authorization : &c->authorization));
     buf_append_str(&r->input, REGISTRY_HTTP_ANY_SCHEME);
     registry_http_option(&r->input, "url", "", buf_slice(is_elsewhere ? &r->other_url : &r->url));
-    registry_http_option(&r->input, "dump-header", "", SLICE("-"));
-    buf_append_str(&r->input, "write-out = \"\\n" REGISTRY_HTTP_LAST_URL "%{url_effective}\"\n");
+    buf_append_str(&r->input, REGISTRY_HTTP_REPORT);
     registry_http_option(&r->input, "output", "", slice_str(r->output == NULL ? "/dev/null" : r->output));
     if (r->is_blob) /* "fail" keeps the body of an error out of the file */
         buf_printf(&r->input, "fail\nno-buffer\n%s", r->lacks_ranges ? "" : "continue-at = \"-\"\n");

@@ -118,9 +118,11 @@ static struct slice origin_of(struct slice url)
 
 static unsigned number_of(struct slice text) { return text.size == 0 ? 0 : (unsigned)strtoul(text.data, NULL, 10); }
 
-static bool leaves_origin(struct slice location, struct slice url)
+/* curl 7.88 skips control characters at the beginning. */
+static bool may_leave_origin(struct slice location, struct slice url)
 {
-    const bool is_path = !begins(location, "//") && slice_find(location, ':') >= slice_find(location, '/');
+    const bool is_path = location.size > 0 && location.data[0] > ' ' && !begins(location, "//") &&
+                         slice_find(location, ':') >= slice_find(location, '/');
     return !is_path && !slice_equal(origin_of(location), origin_of(url));
 }
 
@@ -133,9 +135,15 @@ static void challenge_note(struct registry_response *r, struct slice challenge, 
         r->challenge = challenge;
 }
 
-struct registry_response registry_http_response(struct slice headers, struct slice url)
+/* curl knows where it has ended. The Locations also show a detour, whose server could have forged the later headers. */
+struct registry_response registry_http_response(struct slice headers, struct slice errors, struct slice url)
 {
     struct registry_response r = {0};
+    struct slice last_url = errors;
+    while (slice_find(last_url, '\n') < last_url.size)
+        (void)slice_cut(&last_url, '\n');
+
+    size_t responses = 0;
     bool is_elsewhere = false;
     while (headers.size > 0) {
         struct slice line = slice_cut(&headers, '\n'), value = slice_of(line.data, slice_find(line, '\r'));
@@ -143,11 +151,10 @@ struct registry_response registry_http_response(struct slice headers, struct sli
         value = slice_trim(value);
 
         if (begins(line, "HTTP/")) {
-            r = (struct registry_response){.code = (int)(number_of(value) % 1000)};
+            is_elsewhere |= responses++ > 0 && !slice_equal(origin_of(last_url), origin_of(url));
+            r = (struct registry_response){.code = (int)(number_of(value) % 1000), .last_url = last_url};
         } else if (begins(line, "location:") && r.code / 100 == 3) {
-            is_elsewhere |= leaves_origin(value, url);
-        } else if (begins(line, REGISTRY_HTTP_LAST_URL)) {
-            r.last_url = value;
+            is_elsewhere |= may_leave_origin(value, url);
         } else if (begins(line, "docker-content-digest:")) {
             r.digest = value;
         } else if (begins(line, "retry-after:")) {

@@ -7,8 +7,8 @@
 #include "common/encoding/json.h"
 
 #define REGISTRY_HTTP_ANY_SCHEME "proto = \"=http,https\"\n" /* also for redirects */
-/* curl adds this line to the headers. A server can imitate it, so it does not decide who gets the login. */
-#define REGISTRY_HTTP_LAST_URL "last-url:"
+/* curl writes the headers to its output. Its errors end with the last URL, because no server can write there. */
+#define REGISTRY_HTTP_REPORT "dump-header = \"-\"\nwrite-out = \"%{stderr}%{url_effective}\"\n"
 
 /* These append lines of curl's configuration. No value can add a line, an option or a header. */
 void registry_http_option(struct buf *out, const char *name, const char *prefix, struct slice value);
@@ -23,12 +23,13 @@ struct registry_response {
     struct slice digest;
     struct slice challenge;       /* empty after a redirect to another server, which must not get the login */
     struct slice other_challenge; /* that server's Bearer challenge */
-    struct slice last_url;        /* where the redirects led */
+    struct slice last_url;        /* where the redirects led; empty if curl was killed */
     unsigned retry_after_s;
 };
 
-/* Reads the last of the responses whose headers are in the terminated text. `url` is the one at the registry. */
-struct registry_response registry_http_response(struct slice headers, struct slice url);
+/* Reads the last of the responses whose headers are in the terminated text. `url` is the one at the registry.
+ * `headers` and `errors` are curl's output with REGISTRY_HTTP_REPORT. */
+struct registry_response registry_http_response(struct slice headers, struct slice errors, struct slice url);
 bool registry_http_is_bearer(struct slice challenge);
 
 #endif

@@ -83,7 +83,7 @@ static void registry_texts_read(struct json_doc *d, struct slice text, const str
         reference_check(&sources->ref);
 
     buf_append_slice(&copy, text);
-    (void)registry_http_response(buf_slice(&copy), SLICE("https://r.test/v2/"));
+    (void)registry_http_response(buf_slice(&copy), buf_slice(&copy), SLICE("https://r.test/v2/"));
 
     const struct json *manifest = line_parse(d, &text);
     image_schema1_strip(d, manifest, &copy);

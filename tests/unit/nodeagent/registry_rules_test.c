@@ -65,35 +65,44 @@ static void only_the_registry_may_ask_for_the_login(void **state)
 {
     (void)state;
     static const struct {
-        const char *url, *first, *second;
+        const char *url, *first, *second, *last_url;
         bool gets_login;
     } rows[] = {
-        {"https://r.test/v2/a", "/x", "/v2/b", true},
-        {"https://r.test/v2/a", "x", "../b/sha256:0", true},
-        {"https://r.test/v2/a", "/x", "https://r.test/b", true},
-        {"https://r.test/v2/a", "/x", "http://r.test/b", false},
-        {"https://r.test/v2/a", "/x", "https://r.test.other/b", false},
-        {"https://r.test/v2/a", "/x", "https:/other/b", false},
-        {"https://r.test/v2/a", "//other/x", "/b", false},
-        {"https://r.test/v2/a", "https://other:5000/x", "/b", false},
-        {"https://r.test/v2/a", "https://other:5000/x", "b", false},
-        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", false},
-        {"http://r.test/v2/a", "/x", "http://r.test/b", true},
-        {"http://r.test/v2/a", "/x", "http://r.test:81/b", false},
+        {"https://r.test/v2/a", "/x", "/v2/b", "https://r.test/v2/b", true},
+        {"https://r.test/v2/a", "x", "../b/sha256:0", "https://r.test/b/sha256:0", true},
+        {"https://r.test/v2/a", "/x", "https://r.test/b", "https://r.test/b", true},
+        {"https://r.test/v2/a", "/x", "http://r.test/b", "http://r.test/b", false},
+        {"https://r.test/v2/a", "/x", "https://r.test.other/b", "https://r.test.other/b", false},
+        {"https://r.test/v2/a", "/x", "https:/other/b", "https://other/b", false},
+        {"https://r.test/v2/a", "//other/x", "/b", "https://other/b", false},
+        {"https://r.test/v2/a", "https://other:5000/x", "/b", "https://other:5000/b", false},
+        {"https://r.test/v2/a", "https://other:5000/x", "b", "https://other:5000/b", false},
+        {"http://r.test/v2/a", "/x", "http://r.test/b", "http://r.test/b", true},
+        {"http://r.test/v2/a", "/x", "http://r.test:81/b", "http://r.test:81/b", false},
+        /* Only the Locations show these detours. */
+        {"https://r.test/v2/a", "https://other/x", "https://r.test/b", "https://r.test/b", false},
+        {"https://r.test/v2/a", "//other/x", "https://r.test/b", "https://r.test/b", false},
+        {"https://r.test/v2/a", "\f//other/x", "https://r.test/b", "https://r.test/b", false},
+        {"https://r.test/v2/a", "\r//other/x", "https://r.test/b", "https://r.test/b", false},
+        /* Only curl knows of this redirect, and a killed curl says nothing. */
+        {"https://r.test/v2/a", "/x", "/x\r\nHTTP/x: 1\r\nLocation: //other/b", "https://other/b", false},
+        {"https://r.test/v2/a", "/x", "/b", "", false},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct buf text = {0};
+        struct buf text = {0}, errors = {0};
         buf_printf(&text,
                    "HTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\nHTTP/1.1 307 Moved\r\nLocation: %s\r\n\r\n"
-                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n"
-                   "last-url: %s\r\n\r\n\nlast-url:https://last/b",
-                   rows[i].first, rows[i].second, rows[i].url);
-        const struct registry_response r = registry_http_response(buf_slice(&text), slice_str(rows[i].url));
+                   "HTTP/2 401 \r\nwww-authenticate: Bearer realm=x\r\nwww-authenticate: Basic\r\n\r\n",
+                   rows[i].first, rows[i].second);
+        buf_printf(&errors, "curl: (22) The requested URL returned error: 401\n%s", rows[i].last_url);
+        const struct registry_response r =
+            registry_http_response(buf_slice(&text), buf_slice(&errors), slice_str(rows[i].url));
 
         assert_int_equal(r.code, 401);
         assert_slice_equal(r.challenge, rows[i].gets_login ? "Bearer realm=x" : "");
         assert_slice_equal(r.other_challenge, rows[i].gets_login ? "" : "Bearer realm=x");
-        assert_slice_equal(r.last_url, "https://last/b");
+        assert_slice_equal(r.last_url, rows[i].last_url);
+        buf_release(&errors);
         buf_release(&text);
     }
 }
