@@ -3,7 +3,7 @@
 # On other systems than Debian 12 and 13, these targets use a container. macOS has make 3.81, which must skip the rest.
 IN_CONTAINER := up down images test
 SYSTEM := $(shell [ ! -e /etc/os-release ] || . /etc/os-release; echo "$$ID-$$VERSION_ID")
-# On Debian, only the targets of a cluster that is already in a container do.
+# On Debian, they do so only if one of the goals is for a cluster that is already in a container.
 OF_CLUSTER := $(if $(wildcard $(or $(CLUSTER_DIR),.cluster)/container),up down images)
 ifneq ($(filter $(if $(filter debian-12 debian-13,$(SYSTEM)),$(OF_CLUSTER),$(IN_CONTAINER)),$(MAKECMDGOALS)),)
 .PHONY: $(IN_CONTAINER)

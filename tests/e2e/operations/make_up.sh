@@ -29,7 +29,9 @@ case "\$*" in
 *) sed -n 's/^echo "\(  [^"]*\)".*/\1/p' "$work/plan" ;;
 esac
 END
-out=$(env -i "PATH=$work/path:$PATH" make --dry-run up MAKE=inner-make "B=$work/build" 2>&1) || fail "make up: $out"
+# The checkout's own cluster may be in a container.
+out=$(env -i "PATH=$work/path:$PATH" make --dry-run up MAKE=inner-make "B=$work/build" "CLUSTER_DIR=$work/none" 2>&1) ||
+    fail "make up: $out"
 programs=$(sed -n "s,^echo .  LD $work/build/\([^\"]*\).*,\1,p" "$work/plan" | grep -v '^faults/\|^bin/jepsen-')
 expect "the programs, besides those of keelson chaos" \
     '^apiserver controllers ingress keelson netproxy nodeagent raftstore rsctl scheduler$' \
