@@ -139,9 +139,9 @@ static void challenge_note(struct registry_response *r, struct slice challenge, 
 struct registry_response registry_http_response(struct slice headers, struct slice errors, struct slice url)
 {
     struct registry_response r = {0};
-    struct slice last_url = errors;
-    while (slice_find(last_url, '\n') < last_url.size)
-        (void)slice_cut(&last_url, '\n');
+    const char *line_end = errors.size == 0 ? NULL : memrchr(errors.data, '\n', errors.size);
+    const struct slice last_url = line_end == NULL ? errors : slice_from(errors, (size_t)(line_end - errors.data) + 1);
+    const bool ends_elsewhere = !slice_equal(origin_of(last_url), origin_of(url));
 
     size_t responses = 0;
     bool is_elsewhere = false;
@@ -151,7 +151,7 @@ struct registry_response registry_http_response(struct slice headers, struct sli
         value = slice_trim(value);
 
         if (begins(line, "HTTP/")) {
-            is_elsewhere |= responses++ > 0 && !slice_equal(origin_of(last_url), origin_of(url));
+            is_elsewhere |= responses++ > 0 && ends_elsewhere;
             r = (struct registry_response){.code = (int)(number_of(value) % 1000), .last_url = last_url};
         } else if (begins(line, "location:") && r.code / 100 == 3) {
             is_elsewhere |= may_leave_origin(value, url);

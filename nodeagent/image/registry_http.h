@@ -7,7 +7,7 @@
 #include "common/encoding/json.h"
 
 #define REGISTRY_HTTP_ANY_SCHEME "proto = \"=http,https\"\n" /* also for redirects */
-/* curl writes the headers to its output. Its errors end with the last URL, because no server can write there. */
+/* curl writes the headers to its output, and the last URL after its errors, where no server's text can follow it. */
 #define REGISTRY_HTTP_REPORT "dump-header = \"-\"\nwrite-out = \"%{stderr}%{url_effective}\"\n"
 
 /* These append lines of curl's configuration. No value can add a line, an option or a header. */
