@@ -100,6 +100,8 @@ static void sick_master(void **state UNUSED)
 
     f.masters.list[1].is_leaderless = true;
     check(&f, "h2 is cut off from the leader", "h3");
+    f.masters.list[1].is_stuck = true;
+    check(&f, "makes no progress\ncheck the disk and the network of h2, or wait if it receives a snapshot", "h3");
     f.masters.list[1].is_lossy = true;
     check(&f, "h2 loses packets", "h3");
     json_doc_free(f.d);
