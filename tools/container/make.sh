@@ -26,8 +26,11 @@ find_engine() {
 
 find_cluster() {
     name=$(name_for "$directory")
-    [ ! -e "$record" ] || { read -r ENGINE name <"$record" && export ENGINE; }
-    find_engine
+    [ -e "$record" ] || { find_engine && return; }
+
+    read -r ENGINE name <"$record" && export ENGINE
+    engine=$(tools/container/engine.sh) ||
+        die "the cluster is in a container of $ENGINE: start that engine, or delete $directory if it is gone"
 }
 
 build() { # arguments of the engine…

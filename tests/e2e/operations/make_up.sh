@@ -85,8 +85,12 @@ expect "the output" "warning: from the container" "$out"
 expect "the privileges" " --privileged -v /lib/modules:/lib/modules:ro " "$(<"$work/arguments")"
 expect "the ports" '^(-p 127.0.0.1 ?){3}$' "$(grep -oE -- '-p [^:]*' "$work/arguments" | xargs -d '\n')"
 
-step "make down finds that container, also on Debian"
+step "make down keeps the record while its engine is missing"
 cp Makefile VERSION "$work/checkout"
+out=$(env -i "PATH=$PATH" make -C "$work/checkout" down 2>&1) && fail "it succeeded: $out"
+expect "the advice" "start that engine, or delete $work/checkout/.cluster if it is gone" "$out"
+
+step "make down finds that container, also on Debian"
 out=$(env -i "PATH=$work/path:$PATH" make -C "$work/checkout" down 2>&1) || fail "make down: $out"
 expect "the output" "only the image is left" "$out"
 refuse_output "what is left" . find "$work/checkout" -name .cluster -o -name bin
