@@ -26,7 +26,9 @@ for name in "${programs[@]}"; do
         refuse "a file without $flag" . "$(grep -vF -- " $flag" <<<"$recorded")"
     done
     [ -z "${control_flow[1]:-}" ] || expect "control-flow instructions in main" "${control_flow[1]}" "$(objdump --disassemble=main "$program")"
-    [ "$name" = rsctl ] || expect "a seed for the hash tables" "<uv_seed_tables>" "$(objdump --disassemble=main "$program")"
+    # The optimized build can inline the call. Only the debug information then has its name.
+    [ "$name" = rsctl ] || objdump --line-numbers --disassemble=main "$program" | grep -E '<uv_seed_tables>|^uv_seed_tables\(\):' >/dev/null ||
+        fail "main does not seed the hash tables"
 done
 
 step "the fortification level is 3"
