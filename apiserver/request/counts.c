@@ -214,7 +214,8 @@ void counts_print_open(const struct apiserver *a, struct buf *out)
         }
         buf_reset(&text);
         print_labels(&l, &text);
-        map_put(&lasting, buf_slice(&text), (char *)map_get(&lasting, buf_slice(&text)) + 1);
+        const uintptr_t count = (uintptr_t)map_get(&lasting, buf_slice(&text));
+        map_put(&lasting, buf_slice(&text), (void *)(count + 1));
     }
     buf_printf(
         out,
