@@ -306,6 +306,7 @@ void store_status(struct store_client *c, struct store_call *call, unsigned time
 {
     struct client_call *k = call_new(c, call, STORE_STATUS);
     pack_bool(&k->body, true); /* with conditions */
+    pack_bool(&k->body, true); /* with loss */
     call_start(k, timeout_ms);
 }
 
@@ -560,8 +561,9 @@ static bool decode_status(struct store_call *call, struct unpack *u)
         s->stalled = unpack_bool(u);
         s->disk_hangs = unpack_bool(u);
         s->over_quota = unpack_bool(u);
-        s->is_lossy = unpack_bool(u);
     }
+    if (!u->bad && u->in.size > 0)
+        s->is_lossy = unpack_bool(u);
     return !u->bad;
 }
 

@@ -36,6 +36,7 @@ struct connection {
     size_t unsent_max;      /* above it the client counts as too slow; see too_slow */
     bool open, welcomed;
     bool reads_conditions;  /* in a status; earlier releases reject values that they do not know */
+    bool reads_loss;        /* likewise: 1.1.1 reads the conditions without it */
     bool greeted;           /* with a name, which is being looked into */
     bool awaited;           /* `out` holds more than events: an answer */
     void *guest;            /* it speaks another protocol; NULL: ours, or nothing yet */
@@ -216,7 +217,8 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
         pack_bool(&c->out, d->stalled_ms > 0);
         pack_bool(&c->out, d->disk_hangs);
         pack_bool(&c->out, m->over_quota);
-        pack_bool(&c->out, d->is_lossy);
+        if (c->reads_loss)
+            pack_bool(&c->out, d->is_lossy);
     }
     conn_frame_end(c, mark);
 }
@@ -429,6 +431,7 @@ static void on_write(struct connection *c, uint64_t id, struct unpack *u)
 static void on_status(struct connection *c, uint64_t id, struct unpack *u)
 {
     c->reads_conditions = u->in.size > 0 && unpack_bool(u);
+    c->reads_loss = u->in.size > 0 && unpack_bool(u);
     serve_status(&c->caller, id);
 }
 

@@ -1,0 +1,37 @@
+#!/usr/bin/env bash
+# An earlier release's client reads each kind of response of this store, and this client reads that release's. A client
+# rejects a response with a value too many or too few, so an upgrade depends on both.
+#   RELEASE=f457e007 is the commit; the group operations runs the others too.
+# check-all: operations
+cd "$(dirname "$0")/../../.." || exit
+old=$(tests/released/build.sh "${RELEASE:-f457e007}") || exit
+port=24760
+. tests/e2e/lib/joined.bash
+new=$bin
+
+ask() { out=$(bin=$client at 1 "$@" 2>&1) || fail "$client/rsctl $*: $out"; } # arguments of rsctl
+
+check_pair() { # directory of the store, directory of the client
+    local client=$2 out
+    bin=$1 launch 1
+    serves 1
+
+    ask endpoint status
+    ask endpoint hashkv
+    ask member list
+    ask lease grant 300
+    ask lease list
+    ask put key "$marker"
+    ask get key
+    [[ $out == *"$marker"* ]] || fail "$client/rsctl get: $out"
+    ask snapshot save "$dir/snapshot"
+
+    crash 1
+    rm -r "$dir/m1" "$dir/snapshot"
+}
+
+founders 1
+check_pair "$old" "$new"
+ok "this client reads the earlier store"
+check_pair "$new" "$old"
+ok "the earlier client reads this store"
