@@ -35,6 +35,7 @@ struct connection {
     unsigned formats;       /* that its client reads */
     size_t unsent_max;      /* above it the client counts as too slow; see too_slow */
     bool open, welcomed;
+    bool states_formats;    /* in its hello; the first release does not, and rejects them in a status */
     bool reads_conditions;  /* in a status; earlier releases reject values that they do not know */
     bool reads_loss;        /* likewise: 1.1.1 reads the conditions without it */
     bool greeted;           /* with a name, which is being looked into */
@@ -204,11 +205,14 @@ static void put_status(struct caller *caller, uint64_t id, const struct kv_heade
     const uint64_t numbers[] = {d->member_id,  d->leader,         d->term,      d->commit_index,
                                 d->applied_index, d->last_index,  d->snapshot_index, d->log_bytes,
                                 (uint64_t)m->compact_revision, m->state_bytes, (uint64_t)d->role, m->learner,
-                                m->connections, m->watches, m->requests_total, m->disk_free_bytes, m->formats,
-                                m->formats_logged};
+                                m->connections, m->watches, m->requests_total, m->disk_free_bytes};
     size_t mark = answer_begin(c, id, h, RESULT_STATUS);
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
         pack_uint(&c->out, numbers[i]);
+    if (c->states_formats) {
+        pack_uint(&c->out, m->formats);
+        pack_uint(&c->out, m->formats_logged);
+    }
     if (c->formats >= FORMATS_WITNESS) {
         pack_uint(&c->out, d->witness);
         pack_uint(&c->out, d->needed);
@@ -357,7 +361,8 @@ static void on_hello(struct connection *c, struct unpack *u)
     const struct frames_options *o = &c->frames->options;
     struct slice cluster = unpack_bytes(u);
     struct err why;
-    uint64_t formats = u->bad || u->in.size == 0 ? FORMATS_RELEASED : unpack_uint(u); /* who says nothing */
+    const bool states_formats = !u->bad && u->in.size > 0;
+    uint64_t formats = states_formats ? unpack_uint(u) : FORMATS_RELEASED;
     const bool is_user = !u->bad && u->in.size > 0;
     struct slice name = is_user ? unpack_bytes(u) : SLICE(""), password = is_user ? unpack_bytes(u) : SLICE("");
     if (u->bad || (cluster.size != 0 && cluster.size != STORE_ID_BYTES) || c->greeted) {
@@ -374,6 +379,7 @@ static void on_hello(struct connection *c, struct unpack *u)
         return;
     }
     c->formats = (unsigned)MIN(formats, (uint64_t)o->formats);
+    c->states_formats = states_formats;
     c->greeted = is_user;
     if (is_user)
         serve_authenticate(&c->caller, 0, name, password);

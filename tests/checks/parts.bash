@@ -199,6 +199,8 @@ group_network() {
 }
 
 group_operations() {
+    local release
+    for release in 15142c97 b5602b47 7aa37fe2 7dbbd076 f457e007; do e2e 45 released_clients "RELEASE=$release"; done
     e2e 45 released_history RELEASE=15142c97
     e2e 45 released_history RELEASE=b5602b47
     e2e 45 released_history RELEASE=7aa37fe2
@@ -218,6 +220,7 @@ group_migration() {
 group_package() {
     e2e 45 installed_cluster RELEASE=7aa37fe2
     e2e 45 installed_cluster RELEASE=7dbbd076
+    e2e 45 installed_cluster RELEASE=f457e007
     step waits 45 "a power cut on XFS" env FILE_SYSTEM=xfs bash tests/e2e/operations/power_cut.sh
     step waits 45 "the tutorial on Btrfs, with the kubectl of Debian 12" \
         env FILE_SYSTEM=btrfs KUBECTL_FROM=bookworm bash tests/e2e/operations/tutorial.sh

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # An earlier release's client reads each kind of response of this store, and this client reads that release's. A client
 # rejects a response with a value too many or too few, so an upgrade depends on both.
-#   RELEASE=f457e007 is the commit; the group operations runs the others too.
-# check-all: operations
+# RELEASE=eeaf75a is the commit; the group operations runs the others.
 cd "$(dirname "$0")/../../.." || exit
-old=$(tests/released/build.sh "${RELEASE:-f457e007}") || exit
+old=$(tests/released/build.sh "${RELEASE:-eeaf75a}") || exit
 port=24760
 . tests/e2e/lib/joined.bash
 new=$bin
