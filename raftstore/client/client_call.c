@@ -129,6 +129,7 @@ void calls_lost(struct store_client *c)
     LIST_FOR_EACH(node, &c->calls)
     {
         struct client_call *k = container_of(node, struct client_call, link);
+        k->was_cut_off |= k->sent;
         k->sent = false;
         if (k->parted)
             call_end_later(k, ERR_UNAVAILABLE, "the connection was lost during a response");
@@ -153,7 +154,10 @@ static void deadline_passed(struct timer *t)
     struct store_client *c = k->client;
     struct err why = {0};
     const char *effect = !is_write(k) ? "" : k->attempts == 0 ? "; the write was not sent" : "; the write may have happened";
-    if (c->state == CLIENT_READY)
+    if (c->state == CLIENT_READY && k->was_cut_off) /* a member that refuses each request still welcomes the client */
+        err_set(&why, ERR_TIMEOUT, "no response from %s in time%s; an earlier attempt has failed (%s)",
+                c->endpoints[c->endpoint], effect, c->last.message);
+    else if (c->state == CLIENT_READY)
         err_set(&why, ERR_TIMEOUT, "no response from %s in time%s", c->endpoints[c->endpoint], effect);
     else
         err_set(&why, ERR_TIMEOUT, "no connection to the store (%s)%s", c->last.code == 0 ? "connecting" : c->last.message, effect);

@@ -35,6 +35,7 @@ struct client_call {
     uint64_t sequence;       /* of a write; 0: has none yet */
     unsigned attempts;       /* times sent under this sequence */
     bool sent;               /* on this connection */
+    bool was_cut_off;        /* it was sent on a connection that has ended */
     bool needs_quorum;       /* so its success shows that the member makes progress */
     uint64_t sent_ms;
     bool parted;             /* a part went to call->part */
