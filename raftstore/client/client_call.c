@@ -129,7 +129,8 @@ void calls_lost(struct store_client *c)
     LIST_FOR_EACH(node, &c->calls)
     {
         struct client_call *k = container_of(node, struct client_call, link);
-        k->was_cut_off |= k->sent;
+        if (k->sent)
+            k->why = c->last;
         k->sent = false;
         if (k->parted)
             call_end_later(k, ERR_UNAVAILABLE, "the connection was lost during a response");
@@ -154,9 +155,9 @@ static void deadline_passed(struct timer *t)
     struct store_client *c = k->client;
     struct err why = {0};
     const char *effect = !is_write(k) ? "" : k->attempts == 0 ? "; the write was not sent" : "; the write may have happened";
-    if (c->state == CLIENT_READY && k->was_cut_off) /* a member that refuses each request still welcomes the client */
+    if (c->state == CLIENT_READY && k->why.code != 0) /* a member that refuses each request still welcomes the client */
         err_set(&why, ERR_TIMEOUT, "no response from %s in time%s; an earlier attempt has failed (%s)",
-                c->endpoints[c->endpoint], effect, c->last.message);
+                c->endpoints[c->endpoint], effect, k->why.message);
     else if (c->state == CLIENT_READY)
         err_set(&why, ERR_TIMEOUT, "no response from %s in time%s", c->endpoints[c->endpoint], effect);
     else
@@ -652,8 +653,9 @@ static void call_succeeded(struct client_call *k, const struct store_result *hea
         call_done(k, 0, NULL);
 }
 
-static void send_later(struct client_call *k)
+static void send_later(struct client_call *k, const struct err *why)
 {
+    k->why = *why;
     k->sent = false;
     call_forget_parts(k);
     loop_timer_start(&k->client->env->loop, &k->again, CLIENT_RETRY_MS);
@@ -685,11 +687,11 @@ static void call_failed(struct client_call *k, const struct store_result *head)
     } else if (k->parted) {
         call_done(k, head->status, &why); /* what was told of cannot be taken back */
     } else if (sends_away(head->status)) {
-        send_later(k); /* until the deadline; perhaps another member sees a leader */
+        send_later(k, &why); /* until the deadline; perhaps another member sees a leader */
         endpoint_leave(c, head->status, why.message);
     } else if (head->status == ERR_BUSY || k->call == NULL || (head->status == ERR_NO_SPACE && is_write(k) && k->attempts > 1)) {
         /* No room is said of this attempt only; an earlier one may have been executed. */
-        send_later(k);
+        send_later(k, &why);
     } else if (is_write(k) && head->status == ERR_OUTCOME_UNKNOWN && k->attempts == 1) {
         session_lost(k);
     } else if (is_write(k) && head->status == ERR_EXPIRED) {

@@ -35,7 +35,6 @@ struct client_call {
     uint64_t sequence;       /* of a write; 0: has none yet */
     unsigned attempts;       /* times sent under this sequence */
     bool sent;               /* on this connection */
-    bool was_cut_off;        /* it was sent on a connection that has ended */
     bool needs_quorum;       /* so its success shows that the member makes progress */
     uint64_t sent_ms;
     bool parted;             /* a part went to call->part */
@@ -43,7 +42,7 @@ struct client_call {
     struct kv *kvs;          /* of parts, in call->arena */
     size_t kv_count, kv_capacity;
     int status;              /* in client->ended */
-    struct err why;
+    struct err why;          /* of that status; before it, of the last attempt that has failed */
 };
 
 struct client_watch {

@@ -983,6 +983,24 @@ static void a_timeout_names_the_last_refusal(void **state)
     close_client(k, c);
 }
 
+/* This refusal is a response, so the connection stays. */
+static void a_timeout_names_the_missing_leader(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 1, 1);
+    put(k, c, "a", "1");
+    set_leader(k, -1);
+
+    struct call call = {.call = {.done = finish}};
+    store_member_list(c, &call.call, false, 3000);
+    wait_for(k, is_set, &call.done);
+
+    assert_int_equal(call.status, ERR_TIMEOUT);
+    if (strstr(call.message, "leader") == NULL)
+        fail_msg("the error is: %s", call.message);
+    close_client(k, c);
+}
+
 /* Simulates a tick that comes `interval_ms` after the last one. True if the client hangs up. */
 static bool leaves_at_tick(struct store_client *c, uint64_t interval_ms)
 {
@@ -1983,7 +2001,7 @@ int main(void)
         STORY(addition_is_answered_when_committed),
         STORY(absence_is_reported_when_committed), STORY(formats_of_clients),
         STORY(watch_leaves_a_stalled_member), STORY(client_leaves_after_a_timeout), STORY(search_starts_at_home),
-        STORY(a_timeout_names_the_last_refusal),
+        STORY(a_timeout_names_the_last_refusal), STORY(a_timeout_names_the_missing_leader),
         STORY(a_stalled_client_keeps_its_member),
         STORY(watch_filters), STORY(watch_of_the_future), STORY(a_lagging_member_knows_a_new_lease), STORY(disk_floor),     STORY(odd_one_out),
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
