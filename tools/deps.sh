@@ -48,7 +48,7 @@ build="binutils make pkg-config dpkg-dev patchelf"
 libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libisal-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
 libre2-dev libpcre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libsodium-dev \
-libnetfilter-conntrack-dev libtomlplusplus-dev"
+libnetfilter-conntrack-dev libtomlplusplus-dev libcurl4-openssl-dev"
 run="crun umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
 carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the tarball and the images
