@@ -587,12 +587,11 @@ void command_line_help(void)
 {
     struct command_line defaults = {.listen = NULL};
     struct flag flags[FLAGS_MAX];
-    struct buf help = {0};
+    SCOPED(buf_release) struct buf help = {0};
     table(&defaults, flags);
     flags_help(
         flags,
         "apiserver: serves the Kubernetes API from the store\nusage: apiserver --listen HOST:PORT --store HOST:PORT,… [flags]",
         &help);
     (void)fwrite(help.data, 1, help.size, stdout); /* a closed terminal is not our concern */
-    buf_release(&help);
 }

@@ -9,16 +9,13 @@
 /* The number at `index` among the file's words. Negative: it is absent, "max" or -1. */
 static int64_t read_number(struct slice directory, const char *name, size_t index)
 {
-    char *path = mem_printf("%.*s/%s", SLICE_ARGS(directory), name);
-    struct buf text = {0};
+    SCOPED_TEXT char *path = mem_printf("%.*s/%s", SLICE_ARGS(directory), name);
+    SCOPED(buf_release) struct buf text = {0};
     (void)text_file_read(path, &text, NULL); /* an unreadable file sets no limit */
     struct slice rest = slice_trim(buf_slice(&text)), line = slice_cut(&rest, '\n');
     for (; index > 0; index--)
         (void)slice_cut(&line, ' ');
-    const int64_t number = decimal_parse(slice_cut(&line, ' '), INT64_MAX / 1000);
-    buf_release(&text);
-    mem_free(path);
-    return number;
+    return decimal_parse(slice_cut(&line, ' '), INT64_MAX / 1000);
 }
 
 static void lower_to_group(struct cgroup_limits *l, struct slice directory, bool is_v2)
@@ -35,7 +32,7 @@ static void lower_to_group(struct cgroup_limits *l, struct slice directory, bool
 /* `controller` is empty on cgroup v2. */
 static void lower_to_path(struct cgroup_limits *l, const char *mount, struct slice controller, struct slice path)
 {
-    struct buf directory = {0};
+    SCOPED(buf_release) struct buf directory = {0};
     buf_printf(&directory, "%s/%.*s", mount, SLICE_ARGS(controller));
     (void)slice_cut(&path, '/'); /* it is absolute */
     lower_to_group(l, buf_slice(&directory), controller.size == 0);
@@ -44,13 +41,12 @@ static void lower_to_path(struct cgroup_limits *l, const char *mount, struct sli
         buf_append_slice(&directory, slice_cut(&path, '/'));
         lower_to_group(l, buf_slice(&directory), controller.size == 0);
     }
-    buf_release(&directory);
 }
 
 struct cgroup_limits cgroup_limits_read(const char *membership_file, const char *mount)
 {
     struct cgroup_limits l = {UINT64_MAX, UINT64_MAX};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (void)text_file_read(membership_file, &text, NULL); /* as above */
     for (struct slice rest = buf_slice(&text); rest.size > 0;) {
         struct slice path = slice_cut(&rest, '\n'); /* "ID:CONTROLLER,…:PATH" */
@@ -64,6 +60,5 @@ struct cgroup_limits cgroup_limits_read(const char *membership_file, const char 
                 lower_to_path(&l, mount, controller, path);
         }
     }
-    buf_release(&text);
     return l;
 }

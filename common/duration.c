@@ -71,11 +71,10 @@ static int64_t parse_setting(const char *text, int64_t unit_ns, int64_t max)
     const bool has_unit = text[strspn(text, "+-0123456789")] != '\0';
     const size_t digits = strspn(text, "0123456789");
     const bool has_days = digits > 0 && digits <= DAY_DIGITS_MAX && text[digits] == 'd';
-    char *with_unit = has_days ? mem_printf("%ldh%s", strtol(text, NULL, 10) * 24, text + digits + 1)
-                               : mem_printf("%s%s", text, has_unit ? "" : "s");
+    SCOPED_TEXT char *with_unit = has_days ? mem_printf("%ldh%s", strtol(text, NULL, 10) * 24, text + digits + 1)
+                                           : mem_printf("%s%s", text, has_unit ? "" : "s");
     int64_t ns;
     const bool valid = duration_parse_ns(slice_str(with_unit), &ns);
-    mem_free(with_unit);
     const int64_t count = ns / unit_ns + (ns % unit_ns != 0);
     return valid && ns >= 0 && count <= max ? count : -1;
 }

@@ -24,11 +24,8 @@ int file_sync(const char *path, struct err *reterr)
 
 int file_sync_parent(const char *path, struct err *reterr)
 {
-    char *copy = mem_strdup(path);
-    const int rv = file_sync(dirname(copy), reterr);
-
-    mem_free(copy);
-    return rv;
+    SCOPED_TEXT char *copy = mem_strdup(path);
+    return file_sync(dirname(copy), reterr);
 }
 
 int file_rename(const char *from, const char *to, struct err *reterr)
@@ -69,14 +66,13 @@ static int write_whole(const char *path, struct slice content, mode_t mode, enum
 int file_replace(const char *path, struct slice content, unsigned mode, enum file_durability durability,
                  struct err *reterr)
 {
-    char *temporary = file_temporary_name(path);
+    SCOPED_TEXT char *temporary = file_temporary_name(path);
     int failure = write_whole(temporary, content, (mode_t)mode, durability);
     if (failure == 0 && rename(temporary, path) != 0)
         failure = errno;
 
     if (failure != 0)
         (void)unlink(temporary); /* it may not exist */
-    mem_free(temporary);
 
     if (failure != 0)
         return err_set_errno(reterr, failure, "write %s", path);

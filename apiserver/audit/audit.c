@@ -97,7 +97,7 @@ static void deliver(struct audit *a, const struct json *event, struct slice line
 /* True if more may be waiting. */
 static bool collect_some(struct audit *a, size_t bytes_max)
 {
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     bool has_more = false;
     for (size_t i = 1; a->siblings != NULL && a->siblings->own == 0 && i < a->siblings->count; i++) {
         size_t bytes = 0;
@@ -105,7 +105,6 @@ static bool collect_some(struct audit *a, size_t bytes_max)
             deliver(a, NULL, buf_slice(&line));
         has_more = has_more || bytes >= bytes_max;
     }
-    buf_release(&line);
     return has_more;
 }
 
@@ -125,7 +124,7 @@ void audit_collect(struct audit *a)
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr)
 {
     struct audit *a = NEW(struct audit);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const bool is_first = siblings_is_first(f->siblings);
     a->env = env;
     a->siblings = f->siblings;
@@ -137,7 +136,6 @@ int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, 
         code = audit_sender_new(env, &f->webhook, &a->sender, reterr);
     if (code == 0 && is_first && f->path != NULL)
         code = log_open(env, f, &a->log, reterr);
-    buf_release(&text);
     if (code == 0) {
         *ret = a;
     } else {
@@ -259,11 +257,10 @@ static struct json *sources(struct json_doc *d, const struct http_request *q)
 /* Anonymous clients could otherwise rotate the log away with few requests. */
 static void set_agent(struct audit_event *e, struct slice agent)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append(&text, agent.data, MIN(agent.size, (size_t)AGENT_BYTES_MAX));
     buf_append_str(&text, agent.size > AGENT_BYTES_MAX ? "...TRUNCATED" : "");
     member_set_nonempty(e->doc, e->event, "userAgent", buf_slice(&text));
-    buf_release(&text);
 }
 
 static struct json *object_reference(struct json_doc *d, const struct route *route, struct slice name)
@@ -327,7 +324,7 @@ static void set_request(struct api_request *r)
 {
     struct slice type = request_content_type(r), body = r->x->request.body;
     struct json *tree = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (slice_is(type, "application/apply-patch+yaml") && !yaml_reads_as_json(body)) {
         if (yaml_to_json(body, &text, NULL) == 0)
             set_object(r->audit, "requestObject", buf_slice(&text));
@@ -339,7 +336,6 @@ static void set_request(struct api_request *r)
         set_object(r->audit, "requestObject", buf_slice(&text));
     }
 
-    buf_release(&text);
     failure_release(&r->failure); /* the handler reports the error itself */
 }
 
@@ -357,7 +353,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice,
     struct audit_event *e = NEW(struct audit_event);
     struct slice given = http_header_get(q->headers, q->header_count, "Audit-Id");
     char when[TIME_TEXT_MAX];
-    struct buf uri = {0};
+    SCOPED(buf_release) struct buf uri = {0};
     r->audit = e;
     e->choice = *choice;
     e->is_of_secrets = r->route.group.size == 0 && slice_is(r->route.resource, "secrets");
@@ -384,7 +380,6 @@ static void event_make(struct api_request *r, const struct audit_choice *choice,
         json_set(e->doc, e->event, "objectRef", object_reference(e->doc, &r->route, name));
     json_set_str(e->doc, e->event, "requestReceivedTimestamp", when);
     audit_credential(r, &r->user);
-    buf_release(&uri);
 }
 
 /* The archive's changes include Secrets, so a policy that logs lists of Secrets logs that path too. */

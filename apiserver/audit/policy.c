@@ -121,7 +121,7 @@ static int check(const struct json *root, struct err *reterr)
 int audit_policy_parse(struct slice yaml, struct audit_policy **ret, struct err *reterr)
 {
     struct audit_policy *p = NEW(struct audit_policy);
-    struct buf json = {0};
+    SCOPED(buf_release) struct buf json = {0};
     p->doc = json_doc_new();
     int code = yaml_to_json(yaml, &json, reterr);
     code = code != 0 ? code : json_parse(p->doc, buf_slice(&json), &p->root, reterr);
@@ -130,7 +130,6 @@ int audit_policy_parse(struct slice yaml, struct audit_policy **ret, struct err 
         *ret = p;
     else
         audit_policy_free(p);
-    buf_release(&json);
     return code;
 }
 

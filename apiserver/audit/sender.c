@@ -238,24 +238,21 @@ static void enqueue(struct audit_sender *s, struct slice text)
 /* Prints nothing if the event is too deep to parse again. */
 static void print_truncated(const struct json *event, struct slice text, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *small = json_new_object(d), *parsed = NULL;
-    if (event == NULL && json_parse(d, text, &parsed, NULL) != 0) {
-        json_doc_free(d);
+    if (event == NULL && json_parse(d, text, &parsed, NULL) != 0)
         return;
-    }
     event = event == NULL ? parsed : event;
     for (struct json_iterator i = json_iterate(event); json_next(&i);)
         if (!slice_is(i.key, "requestObject") && !slice_is(i.key, "responseObject"))
             json_add_slice(d, small, i.key, json_share(d, i.value));
     json_set_str(d, json_ensure_object(d, small, "annotations"), "audit.k8s.io/truncated", "true");
     json_print(small, out);
-    json_doc_free(d);
 }
 
 void audit_sender_add(struct audit_sender *s, const struct json *event, struct slice text)
 {
-    struct buf truncated = {0};
+    SCOPED(buf_release) struct buf truncated = {0};
     ASSERT(!s->close.begun);
     if (s->flags.truncates && text.size > (size_t)s->flags.event_bytes) {
         print_truncated(event, text, &truncated);
@@ -265,7 +262,6 @@ void audit_sender_add(struct audit_sender *s, const struct json *event, struct s
         lose(s, LOSS_TRUNCATE, 1, "event is too large even after truncating");
     else
         enqueue(s, text);
-    buf_release(&truncated);
 }
 
 int audit_sender_new(struct env *env, const struct audit_sender_flags *f, struct audit_sender **ret, struct err *reterr)

@@ -246,11 +246,10 @@ int authentication_config_parse(struct slice text, struct authentication *ret, s
 
 int authentication_config_read(const char *file, struct authentication *ret, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = text_file_read(file, &text, reterr);
     if (code == 0 && (code = authentication_config_parse(buf_slice(&text), ret, reterr)) != 0)
         (void)err_wrap(reterr, code, "%s", file); /* returns the same code */
-    buf_release(&text);
     return code;
 }
 

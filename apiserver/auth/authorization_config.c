@@ -79,15 +79,13 @@ static int take_webhook(struct access_webhook *to, const struct json *webhook, s
 
 static int check_plain_name(struct slice type, struct slice name, struct err *reterr)
 {
-    char *expected = mem_slice_dup(type);
+    SCOPED_TEXT char *expected = mem_slice_dup(type);
     for (char *c = expected; *c != '\0'; c++)
         *c = (char)tolower((unsigned char)*c);
-    const int code = slice_is(name, expected)
-                         ? 0
-                         : err_set(reterr, ERR_BAD_REQUEST, "name: expected name %s for authorizer %s instead of %s",
-                                   expected, type.data, name.data);
-    mem_free(expected);
-    return code;
+    return slice_is(name, expected)
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST, "name: expected name %s for authorizer %s instead of %s", expected,
+                         type.data, name.data);
 }
 
 static int take_authorizer(struct modes *m, const struct json *all, const struct json *one, struct err *reterr)

@@ -46,9 +46,8 @@ static int of_bootstrap(const struct token_question *q, struct user *ret, struct
     struct api_request *r = q->r;
     if (q->settings == NULL || !q->settings->bootstrap_tokens || !q->is_ours || !bootstrap_token_shaped(q->token))
         return ERR_NOT_FOUND;
-    char *name = mem_printf("bootstrap-token-%.*s", BOOTSTRAP_ID_SIZE, q->token.data);
+    SCOPED_TEXT char *name = mem_printf("bootstrap-token-%.*s", BOOTSTRAP_ID_SIZE, q->token.data);
     const struct json *secret = request_find_tree(r, &kind_secret, SLICE("kube-system"), slice_str(name));
-    mem_free(name);
     return bootstrap_token_user(secret, q->token, clock_wall_ms(&r->api->env->clock) * 1000, r->doc, ret, why);
 }
 
@@ -171,10 +170,9 @@ void authn_log_rejection(struct api_request *r)
     }
 
     const char *address = r->x == NULL ? NULL : r->x->request.remote_address;
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     json_print_string(r->token_rejection, &why); /* it can quote a claim */
     log_warn(a->env->log, "rejected a bearer token", "client=%s why=%s unlogged=%zu", address == NULL ? "-" : address,
              why.data, a->unlogged_rejections);
-    buf_release(&why);
     a->unlogged_rejections = 0;
 }

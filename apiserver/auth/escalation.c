@@ -150,7 +150,7 @@ static int refuse(struct api_request *r, const struct json *object, struct slice
 static int refuse_missing(struct grants *g, const struct json *object)
 {
     const struct user *user = &g->r->user;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "user \"%.*s\" (groups=[", SLICE_ARGS(user->name));
     for (size_t i = 0; i < user->group_count; i++) {
         buf_append_str(&text, i > 0 ? " " : "");
@@ -166,7 +166,6 @@ static int refuse_missing(struct grants *g, const struct json *object)
         mem_free(verbs);
     }
     int code = refuse(g->r, object, buf_slice(&text));
-    buf_release(&text);
     map_release(&g->missing);
     return code;
 }

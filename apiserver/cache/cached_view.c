@@ -26,14 +26,13 @@ struct bytes *cached_view(struct cached *o, cached_view_fn *reduce, size_t *work
     struct bytes **slot = &cached_forms(o)->view;
     if (*slot != NULL)
         return *slot;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct bytes *json = cached_json(o);
     buf_reserve(&text, json->size);
     reduce(bytes_slice(json), &text);
     *slot = bytes_new(buf_slice(&text));
     *work += json->size;
     bytes_unref(json);
-    buf_release(&text);
     return *slot;
 }
 

@@ -43,11 +43,10 @@ static struct registry_entry *entry_new(struct registry *r, const struct kind *k
 
 static void make_findable(struct registry *r, struct registry_entry *e)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     path_of(e->kind, &path);
     if (*e->kind->plural != '\0')
         (void)map_put(&r->by_path, buf_slice(&path), e); /* the key is new */
-    buf_release(&path);
 }
 
 static int by_group(const void *a, const void *b)
@@ -152,15 +151,13 @@ void registry_free(struct registry *r)
 struct registry_entry *registry_find(const struct registry *r, struct slice group, struct slice version,
                                      struct slice plural)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     buf_append_slice(&path, group);
     buf_append_char(&path, '/');
     buf_append_slice(&path, version);
     buf_append_char(&path, '/');
     buf_append_slice(&path, plural);
-    struct registry_entry *e = map_get(&r->by_path, buf_slice(&path));
-    buf_release(&path);
-    return e;
+    return map_get(&r->by_path, buf_slice(&path));
 }
 
 struct registry_entry *registry_of(const struct registry *r, const struct kind *k)
@@ -198,15 +195,14 @@ static void count_version(struct registry *r, const struct registry_entry *e, bo
 {
     if (!is_listed(e))
         return;
-    char *key = version_key(slice_str(e->kind->group), slice_str(e->kind->version));
+    SCOPED_TEXT char *key = version_key(slice_str(e->kind->group), slice_str(e->kind->version));
     map_count(&r->versions, slice_str(key), served);
-    mem_free(key);
 }
 
 static void undefine(struct registry *r, struct slice definition, void (*cut)(struct watch_cache *c))
 {
     struct defined *d = map_remove(&r->definitions, definition);
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     for (size_t i = 0; d != NULL && i < d->count; i++) {
         struct registry_entry *e = d->entries[i];
         path_of(e->kind, &path);
@@ -217,7 +213,6 @@ static void undefine(struct registry *r, struct slice definition, void (*cut)(st
             cut(e->cache);
         registry_unref(e);
     }
-    buf_release(&path);
     mem_free(d);
 }
 
@@ -298,8 +293,6 @@ bool registry_serves(struct registry *r, struct slice group, struct slice versio
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
         if ((*k)->since <= r->minor && slice_is(group, (*k)->group) && slice_is(version, (*k)->version))
             return true;
-    char *key = version_key(group, version);
-    const bool served = map_get(&r->versions, slice_str(key)) != NULL;
-    mem_free(key);
-    return served;
+    SCOPED_TEXT char *key = version_key(group, version);
+    return map_get(&r->versions, slice_str(key)) != NULL;
 }

@@ -78,7 +78,7 @@ static int decode_built_in(const struct kind *k, struct json_doc *d, struct json
 
 int stored_normalize(const struct kind *k, struct slice key, struct slice value, struct buf *out, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object = NULL;
     k = kinds_stored(k);
     int code =
@@ -93,7 +93,6 @@ int stored_normalize(const struct kind *k, struct slice key, struct slice value,
         (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* usually absent */
         stored_text_print(k, object, out);
     }
-    json_doc_free(d);
     return code == 0 ? 0 : ERR_CORRUPT;
 }
 
@@ -146,13 +145,11 @@ struct slice stored_short_key(const struct kind *k, struct slice full)
 
 char *stored_key_text(const struct kind *k, struct slice key)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "/registry/%s/", k->storage_prefix);
     for (size_t i = 0; i < key.size && i < KEY_TEXT_BYTES_MAX; i++) {
         const unsigned char c = (unsigned char)key.data[i];
         buf_printf(&text, c > ' ' && c <= '~' && c != '\\' ? "%c" : "\\x%02x", c);
     }
-    char *copy = mem_strdup(text.data);
-    buf_release(&text);
-    return copy;
+    return mem_strdup(text.data);
 }

@@ -272,13 +272,12 @@ bool stored_is_normal(const struct kind *k, struct slice key, struct slice value
     k = kinds_stored(k);
     struct scan s = {.root = k->versions == NULL ? k->type : NULL,
                      .metadata = schema_field(kind_namespace.type, SLICE("metadata"))->object};
-    char *text = mem_alloc(value.size + sizeof(uint64_t)); /* skip_plain reads whole words */
+    SCOPED_TEXT char *text = mem_alloc(value.size + sizeof(uint64_t)); /* skip_plain reads whole words */
     memcpy(text, value.data, value.size);
     memset(text + value.size, 0, sizeof(uint64_t));
     const char *end = s.root != NULL ? scan_object(&s, text, s.root) : scan_map(&s, text, &any);
     const bool normal = end == text + value.size && !s.has_version && is_identified(&s, k, key) &&
                         (!s.has_non_ascii || json_utf8(value));
     buf_release(&s.quantity);
-    mem_free(text);
     return normal;
 }

@@ -70,7 +70,7 @@ struct bytes *view_changes_print(const struct view_changes *c)
         [EVENT_MODIFIED] = "{\"type\":\"MODIFIED\",\"object\":" CACHED_VIEW_HEAD,
         [EVENT_DELETED] = "{\"type\":\"DELETED\",\"object\":" CACHED_VIEW_HEAD,
     };
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     buf_reserve(&out, c->bytes + c->by_key.size * LINE_BYTES);
     LIST_FOR_EACH(node, &c->ordered)
     {
@@ -81,6 +81,5 @@ struct bytes *view_changes_print(const struct view_changes *c)
         buf_append_str(&out, "}\n");
     }
     struct bytes *lines = bytes_new(buf_slice(&out));
-    buf_release(&out);
     return lines;
 }

@@ -411,9 +411,8 @@ static struct cached *ingest(struct watch_cache *c, const struct kv *kv, struct 
     if (make(c->kind, key_of(c, kv->key), kv->value, kv->mod_revision, written_has(&c->written, kv->value), &o, &why) == 0)
         return o;
     const struct slice key = key_of(c, kv->key);
-    char *text = stored_key_text(c->kind, key);
+    SCOPED_TEXT char *text = stored_key_text(c->kind, key);
     log_error(c->env->log, "unreadable object in the store", "key=%s why=\"%s\"", text, why.message);
-    mem_free(text);
     bytes_unref(map_put(damaged, key, bytes_new(key)));
     return NULL;
 }
@@ -462,14 +461,13 @@ static struct cache_event *apply_event(struct watch_cache *c, const struct kv_ev
         struct cached *old = remove_object(c, key_of(c, e->kv.key)), *last = NULL;
         if (old == NULL)
             return NULL;
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         struct bytes *json = cached_json(old);
         /* The last state under the deletion's revision: the one place where a held object is made anew. */
         unsplice_revision(bytes_slice(json), &text);
         bytes_unref(json);
         (void)cached_new_converted(c->kind, cached_key(old), buf_slice(&text), e->kv.mod_revision, true, &last,
                                    NULL); /* NULL: left out */
-        buf_release(&text);
         event = NEW(struct cache_event);
         *event = (struct cache_event){
             .object = last == NULL ? cached_ref(old) : last, .previous = old, .is_delete = true, .is_damage = !e->is_delete};
@@ -543,9 +541,8 @@ static void pause_begin(struct watch_cache *c, const struct kv *kv, enum pause_s
     buf_append_slice(&c->pause.key, kv->key);
     stored_explain_encrypted(c->kind, kv->value, &c->pause.why);
 
-    char *text = stored_key_text(c->kind, key_of(c, kv->key));
+    SCOPED_TEXT char *text = stored_key_text(c->kind, key_of(c, kv->key));
     log_error(c->env->log, "a cache waits until a stored value can be decrypted", "key=%s why=\"%s\"", text, c->pause.why.message);
-    mem_free(text);
 }
 
 void watch_cache_pause(struct watch_cache *c, const struct kv *encrypted)

@@ -110,7 +110,7 @@ static void group_wake(struct watcher_group *g, uint64_t sequence, struct list *
 
 void watcher_index_wake(struct watcher_index *s, const struct cached *o, uint64_t sequence, struct list *awake)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     struct map_entry *e;
     for (size_t i = 0; o == NULL && (e = map_next(&s->groups, &i)) != NULL;)
         group_wake(e->value, sequence, awake);
@@ -123,5 +123,4 @@ void watcher_index_wake(struct watcher_index *s, const struct cached *o, uint64_
                   &key);
         group_wake(map_get(&s->groups, buf_slice(&key)), sequence, awake);
     }
-    buf_release(&key);
 }

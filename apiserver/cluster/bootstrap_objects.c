@@ -65,19 +65,18 @@ static void put_text(struct json_doc *d, struct json *data, const char *name, co
 static void put_list(struct json_doc *d, struct json *data, const char *name, const char *words)
 {
     struct json *list = json_new_array(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (struct slice rest = slice_str(words == NULL ? "" : words); rest.size > 0;)
         json_append(list, json_new_string(d, slice_trim(slice_cut(&rest, ','))));
     json_print(list, &text);
     json_set_string(d, data, name, buf_slice(&text));
-    buf_release(&text);
 }
 
 /* This ConfigMap gives extension servers the client CA, the front-proxy CA and the identity headers. */
 static void put_map(size_t at, const struct bootstrap_facts *facts, struct buf *out)
 {
     (void)at;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d), *data = json_new_object(d);
     json_set_str(d, o, "kind", "ConfigMap");
     json_set_str(d, json_ensure_object(d, o, "metadata"), "name", "extension-apiserver-authentication");
@@ -94,7 +93,6 @@ static void put_map(size_t at, const struct bootstrap_facts *facts, struct buf *
     if (json_size(data) > 0)
         json_set(d, o, "data", data);
     json_print(o, out);
-    json_doc_free(d);
 }
 
 static void put_role(size_t at, const struct bootstrap_facts *facts, struct buf *out)

@@ -54,7 +54,7 @@ static bool is_protected(const struct json *stored, const struct json *wanted)
 
 bool bootstrap_repair(struct slice stored, struct buf *body)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *before = NULL, *wanted = NULL;
     bool changed = false;
     if (json_parse(d, stored, &before, NULL) == 0 && json_parse(d, buf_slice(body), &wanted, NULL) == 0 &&
@@ -69,6 +69,5 @@ bool bootstrap_repair(struct slice stored, struct buf *body)
             *body = text;
         }
     }
-    json_doc_free(d);
     return changed;
 }

@@ -81,9 +81,8 @@ static char *name_key(struct slice group, bool of_kind, struct slice name)
 static void count_names(struct definitions *s, const struct defined *d, bool of_kind, bool accepted)
 {
     for (struct slice rest = slice_str(d->group == NULL ? "" : of_kind ? d->kinds : d->words); rest.size > 0;) {
-        char *key = name_key(slice_str(d->group), of_kind, slice_cut(&rest, '\n'));
+        SCOPED_TEXT char *key = name_key(slice_str(d->group), of_kind, slice_cut(&rest, '\n'));
         map_count(&s->names, slice_str(key), accepted);
-        mem_free(key);
     }
 }
 
@@ -110,7 +109,7 @@ static void defined_free(struct definitions *s, struct defined *d)
 static void take_names(struct definitions *s, struct defined *d, const struct json *tree)
 {
     const struct json *names = json_at(tree, "status.acceptedNames");
-    struct buf words = {0}, kinds = {0};
+    SCOPED(buf_release) struct buf words = {0}, kinds = {0};
     buf_printf(&words, "\n%.*s\n%.*s\n", SLICE_ARGS(json_string_at(names, "plural")),
                SLICE_ARGS(json_string_at(names, "singular")));
     struct json_iterator i = json_iterate(json_get(names, "shortNames"));
@@ -129,8 +128,6 @@ static void take_names(struct definitions *s, struct defined *d, const struct js
     list_remove(&d->refusal);
     if (!custom_condition(tree, "NamesAccepted"))
         list_push_back(&s->refused, &d->refusal);
-    buf_release(&words);
-    buf_release(&kinds);
 }
 
 /* Rebuilds the kinds only if their inputs changed, because watchers must then list again. */
@@ -168,7 +165,7 @@ static void see(struct definitions *s, struct cached *o)
     d->round = s->round;
     if (d->revision == o->revision)
         return;
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     struct json *tree = NULL;
     struct bytes *json = cached_json(o);
     if (json_parse(doc, bytes_slice(json), &tree, NULL) == 0) { /* the cache has validated it */
@@ -177,7 +174,6 @@ static void see(struct definitions *s, struct cached *o)
     }
     registry_set_definition(s->api->registry, o);
     bytes_unref(json);
-    json_doc_free(doc);
     d->revision = o->revision;
     move_to(&s->due, d);
 }
@@ -259,9 +255,8 @@ static bool is_taken(const struct requesting *a, struct slice name, bool of_kind
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
         if (slice_is(a->group, (*k)->group) && slice_is(name, of_kind ? (*k)->name : (*k)->plural))
             return true;
-    char *key = name_key(a->group, of_kind, name);
+    SCOPED_TEXT char *key = name_key(a->group, of_kind, name);
     const size_t accepted = map_counted(&a->definitions->names, slice_str(key));
-    mem_free(key);
     return accepted > 0;
 }
 
@@ -299,7 +294,7 @@ static void send_finalizers(struct definitions *s, const struct cached *o, struc
 static void send_warning(struct definitions *s, const struct cached *o, struct json_doc *d, const struct json *tree)
 {
     struct env *env = s->api->env;
-    char *message =
+    SCOPED_TEXT char *message =
         mem_printf("CustomResourceDefinition %.*s has %zu versions, and the limit is %d. Only the first ones and "
                    "the storage version are served. Remove unused versions from spec.versions.",
                    SLICE_ARGS(o->name), json_size(json_at(tree, "spec.versions")), CRD_VERSIONS_MAX);
@@ -315,7 +310,6 @@ static void send_warning(struct definitions *s, const struct cached *o, struct j
     json_print(event_new(d, tree, &facts), &s->call.body);
     s->call.content_type = NULL;
     self_send(&s->call, "POST");
-    mem_free(message);
 }
 
 static void stop_cleaning(struct definitions *s)
@@ -448,10 +442,9 @@ static bool step(struct definitions *s)
     s->cleans_next = !cleans;
     struct cached *o;
     const enum cache_result result = watch_cache_get(cache_of(s), slice_str(d->name), &o);
-    struct json_doc *doc = json_doc_new();
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
     ASSERT(result == CACHE_FOUND); /* it has caught up */
     (cleans ? clean : reconcile)(s, o, d, doc, cached_parse(o, doc));
-    json_doc_free(doc);
     return true;
 }
 

@@ -118,7 +118,7 @@ static void take(struct probed *t, struct extension *now)
 static void see(struct extensions *s, const struct cached *o)
 {
     struct probed *t = find(s, o->name);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct extension e;
     if (t != NULL && (t->revision == o->revision || t->requesting != ASKS_NOTHING)) {
@@ -136,7 +136,6 @@ static void see(struct extensions *s, const struct cached *o)
             t->round = s->round;
         }
     }
-    json_doc_free(d);
 }
 
 static void forget_gone(struct extensions *s)
@@ -185,11 +184,8 @@ const struct extension *extensions_find(const struct apiserver *a, struct slice 
 
 static int version_order(const struct extension *p, const struct extension *q)
 {
-    char *a = mem_slice_dup(p->version), *b = mem_slice_dup(q->version);
-    const int order = custom_version_order(a, b);
-    mem_free(a);
-    mem_free(b);
-    return order;
+    SCOPED_TEXT char *a = mem_slice_dup(p->version), *b = mem_slice_dup(q->version);
+    return custom_version_order(a, b);
 }
 
 static int by_rank(const void *a, const void *b)
@@ -350,7 +346,7 @@ static void write_condition(struct probed *t)
 {
     struct extensions *s = t->all;
     struct cached *o;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *conditions = NULL;
     char version[24];
     if (t->verdict.reason != NULL && !s->call.open && s->api->bootstrapped &&
@@ -369,7 +365,6 @@ static void write_condition(struct probed *t)
         s->call.content_type = "application/merge-patch+json";
         self_send(&s->call, "PATCH");
     }
-    json_doc_free(d);
 }
 
 static void written(struct self_call *call, int http_status, struct slice body)
@@ -387,10 +382,9 @@ static void count_outage(struct probed *t)
 {
     const bool down = t->verdict.reason != NULL && !t->verdict.available;
     if (down && !t->counted_down) {
-        char *name = mem_printf("aggregator_unavailable_apiservice_total{name=\"%s\",reason=\"%s\"}", t->e.name,
-                                t->verdict.reason);
+        SCOPED_TEXT char *name = mem_printf("aggregator_unavailable_apiservice_total{name=\"%s\",reason=\"%s\"}",
+                                            t->e.name, t->verdict.reason);
         metric_add(metrics_counter(t->all->api->metrics, name, "Times that an APIService became unavailable."), 1);
-        mem_free(name);
     }
     t->counted_down = down;
 }

@@ -144,18 +144,17 @@ bool health_ready(const struct apiserver *a)
 /* The parameter `exclude` may be repeated. */
 static bool is_excluded(struct slice query, const char *name)
 {
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice value;
     bool excluded = false;
     while (query.size > 0 && !excluded)
         excluded = http_query_get(slice_cut(&query, '&'), "exclude", &scratch, &value) && slice_is(value, name);
-    buf_release(&scratch);
     return excluded;
 }
 
 static void warn_of_unmatched(struct slice query, enum endpoint endpoint, struct buf *out)
 {
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice value;
     size_t count = 0;
     while (query.size > 0) {
@@ -168,7 +167,6 @@ static void warn_of_unmatched(struct slice query, enum endpoint endpoint, struct
         json_print_string(value, out);
     }
     buf_append_str(out, count > 0 ? "\n" : "");
-    buf_release(&scratch);
 }
 
 static void list_unsynced(const struct apiserver *a, struct buf *out)
@@ -206,7 +204,7 @@ static bool report(const struct api_request *r, enum endpoint endpoint, const st
 
 static void answer_slis(struct api_request *r)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     buf_append_str(&out, "# HELP kubernetes_healthcheck 1 if the health check passes, and 0 if it fails.\n"
                          "# TYPE kubernetes_healthcheck gauge\n");
     for (const struct health_check *c = checks; c < checks + ARRAY_LEN(checks); c++)
@@ -214,7 +212,6 @@ static void answer_slis(struct api_request *r)
             buf_printf(&out, "kubernetes_healthcheck{name=\"%s\",type=\"%s\"} %d\n", c->name, endpoints[endpoint],
                        passes(r->api, c));
     request_answer(r, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
-    buf_release(&out);
 }
 
 bool health_answer(struct api_request *r, struct slice path)
@@ -238,7 +235,7 @@ bool health_answer(struct api_request *r, struct slice path)
         request_answer(r, 404, "text/plain; charset=utf-8", SLICE("404 page not found\n"));
         return true;
     }
-    struct buf out = {0}, scratch = {0};
+    SCOPED(buf_release) struct buf out = {0}, scratch = {0};
     const bool good = report(r, (enum endpoint)endpoint, check_named(path), &out);
     if (request_query(r, "store-id", &scratch)) { /* load balancers must not mix a recovered cluster with its origin */
         buf_reset(&out);
@@ -248,7 +245,5 @@ bool health_answer(struct api_request *r, struct slice path)
         buf_append_str(&out, "ok");
     }
     request_answer(r, good ? 200 : 500, "text/plain; charset=utf-8", buf_slice(&out));
-    buf_release(&out);
-    buf_release(&scratch);
     return true;
 }

@@ -51,15 +51,13 @@ static void renew(struct timer *t)
 
 static bool has_expired(struct identity *s, const struct cached *o)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *lease = cached_parse(o, d);
     int64_t renewed_us;
-    const bool expired = slice_is(json_string(json_get(json_at(lease, "metadata.labels"), LABEL)), "kube-apiserver") &&
-                         time_parse(json_string_at(lease, "spec.renewTime"), &renewed_us) == 0 &&
-                         steady_clock_age_ms(&s->clock, &s->api->env->clock, renewed_us / 1000) / 1000 >
-                             json_int_at(lease, "spec.leaseDurationSeconds", 0);
-    json_doc_free(d);
-    return expired;
+    return slice_is(json_string(json_get(json_at(lease, "metadata.labels"), LABEL)), "kube-apiserver") &&
+           time_parse(json_string_at(lease, "spec.renewTime"), &renewed_us) == 0 &&
+           steady_clock_age_ms(&s->clock, &s->api->env->clock, renewed_us / 1000) / 1000 >
+               json_int_at(lease, "spec.leaseDurationSeconds", 0);
 }
 
 /* One after each renewal. */

@@ -37,17 +37,14 @@ static int64_t time_of(const struct json *text)
 /* The time of the server's last write, in microseconds. Timestamps from clients are ignored. An unreadable Event stays. */
 static int64_t written_us(struct slice stored)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    if (json_parse(d, stored, &tree, NULL) != 0) {
-        json_doc_free(d);
+    if (json_parse(d, stored, &tree, NULL) != 0)
         return INT64_MAX;
-    }
     int64_t newest = time_of(json_at(tree, "metadata.creationTimestamp"));
     struct json_iterator i = json_iterate(json_at(tree, "metadata.managedFields"));
     while (json_next(&i))
         newest = MAX(newest, time_of(json_get(i.value, "time")));
-    json_doc_free(d);
     return newest;
 }
 
@@ -150,14 +147,12 @@ static void look(struct timer *t)
 {
     struct old_events *e = container_of(t, struct old_events, timer);
     (void)steady_clock_ms(&e->clock, &e->api->env->clock); /* also while there is no Event to judge */
-    char *first = mem_printf("/registry/%s/", kind_event.storage_prefix);
-    char *end = mem_printf("/registry/%s0", kind_event.storage_prefix); /* '0' follows '/' */
+    SCOPED_TEXT char *first = mem_printf("/registry/%s/", kind_event.storage_prefix);
+    SCOPED_TEXT char *end = mem_printf("/registry/%s0", kind_event.storage_prefix); /* '0' follows '/' */
     const struct kv_range range = {.span = {e->next.size > 0 ? buf_slice(&e->next) : slice_str(first), slice_str(end)},
                                    .limit = PAGE_EVENTS,
                                    .keys_only = !e->values};
     store_range(e->api->store, &own_op(e->api, listed)->call, &range, STORE_TIMEOUT_MS);
-    mem_free(first);
-    mem_free(end);
 }
 
 void old_events_start(struct apiserver *a)

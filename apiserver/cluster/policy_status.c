@@ -45,13 +45,12 @@ static void write_status(struct policy_status *s, struct json_doc *d, const stru
 /* True if it has begun a write. */
 static bool check_policy(struct policy_status *s, const struct cached *o)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *policy = cached_parse(o, d);
     const bool due =
         json_int_at(policy, "status.observedGeneration", 0) < json_int_at(policy, "metadata.generation", 0);
     if (due)
         write_status(s, d, policy);
-    json_doc_free(d);
     return due;
 }
 

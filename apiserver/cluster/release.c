@@ -45,10 +45,9 @@ unsigned release_own_minor(const struct apiserver *a)
 
 static unsigned number_in(struct slice value, const char *name, unsigned otherwise)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     const int64_t n = json_parse(d, value, &tree, NULL) == 0 ? json_int_at(tree, name, 0) : 0;
-    json_doc_free(d);
     return n >= KUBE_MINOR_OLDEST && n < SINCE_DISABLED ? (unsigned)n : otherwise;
 }
 

@@ -163,7 +163,7 @@ static void pass(struct deferred *deferred)
     struct cache_page all;
     if (s->seen == watch_cache_changes(cache) || !watch_cache_select(cache, &(struct selection){0}, SLICE(""), 0, &all))
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *objects = take_ranges(s->api, &all, d);
     bool terminating = false;
     for (size_t i = 0; i < all.count; i++)
@@ -173,7 +173,6 @@ static void pass(struct deferred *deferred)
         s->call.open || !release_serves(&s->api->release, kind_servicecidr.since) || ensure_default(s, d, objects);
     for (struct json_iterator i = json_iterate(objects); !busy && json_next(&i);)
         busy = maintain(s, d, i.value);
-    json_doc_free(d);
     if (terminating)
         reconciler_wake_after(&s->reconciler, GRACE_MS / 2);
     else if (!busy)

@@ -210,7 +210,7 @@ static void keep(struct usages *u, struct slice key, struct slice node, const st
 static void keep_all(struct usages *u, struct slice node, const struct json *summary)
 {
     struct json_iterator i = json_iterate(json_get(summary, "pods"));
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     keep(u, node, node, json_get(summary, "node"));
     while (json_next(&i)) {
         buf_reset(&key);
@@ -218,7 +218,6 @@ static void keep_all(struct usages *u, struct slice node, const struct json *sum
                    SLICE_ARGS(json_string_at(i.value, "podRef.name")));
         keep(u, buf_slice(&key), node, i.value);
     }
-    buf_release(&key);
 }
 
 static void call_agent(struct usage_ask *ask)
@@ -304,13 +303,11 @@ static bool find_agent(struct apiserver *a, struct slice name, char ret_address[
     static const char *const paths[] = {"status.addresses", "status.daemonEndpoints", "status.conditions",
                                         "status.nodeInfo"};
     struct cached *node;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    bool found = watch_cache_get(api_cache_of(a, &kind_node), name, &node) == CACHE_FOUND && /* it was waited for */
-                 json_parse_paths(d, bytes_slice(node->json), paths, ARRAY_LEN(paths), &tree, NULL) == 0 &&
-                 !is_unresponsive(tree) && pod_target_agent(tree, ret_address);
-    json_doc_free(d);
-    return found;
+    return watch_cache_get(api_cache_of(a, &kind_node), name, &node) == CACHE_FOUND && /* it was waited for */
+           json_parse_paths(d, bytes_slice(node->json), paths, ARRAY_LEN(paths), &tree, NULL) == 0 &&
+           !is_unresponsive(tree) && pod_target_agent(tree, ret_address);
 }
 
 static void ask_agent(struct usages *u, struct map_entry *node, const struct node_route *route)

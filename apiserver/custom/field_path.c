@@ -43,7 +43,7 @@ static int take_name(struct slice *path, struct buf *name, struct err *reterr)
 
 const struct json *custom_field_at(const struct json *schema, struct slice path, struct buf *out, struct err *reterr)
 {
-    struct buf name = {0};
+    SCOPED(buf_release) struct buf name = {0};
     while (schema != NULL && path.size > 0) {
         if (take_name(&path, &name, reterr) != 0) {
             schema = NULL;
@@ -57,14 +57,13 @@ const struct json *custom_field_at(const struct json *schema, struct slice path,
         if (schema == NULL)
             (void)err_set(reterr, ERR_INVALID, "does not refer to a valid field"); /* NULL reports it */
     }
-    buf_release(&name);
     return schema;
 }
 
 static void check_selectable(struct check *c, const struct json *path, const struct json *root, struct seen *seen)
 {
     const struct slice text = json_string(path);
-    struct buf shown = {0}, plain = {0};
+    SCOPED(buf_release) struct buf shown = {0}, plain = {0};
     struct err why;
     const struct json *schema = custom_field_at(root, text, &shown, &why);
     const struct slice type = json_string_at(schema, "type");
@@ -82,8 +81,6 @@ static void check_selectable(struct check *c, const struct json *path, const str
                    "formats are allowed.");
     else if (seen_before(seen, path))
         check_fail(c, CHECK_DUPLICATE, path, "%s", "");
-    buf_release(&shown);
-    buf_release(&plain);
 }
 
 void custom_selectable_check(struct check *c, const struct json *list, const struct json *schema)

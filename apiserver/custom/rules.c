@@ -288,10 +288,9 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
     r = mem_zalloc(sizeof *r + json_size(list) * sizeof r->list[0]);
     r->self = type_of(&r->arena, schema, root || custom_embeds(schema));
     while (json_next(&i)) {
-        struct buf errors = {0};
+        SCOPED(buf_release) struct buf errors = {0};
         struct rule *rule = &r->list[r->count++];
         (void)rule_compile(&r->arena, i.value, r->self, rule, &errors); /* see fail_uncompiled */
-        buf_release(&errors);
     }
     if (work_budget_exceeded(work_budget_current())) {
         custom_rules_free(r);
@@ -342,7 +341,7 @@ static void fail_rule(struct check *c, const struct json *schema, const struct j
                    {"FieldValueForbidden", CHECK_FORBIDDEN},
                    {"FieldValueDuplicate", CHECK_DUPLICATE}};
     enum check_kind kind = CHECK_INVALID;
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     char shown[32];
     for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
         if (slice_is(json_string_at(rule, "reason"), reasons[i].reason))
@@ -351,7 +350,6 @@ static void fail_rule(struct check *c, const struct json *schema, const struct j
     bool shows = kind == CHECK_INVALID || kind == CHECK_DUPLICATE;
     const bool found = custom_field_at(schema, json_string_at(rule, "fieldPath"), &path, NULL) != NULL;
     check_fail_shown(c, found && path.size > 0 ? path.data : "", kind, shows ? shown : NULL, "%.*s", SLICE_ARGS(text));
-    buf_release(&path);
 }
 
 static void default_message(const struct json *rule, struct buf *out)
@@ -460,7 +458,7 @@ static void fail_definition(struct check *c, const char *member, const struct js
     static const struct {
         const char *field, *name;
     } texts[] = {{"rule", "Rule"}, {"message", "Message"}, {"messageExpression", "MessageExpression"}};
-    struct buf shown = {0};
+    SCOPED(buf_release) struct buf shown = {0};
     buf_append_str(&shown, "{");
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         buf_printf(&shown, "\"%s\":", texts[i].name);
@@ -471,7 +469,6 @@ static void fail_definition(struct check *c, const char *member, const struct js
     json_print_string(json_string_at(rule, "fieldPath"), &shown);
     buf_append_str(&shown, ",\"OptionalOldSelf\":null}");
     check_fail_shown(c, member, CHECK_INVALID, shown.data, "%.*s", SLICE_ARGS(why));
-    buf_release(&shown);
 }
 
 /* Errors are reported at the path of the rule's expression. */
@@ -512,10 +509,9 @@ static void check_old(struct check *c, const struct rule *rule, const struct cel
 
 static void check_field_path(struct check *c, const struct json *schema, const struct json *path)
 {
-    struct buf shown = {0};
+    SCOPED(buf_release) struct buf shown = {0};
     if (custom_field_at(schema, json_string(path), &shown, NULL) == NULL)
         check_fail_at(c, "fieldPath", CHECK_INVALID, path, "must be a valid path");
-    buf_release(&shown);
 }
 
 void custom_rules_check(struct check *c, const struct json *schema, bool root, const struct custom_scope *scope)
@@ -530,7 +526,7 @@ void custom_rules_check(struct check *c, const struct json *schema, bool root, c
         repeats = REQUEST_BYTES_MAX / (self->bytes_min + 1);
     while (json_next(&i)) {
         struct rule rule;
-        struct buf errors = {0};
+        SCOPED(buf_release) struct buf errors = {0};
         size_t at = check_enter_index(c, i.position - 1);
         int code = rule_compile(&arena, i.value, self, &rule, &errors);
         bool message = code != 0 && rule.program != NULL;
@@ -544,7 +540,6 @@ void custom_rules_check(struct check *c, const struct json *schema, bool root, c
         check_leave(c, at);
         cel_program_free(rule.program);
         cel_program_free(rule.message);
-        buf_release(&errors);
     }
     check_leave(c, mark);
     arena_clear(&arena);

@@ -143,13 +143,12 @@ static void check_meta(struct check *c, struct slice name, const struct json *sc
                        struct custom_scope scope)
 {
     const char *type = slice_is(name, "metadata") ? "object" : "string";
-    char *reason = mem_printf("in top-level %.*s", SLICE_ARGS(name));
+    SCOPED_TEXT char *reason = mem_printf("in top-level %.*s", SLICE_ARGS(name));
     if (!slice_is(json_string_at(schema, "type"), type))
         check_fail_text_at(c, "type", CHECK_INVALID, json_string_at(schema, "type"), "must be %s", type);
     scope.in_meta = true;
     scope.no_defaults = root ? reason : scope.no_defaults;
     check_schema(c, schema, false, scope);
-    mem_free(reason);
 }
 
 static void check_children(struct check *c, const struct json *schema, bool root, struct custom_scope scope)
@@ -184,11 +183,10 @@ static void check_schema(struct check *c, const struct json *schema, bool root, 
     check_list(c, schema);
     check_default(c, schema, &scope);
     custom_rules_check(c, schema, root, &scope);
-    char *apart = scope.apart == NULL && !keeps_parts(schema) ? mem_strdup(c->path.data) : NULL;
+    SCOPED_TEXT char *apart = scope.apart == NULL && !keeps_parts(schema) ? mem_strdup(c->path.data) : NULL;
     scope.apart = apart != NULL ? apart : scope.apart;
     scope.repeats = custom_costs_below(schema, scope.repeats);
     check_children(c, schema, root, scope);
-    mem_free(apart);
 }
 
 void custom_schema_check(struct check *c, const struct json *schema)

@@ -49,13 +49,11 @@ static const struct field *element_of(struct arena *a, const struct json *schema
 
 static const char *keys_of(struct arena *a, const struct json *schema)
 {
-    struct buf keys = {0};
+    SCOPED(buf_release) struct buf keys = {0};
     struct json_iterator i = json_iterate(json_get(schema, "x-kubernetes-list-map-keys"));
     while (json_next(&i))
         buf_printf(&keys, "%s%.*s", keys.size == 0 ? "" : ",", SLICE_ARGS(json_string(i.value)));
-    const char *text = keys.size == 0 ? NULL : arena_strdup(a, buf_slice(&keys));
-    buf_release(&keys);
-    return text;
+    return keys.size == 0 ? NULL : arena_strdup(a, buf_slice(&keys));
 }
 
 static void shape_list(struct arena *a, const struct json *schema, struct context outer, struct field *f)
@@ -93,10 +91,9 @@ static struct field field_of(struct arena *a, const struct json *schema, struct 
     if (f.type == FIELD_FREE)
         f.object = &type_free;
     if (json_get(schema, "default") != NULL) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         json_print(json_get(schema, "default"), &text);
         f.fallback = arena_strdup(a, buf_slice(&text));
-        buf_release(&text);
     }
     return f;
 }

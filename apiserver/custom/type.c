@@ -10,7 +10,7 @@
 
 static void pack(struct custom_type *x, struct slice text)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     x->text_size = text.size;
     if (text.size >= PACKED_BYTES_MIN) {
         struct gzip *g = gzip_new();
@@ -19,19 +19,17 @@ static void pack(struct custom_type *x, struct slice text)
         text = buf_slice(&out);
     }
     buf_append_slice(&x->packed, text); /* allocates the exact size */
-    buf_release(&out);
 }
 
 struct json *custom_schema_read(const struct custom_type *x, struct json_doc *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *schema = NULL;
     bool packed = x->text_size >= PACKED_BYTES_MIN;
     int code = packed ? gzip_read(buf_slice(&x->packed), x->text_size, &text) : 0;
     if (code == 0)
         code = json_parse(d, buf_slice(packed ? &text : &x->packed), &schema, NULL);
     ASSERT(code == 0); /* our own bytes */
-    buf_release(&text);
     return schema;
 }
 
@@ -63,9 +61,9 @@ struct custom_parsed {
 static struct custom_parsed *parsed_new(const struct custom_type *x)
 {
     struct custom_parsed *p = NEW(struct custom_parsed);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = custom_schema_read(x, d), *schema = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     drop_descriptions(all);
     json_print(all, &text);
     p->doc = json_doc_new();
@@ -74,8 +72,6 @@ static struct custom_parsed *parsed_new(const struct custom_type *x)
     json_freeze(schema);
     p->schema = schema;
     p->fields = custom_table(&p->arena, schema, x->metadata, true);
-    buf_release(&text);
-    json_doc_free(d);
     return p;
 }
 

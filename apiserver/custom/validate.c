@@ -113,14 +113,13 @@ static void validate_enum(const struct validator *j, const struct json *allowed,
         enum_has(j->compiled, allowed, v))
         return;
     while (json_next(&i)) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         if (json_type(i.value) == JSON_STRING)
             buf_append_slice(&text, json_string(i.value));
         else
             json_print(i.value, &text);
         buf_append_str(&list, i.position == 1 ? "" : ", ");
         json_print_string(buf_slice(&text), &list);
-        buf_release(&text);
     }
     check_fail(j->c, CHECK_NOT_SUPPORTED, v, "supported values: %.*s", SLICE_ARGS(buf_slice(&list)));
     buf_release(&list);
@@ -145,10 +144,9 @@ static void validate_range(struct check *c, const struct json *schema, double n)
                                : slice_is(type, "number") && slice_is(format, "float") && fabs(n) > (double)FLT_MAX;
     if (!overflows)
         return;
-    char *message = mem_printf("Checked value must be of type %.*s with format %.*s in %s", SLICE_ARGS(type),
-                               SLICE_ARGS(format), place(c));
+    SCOPED_TEXT char *message = mem_printf("Checked value must be of type %.*s with format %.*s in %s",
+                                           SLICE_ARGS(type), SLICE_ARGS(format), place(c));
     fail_without_path(c, message);
-    mem_free(message);
 }
 
 /* Fractions get a tolerance. */
@@ -243,9 +241,8 @@ static size_t complaints(const struct validator *j, const struct json *schema, c
 
 static void fail_choice(struct check *c, const char *format, const char *more)
 {
-    char *message = mem_printf("\"%s\" %s%s", c->path.size == 0 ? "" : c->path.data, format, more);
+    SCOPED_TEXT char *message = mem_printf("\"%s\" %s%s", c->path.size == 0 ? "" : c->path.data, format, more);
     fail_without_path(c, message);
-    mem_free(message);
 }
 
 /* Counts the schemas that match. If fewer than `wanted` match, reports the errors of the closest one. */
@@ -325,8 +322,8 @@ static void validate_items(const struct validator *j, const struct json *schema,
     struct slice kind = json_string_at(schema, "x-kubernetes-list-type");
     bool keyed = slice_is(kind, "map"), set = slice_is(kind, "set");
     const struct json *items = json_get(schema, "items");
-    struct map before = {0}, seen = {0};
-    struct buf key = {0};
+    SCOPED(map_release) struct map before = {0}, seen = {0};
+    SCOPED(buf_release) struct buf key = {0};
     struct json_iterator i = json_iterate(old);
     bool had_duplicates = false; /* then the list's type is newer than the list, which may keep them */
     while ((keyed || set) && json_next(&i)) {
@@ -350,9 +347,6 @@ static void validate_items(const struct validator *j, const struct json *schema,
             fail_duplicate(j->c, i.value, keyed ? key.data : NULL);
         check_leave(j->c, mark);
     }
-    map_release(&before);
-    map_release(&seen);
-    buf_release(&key);
 }
 
 static void validate_required(struct check *c, const struct json *schema, const struct json *have)
@@ -376,7 +370,7 @@ static bool validate_embedded_word(struct check *c, const struct json *object, c
 
 static void validate_embedded_metadata(struct check *c, const struct type *type, const struct json *v)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *decoded = NULL;
     struct err why;
     const struct slice name = json_string_at(v, "name"), namespace = json_string_at(v, "namespace");
@@ -391,7 +385,6 @@ static void validate_embedded_metadata(struct check *c, const struct type *type,
     if (namespace.size > 0 && name_check_label(namespace, &why) != 0)
         check_fail_text_at(c, "namespace", CHECK_INVALID, namespace, "%s", why.message);
     check_leave(c, mark);
-    json_doc_free(d);
 }
 
 static void validate_embedded(const struct validator *j, const struct json *v)
@@ -426,11 +419,10 @@ static void validate_members(const struct validator *j, const struct json *schem
                             SLICE_ARGS(i.key));
         if (own == NULL || (root && custom_is_meta(i.key) && !slice_is(i.key, "metadata")))
             continue;
-        char *name = mem_slice_dup(i.key);
+        SCOPED_TEXT char *name = mem_slice_dup(i.key);
         size_t mark = j->budget != NULL && property == NULL ? check_enter_key(j->c, i.key) : check_enter(j->c, name);
         validate_value(j, own, i.value, json_get_slice(old, i.key), false);
         check_leave(j->c, mark);
-        mem_free(name);
     }
 }
 

@@ -65,11 +65,10 @@ static void groups_place(struct groups *g, struct json *group, size_t at, const 
 static struct json *group_version(struct json_doc *d, const struct extension *e)
 {
     struct json *v = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%.*s/%.*s", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
     json_set_string(d, v, "groupVersion", buf_slice(&text));
     json_set_string(d, v, "version", e->version);
-    buf_release(&text);
     return v;
 }
 
@@ -128,7 +127,7 @@ void extensions_into_aggregated(struct json_doc *d, struct json *document, const
 void extensions_into_openapi(struct json_doc *d, struct json *document, const struct extension *const *list, size_t n)
 {
     struct json *paths = json_get(document, "paths");
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     for (size_t i = 0; i < n; i++) {
         buf_reset(&path);
         buf_printf(&path, "apis/%.*s/%.*s", SLICE_ARGS(list[i]->group), SLICE_ARGS(list[i]->version));
@@ -139,7 +138,6 @@ void extensions_into_openapi(struct json_doc *d, struct json *document, const st
         json_set_string(d, to, "serverRelativeURL", buf_slice(&list[i]->openapi));
         json_set_slice(d, paths, buf_slice(&path), to);
     }
-    buf_release(&path);
 }
 
 void extensions_into_openapi_v2(struct json_doc *d, struct json *document, const struct extension *const *list,

@@ -197,12 +197,10 @@ static void build_run(struct api_request *r UNUSED, void *data)
     if (b->document == NULL)
         return;
 
-    struct json_doc *doc = json_doc_new();
-    struct buf out = {0};
+    SCOPED_DOC struct json_doc *doc = json_doc_new();
+    SCOPED(buf_release) struct buf out = {0};
     (is_v2(b) ? make_v2 : make_v3)(b, doc, &out);
-    json_doc_free(doc);
     b->text.bytes = bytes_new(buf_slice(&out));
-    buf_release(&out);
 }
 
 /* --- kept documents --- */
@@ -214,10 +212,8 @@ static char *name_of(const struct openapi_key *key)
 
 static struct document *find(const struct openapi_cache *c, const struct openapi_key *key)
 {
-    char *name = name_of(key);
-    struct document *d = map_get(&c->documents, slice_str(name));
-    mem_free(name);
-    return d;
+    SCOPED_TEXT char *name = name_of(key);
+    return map_get(&c->documents, slice_str(name));
 }
 
 static bool is_building(const struct document *d) { return d != NULL && d->text.bytes == NULL; }

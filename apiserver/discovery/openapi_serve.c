@@ -74,10 +74,9 @@ static bool add_version(struct api_request *r, const struct kind *const *first, 
         hash = t->hash;
     }
 
-    char *path = mem_printf("%s%s/%s", *k->group == '\0' ? "api" : "apis/", k->group, k->version);
+    SCOPED_TEXT char *path = mem_printf("%s%s/%s", *k->group == '\0' ? "api" : "apis/", k->group, k->version);
     buf_printf(out, "%s\"%s\":{\"serverRelativeURL\":\"/openapi/v3/%s?hash=%016" PRIX64 "\"}",
                out->data[out->size - 1] == '{' ? "" : ",", path, path, hash);
-    mem_free(path);
     return true;
 }
 
@@ -94,14 +93,13 @@ static bool add_versions(struct api_request *r, struct buf *out)
 
 static void respond_index(struct api_request *r)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     buf_append_str(&out, "{\"paths\":{");
     if (add_versions(r, &out)) {
         buf_append_str(&out, "}}\n");
         add_extensions(r, &out);
         request_answer_tagged(r, "application/json", buf_slice(&out), hash_bytes(buf_slice(&out)));
     }
-    buf_release(&out);
 }
 
 #define V3_PROTOBUF "application/com.github.proto-openapi.spec.v3.v1.0+protobuf"
@@ -123,10 +121,9 @@ static bool redirects(struct api_request *r, struct slice path, uint64_t right)
     if (!is_wrong)
         return false;
 
-    char *location = mem_printf("%.*s?hash=%s", SLICE_ARGS(path), hash);
+    SCOPED_TEXT char *location = mem_printf("%.*s?hash=%s", SLICE_ARGS(path), hash);
     r->cache.location = location;
     request_answer(r, 301, "text/plain; charset=utf-8", SLICE(""));
-    mem_free(location);
     return true;
 }
 

@@ -159,7 +159,7 @@ static void merge_next(struct scrapes *s)
 {
     const struct siblings *all = s->api->siblings;
     const bool is_current = siblings_has_reported(all, s->merged, s->request);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (siblings_read_report(all, s->merged, &text)) {
         metrics_merge_add(&s->merge, buf_slice(&text), is_current);
         s->unresponsive += !is_current;
@@ -167,17 +167,15 @@ static void merge_next(struct scrapes *s)
     } else {
         s->rereads++;
     }
-    buf_release(&text);
     loop_timer_start(&s->api->env->loop, &s->next, 0);
 }
 
 static void respond(struct scrapes *s)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     metrics_merge_print(&s->merge, &text);
     print_processes(s->merged, s->unresponsive, &text);
     end_round(s, buf_slice(&text));
-    buf_release(&text);
 }
 
 static void advance(struct timer *t)
@@ -195,11 +193,10 @@ static void advance(struct timer *t)
 
 static void respond_alone(struct api_request *r)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     print_own(r->api, &text);
     print_processes(1, 0, &text);
     request_answer(r, 200, CONTENT_TYPE, buf_slice(&text));
-    buf_release(&text);
 }
 
 void scrape_begin(struct api_request *r)

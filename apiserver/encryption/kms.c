@@ -129,7 +129,7 @@ static void seed_free(struct seed *s)
 /* Finds or adds the seed. NULL: there are too many. */
 static struct seed *seed_of(struct kms *k, const struct envelope *e, bool is_own)
 {
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     envelope_identify(e, &id);
     struct seed *s = map_get(&k->seeds, buf_slice(&id));
     if (s == NULL && (is_own || k->seeds.size < KMS_SEEDS_MAX)) {
@@ -141,7 +141,6 @@ static struct seed *seed_of(struct kms *k, const struct envelope *e, bool is_own
             list_push_back(&k->queued, &s->link);
         }
     }
-    buf_release(&id);
     return s;
 }
 
@@ -262,14 +261,13 @@ static int take_own_seed(struct kms *k, struct slice secret, const struct buf *t
 
 static void encrypted(struct call *c, const struct err *why)
 {
-    struct buf trailer = {0};
+    SCOPED(buf_release) struct buf trailer = {0};
     struct err bad = {.code = ERR_INVALID, .message = "the response to Encrypt is malformed"};
     if (why == NULL && envelope_trailer(buf_slice(&c->grpc.response), &trailer) &&
         take_own_seed(c->kms, field_of(&c->request, PLAINTEXT), &trailer, &bad) == 0)
         key_confirmed(c->kms);
     else
         poll_over(c->kms, why != NULL ? why : &bad);
-    buf_release(&trailer);
 }
 
 static void encrypt_new_seed(struct kms *k)

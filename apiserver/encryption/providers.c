@@ -228,7 +228,7 @@ static int take(struct providers *to, const struct json *root, struct err *reter
 int providers_parse(struct slice yaml, struct providers **ret, struct err *reterr)
 {
     struct providers *p = NEW(struct providers);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *root = NULL;
     int code = config_file_parse(d, yaml, &root, reterr);
     code = code != 0 ? code : take(p, root, reterr);
@@ -236,7 +236,6 @@ int providers_parse(struct slice yaml, struct providers **ret, struct err *reter
         *ret = p;
     else
         providers_free(p);
-    json_doc_free(d);
     return code;
 }
 
@@ -363,7 +362,7 @@ bool providers_seal(const struct providers *p, struct slice key, struct slice va
 /* CBC has no tag, and a wrong key yields valid padding for one value in 256. That intact value must not look corrupt. */
 static int open_cbc(struct slice secret, const uint8_t *nonce, struct slice sealed, struct buf *out)
 {
-    struct buf plain = {0};
+    SCOPED(buf_release) struct buf plain = {0};
     const int code = cipher_cbc_open(secret, nonce, sealed, &plain);
     const struct slice text = buf_slice(&plain);
     const bool is_json = slice_has_prefix(text, SLICE("{")) &&
@@ -372,7 +371,6 @@ static int open_cbc(struct slice secret, const uint8_t *nonce, struct slice seal
 
     if (fits)
         buf_append_slice(out, text);
-    buf_release(&plain);
     return fits ? 0 : ERR_CORRUPT;
 }
 

@@ -58,7 +58,7 @@ static struct slice seal(void *data, struct slice key, struct slice value, struc
 /* kube-apiserver stores protobuf, or JSON with a final newline. An import cannot convert what is encrypted. */
 static void convert_foreign(struct slice key, struct buf *value, bool *ret_outdated)
 {
-    struct buf own = {0};
+    SCOPED(buf_release) struct buf own = {0};
     const struct slice text = buf_slice(value);
     if ((slice_has_prefix(text, SLICE("k8s\0")) || slice_has_suffix(text, SLICE("\n"))) &&
         kubernetes_stored(key, text, &own, NULL) == KUBERNETES_CHANGED) {
@@ -66,7 +66,6 @@ static void convert_foreign(struct slice key, struct buf *value, bool *ret_outda
         buf_append_slice(value, buf_slice(&own));
         *ret_outdated = true;
     }
-    buf_release(&own);
 }
 
 static bool admit_plaintext(struct vault *v, struct slice key)
@@ -76,9 +75,8 @@ static bool admit_plaintext(struct vault *v, struct slice key)
         return true;
 
     if (v->file.metrics != NULL && strpbrk(resource, "\"\\\n") == NULL) { /* anyone with the store can choose a key */
-        char *name = mem_printf(PLAINTEXT_METRIC, resource);
+        SCOPED_TEXT char *name = mem_printf(PLAINTEXT_METRIC, resource);
         metric_add(metrics_counter(v->file.metrics, name, "Reads of plaintext without an identity provider."), 1);
-        mem_free(name);
     }
     mem_free(resource);
     return v->accepts_plaintext;
@@ -124,7 +122,7 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
 /* The providers are not bound to plugins, so they open no value of a KMS. */
 static bool open_with_former_keys(struct slice key, struct slice stored, struct slice head, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *parsed = NULL;
     bool opened = false, outdated = false;
     (void)json_parse(d, head, &parsed, NULL); /* it then lists none */
@@ -134,7 +132,6 @@ static bool open_with_former_keys(struct slice key, struct slice stored, struct 
                  providers_open(p, key, stored, out, &outdated) == OPENED;
         providers_free(p);
     }
-    json_doc_free(d);
     return opened;
 }
 
@@ -245,14 +242,13 @@ bool vault_healthy(const struct vault *v) { return v == NULL || are_healthy(v, t
 static int read_file(const char *file, struct providers **ret, char ret_digest[ENCRYPTION_DIGEST_TEXT],
                      struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = text_file_read(file, &text, reterr);
     if (code == 0 && (code = providers_parse(buf_slice(&text), ret, reterr)) != 0)
         (void)err_wrap(reterr, code, "%s", file); /* returns the same code */
     encryption_digest(buf_slice(&text), ret_digest);
     if (text.data != NULL)
         explicit_bzero(text.data, text.size);
-    buf_release(&text);
     return code;
 }
 

@@ -244,7 +244,7 @@ static bool has_deleted_namespace(const struct archive_query *q)
 
 static void respond(struct archive_query *q)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     buf_printf(&out,
                "{\"kind\":\"ArchivedChangeList\",\"apiVersion\":\"keelson.io/v1\",\"revision\":%" PRId64
                ",\"more\":%s,\"gaps\":[%s],\"items\":[",
@@ -269,7 +269,6 @@ static void respond(struct archive_query *q)
         request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
     else
         request_answer(q->request, 200, "application/json", buf_slice(&out));
-    buf_release(&out);
 }
 
 /* An earlier namespace of the same name may have belonged to another tenant. */
@@ -288,14 +287,13 @@ static void on_namespace(struct api_request *r, struct store_call *call, int sta
 static void read_creation(struct archive_query *q, struct slice namespace, void (*resume)(struct archive_query *q))
 {
     struct api_request *r = q->request;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     store_key(&kind_namespace, SLICE(""), namespace, &key);
     q->awaited = namespace;
     q->resume = resume;
 
     const struct kv_range range = {.span.key = buf_slice(&key), .keys_only = true};
     store_range(r->api->store, &request_op(r, on_namespace)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
 }
 
 static void continue_search(struct archive_query *q);
@@ -468,7 +466,7 @@ static void authorize_state(struct archive_query *q)
 /* It keeps only one page in memory, and responds without items. */
 static void continue_search(struct archive_query *q)
 {
-    char *from = mem_slice_dup(q->next);
+    SCOPED_TEXT char *from = mem_slice_dup(q->next);
     q->count = q->judged = q->bytes = 0;
     q->next = SLICE("");
     map_release(&q->created);
@@ -477,7 +475,6 @@ static void continue_search(struct archive_query *q)
 
     const struct object_key k = selector_parse(buf_slice(&q->selectors));
     archive_query_set_span(q, &k, slice_str(from));
-    mem_free(from);
     if (q->is_last || q->waits)
         respond(q);
     else
@@ -521,11 +518,10 @@ static int parse_state(struct api_request *r, struct archive_query *q)
         return failure_set(&r->failure, ERR_BAD_REQUEST,
                            "at must be a revision, with select=GROUP/RESOURCE/NAMESPACE/*");
 
-    struct buf from = {0};
+    SCOPED(buf_release) struct buf from = {0};
     if (!is_search)                            /* it would show the name of a hidden dependent */
         (void)request_query(r, "from", &from); /* absent is empty */
     archive_query_set_span(q, &k, buf_slice(&from));
-    buf_release(&from);
     return 0;
 }
 

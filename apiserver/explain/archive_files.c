@@ -37,7 +37,7 @@ static void read_names(struct piece *p)
 
 static void read_piece(struct piece *p)
 {
-    char *path = archive_entry_path(&p->index, &p->entry);
+    SCOPED_TEXT char *path = archive_entry_path(&p->index, &p->entry);
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     const int number =
         fd < 0 || lseek(fd, p->offset, SEEK_SET) < 0 ? errno : fd_read_all(fd, ARCHIVE_PIECE_BYTES, &p->body);
@@ -45,7 +45,6 @@ static void read_piece(struct piece *p)
         (void)err_set_errno(&p->failure, number, "read %s", path);
     if (fd >= 0)
         (void)close(fd);
-    mem_free(path);
 }
 
 static void run(struct api_request *r, void *data)

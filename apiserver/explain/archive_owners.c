@@ -40,7 +40,7 @@ static void add_owner(struct archive_query *q, size_t dependent, const struct ki
 static void add_account(struct archive_query *q, size_t dependent, struct slice secret)
 {
     static const char *const path = "metadata.annotations";
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *annotations = NULL;
     struct slice text;
     if (json_pick(secret, &path, 1, &text, NULL) == 0 && text.size > 0)
@@ -50,7 +50,6 @@ static void add_account(struct archive_query *q, size_t dependent, struct slice 
     if (uid.size > 0 && map_get(&q->asked, uid) != NULL)
         add_owner(q, dependent, owner_kind(q->request, SLICE("v1"), SLICE("ServiceAccount")),
                   arena_slice(&q->memory, uid));
-    json_doc_free(d);
 }
 
 void archive_query_add_owners(struct archive_query *q, size_t dependent, struct slice object)

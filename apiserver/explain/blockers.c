@@ -97,7 +97,7 @@ static void count(struct blockers *b, enum finalizer_waits waits, const struct k
                   const struct json *metadata)
 {
     struct tally *t = &b->tallies[waits];
-    struct buf resource = {0};
+    SCOPED(buf_release) struct buf resource = {0};
     kind_resource_text(k, &resource);
     struct remains *r = map_get(&t->remains, buf_slice(&resource));
     if (r == NULL) {
@@ -110,7 +110,6 @@ static void count(struct blockers *b, enum finalizer_waits waits, const struct k
     r->count++;
     buf_printf(&resource, " %.*s", SLICE_ARGS(o->name));
     count_holds(b, t, metadata, buf_slice(&resource));
-    buf_release(&resource);
 }
 
 /* Does the foreground deletion wait for the object with this metadata? */
@@ -140,7 +139,7 @@ static void see(struct object_walk *walk, const struct kind *k, const struct cac
     struct blockers *b = container_of(walk, struct blockers, walk);
     static const char *const metadata_only[] = {"metadata"}, *const of_pods[] = {"metadata", "spec"};
     const bool pod = b->waits[WAITS_FOR_PODS] && k == &kind_pod;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     if (json_parse_paths(d, text, pod ? of_pods : metadata_only, pod ? 2 : 1, &tree, NULL) ==
         0) { /* validated earlier */
@@ -155,7 +154,6 @@ static void see(struct object_walk *walk, const struct kind *k, const struct cac
         if (is_namespace(b) || (b->defines != NULL && k == b->defines))
             count(b, WAITS_FOR_OBJECTS, k, o, metadata);
     }
-    json_doc_free(d);
 }
 
 /* --- the report --- */
@@ -347,13 +345,12 @@ static struct slice unresponsive_node(const struct blockers *b)
     const struct cached *node = kinds_stored(b->request->route.kind) != &kind_pod || name.size == 0
                                     ? NULL
                                     : request_find(b->request, &kind_node, SLICE(""), name);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     if (node != NULL)
         (void)json_parse_paths(d, bytes_slice(node->json), paths, 1, &tree, NULL); /* it was checked before */
     const struct json *ready = condition_find(json_get(tree, "status"), "Ready");
     const bool unresponsive = slice_is(json_string_at(ready, "status"), "Unknown");
-    json_doc_free(d);
     return unresponsive && may_get(b, &kind_node, name) ? name : (struct slice){NULL, 0};
 }
 
@@ -386,7 +383,7 @@ static void response(struct blockers *b)
     static const char *const kept[] = {"namespace", "name", "uid", "deletionTimestamp"};
     struct json_doc *d = r->doc;
     struct json *list = json_new_object(d), *about = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char version[API_VERSION_MAX];
     json_set_str(d, list, "kind", "BlockerList");
     json_set_str(d, list, "apiVersion", "keelson.io/v1");
@@ -404,7 +401,6 @@ static void response(struct blockers *b)
     json_print(list, &text);
     buf_append_char(&text, '\n');
     request_answer(r, 200, "application/json", buf_slice(&text));
-    buf_release(&text);
 }
 
 static void reported(struct object_walk *walk)

@@ -81,7 +81,7 @@ void changes_free(struct changes *c)
 /* Truncates a value to a readable length. */
 static struct json *shown(struct json_doc *d, const struct json *v)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct slice own = json_string(v);
     if (own.data == NULL) {
         json_print(v, &text);
@@ -91,11 +91,10 @@ static struct json *shown(struct json_doc *d, const struct json *v)
     if (own.size <= VALUE_BYTES_MAX) {
         value = json_copy(d, v);
     } else {
-        char *cut = mem_printf("%.*s… (%zu bytes)", (int)utf8_cut(own, VALUE_BYTES_MAX), own.data, own.size);
+        SCOPED_TEXT char *cut =
+            mem_printf("%.*s… (%zu bytes)", (int)utf8_cut(own, VALUE_BYTES_MAX), own.data, own.size);
         value = json_new_str(d, cut);
-        mem_free(cut);
     }
-    buf_release(&text);
     return value;
 }
 
@@ -232,7 +231,7 @@ static bool hides_values(const struct changes *c, const struct version *now)
 /* `old` without a document: this is the first version. */
 static void report_change(struct changes *c, const struct version *now, const struct version *old)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *item = json_new_object(d);
     struct listing l = {.d = d, .fields = json_new_array(d), .hidden = hides_values(c, now)};
     bool marks = json_at(now->tree, "metadata.deletionTimestamp") != NULL &&
@@ -258,7 +257,6 @@ static void report_change(struct changes *c, const struct version *now, const st
     if (l.left_out > 0)
         json_set_int(d, item, "fieldsLeftOut", (int64_t)l.left_out);
     add_item(c, item);
-    json_doc_free(d);
 }
 
 /* --- beyond what is kept --- */
@@ -275,7 +273,7 @@ static void add_path(void *arg, struct slice path)
 /* Reports each manager's last write, and the fields that it still owns. */
 static void report_earlier(struct changes *c, const struct version *oldest)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = json_new_array(d);
     struct json_iterator i = json_iterate(managers(oldest));
     while (json_next(&i)) {
@@ -298,7 +296,6 @@ static void report_earlier(struct changes *c, const struct version *oldest)
         arena_clear(&arena);
     }
     json_print(list, &c->earlier);
-    json_doc_free(d);
 }
 
 /* --- the answer --- */
@@ -446,12 +443,11 @@ static void start_watch(struct changes *c)
 
 static void report_deletion(struct changes *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *item = json_new_object(d);
     json_set_str(d, item, "event", "gone");
     set_revision(d, item, c->deletion);
     add_item(c, item);
-    json_doc_free(d);
 }
 
 static void on_closed(struct store_watch *w, int status, int64_t compact_revision, const struct err *why)
@@ -502,11 +498,10 @@ static void got_namespace(struct api_request *r, struct store_call *call, int st
 /* An earlier namespace of the same name may have belonged to another tenant. */
 static void ask_namespace(struct api_request *r)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     store_key(&kind_namespace, SLICE(""), r->route.namespace, &key);
     struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
     store_range(r->api->store, &request_op(r, got_namespace)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
 }
 
 static bool may_list(struct api_request *r, struct slice namespace)

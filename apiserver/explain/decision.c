@@ -47,9 +47,8 @@ void decision_begin(struct api_request *r)
             "reading a scheduling decision requires the verb list on nodes and on the pods of all namespaces");
         return;
     }
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     decision_key(r->route.namespace, r->route.name, &key);
     struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
     store_range(r->api->store, &request_op(r, loaded)->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
 }

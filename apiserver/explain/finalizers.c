@@ -41,7 +41,7 @@ const struct finalizer *finalizer_find(struct slice name)
 bool finalizer_setter(const struct json *managed_fields, struct slice name, struct finalizer_setter *ret)
 {
     struct json_iterator i = json_iterate(managed_fields);
-    struct buf element = {0};
+    SCOPED(buf_release) struct buf element = {0};
     bool found = false;
     buf_append_str(&element, "v:"); /* an element of a set (fields/field_set.h) */
     json_print_string(name, &element);
@@ -52,6 +52,5 @@ bool finalizer_setter(const struct json *managed_fields, struct slice name, stru
         *ret = (struct finalizer_setter){json_string_at(i.value, "manager"), json_string_at(i.value, "time")};
         found = true;
     }
-    buf_release(&element);
     return found;
 }

@@ -353,10 +353,9 @@ void check_fail_one_of(struct check *c, const struct json *bad, const char *cons
 
 void check_fail_one_of_text(struct check *c, struct slice bad, const char *const *allowed)
 {
-    struct buf list = {0};
+    SCOPED(buf_release) struct buf list = {0};
     quoted_list(allowed, &list);
     check_fail_text(c, CHECK_NOT_SUPPORTED, bad, "supported values: %.*s", (int)list.size, list.data);
-    buf_release(&list);
 }
 
 void check_fail_one_of_at(struct check *c, const char *field, const struct json *bad, const char *const *allowed)

@@ -88,7 +88,7 @@ int convert_from_stored(const struct kind *k, struct json_doc *d, const struct j
 
 int convert_bytes(const struct kind *k, struct slice stored, struct buf *out, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *object = NULL;
     int code = json_parse(d, stored, &tree, reterr);
     if (code != 0)
@@ -97,7 +97,6 @@ int convert_bytes(const struct kind *k, struct slice stored, struct buf *out, st
         code = convert_from_stored(k, d, tree, &object, reterr);
     if (code == 0)
         json_print(object, out);
-    json_doc_free(d);
     return code;
 }
 

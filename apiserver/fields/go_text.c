@@ -61,15 +61,13 @@ bool go_is_integer(const struct json *number)
 
 struct json *go_double(struct json_doc *d, const struct json *number)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_slice(&text, json_number_text(number));
     const double value = strtod(text.data, NULL);
     buf_reset(&text);
     if (isfinite(value))
         go_float(value, &text);
-    struct json *made = isfinite(value) ? json_new_number(d, buf_slice(&text)) : NULL;
-    buf_release(&text);
-    return made;
+    return isfinite(value) ? json_new_number(d, buf_slice(&text)) : NULL;
 }
 
 struct json *go_number(struct json_doc *d, const struct json *number)
@@ -163,7 +161,7 @@ static struct json *member_of(struct json_doc *d, const struct field *f, const s
 
 static void add_members(struct json_doc *d, const struct type *t, const struct json *v, struct json *out)
 {
-    struct buf name = {0};
+    SCOPED(buf_release) struct buf name = {0};
     for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (f->flags & FIELD_INLINE) {
             add_members(d, f->object, v, out);
@@ -175,7 +173,6 @@ static void add_members(struct json_doc *d, const struct type *t, const struct j
             json_set_slice(d, out, buf_slice(&name), member_of(d, f, json_get(v, f->name)));
         }
     }
-    buf_release(&name);
 }
 
 static struct json *struct_of(struct json_doc *d, const struct type *t, const struct json *v)
@@ -196,7 +193,6 @@ void check_fail_struct(struct check *c, const char *field, enum check_kind kind,
 {
     if (c->count == CHECK_ERRORS_MAX)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     check_fail_at(c, field, kind, bad == NULL ? NULL : struct_of(d, t, bad), "%s", text);
-    json_doc_free(d);
 }

@@ -41,11 +41,10 @@ const char *kinds_api_version(const struct kind *k, char text[API_VERSION_MAX])
 
 int kind_name_check(struct slice name, struct err *reterr)
 {
-    struct buf lower = {0};
+    SCOPED(buf_release) struct buf lower = {0};
     struct err why;
     for (size_t i = 0; i < name.size; i++)
         buf_append_char(&lower, (char)tolower((unsigned char)name.data[i]));
     const int code = name_check_label1035(buf_slice(&lower), &why);
-    buf_release(&lower);
     return code == 0 ? 0 : err_set(reterr, code, "may have mixed case, but should otherwise match: %s", why.message);
 }

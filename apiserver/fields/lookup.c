@@ -94,13 +94,12 @@ void value_text(const struct json *value, struct buf *out)
 void values_init(struct values *v, const struct json *list)
 {
     struct json_iterator i = json_iterate(list);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     *v = (struct values){.list = list};
     while (json_size(list) > LOOKUP_FEW && json_next(&i)) {
         value_text(i.value, &text);
         (void)map_put(&v->many, buf_slice(&text), v); /* a duplicate is harmless */
     }
-    buf_release(&text);
 }
 
 bool values_have(const struct values *v, const struct json *value)

@@ -187,11 +187,9 @@ static IN_LINE const char *take_key(struct encoder *e, const char *p, struct sli
 
 static int64_t parsed_integer(struct slice text)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *v = NULL;
-    const int64_t n = json_parse(d, text, &v, NULL) == 0 ? json_int_or(v, 0) : 0;
-    json_doc_free(d);
-    return n;
+    return json_parse(d, text, &v, NULL) == 0 ? json_int_or(v, 0) : 0;
 }
 
 static int64_t integer_of(struct slice text)
@@ -516,16 +514,13 @@ bool proto_encode(const struct type *t, struct slice json, struct proto_memo *me
     if (encode_compact(t, json, memo, out))
         return true;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *v = NULL;
-    struct buf compact = {0};
+    SCOPED(buf_release) struct buf compact = {0};
     if (json_parse(d, slice_of(json.data, json_skip(json, 0)), &v, NULL) == 0)
         json_print(v, &compact);
 
-    const bool accepted = compact.size > 0 && encode_compact(t, buf_slice(&compact), NULL, out);
-    buf_release(&compact);
-    json_doc_free(d);
-    return accepted;
+    return compact.size > 0 && encode_compact(t, buf_slice(&compact), NULL, out);
 }
 
 void proto_seal_head(struct slice api_version, struct slice kind, struct buf *out)

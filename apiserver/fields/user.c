@@ -25,7 +25,7 @@ void user_add_group(struct user *u, struct json_doc *d, struct slice group)
 /* The key is in lower case and percent-encoded, because header names allow only some characters. */
 struct slice user_add_extra(struct json_doc *d, struct json *extra, struct slice name, struct slice value)
 {
-    struct buf small = {0}, decoded = {0};
+    SCOPED(buf_release) struct buf small = {0}, decoded = {0};
     for (size_t i = 0; i < name.size; i++)
         buf_append_char(&small, (char)tolower((unsigned char)name.data[i]));
     /* An invalid escape is kept, as in Kubernetes. */
@@ -34,8 +34,6 @@ struct slice user_add_extra(struct json_doc *d, struct json *extra, struct slice
     if (json_get_slice(extra, key) == NULL)
         json_set_slice(d, extra, key, json_new_array(d));
     json_append(json_get_slice(extra, key), json_new_string(d, value));
-    buf_release(&small);
-    buf_release(&decoded);
     return key;
 }
 

@@ -19,13 +19,12 @@ static const char *const withheld[] = {"managedFields", "resourceVersion"};
 
 static void print_question(const struct json *object, const struct kind *from, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *sent = json_share(d, object);
     for (size_t i = 0; i < ARRAY_LEN(withheld); i++)
         (void)json_remove(json_get(sent, "metadata"), withheld[i]); /* it may be absent */
     convert_set_version(from, d, sent);
     json_print(sent, out);
-    json_doc_free(d);
 }
 
 static void key_of(const struct kind *to, struct slice question, struct buf *out)
@@ -80,28 +79,24 @@ int versions_convert(struct versions *vs, struct json_doc *d, const struct json 
     }
     if (vs == NULL)
         return err_set(reterr, ERR_UNEXPLAINED, "the %s needs its conversion webhook", from->name);
-    struct buf question = {0}, key = {0};
+    SCOPED(buf_release) struct buf question = {0}, key = {0};
     print_question(object, from, &question);
     key_of(to, buf_slice(&question), &key);
     const struct known *k = map_get(&vs->known, buf_slice(&key));
-    int code = k != NULL ? recall(k, d, object, ret, reterr) : want(vs, from, to, buf_slice(&question), reterr);
-    buf_release(&question);
-    buf_release(&key);
-    return code;
+    return k != NULL ? recall(k, d, object, ret, reterr) : want(vs, from, to, buf_slice(&question), reterr);
 }
 
 void versions_record(struct versions *vs, int status, struct slice result)
 {
     ASSERT(versions_wait(vs));
     struct known *k = arena_alloc(&vs->memory, sizeof *k);
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     *k = (struct known){status, arena_slice(&vs->memory, result)};
     key_of(vs->to, buf_slice(&vs->wanted), &key);
     (void)map_put(&vs->known, buf_slice(&key), k); /* it was not known */
     vs->count++;
     vs->bytes += key.size + result.size;
     vs->from = vs->to = NULL;
-    buf_release(&key);
 }
 
 void versions_release(struct versions *vs)

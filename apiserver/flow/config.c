@@ -148,7 +148,7 @@ void flow_refresh(struct flow *f)
         return;
     f->seen = changes;
     arena_clear(&f->arena);
-    struct json_doc *old = f->doc;
+    SCOPED_DOC struct json_doc *old = f->doc;
     f->doc = json_doc_new();
     for (size_t i = 0; i < f->levels.count; i++)
         f->levels.list[i]->quiescing = true;
@@ -158,6 +158,5 @@ void flow_refresh(struct flow *f)
     read_schemas(f, all_of(f, f->stored_schemas, mandatory_schemas, true));
     drop_levels(&f->levels);
     flow_levels_divide(&f->levels);
-    json_doc_free(old);
     flow_dispatch_soon(f); /* waiting requests may now have seats */
 }

@@ -106,10 +106,9 @@ static bool asks(const struct api_request *r, const char *words)
 
 static bool begins_with_objects(const struct api_request *watch)
 {
-    struct buf version = {0};
+    SCOPED(buf_release) struct buf version = {0};
     const bool resumes =
         request_query(watch, "resourceVersion", &version) && version.size > 0 && !slice_is(buf_slice(&version), "0");
-    buf_release(&version);
     return !resumes || asks(watch, "sendInitialEvents");
 }
 
@@ -122,14 +121,13 @@ static size_t objects_of(const struct api_request *r)
     if (!many || r->entry == NULL || r->entry->cache == NULL)
         return 1;
     size_t n = watch_cache_count_in(r->entry->cache, route->kind->namespaced ? route->namespace : SLICE(""));
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (n > FLOW_OBJECTS_OF_SEAT && request_selected_name(r, &text).size > 0)
         n = 1;
     if (n > FLOW_OBJECTS_OF_SEAT && !asks(r, "Selector=") && request_query(r, "limit", &text)) {
         long long limit = strtoll(text.data, NULL, 10);
         n = limit > 0 ? MIN(n, (size_t)limit) : n;
     }
-    buf_release(&text);
     return n;
 }
 

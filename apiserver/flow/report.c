@@ -40,7 +40,7 @@ static void times(const char *name, const struct flow_count *c, const struct flo
                   struct buf *out)
 {
     uint64_t sum = 0;
-    struct buf labels = {0};
+    SCOPED(buf_release) struct buf labels = {0};
     buf_printf(&labels, "%sflow_schema=\"%s\",priority_level=\"%s\"", label, c->schema, c->level->name);
     for (size_t i = 0; i < FLOW_BUCKETS; i++) {
         sum += t->buckets[i];
@@ -52,7 +52,6 @@ static void times(const char *name, const struct flow_count *c, const struct flo
                PREFIX "%s_bucket{%s,le=\"+Inf\"} %" PRIu64 "\n" PREFIX "%s_sum{%s} %g\n" PREFIX "%s_count{%s} %" PRIu64
                       "\n",
                name, labels.data, sum, name, labels.data, (double)t->sum_ms / 1000.0, name, labels.data, sum);
-    buf_release(&labels);
 }
 
 static uint64_t nominal(const struct flow *f, const struct flow_level *l) { return (void)f, l->nominal; }

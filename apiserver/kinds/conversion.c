@@ -153,7 +153,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
 int conversion_response(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
                         size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *review = NULL;
     const struct json *response = NULL;
     struct err why;
@@ -175,6 +175,5 @@ int conversion_response(const struct kind *from, const struct kind *to, const ch
             code = err_set(reterr, ERR_UNEXPLAINED,
                            "conversion webhook for %s/%s, Kind=%s returned invalid converted object at index %zu: %s",
                            from->group, from->version, from->name, at, why.message);
-    json_doc_free(d);
     return code;
 }

@@ -62,20 +62,17 @@ static const struct selectable *selectable_of(struct arena *a, const struct json
     struct json_iterator i = json_iterate(list);
     size_t n = 0;
     while (n < SELECTABLE_FIELDS_MAX && json_next(&i)) {
-        struct buf path = {0};
+        SCOPED(buf_release) struct buf path = {0};
         if (json_path_simple(json_string_at(i.value, "jsonPath"), &path))
             out[n++].label = arena_strdup(a, buf_slice(&path));
-        buf_release(&path);
     }
     return n == 0 ? NULL : out;
 }
 
 static const char *plain_path(struct arena *a, const struct json *scale, const char *name)
 {
-    struct buf path = {0};
-    const char *text = json_path_simple(json_string_at(scale, name), &path) ? arena_strdup(a, buf_slice(&path)) : NULL;
-    buf_release(&path);
-    return text;
+    SCOPED(buf_release) struct buf path = {0};
+    return json_path_simple(json_string_at(scale, name), &path) ? arena_strdup(a, buf_slice(&path)) : NULL;
 }
 
 static const struct scale_paths *scale_of_version(struct arena *a, const struct json *scale)
@@ -151,13 +148,11 @@ static struct type *type_of_version(const struct json *spec, const struct json *
     if (!json_bool_at(spec, "preserveUnknownFields", false))
         return custom_type_new(&o);
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *open = json_copy(d, o.schema);
     preserve_everywhere(d, open);
     o.schema = open;
-    struct type *t = custom_type_new(&o);
-    json_doc_free(d);
-    return t;
+    return custom_type_new(&o);
 }
 
 static void kind_make(struct arena *a, const struct json *definition, const struct json *version, uint64_t hash,
@@ -191,12 +186,11 @@ static void kind_make(struct arena *a, const struct json *definition, const stru
 static uint64_t hash_of(const struct json *definition)
 {
     const struct json *names = custom_served_names(definition);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(json_get(definition, "spec"), &text);
     if (names != json_at(definition, "spec.names"))
         json_print(names, &text);
     uint64_t hash = hash_bytes(buf_slice(&text));
-    buf_release(&text);
     return hash | 1; /* 0 is for built-in kinds */
 }
 

@@ -204,9 +204,8 @@ int kubernetes_stored(struct slice key, struct slice value, struct buf *out, str
     const bool is_protobuf = slice_has_prefix(value, SLICE("k8s\0"));
     if (!is_protobuf && !slice_has_prefix(value, SLICE("{")))
         return KUBERNETES_SAME;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int code = is_protobuf ? from_protobuf(d, key, value, out, reterr) : from_json(d, value, out, reterr);
-    json_doc_free(d);
     if (code >= 0)
         return code;
     /* The decoder reports errors as for a request. */
@@ -225,11 +224,11 @@ static const struct field *field_numbered(const struct type *t, uint64_t number)
 
 static void note_lost(const struct type *t, const struct field *f, uint64_t number, struct buf *out)
 {
-    char *line = f != NULL ? mem_printf("the field %s of %s\n", f->name, t->name)
-                           : mem_printf("the protobuf field %llu of %s\n", (unsigned long long)number, t->name);
+    SCOPED_TEXT char *line = f != NULL
+                                 ? mem_printf("the field %s of %s\n", f->name, t->name)
+                                 : mem_printf("the protobuf field %llu of %s\n", (unsigned long long)number, t->name);
     if (out->size == 0 || strstr(out->data, line) == NULL)
         buf_append_str(out, line);
-    mem_free(line);
 }
 
 /* The values of a map are the field 2 of its entries. */

@@ -35,9 +35,8 @@ void stored_text_print(const struct kind *k, const struct json *canonical, struc
         return;
     }
 
-    struct buf plain = {0};
+    SCOPED(buf_release) struct buf plain = {0};
     json_print(canonical, &plain);
     for (struct slice rest = buf_slice(&plain); rest.size > 0;)
         rest = slice_from(rest, append_as_go(rest, out));
-    buf_release(&plain);
 }

@@ -45,7 +45,7 @@ static struct slice address_of(const char *list, struct slice name)
 
 bool component_metrics_respond(struct api_request *r)
 {
-    struct buf name = {0}, url = {0};
+    SCOPED(buf_release) struct buf name = {0}, url = {0};
     const bool is_named = request_query(r, "component", &name);
     const struct slice address = address_of(r->api->component_metrics, buf_slice(&name));
     if (is_named && address.size == 0) {
@@ -55,7 +55,5 @@ bool component_metrics_respond(struct api_request *r)
         buf_printf(&url, "http://%.*s/metrics", SLICE_ARGS(address));
         log_relay(r, url.data, TIMEOUT_MS);
     }
-    buf_release(&name);
-    buf_release(&url);
     return is_named;
 }

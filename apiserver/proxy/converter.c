@@ -55,11 +55,9 @@ static void ask(struct converting *t);
 
 static int failed(struct converting *t, const struct err *why)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     webhook_server_failure(&t->server, why, &text);
-    int code = conversion_failed(t->c->from, text.data, &t->why);
-    buf_release(&text);
-    return code;
+    return conversion_failed(t->c->from, text.data, &t->why);
 }
 
 static void responded(struct http_call *http, int status, const struct err *why)

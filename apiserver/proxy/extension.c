@@ -208,7 +208,7 @@ static bool is_subresource(struct slice name) { return slice_find(name, '/') < n
 
 int extension_take_resources(struct extension *e, struct slice response)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *list = json_new_array(d);
     int code = json_parse(d, response, &tree, NULL);
     if (code != 0 || !slice_is(json_string_at(tree, "kind"), "APIResourceList"))
@@ -224,24 +224,20 @@ int extension_take_resources(struct extension *e, struct slice response)
         buf_reset(&e->resources);
         json_print(list, &e->resources);
     }
-    json_doc_free(d);
     return code;
 }
 
 int extension_take_openapi(struct extension *e, struct slice response)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    char *path = mem_printf("apis/%.*s/%.*s", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
-    char *wanted = mem_printf("/openapi/v3/%s", path);
+    SCOPED_TEXT char *path = mem_printf("apis/%.*s/%.*s", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
+    SCOPED_TEXT char *wanted = mem_printf("/openapi/v3/%s", path);
     int code = json_parse(d, response, &tree, NULL) == 0 ? 0 : ERR_FORMAT;
     struct slice url = json_string(json_get(json_get(json_get(tree, "paths"), path), "serverRelativeURL")), rest = url;
     buf_reset(&e->openapi);
     /* Only a URL of exactly this document is proxied to that server. */
     if (code == 0 && slice_is(slice_cut(&rest, '?'), wanted))
         buf_append_slice(&e->openapi, url);
-    mem_free(wanted);
-    mem_free(path);
-    json_doc_free(d);
     return code;
 }

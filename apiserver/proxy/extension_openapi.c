@@ -74,17 +74,16 @@ static struct json *own_paths(struct json_doc *d, const struct extension *e, con
 {
     struct json *own = json_new_object(d);
     struct json_iterator i = json_iterate(paths);
-    char *prefix = mem_printf("/apis/%.*s/%.*s/", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
+    SCOPED_TEXT char *prefix = mem_printf("/apis/%.*s/%.*s/", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
     while (json_next(&i))
         if (slice_has_prefix(i.key, slice_str(prefix)))
             json_set_slice(d, own, i.key, json_share(d, i.value));
-    mem_free(prefix);
     return own;
 }
 
 int extension_take_openapi_v2(struct extension *e, struct slice response)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *out = json_new_object(d);
     struct pruning p = {.d = d};
     int code =
@@ -103,15 +102,13 @@ int extension_take_openapi_v2(struct extension *e, struct slice response)
         json_set(d, out, "paths", paths);
         for (size_t s = 0; s < SECTIONS; s++)
             json_set(d, out, sections[s].name, p.kept[s]);
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         json_print(out, &text);
         e->openapi_v2 = bytes_new(buf_slice(&text));
-        buf_release(&text);
     }
     for (size_t s = 0; s < SECTIONS; s++)
         map_release(&p.all[s]);
     mem_free(p.waiting);
-    json_doc_free(d);
     return code;
 }
 
@@ -179,9 +176,8 @@ static void point_to_names(struct adding *a, struct json *v)
         json_type(reference) == JSON_STRING ? referred(json_string(reference), &s) : (struct slice){NULL, 0};
     const char *other = name.data == NULL ? NULL : map_get(&a->renamed[s], name);
     if (other != NULL) {
-        char *text = mem_printf("%s%s", sections[s].prefix, other);
+        SCOPED_TEXT char *text = mem_printf("%s%s", sections[s].prefix, other);
         json_set_str(a->d, v, "$ref", text);
-        mem_free(text);
     }
     struct json_iterator i = json_iterate(v);
     while (json_next(&i))

@@ -18,7 +18,7 @@ void pod_routes_note(const struct apiserver *a, const char *address, struct slic
     char agent[POD_TARGET_ADDRESS_MAX];
     if (r == NULL)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct basis read = {.count = 0};
     const struct json *tree = node.size == 0 ? NULL : cached_parse(api_find(a, &read, &kind_node, SLICE(""), node), d);
     mem_free(map_remove(&r->agents, slice_str(address)));
@@ -27,7 +27,6 @@ void pod_routes_note(const struct apiserver *a, const char *address, struct slic
     if (pod_target_agent(tree, agent) && !has_same_host(address, agent)) /* a hostNetwork pod needs no tunnel */
         map_put(&r->agents, slice_str(address), mem_strdup(agent));
     basis_release(&read);
-    json_doc_free(d);
 }
 
 const char *pod_routes_find(const struct pod_routes *r, const char *address)

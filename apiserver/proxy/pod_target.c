@@ -28,7 +28,7 @@ int pod_target_container(struct api_request *r, struct slice query, const struct
                          char ret_name[POD_TARGET_NAME_MAX])
 {
     static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
-    struct buf asked = {0}, all = {0};
+    SCOPED(buf_release) struct buf asked = {0}, all = {0};
     const struct json *containers = json_at(pod, "spec.containers");
     struct slice name = {NULL, 0};
     int code = 0;
@@ -47,8 +47,6 @@ int pod_target_container(struct api_request *r, struct slice query, const struct
                            SLICE_ARGS(r->route.name));
     else
         (void)snprintf(ret_name, POD_TARGET_NAME_MAX, "%.*s", SLICE_ARGS(name)); /* names are at most 63 long */
-    buf_release(&asked);
-    buf_release(&all);
     return code;
 }
 

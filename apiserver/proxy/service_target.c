@@ -15,7 +15,7 @@ size_t service_slices(const struct apiserver *a, struct basis *b, struct json_do
                       struct slice name, const struct json ***ret)
 {
     struct selection s = {.namespace = namespace};
-    struct buf label = {0};
+    SCOPED(buf_release) struct buf label = {0};
     struct cache_page page = {.count = 0};
     buf_printf(&label, "kubernetes.io/service-name=%.*s", SLICE_ARGS(name));
     if (selector_parse_labels(buf_slice(&label), &s.labels, NULL) == 0) /* otherwise no slice can have this label */
@@ -26,7 +26,6 @@ size_t service_slices(const struct apiserver *a, struct basis *b, struct json_do
         (*ret)[i] = cached_parse(page.objects[i], d);
     cache_page_release(&page);
     selection_release(&s);
-    buf_release(&label);
     return count;
 }
 
@@ -70,15 +69,13 @@ struct candidate {
 static bool is_pod_address(struct api_request *r, const struct candidate *c)
 {
     static const char *const paths[] = {"status.podIPs", "status.podIP"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     const struct cached *pod = request_find(r, &kind_pod, c->namespace, json_string_at(c->target, "name"));
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
-    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->endpoint.ip) ||
-                 json_find(json_at(tree, "status.podIPs"), "ip", c->endpoint.ip) != NULL;
-    json_doc_free(d);
-    return found;
+    return slice_equal(json_string_at(tree, "status.podIP"), c->endpoint.ip) ||
+           json_find(json_at(tree, "status.podIPs"), "ip", c->endpoint.ip) != NULL;
 }
 
 bool service_choose_pod(struct api_request *r, const struct json *const *slices, size_t n, struct slice port,
@@ -122,14 +119,13 @@ bool service_external_name(const struct json *service, int port, char ret[NET_NA
 bool extension_address(const struct apiserver *a, const struct extension *e, struct dial_target *ret_target,
                        struct verdict *ret)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct basis read = {.count = 0};
     const struct json *service =
         cached_parse(api_find(a, &read, &kind_service, slice_str(e->namespace), slice_str(e->service)), d);
     if (service_external_name(service, e->port, ret_target->address)) {
         ret_target->allows = proxy_is_address; /* a name must not lead where an endpoint may not */
         basis_release(&read);
-        json_doc_free(d);
         return true;
     }
 
@@ -149,7 +145,6 @@ bool extension_address(const struct apiserver *a, const struct extension *e, str
     }
     if (found)
         pod_endpoint_address(a, &chosen, ret_target->address);
-    json_doc_free(d);
     mem_free(slices);
     return found;
 }

@@ -17,7 +17,7 @@ static int find_endpoint(struct apiserver *a, struct basis *b, const struct json
     struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port;
     const int number = (int)json_int_at(where, "port", 443);
     char wanted[16];
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *service = cached_parse(api_find(a, b, &kind_service, namespace, name), d);
     const struct json **slices = NULL;
     struct pod_endpoint chosen;
@@ -34,7 +34,6 @@ static int find_endpoint(struct apiserver *a, struct basis *b, const struct json
     if (code == 0 && !named)
         pod_endpoint_address(a, &chosen, s->address);
     mem_free(slices);
-    json_doc_free(d);
     return code;
 }
 

@@ -58,7 +58,7 @@ static int take_user(struct webhook_users *u, const struct json *entry, const ch
 int webhook_users_read(const char *file, struct webhook_users **ret, struct err *reterr)
 {
     struct webhook_users *u = NEW(struct webhook_users);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *root = NULL;
     int code = config_file_read(d, file, &root, reterr);
     if (code == 0 && json_size(json_get(root, "users")) == 0)
@@ -68,7 +68,6 @@ int webhook_users_read(const char *file, struct webhook_users **ret, struct err 
     const struct json *context = json_find(json_get(root, "contexts"), "name", json_string_at(root, "current-context"));
     if (json_string_at(context, "context.user").size > 0)
         u->current = map_get(&u->by_name, json_string_at(context, "context.user"));
-    json_doc_free(d);
     if (code == 0)
         *ret = u;
     else
@@ -81,9 +80,8 @@ static struct webhook_user *find_by_suffix(const struct webhook_users *u, const 
 {
     struct webhook_user *user = map_get(&u->by_name, slice_str(target));
     for (const char *dot = strchr(target, '.'); user == NULL && dot != NULL; dot = strchr(dot + 1, '.')) {
-        char *pattern = mem_printf("*%s", dot);
+        SCOPED_TEXT char *pattern = mem_printf("*%s", dot);
         user = map_get(&u->by_name, slice_str(pattern));
-        mem_free(pattern);
     }
     return user;
 }

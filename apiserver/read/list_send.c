@@ -100,13 +100,12 @@ static struct buf head_of(const struct api_request *r, size_t item_bytes)
 
 static void begin_long(struct api_request *r)
 {
-    struct buf head = head_of(r, r->list->item_bytes);
+    SCOPED(buf_release) struct buf head = head_of(r, r->list->item_bytes);
     r->list->begun = true;
     request_begin_long(r, content_type(r));
 
     request_encode(r, buf_slice(&head), false, &head);
     request_write(r, buf_slice(&head));
-    buf_release(&head);
 }
 
 /* --- taking a piece, on the loop --- */
@@ -276,7 +275,7 @@ static void keep_items(struct api_request *r, const struct piece *p)
 
 static void audit_in_json(struct api_request *r, const struct piece *p)
 {
-    struct buf list = {0};
+    SCOPED(buf_release) struct buf list = {0};
     json_head(r, &list);
     for (size_t i = 0; i < p->count; i++) {
         struct bytes *json = cached_json(p->items[i].object);
@@ -287,18 +286,16 @@ static void audit_in_json(struct api_request *r, const struct piece *p)
     buf_append_str(&list, JSON_END);
 
     audit_response(r, buf_slice(&list));
-    buf_release(&list);
 }
 
 static void respond_whole(struct api_request *r, const struct piece *p)
 {
-    struct buf whole = head_of(r, body_of(p).size);
+    SCOPED(buf_release) struct buf whole = head_of(r, body_of(p).size);
     ASSERT(p->last);
     if (r->accept.protobuf && audit_wants_response(r))
         audit_in_json(r, p);
     buf_append_slice(&whole, body_of(p));
     request_answer(r, 200, content_type(r), buf_slice(&whole));
-    buf_release(&whole);
 }
 
 static void write_piece(struct api_request *r, const struct piece *p)

@@ -125,13 +125,12 @@ static void send(struct metadata_stream *s, const struct buf *line)
 static void send_line(struct sent *k, const char *type, struct slice metadata)
 {
     const struct kind *kind = k->entry->kind;
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     buf_printf(&line,
                "{\"type\":\"%s\",\"object\":{\"resource\":\"%s.%s\",\"kind\":\"%s\",\"apiVersion\":\"%s/%s\","
                "\"metadata\":%.*s}}\n",
                type, kind->plural, kind->group, kind->name, kind->group, kind->version, SLICE_ARGS(metadata));
     send(k->stream, &line);
-    buf_release(&line);
 }
 
 static void send_revision(struct sent *k, const char *type, int64_t revision)
@@ -156,14 +155,13 @@ static void send_object(struct sent *k, const char *type, const struct cached *o
 
 static void send_bookmark(struct metadata_stream *s)
 {
-    struct buf line = {0};
+    SCOPED(buf_release) struct buf line = {0};
     buf_printf(
         &line,
         "{\"type\":\"BOOKMARK\",\"object\":{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\","
         "\"metadata\":{\"resourceVersion\":\"%" PRId64 "\"}}}\n",
         s->all);
     send(s, &line);
-    buf_release(&line);
 }
 
 /* Sends the next line of one resource. False: nothing is left. */

@@ -45,7 +45,7 @@ static bool has_all(const struct json *now, const struct json *before)
 static bool grants_as_much(const struct cached *current, const struct cached *granted)
 {
     static const char *const lists[] = {"subjects", "rules", "aggregationRule.clusterRoleSelectors"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *now = cached_parse(current, d), *before = cached_parse(granted, d);
 
     bool does = slice_equal(json_string_at(now, "metadata.uid"), json_string_at(before, "metadata.uid"));
@@ -54,7 +54,6 @@ static bool grants_as_much(const struct cached *current, const struct cached *gr
     if (does && slice_is(json_string_at(before, "kind"), "ClusterRole")) /* its labels aggregate it */
         does = has_all(json_at(now, "metadata.labels"), json_at(before, "metadata.labels"));
 
-    json_doc_free(d);
     return does;
 }
 

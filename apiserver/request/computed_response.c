@@ -13,12 +13,10 @@ static void whole(const struct kind *k, struct slice members, struct buf *out)
 
 void computed_respond(struct api_request *r, struct slice members)
 {
-    struct buf json = {0}, out = {0};
+    SCOPED(buf_release) struct buf json = {0}, out = {0};
     whole(r->route.kind, members, &json);
     format_object(r->route.kind, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), true, &out);
     request_answer(r, 200, "application/json", buf_slice(&out));
-    buf_release(&json);
-    buf_release(&out);
 }
 
 void computed_list_begin(struct computed_list *l, struct api_request *r)

@@ -71,14 +71,13 @@ static bool reads_directly(struct api_request *r, const struct watch_cache *c)
     if (watch_cache_paused(c) == NULL || r->ops > 0 || r->api->closing || !basis_add_direct(&r->basis, c))
         return false;
 
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     buf_append_slice(&key, watch_cache_span(c).key);
     buf_append_slice(&key, r->basis.direct->read.key);
 
     struct store_op *op = request_op(r, direct_done);
     op->is_current = true;
     store_range(r->api->store, &op->call, &(struct kv_range){.span = {.key = buf_slice(&key)}}, STORE_TIMEOUT_MS);
-    buf_release(&key);
     return true;
 }
 

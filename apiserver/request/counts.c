@@ -72,7 +72,7 @@ static struct counted *count_new(struct metrics *m, const struct route *route, c
     static const uint32_t bounds_ms[] = {5,    25,   50,   100,  200,  400,   600,   800,   1000,  1250,  1500, 2000,
                                          3000, 4000, 5000, 6000, 8000, 10000, 15000, 20000, 30000, 45000, 60000};
     struct counted *c = NEW(struct counted);
-    struct buf labels = {0}, name = {0};
+    SCOPED(buf_release) struct buf labels = {0}, name = {0};
     print_labels(l, &labels);
     buf_printf(&name, "apiserver_requests_total{verb=\"%s\",code=\"%d\"}", route_verb_name(route), status);
     c->by_verb = metrics_counter(m, name.data, "Completed requests.");
@@ -93,8 +93,6 @@ static struct counted *count_new(struct metrics *m, const struct route *route, c
         buf_printf(&name, "apiserver_request_terminations_total{code=\"429\",%s}", labels.data);
         c->terminated = metrics_counter(m, name.data, "Requests that were rejected because of overload.");
     }
-    buf_release(&labels);
-    buf_release(&name);
     return c;
 }
 
@@ -198,9 +196,9 @@ static void print_objects(const struct apiserver *a, struct buf *out)
 
 void counts_print_open(const struct apiserver *a, struct buf *out)
 {
-    struct map lasting = {0}; /* counts by labels */
+    SCOPED(map_release) struct map lasting = {0}; /* counts by labels */
     struct map_entry *e;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     size_t reads = 0, writes = 0;
     LIST_FOR_EACH(node, &a->requests)
     {
@@ -229,6 +227,4 @@ void counts_print_open(const struct apiserver *a, struct buf *out)
         buf_printf(out, "apiserver_longrunning_requests{%s} %zu\n", e->key, (size_t)(uintptr_t)e->value);
     print_objects(a, out);
     print_certificates(&a->request_counts, out);
-    map_release(&lasting);
-    buf_release(&text);
 }

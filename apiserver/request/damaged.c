@@ -7,10 +7,8 @@
 
 static int fail_corrupt(struct api_request *r, const struct kind *k, struct slice key, const char *detail)
 {
-    char *text = stored_key_text(k, key);
-    const int code = failure_set(&r->failure, ERR_CORRUPT, "the stored object %s is corrupt: %s", text, detail);
-    mem_free(text);
-    return code;
+    SCOPED_TEXT char *text = stored_key_text(k, key);
+    return failure_set(&r->failure, ERR_CORRUPT, "the stored object %s is corrupt: %s", text, detail);
 }
 
 int damaged_check(struct api_request *r, struct slice key, int64_t revision, struct slice *value)
@@ -36,9 +34,8 @@ int damaged_check(struct api_request *r, struct slice key, int64_t revision, str
 int damaged_check_crd(struct api_request *r)
 {
     const struct kind *k = &kind_customresourcedefinition;
-    char *name = mem_printf("%.*s.%.*s", SLICE_ARGS(r->route.resource), SLICE_ARGS(r->route.group));
+    SCOPED_TEXT char *name = mem_printf("%.*s.%.*s", SLICE_ARGS(r->route.resource), SLICE_ARGS(r->route.group));
     const struct bytes *key = map_get(watch_cache_damaged(api_cache_of(r->api, k)), slice_str(name));
-    mem_free(name);
     return key == NULL ? 0 : fail_corrupt(r, k, bytes_slice(key), "run keelson doctor");
 }
 

@@ -20,10 +20,8 @@ static bool is_cached(const struct registry_entry *e) { return e->cache != NULL 
 
 static struct slice prefix_of(struct api_request *r, const struct kind *k, char last)
 {
-    char *text = mem_printf("/registry/%s%c", k->storage_prefix, last);
-    const struct slice prefix = json_string(json_new_str(r->doc, text));
-    mem_free(text);
-    return prefix;
+    SCOPED_TEXT char *text = mem_printf("/registry/%s%c", k->storage_prefix, last);
+    return json_string(json_new_str(r->doc, text));
 }
 
 /* The first prefix of an uncached kind after `key`, or empty. */
@@ -64,9 +62,8 @@ static const struct kind *read_position(struct api_request *r, struct buf *ret_k
 
 static void add_key(struct api_request *r, struct json *keys, const struct kind *k, struct slice key)
 {
-    char *text = stored_key_text(k, key);
+    SCOPED_TEXT char *text = stored_key_text(k, key);
     json_append(keys, json_new_str(r->doc, text));
-    mem_free(text);
 }
 
 static struct json *paused_caches(struct api_request *r)
@@ -93,7 +90,7 @@ static struct json *paused_caches(struct api_request *r)
 
 static void respond(struct api_request *r, const struct json *keys, size_t count, struct slice next, const char *digest)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     buf_append_str(&out, "{\"keys\":");
     json_print(keys, &out);
     const struct json *paused = paused_caches(r);
@@ -108,13 +105,12 @@ static void respond(struct api_request *r, const struct json *keys, size_t count
         continue_token_make(CONTINUE_LATEST, next, &out);
     buf_append_str(&out, "\"}\n");
     request_answer(r, 200, "application/json", buf_slice(&out));
-    buf_release(&out);
 }
 
 static void respond_page(struct api_request *r, const struct kind *k, const struct kv_range_result *page)
 {
     struct json *keys = json_new_array(r->doc);
-    struct buf normal = {0}, next = {0};
+    SCOPED(buf_release) struct buf normal = {0}, next = {0};
     for (size_t i = 0; i < page->kv_count; i++) {
         const struct slice key = stored_short_key(k, page->kvs[i].key), value = page->kvs[i].value;
         buf_reset(&normal);
@@ -122,13 +118,11 @@ static void respond_page(struct api_request *r, const struct kind *k, const stru
             stored_normalize(k, key, value, &normal, NULL) != 0)
             add_key(r, keys, k, key);
     }
-    buf_release(&normal);
     if (page->more && page->kv_count > 0) {
         buf_append_slice(&next, page->kvs[page->kv_count - 1].key);
         buf_append_char(&next, '\0'); /* the smallest key after it */
     }
     respond(r, keys, json_size(keys), next.size > 0 ? buf_slice(&next) : next_prefix(r, prefix_of(r, k, '/')), NULL);
-    buf_release(&next);
 }
 
 static void page_read(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -146,13 +140,12 @@ static void page_read(struct api_request *r, struct store_call *call, int status
 
 static void read_page(struct api_request *r)
 {
-    struct buf from = {0};
+    SCOPED(buf_release) struct buf from = {0};
     const struct kind *k = read_position(r, &from);
     if (k != NULL) {
         const struct kv_range range = {.span = {buf_slice(&from), prefix_of(r, k, '/' + 1)}, .limit = PAGE_OBJECTS};
         store_range(r->api->store, &request_op(r, page_read)->call, &range, STORE_TIMEOUT_MS);
     }
-    buf_release(&from);
 }
 
 static void respond_cached(struct api_request *r, const char *digest)
@@ -175,9 +168,8 @@ static void respond_cached(struct api_request *r, const char *digest)
 
 void damaged_respond(struct api_request *r, const char *digest)
 {
-    struct buf token = {0};
+    SCOPED(buf_release) struct buf token = {0};
     const bool continues = request_query(r, "continue", &token) && token.size > 0;
-    buf_release(&token);
     if (continues)
         read_page(r);
     else

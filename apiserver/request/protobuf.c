@@ -117,7 +117,7 @@ static bool put_sealed(const struct type *t, struct slice version, struct slice 
 /* In protobuf, the verbs of a resource are a message of their own. */
 static bool nest_verbs(struct slice json, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *v = NULL;
     const bool is_json = json_parse(d, json, &v, NULL) == 0;
     for (struct json_iterator i = json_iterate(json_get(v, "resources")); json_next(&i);) {
@@ -128,7 +128,6 @@ static bool nest_verbs(struct slice json, struct buf *out)
 
     if (is_json)
         json_print(v, out);
-    json_doc_free(d);
     return is_json;
 }
 
@@ -147,11 +146,8 @@ static bool put_discovery(struct slice name, struct slice json, struct buf *out)
     if (at == ARRAY_LEN(documents))
         return false;
 
-    struct buf nested = {0};
-    const bool done =
-        nest_verbs(json, &nested) && put_sealed(documents[at].type, SLICE("v1"), name, buf_slice(&nested), out);
-    buf_release(&nested);
-    return done;
+    SCOPED(buf_release) struct buf nested = {0};
+    return nest_verbs(json, &nested) && put_sealed(documents[at].type, SLICE("v1"), name, buf_slice(&nested), out);
 }
 
 /* NULL: it is no built-in kind. */
@@ -215,12 +211,11 @@ static void put_field_head(unsigned number, size_t size, struct buf *out)
 
 void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out)
 {
-    struct buf metadata = {0};
+    SCOPED(buf_release) struct buf metadata = {0};
     put_nested(&type_list_meta, METADATA, json_member(empty_list, "metadata"), NULL, &metadata);
     proto_seal_head(text_of(empty_list, "apiVersion"), text_of(empty_list, "kind"), out);
     put_field_head(PROTO_SEALED_MESSAGE, metadata.size + item_bytes, out);
     buf_append_slice(out, buf_slice(&metadata));
-    buf_release(&metadata);
 }
 
 /* The size of a field with a length, whose tag has one byte. */
@@ -230,7 +225,7 @@ static size_t field_bytes(size_t size) { return 1 + proto_varint_size(size) + si
 static struct bytes *event_around(const char *type, struct slice sealed, size_t missing, bool framed)
 {
     const size_t size = sealed.size + missing;
-    struct buf head = {0};
+    SCOPED(buf_release) struct buf head = {0};
     if (framed)
         buf_append_be32(&head, (uint32_t)(field_bytes(strlen(type)) + field_bytes(field_bytes(size))));
     proto_add_bytes(&head, 1, slice_str(type));
@@ -241,17 +236,14 @@ static struct bytes *event_around(const char *type, struct slice sealed, size_t 
     memcpy(event->data, head.data, head.size);
     if (sealed.size > 0)
         memcpy(event->data + head.size, sealed.data, sealed.size);
-    buf_release(&head);
     return event;
 }
 
 struct bytes *protobuf_event(const char *type, struct slice object, bool framed)
 {
-    struct buf sealed = {0};
+    SCOPED(buf_release) struct buf sealed = {0};
     (void)protobuf_response(object, &sealed); /* an event without an object makes the client list again */
-    struct bytes *event = event_around(type, buf_slice(&sealed), 0, framed);
-    buf_release(&sealed);
-    return event;
+    return event_around(type, buf_slice(&sealed), 0, framed);
 }
 
 struct bytes *protobuf_item_event(const struct kind *k, bool partial, size_t item_size, bool framed, char **ret_item)
@@ -259,7 +251,7 @@ struct bytes *protobuf_item_event(const struct kind *k, bool partial, size_t ite
     _Static_assert(LIST_ITEMS == PROTO_SEALED_MESSAGE, "an item has the tag that an envelope needs");
     const struct slice tail = PROTO_SEAL_TAIL;
     char version[API_VERSION_MAX];
-    struct buf head = {0};
+    SCOPED(buf_release) struct buf head = {0};
     if (partial)
         proto_seal_head(SLICE("meta.k8s.io/v1"), SLICE("PartialObjectMetadata"), &head);
     else
@@ -268,6 +260,5 @@ struct bytes *protobuf_item_event(const struct kind *k, bool partial, size_t ite
     struct bytes *event = event_around("ADDED", buf_slice(&head), item_size + tail.size, framed);
     *ret_item = event->data + event->size - tail.size - item_size;
     memcpy(*ret_item + item_size, tail.data, tail.size);
-    buf_release(&head);
     return event;
 }

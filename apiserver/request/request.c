@@ -54,20 +54,19 @@ void request_settle(struct api_request *r)
 
 bool request_query(const struct api_request *r, const char *name, struct buf *out)
 {
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice value;
     bool found = http_query_get(request_http(r)->query, name, &scratch, &value);
     buf_reset(out);
     buf_append(out, "", 0);
     if (found)
         buf_append_slice(out, value);
-    buf_release(&scratch);
     return found;
 }
 
 int request_query_int(struct api_request *r, const char *name, int64_t fallback, int64_t *ret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char *end = NULL;
     int code = 0;
     *ret = fallback;
@@ -79,7 +78,6 @@ int request_query_int(struct api_request *r, const char *name, int64_t fallback,
         else
             *ret = v;
     }
-    buf_release(&text);
     return code;
 }
 
@@ -94,7 +92,7 @@ int request_query_watch_timeout(struct api_request *r, uint64_t *ret_ms)
 
 int request_query_revision(struct api_request *r, bool watch, int64_t *ret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     char *end = NULL;
     int code = 0;
     *ret = 0;
@@ -115,7 +113,6 @@ int request_query_revision(struct api_request *r, bool watch, int64_t *ret)
                             text.data, text.data);
         }
     }
-    buf_release(&text);
     return code;
 }
 
@@ -296,13 +293,12 @@ void selection_release(struct selection *s)
 void request_get(struct api_request *r, struct slice name,
                  void (*done)(struct api_request *r, struct store_call *call, int status, const struct err *why))
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     request_key(r, name, &key);
     struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
     struct store_op *op = request_op(r, done);
     op->is_current = true;
     store_range(r->api->store, &op->call, &range, STORE_TIMEOUT_MS);
-    buf_release(&key);
 }
 
 struct watch_cache *api_cache_of(const struct apiserver *a, const struct kind *k)

@@ -46,7 +46,7 @@ static int add(struct converting *t, const struct kv *stored, struct err *reterr
 {
     struct conversion *c = &t->conversion;
     const bool needs_webhook = convert_needs_webhook(c->to, stored->value);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = needs_webhook ? convert_for_webhook(c->to, stored->value, &text, &c->from, reterr)
                              : convert_bytes(c->to, stored->value, &text, reterr);
     const struct slice value = arena_slice(&t->memory, buf_slice(&text));
@@ -56,7 +56,6 @@ static int add(struct converting *t, const struct kv *stored, struct err *reterr
     }
     t->objects[t->count++] =
         (struct kv){.key = arena_slice(&t->memory, stored->key), .value = value, .mod_revision = stored->mod_revision};
-    buf_release(&text);
     return code;
 }
 

@@ -20,7 +20,7 @@ struct shaping {
 static void shape(struct api_request *r, void *data)
 {
     struct shaping *s = data;
-    struct buf converted = {0}, json = {0};
+    SCOPED(buf_release) struct buf converted = {0}, json = {0};
     struct buf *spliced = r->accept.format == EVENT_JSON && s->revision != 0 ? &s->out : &json;
     s->code = s->converts ? convert_bytes(s->kind, s->object, &converted, &s->why) : 0;
     struct slice object = s->converts ? buf_slice(&converted) : s->object;
@@ -31,8 +31,6 @@ static void shape(struct api_request *r, void *data)
     if (s->code == 0 && spliced == &json)
         format_object(s->kind, r->accept.format, object, s->now_ms, true, &s->out);
     buf_append_char(&s->out, '\n');
-    buf_release(&converted);
-    buf_release(&json);
 }
 
 static void answer(struct api_request *r, void *data)

@@ -141,14 +141,13 @@ static bool wants_pretty(const struct api_request *r, const char *content_type)
     static const char *const yes[] = {"1", "t", "T", "true", "TRUE", "True"}, *const people[] = {"curl", "Wget",
                                                                                                  "Mozilla/5.0"};
     struct slice agent = http_header_get(r->x->request.headers, r->x->request.header_count, "User-Agent");
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool given = request_query(r, "pretty", &text) && text.size > 0;
     bool wanted = !given && r->route.about != ABOUT_NOTHING;
     for (size_t i = 0; given && i < ARRAY_LEN(yes); i++)
         wanted |= slice_is(buf_slice(&text), yes[i]);
     for (size_t i = 0; !given && i < ARRAY_LEN(people); i++)
         wanted |= slice_has_prefix(agent, slice_str(people[i]));
-    buf_release(&text);
     return wanted && slice_has_prefix(slice_str(content_type), SLICE("application/json"));
 }
 
@@ -213,12 +212,11 @@ struct reply {
 static void reply_encode(struct api_request *r, void *data)
 {
     struct reply *p = data;
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     (void)r;
     const struct slice encoded = encode(&p->encoding, bytes_slice(p->body), &out);
     if (changes_body(&p->encoding))
         p->encoded = bytes_new(encoded);
-    buf_release(&out);
 }
 
 static void reply_send(struct api_request *r, void *data)
@@ -262,10 +260,9 @@ static void respond_now(struct api_request *r, int status, const char *content_t
         request_lend(r, &ops, p, weight);
         return;
     }
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     body = encode(&e, body, &out);
     send_whole(r, status, content_type, &e, body, changes_body(&e) ? NULL : shared);
-    buf_release(&out);
 }
 
 void request_drop_held(struct api_request *r)

@@ -58,9 +58,8 @@ static const struct config_kind file_kind = {"AdmissionConfiguration", CONFIG_GR
 
 static int take_default(const struct json *defaults, const char *mode, struct security_policy *to, struct err *reterr)
 {
-    char *name = mem_printf("%s-version", mode);
+    SCOPED_TEXT char *name = mem_printf("%s-version", mode);
     const struct slice level = json_string_at(defaults, mode), version = json_string_at(defaults, name);
-    mem_free(name);
     if (level.size > 0)
         (void)security_level_parse(level, &to->level); /* it was checked */
     return version.size == 0 || security_version_parse(version, &to->version)

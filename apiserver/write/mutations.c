@@ -185,7 +185,7 @@ static void keep_or_fail(struct api_request *r, const struct review *q, const st
                          const struct json *patched, struct mutations *m)
 {
     struct strict unknown = {.count = 0};
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     struct err bad;
     if (mutations_keep(r, q, v->as, patched, shown_type(r->write, v->as)->rules == NULL ? &unknown : NULL, m, &bad) !=
         0) {
@@ -199,13 +199,12 @@ static void keep_or_fail(struct api_request *r, const struct review *q, const st
                     why.data, SLICE_ARGS(json_string_at(v->policy, "metadata.name")));
     m->by_policy = true;
     strict_release(&unknown);
-    buf_release(&why);
 }
 
 static void mutate(struct api_request *r, const struct invocation *v, const struct json *mutation, struct mutations *m)
 {
-    struct json_doc *d = json_doc_new_scratch();
-    struct buf why = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new_scratch();
+    SCOPED(buf_release) struct buf why = {0};
     struct review q;
     struct err bad;
     review_make(r, d, &q);
@@ -218,19 +217,16 @@ static void mutate(struct api_request *r, const struct invocation *v, const stru
         else
             keep_or_fail(r, &q, v, patched, m);
     }
-    buf_release(&why);
-    json_doc_free(d);
 }
 
 bool mutations_run(struct api_request *r, const struct review *q, const struct invocation *v, struct mutations *m)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     const enum conditions met = mutation_conditions(q, v, &why);
     if (met == CONDITIONS_ERROR)
         fail(r, q, v, why.data);
     struct json_iterator i = json_iterate(json_at(v->policy, "spec.mutations"));
     while (met == CONDITIONS_HOLD && r->failure.code == 0 && !r->write->left.exceeded && json_next(&i))
         mutate(r, v, i.value, m);
-    buf_release(&why);
     return met == CONDITIONS_HOLD;
 }

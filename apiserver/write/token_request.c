@@ -120,10 +120,9 @@ static int claims_make(struct api_request *r, const struct json *o, const struct
 static void log_issue(struct api_request *r, const struct json *claims)
 {
     const struct remarks remarks = audit_remarks(r);
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     buf_printf(&id, "JTI=%.*s", SLICE_ARGS(json_string_at(claims, "jti")));
     remark(&remarks, "authentication.kubernetes.io/issued-credential-id", buf_slice(&id));
-    buf_release(&id);
 }
 
 static int token_issue(struct api_request *r, const struct json *account, struct json *o)

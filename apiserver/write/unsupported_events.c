@@ -58,8 +58,8 @@ static void sent(struct self_call *call, int status, struct slice body)
 
 static void make_event(const struct api_request *r, const struct strict *notes, struct unsupported_event *e)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf message = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf message = {0};
     for (size_t i = 0; i < notes->count; i++)
         buf_printf(&message, "%s%s", i == 0 ? "" : "; ", notes->texts[i]);
     struct event_facts facts = {.component = "apiserver",
@@ -70,8 +70,6 @@ static void make_event(const struct api_request *r, const struct strict *notes, 
     const struct json *event = event_new(d, r->write->result.object, &facts);
     buf_printf(&e->path, "/api/v1/namespaces/%.*s/events", SLICE_ARGS(json_string_at(event, "metadata.namespace")));
     json_print(event, &e->body);
-    buf_release(&message);
-    json_doc_free(d);
 }
 
 void unsupported_events_record(struct api_request *r)

@@ -111,10 +111,9 @@ static struct api_request *call_over(struct hook_call *c)
 static void log_call(const struct api_request *r, const struct hook *h, const char *prefix, struct slice text)
 {
     const struct remarks remarks = audit_remarks(r);
-    char *key =
+    SCOPED_TEXT char *key =
         mem_printf("%s.webhook.admission.k8s.io/round_%d_index_%zu", prefix, r->write->hooks->reinvoking, h->index);
     remark(&remarks, key, text);
-    mem_free(key);
 }
 
 static void log_mutation(const struct api_request *r, const struct hook *h, bool mutated)
@@ -162,10 +161,9 @@ static int take_response(struct api_request *r, struct hook *h, const struct web
         if (json_string(i.value).size > 0)
             request_advise(r, json_string(i.value));
     for (i = json_iterate(a->annotations); json_next(&i) && i.position <= ANNOTATIONS_MAX;) {
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name_of(h)), SLICE_ARGS(i.key));
+        SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name_of(h)), SLICE_ARGS(i.key));
         if (json_string(i.value).size > 0)
             remark(&remarks, key, json_string(i.value));
-        mem_free(key);
     }
     if (!a->allowed)
         return webhook_refuses(name_of(h), r->route.kind, a, &r->failure);
@@ -201,7 +199,7 @@ static void responded(struct http_call *http, int status, const struct err *why)
     if (r->x != NULL && status == ERR_TIMEOUT && write_left_ms(r) == 0) {
         fail_timed_out(r);
     } else if (r->x != NULL) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
         if (status != 0)
             webhook_server_failure(&c->server, why, &text);
@@ -212,7 +210,6 @@ static void responded(struct http_call *http, int status, const struct err *why)
             (void)take_response(r, c->hook, &a); /* a denial is recorded in r->failure */
         else
             note_failure(r, c->hook, text.data);
-        buf_release(&text);
     }
     slow_calls_note(r->api->env, r->api->metrics, name_of(c->hook), c->began_ms);
     const uint64_t waited_ms = clock_monotonic_ms(&r->api->env->clock) - c->began_ms;
@@ -254,11 +251,10 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     timeout_s = (unsigned)MIN((uint64_t)timeout_s, (left_ms - 1) / 1000 + 1);
     if (webhook_server_find(r->api, &r->basis, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
         webhook_users_apply(users_of(r), &c->server, &why) != 0) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
         webhook_server_failure(&c->server, &why, &text);
         note_failure(r, h, text.data);
-        buf_release(&text);
         call_free(c);
         return;
     }
@@ -299,7 +295,7 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
 {
     const struct json *conditions = json_get(h->config, "matchConditions");
     struct slice effects = json_string_at(h->config, "sideEffects");
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     enum conditions met = CONDITIONS_HOLD;
     if (json_size(conditions) > 0) {
         struct evaluation e;
@@ -309,7 +305,6 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
     }
     if (met == CONDITIONS_ERROR && !tolerates_failure(h))
         failure_forbidden(&r->failure, q->kind, q->name, "%s", why.data);
-    buf_release(&why);
     if (met == CONDITIONS_HOLD && q->dry_run && !slice_is(effects, "None") && !slice_is(effects, "NoneOnDryRun")) {
         failure_set(&r->failure, ERR_BAD_REQUEST, "admission webhook \"%.*s\" does not support dry run",
                     SLICE_ARGS(name_of(h)));
@@ -428,9 +423,8 @@ static void find_next(struct api_request *r)
             run_plugins_between_rounds(r);
         if (all->next >= all->count && (r->failure.code != 0 || !runs_again(all, h)))
             continue;
-        struct json_doc *d = json_doc_new_scratch();
+        SCOPED_DOC struct json_doc *d = json_doc_new_scratch();
         const bool is_done = visit(r, h, d);
-        json_doc_free(d);
         if (!is_done)
             return;
     }

@@ -177,11 +177,10 @@ void write_load(struct api_request *r)
         write_load_from_store(r);
         return;
     }
-    struct buf stored = {0};
+    SCOPED(buf_release) struct buf stored = {0};
     unsplice_revision(bytes_slice(o->json), &stored);
     r->write->from_cache = true;
     write_decide(r, buf_slice(&stored), o->revision);
-    buf_release(&stored);
 }
 
 /* A rejection is final only if the object came from the store, not from the cache. */
@@ -201,21 +200,18 @@ static bool add_strict_failure(struct api_request *r)
 {
     if (!r->write->strict || r->strict.count == 0)
         return false;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const struct kind *k = r->route.kind;
     strict_message(&r->strict, &text);
     if (r->write->kind == WRITE_PATCH) { /* unknown fields came with the patch, but are reported for its result */
-        struct buf whole = {0};
+        SCOPED(buf_release) struct buf whole = {0};
         buf_printf(&whole, "strict decoding error: %s", text.data);
         patch_failure(&r->failure, r->write->patch, r->write->body, whole.data);
-        buf_release(&whole);
-        buf_release(&text);
         return true;
     }
     failure_set(&r->failure, ERR_BAD_REQUEST,
                 "%s in version \"%s\" cannot be handled as a %s: strict decoding error: %s", k->name, k->version,
                 k->name, text.data);
-    buf_release(&text);
     return true;
 }
 
@@ -230,11 +226,10 @@ static bool refused(struct api_request *r, int code)
 static void respond_scale(struct api_request *r, int64_t revision)
 {
     struct json *scale;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     scale_of(r->write->result.object, r->route.kind, revision, r->doc, &scale);
     json_print(scale, &text);
     request_answer(r, 200, "application/json", buf_slice(&text));
-    buf_release(&text);
 }
 
 /* System components write what others asked for, so warnings would only fill their logs. */
@@ -274,10 +269,9 @@ void write_response(struct api_request *r, int64_t revision)
     } else if (w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH) {
         respond_scale(r, revision);
     } else if (w->kind == WRITE_DELETE && w->result.answer_status) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         status_deleted(r->route.kind, buf_slice(&w->name), slice_str(w->result.uid), &text);
         request_answer(r, 200, "application/json", buf_slice(&text));
-        buf_release(&text);
     } else {
         bool pending = w->kind == WRITE_DELETE && w->options.cascades && w->result.action != VERB_DELETE;
         request_answer_object(r,

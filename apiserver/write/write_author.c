@@ -31,9 +31,8 @@ void author_join(struct api_request *r, struct write_txn *t)
     if (!author.is_deliberate && !rate_limit_take(&r->api->automatic_authors, clock_monotonic_ms(&r->api->env->clock),
                                                   AUTOMATIC_EVERY_MS, AUTOMATIC_BURST))
         return;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     author_print(&author, &text);
     txn_do(t, (struct kv_op){.kind = KV_OP_PUT,
                              .put = {.key = SLICE(AUTHOR_KEY), .value = arena_slice(&t->memory, buf_slice(&text))}});
-    buf_release(&text);
 }

@@ -58,7 +58,7 @@ static void object_join(struct api_request *r, struct write_txn *t)
 static void fail_generated(struct api_request *r)
 {
     struct write *w = r->write;
-    struct buf resource = {0}; /* a name collision: the client may retry */
+    SCOPED(buf_release) struct buf resource = {0}; /* a name collision: the client may retry */
     kind_resource_text(r->route.kind, &resource);
     failure_about(&r->failure, r->route.kind, buf_slice(&w->name));
     r->failure.retry_after_seconds = 1;
@@ -66,7 +66,6 @@ static void fail_generated(struct api_request *r)
     failure_set(&r->failure, ERR_EXISTS,
                 "%s \"%.*s\" already exists, the server was not able to generate a unique name for the object",
                 resource.data, SLICE_ARGS(buf_slice(&w->name)));
-    buf_release(&resource);
 }
 
 static void fail_exists(struct api_request *r, struct slice existing)

@@ -46,9 +46,8 @@ static const char *const flags[] = {"stdin", "stdout", "stderr", "tty"};
 static void add_ports(struct json_doc *d, struct json *o, struct slice list)
 {
     while (list.size > 0) {
-        char *port = mem_slice_dup(slice_cut(&list, ','));
+        SCOPED_TEXT char *port = mem_slice_dup(slice_cut(&list, ','));
         member_append(d, o, "ports", json_new_int(d, strtol(port, NULL, 10)));
-        mem_free(port);
     }
 }
 
@@ -128,9 +127,8 @@ static int authorize_stream(struct api_request *r)
 /* The target of a connection would carry the request out. */
 static int refuse_dry_run(struct api_request *r)
 {
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
     const bool dry_run = request_query(r, "dryRun", &value);
-    buf_release(&value);
     return dry_run ? failure_set(&r->failure, ERR_BAD_REQUEST, "dryRun is not supported") : 0;
 }
 
@@ -143,10 +141,9 @@ static void open_admitted(struct api_request *r)
         return;
     }
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     (is_proxy ? path_print : query_print)(w->patched_body, &text);
     const struct slice options = json_string(json_new_string(r->doc, buf_slice(&text)));
-    buf_release(&text);
     w->open(r, options);
 }
 

@@ -9,10 +9,9 @@
 
 static void respond_deleted(struct api_request *r)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     status_deleted(r->route.kind, buf_slice(&r->write->name), SLICE(""), &text);
     request_answer(r, 200, "application/json", buf_slice(&text));
-    buf_release(&text);
 }
 
 static void deleted(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -92,10 +91,9 @@ static bool refuse_for(struct api_request *r, const struct kind *k,
     for (size_t at = 0; (e = map_next(all, &at)) != NULL;) {
         if (!matters(r, k, bytes_slice(e->value)))
             continue;
-        char *text = stored_key_text(k, bytes_slice(e->value));
+        SCOPED_TEXT char *text = stored_key_text(k, bytes_slice(e->value));
         failure_set(&r->failure, ERR_CORRUPT,
                     "admission needs the stored object %s, which is corrupt; repair or delete it", text);
-        mem_free(text);
         basis_range(&r->basis, api_cache_of(r->api, k), SLICE(""), BASIS_WIDE);
         return true;
     }

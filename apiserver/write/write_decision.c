@@ -24,10 +24,9 @@ static void join(struct api_request *r, struct write_txn *t)
     const bool deletes = w->result.action == VERB_DELETE;
     if (!is_event(r) || (!deletes && w->decision.size == 0))
         return;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     decision_key(r->route.namespace, buf_slice(&w->name), &text);
     const struct slice key = arena_slice(&t->memory, buf_slice(&text));
-    buf_release(&text);
     if (deletes)
         txn_do(t, (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = {key, {NULL, 0}}}});
     else

@@ -42,11 +42,9 @@ static bool is_holder(struct slice quoted, struct slice holder)
 {
     if (slice_find(quoted, '\\') == quoted.size)
         return slice_equal(json_unquoted(quoted), holder);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *text = NULL;
-    const bool is = json_parse(d, quoted, &text, NULL) == 0 && slice_equal(json_string(text), holder);
-    json_doc_free(d);
-    return is;
+    return json_parse(d, quoted, &text, NULL) == 0 && slice_equal(json_string(text), holder);
 }
 
 /* `first` is the value of LEASE_HOLDER, or empty. A sender that names no holder counts as the first one. */
@@ -59,10 +57,8 @@ static bool still_leads(const struct leading *l, struct slice lease, struct slic
         return false;
     if (l->holder.size == 0)
         return first.size == 0 || !slice_equal(slice_cut(&first, ' '), l->since) || is_holder(v[1], first);
-    struct buf holder = {0};
-    const bool holds = http_percent_decode(l->holder, false, &holder) == 0 && is_holder(v[1], buf_slice(&holder));
-    buf_release(&holder);
-    return holds;
+    SCOPED(buf_release) struct buf holder = {0};
+    return http_percent_decode(l->holder, false, &holder) == 0 && is_holder(v[1], buf_slice(&holder));
 }
 
 /* The Lease's revision in the cache; -1, which matches nothing, if the sender does not hold it there. */

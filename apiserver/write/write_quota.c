@@ -219,7 +219,7 @@ static struct json *bounds_of(struct api_request *r, const struct charge *c, con
 static int check_ready(struct api_request *r, const struct charge *c, const struct json *quota,
                        const struct json *bounds)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = 0;
     buf_append_str(&text, ": ");
     if (quota_misses(&c->object, bounds, &text)) {
@@ -235,23 +235,20 @@ static int check_ready(struct api_request *r, const struct charge *c, const stru
         if (unknown)
             code = refuse(r, quota, "status unknown for quota: ", buf_slice(&text));
     }
-    buf_release(&text);
     return code;
 }
 
 static int exceed(struct api_request *r, const struct json *quota, const struct amounts *requested,
                   const struct amounts *used, const struct amounts *hard)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, ", requested: ");
     amounts_print(requested, &text);
     buf_append_str(&text, ", used: ");
     amounts_print(used, &text);
     buf_append_str(&text, ", limited: ");
     amounts_print(hard, &text);
-    int code = refuse(r, quota, "exceeded quota: ", buf_slice(&text));
-    buf_release(&text);
-    return code;
+    return refuse(r, quota, "exceeded quota: ", buf_slice(&text));
 }
 
 /* Adds the charge to status.used. A decrease is left to the controller, which sees when it has taken effect. */

@@ -8,11 +8,10 @@
 /* The parameter `timeout`; UINT64_MAX: there is none. */
 static uint64_t timeout_ms(const struct api_request *r)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int64_t ns = 0;
     const bool is_given = request_query(r, "timeout", &text) && duration_parse_ns(buf_slice(&text), &ns) && ns > 0;
 
-    buf_release(&text);
     return is_given ? (uint64_t)ns / 1000000 : UINT64_MAX;
 }
 

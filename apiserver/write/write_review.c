@@ -49,7 +49,7 @@ static void ask_authorizer(void *arg)
 static void decide(void *impl, const struct cel_access *access, struct cel_decision *ret)
 {
     struct api_request *r = impl;
-    struct buf name = {0}, group = {0};
+    SCOPED(buf_release) struct buf name = {0}, group = {0};
     struct user account = {.asked = &r->asked, .basis = &r->basis};
     struct selector fields = {0}, labels = {0};
     const struct user *who = &r->user;
@@ -85,8 +85,6 @@ static void decide(void *impl, const struct cel_access *access, struct cel_decis
     ruling_release(&q.ruling);
     selector_release(&fields);
     selector_release(&labels);
-    buf_release(&name);
-    buf_release(&group);
 }
 
 /* --- the write --- */
@@ -114,7 +112,7 @@ static struct json *options_of(struct api_request *r, struct json_doc *d, const 
     static const char *const of_query[] = {"fieldManager", "fieldValidation"};
     const bool deletes = strcmp(kind, "DeleteOptions") == 0;
     struct json *o = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_set_str(d, o, "kind", kind);
     json_set_str(d, o, "apiVersion", "meta.k8s.io/v1");
     if (r->write->dry_run)
@@ -124,7 +122,6 @@ static struct json *options_of(struct api_request *r, struct json_doc *d, const 
     for (size_t i = 0; !deletes && i < ARRAY_LEN(of_query); i++)
         if (request_query(r, of_query[i], &text))
             member_set_nonempty(d, o, of_query[i], buf_slice(&text));
-    buf_release(&text);
     return o;
 }
 

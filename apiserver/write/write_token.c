@@ -27,7 +27,7 @@ static bool is_controller_write(const struct api_request *r)
 void token_fill(struct api_request *r)
 {
     struct verb_result *result = &r->write->result;
-    struct buf token = {0}, text = {0};
+    SCOPED(buf_release) struct buf token = {0}, text = {0};
     struct json *whole = NULL;
     if (r->route.kind == &kind_secret && result->action != VERB_DELETE && lacks_token(result->object) &&
         is_controller_write(r) && secret_token_make(r, result->object, &token)) {
@@ -41,8 +41,6 @@ void token_fill(struct api_request *r)
         result->object = whole;
         result->action = VERB_PUT;
     }
-    buf_release(&token);
-    buf_release(&text);
 }
 
 void token_note(struct api_request *r)

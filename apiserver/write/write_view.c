@@ -60,7 +60,7 @@ static const struct kind *view_open(const struct admission_view *view, struct sl
 {
     struct api_request *r = view->impl;
     struct write *w = r->write;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     buf_printf(&key, "%.*s/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version), SLICE_ARGS(kind));
     struct opened *o = map_get(&w->opened, buf_slice(&key));
     if (o == NULL) {
@@ -69,7 +69,6 @@ static const struct kind *view_open(const struct admission_view *view, struct sl
         request_on_loop(r, open_on_loop, o);
         (void)map_put(&w->opened, buf_slice(&key), o); /* the key is new */
     }
-    buf_release(&key);
     if (o->entry != NULL && !o->loaded && w->lacks == NULL && !w->loading_failed)
         w->lacks = o->entry;
     return o->loaded ? o->entry->kind : NULL;
@@ -149,7 +148,7 @@ static struct lookup *look_up(struct api_request *r, const struct kind *k, bool 
                               struct slice name)
 {
     struct write *w = r->write;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     namespace = k->namespaced ? namespace : SLICE("");
     const uintptr_t head[] = {(uintptr_t)k, is_list, namespace.size};
     buf_append(&key, head, sizeof head);
@@ -162,7 +161,6 @@ static struct lookup *look_up(struct api_request *r, const struct kind *k, bool 
         request_on_loop(r, look_up_on_loop, l);
         (void)map_put(&w->lookups, buf_slice(&key), l); /* the key is new */
     }
-    buf_release(&key);
     return l;
 }
 

@@ -29,7 +29,7 @@ static struct slice unescaped(struct arena *arena, struct slice name)
 {
     static const char *const marks[][2] = {
         {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}, {"__underscores__", "__"}};
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     for (struct slice rest = name; rest.size > 0;) {
         size_t m = 0;
         while (m < ARRAY_LEN(marks) && !slice_has_prefix(rest, slice_str(marks[m][0])))
@@ -39,9 +39,7 @@ static struct slice unescaped(struct arena *arena, struct slice name)
     }
     const bool is_word = out.size == name.size && name.size > 4 && slice_has_prefix(name, SLICE("__")) &&
                          slice_has_suffix(name, SLICE("__"));
-    const struct slice plain = arena_slice(arena, is_word ? slice_of(name.data + 2, name.size - 4) : buf_slice(&out));
-    buf_release(&out);
-    return plain;
+    return arena_slice(arena, is_word ? slice_of(name.data + 2, name.size - 4) : buf_slice(&out));
 }
 
 static void unescape_selections(struct arena *arena, struct node *n)
@@ -110,11 +108,10 @@ bool cel_selects(const struct cel_program *p, const char *variable, const char *
 unsigned cel_expression_since(struct slice text)
 {
     struct cel_program *p = NULL;
-    struct buf errors = {0};
+    SCOPED(buf_release) struct buf errors = {0};
     const int code = cel_compile(text, &(struct cel_options){.unchecked = true, .mixed_literals = true}, &p, &errors);
     const unsigned since = code == 0 ? p->checked.since : 0;
     cel_program_free(p);
-    buf_release(&errors);
     return since;
 }
 

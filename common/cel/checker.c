@@ -36,11 +36,9 @@ static const struct cel_type *dyn(void) { return cel_type_plain(CEL_DYN); }
 
 static struct slice type_text(struct checker *c, const struct cel_type *t)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     cel_type_print(unify_resolve(&c->types, t, false), &out);
-    struct slice kept = arena_slice(c->arena, buf_slice(&out));
-    buf_release(&out);
-    return kept;
+    return arena_slice(c->arena, buf_slice(&out));
 }
 
 /* The error type fits everywhere, so that one mistake is reported once. */
@@ -220,7 +218,7 @@ static const struct cel_type *check_has(struct checker *c, struct node *n)
 static const struct cel_type *no_overload(struct checker *c, struct node *n, const char *name,
                                           const struct cel_type **types, size_t count, bool member)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     for (size_t i = 0; i < count; i++) {
         struct slice t = type_text(c, types[i]);
         buf_append_str(&out, i == 0 ? (member ? "" : "(") : i == 1 && member ? ".(" : ", ");
@@ -228,7 +226,6 @@ static const struct cel_type *no_overload(struct checker *c, struct node *n, con
     }
     buf_append_str(&out, count == 0 ? "()" : member && count == 1 ? ".()" : ")");
     struct slice what = slice_str(arena_printf(c->arena, "'%s' applied to '%.*s'", name, SLICE_ARGS(buf_slice(&out))));
-    buf_release(&out);
     return wrong(c, n, "found no matching overload for %.*s", what);
 }
 

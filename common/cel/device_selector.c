@@ -39,7 +39,7 @@ int device_selector_compile(struct slice expression, struct device_selector **re
     const struct cel_options options = {
         .variables = &device, .variables_count = 1, .bindings = true, .estimated = true, .exact_paths = true};
     struct cel_program *p = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = cel_compile(expression, &options, &p, &text);
     if (code != 0) {
         err_set(reterr, code, "compilation failed: %s", text.data);
@@ -51,7 +51,6 @@ int device_selector_compile(struct slice expression, struct device_selector **re
         *ret = NEW(struct device_selector);
         (*ret)->program = p;
     }
-    buf_release(&text);
     if (code != 0 && reterr != NULL) /* a long message was cut, perhaps inside a character */
         reterr->message[cel_whole_characters(reterr->message).size] = '\0';
     return code;

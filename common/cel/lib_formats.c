@@ -57,10 +57,9 @@ static int uuid(struct slice s, struct err *reterr)
 
 static int byte(struct slice s, struct err *reterr)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     bool good =
         s.size % 4 == 0 && slice_find(s, '-') == s.size && slice_find(s, '_') == s.size && base64_decode(s, &out) == 0;
-    buf_release(&out);
     return good ? 0 : err_set(reterr, ERR_INVALID, "invalid base64");
 }
 

@@ -50,10 +50,9 @@ static bool print_map(struct cel_run *r, struct cel_map *m, struct buf *out)
     const struct cel_entry *entries = cel_map_entries(r, m);
     struct member *members = arena_alloc(r->arena, n * sizeof *members);
     for (size_t i = 0; i < n; i++) {
-        struct buf key = {0};
+        SCOPED(buf_release) struct buf key = {0};
         (void)cel_print(&entries[i].key, &key); /* every kind of key has a text */
         members[i] = (struct member){arena_slice(r->arena, buf_slice(&key)), &entries[i].value};
-        buf_release(&key);
     }
     if (n > 1)
         qsort(members, n, sizeof *members, by_key);

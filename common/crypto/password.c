@@ -30,7 +30,7 @@ bool password_is_hash(struct slice text)
 /* The hash of `password` with the variant, cost and salt that `setting` begins with. */
 static bool run(struct slice password, const char *setting, char ret_hash[PASSWORD_HASH_BYTES + 1])
 {
-    char *text = mem_slice_dup(password);
+    SCOPED_TEXT char *text = mem_slice_dup(password);
     struct crypt_data *data = NEW(struct crypt_data);
     const char *made = crypt_r(text, setting, data);
     const bool good = made != NULL && strlen(made) == PASSWORD_HASH_BYTES;
@@ -38,7 +38,6 @@ static bool run(struct slice password, const char *setting, char ret_hash[PASSWO
         memcpy(ret_hash, made, PASSWORD_HASH_BYTES + 1);
     explicit_bzero(text, password.size);
     explicit_bzero(data, sizeof *data);
-    mem_free(text);
     mem_free(data);
     return good;
 }

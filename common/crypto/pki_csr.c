@@ -203,7 +203,7 @@ static int usage_add(const char *name, struct buf *plain, struct buf *extended, 
 
 static int add_usages(X509 *c, X509 *ca, const char *const *names, struct err *reterr)
 {
-    struct buf plain = {0}, extended = {0}, critical = {0};
+    SCOPED(buf_release) struct buf plain = {0}, extended = {0}, critical = {0};
     int code = 0;
     for (size_t i = 0; code == 0 && names[i] != NULL; i++)
         code = usage_add(names[i], &plain, &extended, reterr);
@@ -211,9 +211,6 @@ static int add_usages(X509 *c, X509 *ca, const char *const *names, struct err *r
     if (code == 0 && ((plain.size > 0 && !pki_add_extension(c, ca, NID_key_usage, critical.data)) ||
                       (extended.size > 0 && !pki_add_extension(c, ca, NID_ext_key_usage, extended.data))))
         code = pki_tls_error(reterr, "cannot add usages");
-    buf_release(&plain);
-    buf_release(&extended);
-    buf_release(&critical);
     return code;
 }
 

@@ -48,7 +48,7 @@ int sealed_file_create(struct sealed_file *f, const char *path, struct err *rete
 
 int sealed_file_put(struct sealed_file *f, struct slice block, bool last, struct err *reterr)
 {
-    struct buf sealed = {0};
+    SCOPED(buf_release) struct buf sealed = {0};
     uint8_t size[4];
     ASSERT(block.size <= f->format->block_bytes_max);
     ASSERT(f->number < UINT32_MAX); /* a nonce must never repeat */
@@ -59,9 +59,7 @@ int sealed_file_put(struct sealed_file *f, struct slice block, bool last, struct
     bool written = fwrite(size, 1, sizeof size, f->file) == sizeof size &&
                    fwrite(sealed.data, 1, sealed.size, f->file) == sealed.size &&
                    (!last || (fflush(f->file) == 0 && fsync(fileno(f->file)) == 0));
-    int rv = written ? 0 : write_error(f, reterr);
-    buf_release(&sealed);
-    return rv;
+    return written ? 0 : write_error(f, reterr);
 }
 
 int sealed_file_open(struct sealed_file *f, const char *path, struct err *reterr)
@@ -84,7 +82,7 @@ int sealed_file_take(struct sealed_file *f, struct buf *out, struct err *reterr)
 {
     uint8_t size[4];
     size_t length = 0;
-    struct buf sealed = {0};
+    SCOPED(buf_release) struct buf sealed = {0};
     ASSERT(!f->ended);
     if (fread(size, 1, sizeof size, f->file) == sizeof size)
         length = (size_t)size[0] << 24 | (size_t)size[1] << 16 | (size_t)size[2] << 8 | size[3];
@@ -100,7 +98,6 @@ int sealed_file_take(struct sealed_file *f, struct buf *out, struct err *reterr)
         rv = cipher_gcm_open(key_of(f), f->nonce, about(true), buf_slice(&sealed), out);
         f->ended = rv == 0;
     }
-    buf_release(&sealed);
     if (rv == 0)
         return 0;
     return err_set(reterr, ERR_CORRUPT,

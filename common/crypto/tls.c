@@ -363,11 +363,10 @@ int tls_read_pem(const char *file, struct buf *out, struct err *reterr)
     FILE *f = fopen(file, "re");
     if (f == NULL)
         return err_set(reterr, ERR_IO, "%s cannot be read: %s", file, strerror(errno));
-    char *bytes = mem_alloc(PEM_BYTES_MAX);
+    SCOPED_TEXT char *bytes = mem_alloc(PEM_BYTES_MAX);
     size_t size = fread(bytes, 1, PEM_BYTES_MAX, f);
     bool whole = feof(f) && !ferror(f);
     buf_append_slice(out, slice_of(bytes, size));
-    mem_free(bytes);
     (void)fclose(f); /* it was only read */
     return whole ? 0 : err_set(reterr, ERR_IO, "%s cannot be read, or is longer than %d bytes", file, PEM_BYTES_MAX);
 }

@@ -265,7 +265,7 @@ static void put_text(struct slice text, struct buf *out)
 
 static void block_pack(struct spdy *s, const struct spdy_header *headers, size_t n, struct buf *out)
 {
-    struct buf plain = {0};
+    SCOPED(buf_release) struct buf plain = {0};
     z_stream *z = &s->deflate;
     buf_append_be32(&plain, (uint32_t)n);
     for (size_t i = 0; i < n; i++) {
@@ -283,30 +283,27 @@ static void block_pack(struct spdy *s, const struct spdy_header *headers, size_t
     ASSERT(code == Z_OK);
     ASSERT(z->avail_in == 0);
     out->size += room - z->avail_out;
-    buf_release(&plain);
 }
 
 void spdy_put_open(struct spdy *s, uint32_t stream, bool last, const struct spdy_header *headers, size_t n,
                    struct buf *out)
 {
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     block_pack(s, headers, n, &block);
     put_control(SYN_STREAM, last ? FLAG_LAST : 0, 10 + block.size, out);
     buf_append_be32(out, stream);
     buf_append_be32(out, 0);    /* no associated stream */
     buf_append(out, "\0\0", 2); /* priority, slot */
     buf_append_slice(out, buf_slice(&block));
-    buf_release(&block);
 }
 
 void spdy_put_reply(struct spdy *s, uint32_t stream, struct buf *out)
 {
-    struct buf block = {0};
+    SCOPED(buf_release) struct buf block = {0};
     block_pack(s, NULL, 0, &block);
     put_control(SYN_REPLY, 0, 4 + block.size, out);
     buf_append_be32(out, stream);
     buf_append_slice(out, buf_slice(&block));
-    buf_release(&block);
 }
 
 void spdy_put_data(uint32_t stream, bool last, struct slice bytes, struct buf *out)

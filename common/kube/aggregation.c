@@ -19,7 +19,7 @@ struct gathering {
 static void add_rules(struct gathering *g, const struct json *rules, const struct aggregation_source *source)
 {
     struct json_iterator i = json_iterate(rules);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     while (json_next(&i)) {
         buf_reset(&text);
         json_print(i.value, &text); /* stored objects are canonical: equal rules have equal text */
@@ -28,7 +28,6 @@ static void add_rules(struct gathering *g, const struct json *rules, const struc
         json_append(g->rules, json_copy(g->doc, i.value));
         buf_append(&g->sources, source, sizeof *source);
     }
-    buf_release(&text);
 }
 
 static void take(struct gathering *g, size_t which, const struct aggregation_source *selected_by, unsigned depth)

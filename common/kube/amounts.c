@@ -130,13 +130,12 @@ struct json *amounts_to_json(const struct amounts *a, struct json_doc *d)
 {
     struct json *map = json_new_object(d);
     struct amount *list = sorted(a);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (size_t i = 0; i < a->count; i++) {
         buf_reset(&text);
         quantity_print(list[i].is, &text);
         json_set_slice(d, map, list[i].name, json_new_string(d, buf_slice(&text)));
     }
-    buf_release(&text);
     mem_free(list);
     return map;
 }

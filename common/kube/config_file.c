@@ -137,11 +137,9 @@ int config_file_check(const struct config_kind *k, struct json *root, struct err
         return err_set(reterr, ERR_BAD_REQUEST, "kind: must be %s", k->name);
     if (!is_among(k->versions, json_string_at(root, "apiVersion")))
         return err_set(reterr, ERR_BAD_REQUEST, "apiVersion: must be one of %s", k->versions);
-    struct buf path = {0};
-    const int code = json_duplicate(root, &path) ? err_set(reterr, ERR_BAD_REQUEST, "%s: duplicate field", path.data)
-                                                 : check_members(k->fields, root, true, reterr);
-    buf_release(&path);
-    return code;
+    SCOPED(buf_release) struct buf path = {0};
+    return json_duplicate(root, &path) ? err_set(reterr, ERR_BAD_REQUEST, "%s: duplicate field", path.data)
+                                       : check_members(k->fields, root, true, reterr);
 }
 
 unsigned config_ms(const struct json *duration, unsigned fallback)

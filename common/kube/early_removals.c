@@ -6,7 +6,7 @@
 
 void early_removals_add(struct buf *content, int64_t now_s, const char *text)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL, *entry = json_new_object(d);
     if (json_parse(d, buf_slice(content), &list, NULL) != 0 || json_type(list) != JSON_ARRAY)
         list = json_new_array(d);
@@ -19,5 +19,4 @@ void early_removals_add(struct buf *content, int64_t now_s, const char *text)
 
     buf_reset(content);
     json_print(list, content);
-    json_doc_free(d);
 }

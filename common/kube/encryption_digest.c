@@ -29,9 +29,9 @@ static void add_provider(struct buf *out, const struct json *provider)
 
 void encryption_digest(struct slice yaml, char ret[ENCRYPTION_DIGEST_TEXT])
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all = NULL;
-    struct buf text = {0}, parts = {0};
+    SCOPED(buf_release) struct buf text = {0}, parts = {0};
     if (yaml_to_json(yaml, &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &all, NULL); /* an invalid file has no keys */
 
@@ -42,8 +42,4 @@ void encryption_digest(struct slice yaml, char ret[ENCRYPTION_DIGEST_TEXT])
             add_provider(&parts, i.value);
     }
     tls_sha256_text(buf_slice(&parts), ret);
-
-    buf_release(&parts);
-    buf_release(&text);
-    json_doc_free(d);
 }

@@ -44,10 +44,8 @@ int kubeconfig_select(const struct kubeconfig_part *files, size_t count, const c
 
 static char *path_beside(const char *file, struct slice path)
 {
-    struct json_doc *d = json_doc_new();
-    char *whole = mem_strdup(config_path(d, file, path));
-    json_doc_free(d);
-    return whole;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return mem_strdup(config_path(d, file, path));
 }
 
 /* The field `name` is a path relative to the kubeconfig's directory. The field `name`-data has the content, and
@@ -57,7 +55,7 @@ int kubeconfig_pem_take(struct kubeconfig_pem *to, const struct json *object, co
 {
     char *data = mem_printf("%s-data", name), memory[TEXT_FILE_PATH_MAX];
     const struct slice path = json_string_at(object, name), text = json_string_at(object, data);
-    struct buf bytes = {0};
+    SCOPED(buf_release) struct buf bytes = {0};
     int code = 0;
     if (text.size > 0 && base64_decode(text, &bytes) != 0)
         code = err_set(reterr, ERR_BAD_REQUEST, "%s: must be base64", data);
@@ -65,7 +63,6 @@ int kubeconfig_pem_take(struct kubeconfig_pem *to, const struct json *object, co
         *to = (struct kubeconfig_pem){mem_strdup(memory), true};
     else if (text.size == 0 && path.size > 0)
         to->path = path_beside(file, path);
-    buf_release(&bytes);
     mem_free(data);
     return code;
 }
@@ -83,15 +80,14 @@ static int take_authorization(struct kubeconfig_user *u, const struct json *user
 {
     struct slice token = json_string_at(user, "token");
     const struct slice name = json_string_at(user, "username"), token_file = json_string_at(user, "tokenFile");
-    struct buf secret = {0}, text = {0};
+    SCOPED(buf_release) struct buf secret = {0}, text = {0};
     int code = 0;
     if (token_file.size > 0) {
-        char *path = path_beside(file, token_file);
+        SCOPED_TEXT char *path = path_beside(file, token_file);
         if ((code = text_file_read(path, &secret, reterr)) != 0)
             (void)err_wrap(reterr, code, "tokenFile"); /* returns the same code */
         if (secret.size > 0)
             token = slice_trim(slice_of(secret.data, strcspn(secret.data, "\r\n")));
-        mem_free(path);
     }
     if (token.size > 0) {
         buf_printf(&text, "Bearer %.*s", SLICE_ARGS(token));
@@ -102,8 +98,6 @@ static int take_authorization(struct kubeconfig_user *u, const struct json *user
         base64_append(&text, buf_slice(&secret));
     }
     u->authorization = text.size > 0 ? mem_slice_dup(buf_slice(&text)) : NULL;
-    buf_release(&secret);
-    buf_release(&text);
     return code;
 }
 

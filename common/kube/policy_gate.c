@@ -24,18 +24,16 @@ int policy_gate_publish(const struct policy_gate_key *key, struct err *reterr)
     signature_public_key(key->bytes, public_key);
     hex_print(public_key, sizeof public_key, alias + strlen(ALIAS_MARK));
 
-    struct buf present = {0};
+    SCOPED(buf_release) struct buf present = {0};
     const bool is_there = loopback_alias_read(&present, NULL) == 0 && slice_is(buf_slice(&present), alias);
-    buf_release(&present);
     return is_there ? 0 : loopback_alias_write(alias, reterr);
 }
 
 void policy_gate_withdraw(void)
 {
-    struct buf alias = {0};
+    SCOPED(buf_release) struct buf alias = {0};
     if (loopback_alias_read(&alias, NULL) == 0 && slice_has_prefix(buf_slice(&alias), SLICE(ALIAS_MARK)))
         (void)loopback_alias_write("", NULL); /* without its private key, it confirms nothing */
-    buf_release(&alias);
 }
 
 void policy_gate_respond(const struct policy_gate_key *key, struct http_exchange *x, int status, const char *text)
@@ -45,9 +43,8 @@ void policy_gate_respond(const struct policy_gate_key *key, struct http_exchange
     signature_make(key->bytes, slice_str(message), signature);
     hex_print(signature, sizeof signature, hex);
 
-    char *body = mem_printf("%s %s", text, hex);
+    SCOPED_TEXT char *body = mem_printf("%s %s", text, hex);
     http_respond(x, status, NULL, 0, slice_str(body), NULL);
-    mem_free(body);
     mem_free(message);
 }
 
@@ -60,12 +57,9 @@ char *policy_gate_nonce(struct random *random)
 
 static bool read_public_key(uint8_t ret[SIGNATURE_KEY_SIZE])
 {
-    struct buf alias = {0};
-    const bool is_there = loopback_alias_read(&alias, NULL) == 0 &&
-                          slice_has_prefix(buf_slice(&alias), SLICE(ALIAS_MARK)) &&
-                          hex_parse(slice_from(buf_slice(&alias), strlen(ALIAS_MARK)), ret, SIGNATURE_KEY_SIZE);
-    buf_release(&alias);
-    return is_there;
+    SCOPED(buf_release) struct buf alias = {0};
+    return loopback_alias_read(&alias, NULL) == 0 && slice_has_prefix(buf_slice(&alias), SLICE(ALIAS_MARK)) &&
+           hex_parse(slice_from(buf_slice(&alias), strlen(ALIAS_MARK)), ret, SIGNATURE_KEY_SIZE);
 }
 
 bool policy_gate_verify(struct slice query, int status, struct slice body, struct slice *ret_text)
@@ -75,8 +69,6 @@ bool policy_gate_verify(struct slice query, int status, struct slice body, struc
     if (!hex_parse(body, signature, sizeof signature) || !read_public_key(public_key))
         return false;
 
-    char *message = message_of(query, status, *ret_text);
-    const bool holds = signature_holds(public_key, slice_str(message), signature);
-    mem_free(message);
-    return holds;
+    SCOPED_TEXT char *message = message_of(query, status, *ret_text);
+    return signature_holds(public_key, slice_str(message), signature);
 }

@@ -9,7 +9,7 @@
 void resource_claim_references(const struct json *pod, void (*each)(void *arg, const struct claim_reference *r),
                                void *arg)
 {
-    struct map statuses = {0};
+    SCOPED(map_release) struct map statuses = {0};
     for (struct json_iterator i = json_iterate(json_at(pod, "status.resourceClaimStatuses")); json_next(&i);)
         (void)map_put(&statuses, json_string_at(i.value, "name"), i.value); /* a name has one status */
     for (struct json_iterator i = json_iterate(json_at(pod, "spec.resourceClaims")); json_next(&i);) {
@@ -23,7 +23,6 @@ void resource_claim_references(const struct json *pod, void (*each)(void *arg, c
         }
         each(arg, &r);
     }
-    map_release(&statuses);
 }
 
 struct slice resource_claim_extended(const struct json *pod)

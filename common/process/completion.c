@@ -82,7 +82,7 @@ static void put_flag(struct buf *out, const struct flag *f)
 /* Prints a flag's values, with a separate row for each verb whose values differ. True if any values are known. */
 static bool put_values(struct buf *out, const struct completion *c, const struct flag *f)
 {
-    struct buf usual = {0}, own = {0}, rows = {0};
+    SCOPED(buf_release) struct buf usual = {0}, own = {0}, rows = {0};
     c->values("", f->name, &usual);
     for (const struct completion_verb *v = c->verbs; v->name != NULL; v++) {
         buf_reset(&own);
@@ -97,16 +97,13 @@ static bool put_values(struct buf *out, const struct completion *c, const struct
         buf_printf(out, ")\n        case $verb in\n%.*s        *) list='%.*s' ;;\n        esac ;;\n",
                    SLICE_ARGS(buf_slice(&rows)), SLICE_ARGS(buf_slice(&usual)));
     }
-    buf_release(&usual);
-    buf_release(&own);
-    buf_release(&rows);
     return known;
 }
 
 static void put_all_values(struct buf *out, const struct completion *c, const struct flag *all[FLAGS_MAX], size_t count)
 {
     bool first = true;
-    struct buf others = {0};
+    SCOPED(buf_release) struct buf others = {0};
     for (size_t i = 0; i < count; i++) {
         if (put_values(out, c, all[i]))
             continue;
@@ -116,7 +113,6 @@ static void put_all_values(struct buf *out, const struct completion *c, const st
     }
     if (!first)
         buf_printf(out, "%.*s) COMPREPLY=(); return ;;\n", SLICE_ARGS(buf_slice(&others)));
-    buf_release(&others);
 }
 
 /* --- words --- */

@@ -27,8 +27,7 @@ int oom_score_set(int pid, int score, struct err *reterr)
 
 void oom_score_unprotect(void)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (text_file_read(OWN_FILE, &text, NULL) == 0 && slice_has_prefix(buf_slice(&text), SLICE("-")))
         (void)oom_score_set(0, 0, NULL); /* raising needs no permission */
-    buf_release(&text);
 }

@@ -174,13 +174,11 @@ static int route_take(struct server *s, const struct http_call *c, const struct 
     const char *proxy = c->external && c->address == NULL && t->secure ? variable("HTTPS_PROXY", "https_proxy") : "";
     const bool proxied = *proxy != '\0' && !http_route_is_direct(t, slice_str(variable("NO_PROXY", "no_proxy")));
     const char *via = proxied ? proxy : c->address;
-    char *url = via == NULL ? NULL : mem_printf("%s%s", strstr(via, "://") == NULL ? "http://" : "", via);
+    SCOPED_TEXT char *url = via == NULL ? NULL : mem_printf("%s%s", strstr(via, "://") == NULL ? "http://" : "", via);
     struct http_target dialed = *t;
-    if (url != NULL && (!http_target_parse(url, &dialed) || dialed.secure)) {
-        mem_free(url);
+    if (url != NULL && (!http_target_parse(url, &dialed) || dialed.secure))
         return err_set(reterr, ERR_BAD_REQUEST, "%s",
                        proxied ? "HTTPS_PROXY must be an http:// URL" : "invalid address");
-    }
     if (proxied) {
         char to[HTTP_HOST_MAX + 8];
         ip_host_port(slice_str(t->host), t->port, to, sizeof to);
@@ -194,7 +192,6 @@ static int route_take(struct server *s, const struct http_call *c, const struct 
     s->is_named = !is_ip(s->dialed);
     if (!s->is_named)
         address_add(s, s->dialed);
-    mem_free(url);
     return 0;
 }
 
@@ -380,13 +377,12 @@ static bool has_header(const struct http_call *c, const char *name)
 
 static void print_user(const char *header, struct slice user, struct buf *out)
 {
-    struct buf plain = {0};
+    SCOPED(buf_release) struct buf plain = {0};
     if (http_percent_decode(user, false, &plain) == 0) { /* malformed credentials are not sent */
         buf_printf(out, "%s: Basic ", header);
         base64_append(out, buf_slice(&plain));
         buf_append_str(out, "\r\n");
     }
-    buf_release(&plain);
 }
 
 static void print_request(const struct http_call *c, const struct http_target *t, struct buf *out)
@@ -793,11 +789,10 @@ static void socket_failed(struct connection *conn, const struct err *why)
     const char *colon = strrchr(why->message, ':');
     const struct slice cause = slice_trim(slice_str(colon != NULL ? colon + 1 : why->message));
     const char *prefix = conn->state == CONNECTION_CONNECTING ? "connect: " : "";
-    char *reason = mem_printf("%s%.*s", prefix, SLICE_ARGS(cause));
+    SCOPED_TEXT char *reason = mem_printf("%s%.*s", prefix, SLICE_ARGS(cause));
     char *first = reason + strlen(prefix);
     *first = (char)tolower((unsigned char)*first);
     hung_up(conn, reason);
-    mem_free(reason);
 }
 
 static void on_close(struct net_conn *net, const struct err *why)

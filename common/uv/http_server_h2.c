@@ -88,7 +88,7 @@ static void response(struct stream *s, int status, const struct http_header *hea
     struct http2_header *out = n + 3 <= ARRAY_LEN(few) ? few : mem_alloc((n + 3) * sizeof *out);
     size_t count = 0, bytes = 0;
     char code[8];
-    struct buf names = {0};
+    SCOPED(buf_release) struct buf names = {0};
     (void)snprintf(code, sizeof code, "%d", status);
     out[count++] = (struct http2_header){SLICE(":status"), slice_str(code)};
     out[count++] = (struct http2_header){SLICE("date"), http_server_date(s->server)};
@@ -109,7 +109,6 @@ static void response(struct stream *s, int status, const struct http_header *hea
         out[count++] = (struct http2_header){{name, headers[i].name.size}, headers[i].value};
     }
     http2_exchange_respond(&s->exchange, out, count, end);
-    buf_release(&names);
     if (out != few)
         mem_free(out);
 }

@@ -106,13 +106,10 @@ bool host_has_address(const char *address)
 
 bool host_sysctl_is_on(const char *name)
 {
-    struct buf value = {0};
-    char *path = mem_printf("/proc/sys/%s", name);
+    SCOPED(buf_release) struct buf value = {0};
+    SCOPED_TEXT char *path = mem_printf("/proc/sys/%s", name);
     for (char *dot = path; (dot = strchr(dot, '.')) != NULL;)
         *dot = '/';
 
-    const bool is_on = text_file_read(path, &value, NULL) == 0 && value.size > 0 && value.data[0] != '0';
-    buf_release(&value);
-    mem_free(path);
-    return is_on;
+    return text_file_read(path, &value, NULL) == 0 && value.size > 0 && value.data[0] != '0';
 }

@@ -89,13 +89,12 @@ static int add_message(const struct nlmsghdr *m, void *sum)
  * program's transaction interrupted the dump. */
 static bool read_sum(struct netfilter *n, struct sum *sum)
 {
-    char *bytes = mem_alloc(RESPONSE_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(RESPONSE_BYTES);
     bool whole = true;
     sum->value = 0;
     for (ssize_t size; (size = mnl_socket_recvfrom(n->socket, bytes, RESPONSE_BYTES)) > 0;)
         if (mnl_cb_run(bytes, (size_t)size, n->sequence, 0, add_message, sum) < 0 && errno == EINTR)
             whole = false;
-    mem_free(bytes);
     return whole;
 }
 

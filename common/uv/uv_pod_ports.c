@@ -106,7 +106,7 @@ static int exchange_once(const struct nlmsghdr *m, mnl_cb_t each, struct buf *re
     if (socket == NULL)
         return errno;
 
-    char *bytes = mem_alloc(RESPONSE_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(RESPONSE_BYTES);
     int state = MNL_CB_ERROR;
     if (mnl_socket_setsockopt(socket, NETLINK_GET_STRICT_CHK, &(int){1}, sizeof(int)) == 0 &&
         mnl_socket_sendto(socket, m, m->nlmsg_len) >= 0)
@@ -117,7 +117,6 @@ static int exchange_once(const struct nlmsghdr *m, mnl_cb_t each, struct buf *re
     }
 
     const int rv = state == MNL_CB_ERROR ? errno : 0;
-    mem_free(bytes);
     (void)mnl_socket_close(socket); /* the kernel has responded */
     return rv;
 }
@@ -135,10 +134,8 @@ static int exchange(const struct nlmsghdr *m, mnl_cb_t each, struct buf *ret)
 
 static int change(const struct nlmsghdr *m)
 {
-    struct buf nothing = {0};
-    const int rv = exchange(m, NULL, &nothing);
-    buf_release(&nothing);
-    return rv;
+    SCOPED(buf_release) struct buf nothing = {0};
+    return exchange(m, NULL, &nothing);
 }
 
 /* --- links and addresses --- */
@@ -264,7 +261,7 @@ static void bridge_reserved_macs(struct nlmsghdr *m)
 static int write_alias(const struct link *l, const struct pod_port_owner *owner)
 {
     struct request r = {0};
-    struct buf peer = {0}, alias = {0};
+    SCOPED(buf_release) struct buf peer = {0}, alias = {0};
     struct nlmsghdr *m = link_request(&r, RTM_GETLINK, NLM_F_ACK, l->peer);
     mnl_attr_put_u32(m, IFLA_TARGET_NETNSID, (uint32_t)l->peer_namespace);
     int rv = exchange(m, take_link, &peer);
@@ -278,8 +275,6 @@ static int write_alias(const struct link *l, const struct pod_port_owner *owner)
         mnl_attr_put(m, IFLA_IFALIAS, alias.size, alias.data);
         rv = change(m);
     }
-    buf_release(&peer);
-    buf_release(&alias);
     return rv;
 }
 
@@ -299,14 +294,13 @@ static int take_namespace(const struct nlmsghdr *m, void *id)
 static int32_t namespace_of(int pid)
 {
     struct request r = {0};
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     int32_t number = -1;
     struct nlmsghdr *m = request_begin(&r, RTM_GETNSID, NLM_F_ACK);
     (void)mnl_nlmsg_put_extra_header(m, sizeof(struct rtgenmsg)); /* it is zeroed */
     mnl_attr_put_u32(m, NETNSA_PID, (uint32_t)pid);
     if (pid > 0 && exchange(m, take_namespace, &id) == 0 && id.size == sizeof number)
         memcpy(&number, id.data, sizeof number);
-    buf_release(&id);
     return number;
 }
 
@@ -325,18 +319,17 @@ static const struct link *only_link_to(const struct buf *links, int32_t namespac
 /* With Multus, the pod may have a second interface on the bridge, and its status the address of another network. */
 static bool has_own_address(const struct link *l, const struct ip *like)
 {
-    struct buf addresses = {0};
+    SCOPED(buf_release) struct buf addresses = {0};
     bool has = list_addresses(l->peer, l->peer_namespace, ip_family(like), &addresses) != 0;
     FOR_EACH_IN(struct address, a, addresses)
     has |= a->ip.size == 4 || a->ip.bytes[0] != 0xfe; /* not link-local */
-    buf_release(&addresses);
     return has;
 }
 
 int pod_ports_assign(const struct pod_port_owner *owner, int sandbox, struct err *reterr)
 {
     const struct ip *address = &owner->addresses[owner->addresses[IP_V4].size > 0 ? IP_V4 : IP_V6];
-    struct buf links = {0};
+    SCOPED(buf_release) struct buf links = {0};
     bool is_found = false;
     int rv = list_links(&links);
 
@@ -355,7 +348,6 @@ int pod_ports_assign(const struct pod_port_owner *owner, int sandbox, struct err
     const struct link *only = rv == 0 && !is_found ? only_link_to(&links, namespace_of(sandbox)) : NULL;
     if (only != NULL && !only->has_owner && !has_own_address(only, address))
         rv = write_alias(only, owner);
-    buf_release(&links);
     return rv == 0 ? 0 : err_set_errno(reterr, rv, "cannot record the pod at its port of " POD_BRIDGE);
 }
 
@@ -397,7 +389,7 @@ static void append_network(const struct address *a, struct buf *ret)
 
 int pod_bridge_networks(struct buf *ret, struct err *reterr)
 {
-    struct buf addresses = {0};
+    SCOPED(buf_release) struct buf addresses = {0};
     const uint32_t bridge = pod_bridge_index();
     int rv = bridge == 0 && errno != ENODEV ? errno : 0;
 
@@ -406,7 +398,6 @@ int pod_bridge_networks(struct buf *ret, struct err *reterr)
         FOR_EACH_IN(struct address, a, addresses)
         append_network(a, ret);
     }
-    buf_release(&addresses);
     return rv == 0 ? 0 : err_set_errno(reterr, rv, "cannot list the addresses of " POD_BRIDGE);
 }
 

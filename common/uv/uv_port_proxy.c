@@ -368,7 +368,7 @@ static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct
 static void on_response(uv_poll_t *poll, int status, int events)
 {
     struct flow *f = poll->data;
-    char *bytes = mem_alloc(PIECE_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(PIECE_BYTES);
     (void)events;
     for (unsigned i = 0; status == 0 && i < ROUNDS_MAX; i++) {
         const ssize_t n = recv(f->fd, bytes, PIECE_BYTES, 0);
@@ -382,7 +382,6 @@ static void on_response(uv_poll_t *poll, int status, int events)
         f->heard_ms = clock_monotonic_ms(&f->owner->env->clock);
         response(f, bytes, (size_t)n);
     }
-    mem_free(bytes);
 }
 
 static struct flow *flow_new(struct uv_port_proxy *c, struct port_proxy_address client)
@@ -409,7 +408,7 @@ static struct flow *flow_new(struct uv_port_proxy *c, struct port_proxy_address 
 
 static void receive_some(struct uv_port_proxy *c)
 {
-    char *bytes = mem_alloc(PIECE_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(PIECE_BYTES);
     for (unsigned i = 0; i < ROUNDS_MAX; i++) {
         struct sockaddr_in in;
         struct in_addr requested;
@@ -427,7 +426,6 @@ static void receive_some(struct uv_port_proxy *c)
         f->heard_ms = clock_monotonic_ms(&c->env->clock);
         (void)send(f->fd, bytes, (size_t)n, 0); /* what the kernel refuses is lost, as on any network */
     }
-    mem_free(bytes);
 }
 
 /* --- the port --- */

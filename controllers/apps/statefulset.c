@@ -44,10 +44,9 @@ static struct slice without_ordinal(struct slice name)
 static void add_set_named(const struct view *v, struct slice namespace, struct slice name, controller_add_fn *add,
                           void *arg)
 {
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     if (view_get(v, "statefulsets.apps", slice_str(key)) != NULL)
         add(arg, slice_str(key));
-    mem_free(key);
 }
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)

@@ -45,23 +45,21 @@ static struct object *claim_get(const struct view *v, struct plan *p, const stru
 static void mount_claims(struct json_doc *d, const struct json *set, struct json *spec, const char *pod)
 {
     struct json *volumes = json_new_array(d);
-    struct map names = {0};
+    SCOPED(map_release) struct map names = {0};
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "metadata.name");
         struct json *volume = json_new_object(d);
-        char *claim = mem_printf("%.*s-%s", SLICE_ARGS(name), pod);
+        SCOPED_TEXT char *claim = mem_printf("%.*s-%s", SLICE_ARGS(name), pod);
         json_set_string(d, volume, "name", name);
         json_set_str(d, json_ensure_object(d, volume, "persistentVolumeClaim"), "claimName", claim);
         json_append(volumes, volume);
         (void)map_put(&names, name, volume); /* duplicates are harmless */
-        mem_free(claim);
     }
     i = json_iterate(json_get(spec, "volumes"));
     while (json_next(&i))
         if (map_put(&names, json_string_at(i.value, "name"), i.value) == NULL)
             json_append(volumes, json_copy(d, i.value));
-    map_release(&names);
     if (json_size(volumes) > 0)
         json_set(d, spec, "volumes", volumes);
 }
@@ -73,8 +71,8 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
                 *spec = json_get(pod, "spec");
     struct json *labels = json_ensure_object(d, metadata, "labels");
     struct slice service = json_string_at(set, "spec.serviceName");
-    char *index = mem_printf("%lld", (long long)ordinal);
-    char *name = mem_printf("%.*s-%s", SLICE_ARGS(json_string_at(set, "metadata.name")), index);
+    SCOPED_TEXT char *index = mem_printf("%lld", (long long)ordinal);
+    SCOPED_TEXT char *name = mem_printf("%.*s-%s", SLICE_ARGS(json_string_at(set, "metadata.name")), index);
     json_set_str(d, metadata, "name", name);
     json_set_string(d, metadata, "generateName", slice_of(name, strlen(name) - strlen(index)));
     json_set_str(d, labels, STATEFULSET_NAME_LABEL, name);
@@ -84,8 +82,6 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
     if (service.size > 0)
         json_set_string(d, spec, "subdomain", service);
     mount_claims(d, set, spec, name);
-    mem_free(name);
-    mem_free(index);
     return pod;
 }
 

@@ -43,7 +43,7 @@ struct signing {
 /* A JWS with a detached payload (RFC 7515, appendix F). kubeadm compares the whole text with its own. */
 static void sign(struct slice id, struct slice secret, struct slice payload, struct buf *out)
 {
-    struct buf header = {0}, input = {0};
+    SCOPED(buf_release) struct buf header = {0}, input = {0};
     uint8_t mac[SHA256_SIZE];
     buf_printf(&header, "{\"alg\":\"HS256\",\"kid\":\"%.*s\"}", SLICE_ARGS(id));
     base64url_append(out, buf_slice(&header));
@@ -52,18 +52,14 @@ static void sign(struct slice id, struct slice secret, struct slice payload, str
     sha256_hmac(secret, buf_slice(&input), mac);
     buf_append_str(out, "..");
     base64url_append(out, slice_of(mac, sizeof mac));
-    buf_release(&header);
-    buf_release(&input);
 }
 
 /* Empty if the key is absent or not base64. */
 static struct slice field(struct plan *plan, const struct json *secret, const char *key)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const bool good = base64_decode(json_string(json_get(json_get(secret, "data"), key)), &text) == 0 && text.size > 0;
-    const struct slice kept = good ? slice_of(arena_strdup(&plan->arena, buf_slice(&text)), text.size) : SLICE("");
-    buf_release(&text);
-    return kept;
+    return good ? slice_of(arena_strdup(&plan->arena, buf_slice(&text)), text.size) : SLICE("");
 }
 
 static bool is_token_id(struct slice id)
@@ -84,11 +80,10 @@ static void add_signature(void *arg, struct object *o)
     if ((expiration.size > 0 && time_parse(expiration, &until_us) != 0) ||
         view_until_us(s->view, o, until_us) <= s->view->wall_us)
         return;
-    struct buf signature = {0};
+    SCOPED(buf_release) struct buf signature = {0};
     sign(id, secret, s->kubeconfig, &signature);
     json_set_string(s->plan->doc, s->signatures, arena_printf(&s->plan->arena, SIGNATURE_PREFIX "%s", id.data),
                     buf_slice(&signature));
-    buf_release(&signature);
 }
 
 /* The token cleaner deletes a token when it expires, which removes its signature here. */

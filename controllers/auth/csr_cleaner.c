@@ -35,11 +35,10 @@ static int64_t decided_until_us(const struct view *v, const struct object *o, co
 
 static int64_t certificate_until_us(const struct json *csr)
 {
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     int64_t until_s = 0;
     bool known = base64_decode(json_string_at(csr, "status.certificate"), &pem) == 0 &&
                  pki_certificate_until(buf_slice(&pem), &until_s, NULL) == 0;
-    buf_release(&pem);
     return known ? until_s * 1000000 : INT64_MAX;
 }
 

@@ -185,11 +185,8 @@ static struct slice source_of(const struct json *csr)
 static bool is_confirmed(const struct view *v, const struct search *s)
 {
     const struct object *o = view_get(v, "configmaps", SLICE("kube-system/" HOST_NODE_NAMES));
-    struct json_doc *d = json_doc_new();
-    const bool is =
-        o != NULL && words_cover(s, json_string(json_get_slice(json_get(object_tree(o, d), "data"), s->node)));
-    json_doc_free(d);
-    return is;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return o != NULL && words_cover(s, json_string(json_get_slice(json_get(object_tree(o, d), "data"), s->node)));
 }
 
 #define CONFIRM "to confirm it, add it to the node's key in the ConfigMap kube-system/" HOST_NODE_NAMES

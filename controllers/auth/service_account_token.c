@@ -26,10 +26,9 @@ struct looking {
 static void add_own(void *arg, struct object *secret)
 {
     const struct looking *l = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (slice_equal(annotation(object_tree(secret, d), ACCOUNT_ANNOTATION), l->account->name))
         l->add(l->arg, slice_str(secret->key));
-    json_doc_free(d);
 }
 
 static void account_keys(const struct view *v, struct object *account, controller_add_fn *add, void *arg)
@@ -60,13 +59,12 @@ static void remove_orphan(struct plan *plan, const struct object *o, struct slic
 static bool complete(struct json_doc *d, const struct json *secret, struct json *data, const char *name,
                      struct slice value)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     base64_append(&text, value);
     bool lacks =
         value.size > 0 && !slice_equal(json_string(json_get(json_get(secret, "data"), name)), buf_slice(&text));
     if (lacks)
         json_set_string(d, data, name, buf_slice(&text));
-    buf_release(&text);
     return lacks;
 }
 

@@ -12,12 +12,11 @@ static const struct controller_watch cleaner_watches[] = {{.resource = BOOTSTRAP
 /* INT64_MAX if the expiration is absent, or is malformed and needs an administrator. */
 static int64_t until_us(const struct json *secret)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int64_t until = INT64_MAX, read;
     if (base64_decode(json_string_at(secret, "data.expiration"), &text) == 0 &&
         time_parse(buf_slice(&text), &read) == 0)
         until = read;
-    buf_release(&text);
     return until;
 }
 

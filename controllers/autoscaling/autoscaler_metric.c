@@ -260,11 +260,9 @@ static int64_t replicas_for(struct counting *c, double ratio)
 
 static struct json *quantity_json(struct json_doc *d, int64_t milli, enum quantity_format format)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     quantity_print((struct quantity){.nano = (__int128)milli * 1000000, .format = format}, &text);
-    struct json *v = json_new_string(d, buf_slice(&text));
-    buf_release(&text);
-    return v;
+    return json_new_string(d, buf_slice(&text));
 }
 
 static struct json *status_of(const struct counting *c, const char *type, const char *member, const struct level *l)

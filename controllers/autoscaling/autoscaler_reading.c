@@ -13,13 +13,12 @@
 
 static void add_selector(struct buf *path, const char *parameter, const struct selector *s)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     selector_print(s, &text);
     if (text.size > 0) {
         buf_printf(path, "%c%s=", strchr(path->data, '?') == NULL ? '?' : '&', parameter);
         http_percent_encode(buf_slice(&text), path);
     }
-    buf_release(&text);
 }
 
 /* A Namespace is always the autoscaler's own, whatever name the reference has. */
@@ -64,7 +63,7 @@ const char *autoscaler_path(const struct autoscaler_target *t, const struct json
         return NULL;
     const struct json *name = json_at(metric, of_pods ? "pods.metric" : external ? "external.metric" : "object.metric");
     struct selector series = {0};
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     struct err invalid;
     const char *why = begin_path(t, metric, &path), *text = NULL;
     if (why == NULL && json_get(name, "selector") != NULL &&
@@ -80,7 +79,6 @@ const char *autoscaler_path(const struct autoscaler_target *t, const struct json
         *ret_why = why;
     }
     selector_release(&series);
-    buf_release(&path);
     return text;
 }
 

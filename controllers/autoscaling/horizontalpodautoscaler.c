@@ -45,13 +45,12 @@ static void warn(struct autoscaler *a, const char *reason, const char *message)
 
 static void note(struct autoscaler *a, const char *annotation, const struct autoscaler_notes *notes)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     autoscaler_notes_print(notes, &text);
     if (text.size > 0)
         json_set_string(a->plan->doc, a->annotations, annotation, buf_slice(&text));
     else
         (void)json_remove(a->annotations, annotation); /* it may be absent */
-    buf_release(&text);
 }
 
 static void write_status(struct autoscaler *a)
@@ -87,7 +86,7 @@ struct scales {
 static void add_scale(void *arg, struct object *o)
 {
     struct scales *all = arg;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *reference = json_at(object_tree(o, d), "spec.scaleTargetRef");
     const struct resource *r = custom_of(all->view, reference);
     struct arena arena = {0};
@@ -96,7 +95,6 @@ static void add_scale(void *arg, struct object *o)
         (void)map_put(all->paths, slice_str(path), all->paths); /* duplicates are harmless */
     }
     arena_clear(&arena);
-    json_doc_free(d);
 }
 
 void autoscaler_scales(const struct view *v, struct map *paths)

@@ -44,12 +44,11 @@ static void claim_keys(const struct view *v, struct object *claim, controller_ad
 /* Any slice of a pool may change which generation counts. */
 static void slice_keys(const struct view *v, struct object *slice, controller_add_fn *add, void *arg)
 {
-    char *pool = slice_pool(slice);
+    SCOPED_TEXT char *pool = slice_pool(slice);
     size_t tainted = 0;
     view_referring(v, RESOURCE_SLICES, TO_TAINTED_POOL, pool, count, &tainted);
     if (tainted > 0)
         view_referring(v, RESOURCE_CLAIMS, TO_POOL, pool, add_users, &(struct adding){v, {add, arg}});
-    mem_free(pool);
 }
 
 static const struct controller_watch eviction_watches[] = {
@@ -112,8 +111,8 @@ static void see_devices(struct judging *j, const struct json *claim)
     if (!resource_claim_is_reserved_for(claim, j->pod->uid))
         return;
     for (struct json_iterator i = json_iterate(json_at(claim, "status.allocation.devices.results")); json_next(&i);) {
-        char *pool = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(i.value, "driver")),
-                                SLICE_ARGS(json_string_at(i.value, "pool")));
+        SCOPED_TEXT char *pool = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(i.value, "driver")),
+                                            SLICE_ARGS(json_string_at(i.value, "pool")));
         size_t tainted = 0;
         j->result = i.value;
         j->generation = INT64_MIN;
@@ -121,15 +120,13 @@ static void see_devices(struct judging *j, const struct json *claim)
         if (tainted > 0)
             view_referring(j->view, RESOURCE_SLICES, TO_POOL, pool, see_generation, j);
         view_referring(j->view, RESOURCE_SLICES, TO_TAINTED_POOL, pool, see_tainted, j);
-        mem_free(pool);
     }
 }
 
 static void see_claim(void *arg, struct object *o)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     see_devices(arg, object_tree(o, d));
-    json_doc_free(d);
 }
 
 static void eviction_reconcile(const struct view *v, struct slice key, struct plan *plan)

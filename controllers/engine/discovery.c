@@ -42,10 +42,8 @@ void discovered_free(struct discovered *l)
 
 static const char *api_path(struct arena *arena, struct slice group, struct slice version)
 {
-    char *path = kube_path("/apis/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
-    const char *copy = arena_strdup(arena, slice_str(path));
-    mem_free(path);
-    return copy;
+    SCOPED_TEXT char *path = kube_path("/apis/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+    return arena_strdup(arena, slice_str(path));
 }
 
 static struct discovered *discovered_new(struct slice group, struct slice version, const struct json *resource)
@@ -133,12 +131,11 @@ static void read_resource(struct discovered_rows *rows, struct slice group, stru
 /* The version's server is down. Its known resources stay, and no new ones are added. */
 static void keep_version(struct discovered_rows *rows, struct slice group, struct slice version)
 {
-    char *api_version = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+    SCOPED_TEXT char *api_version = mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
     for (size_t i = 0; i < rows->count; i++)
         if (strcmp(rows->list[i]->resource.api_version, api_version) == 0)
             rows->list[i]->served = true;
     buf_printf(&rows->silent, "%s%s\n", rows->silent.size == 0 ? "\n" : "", api_version);
-    mem_free(api_version);
 }
 
 static void read_version(struct discovered_rows *rows, struct slice group, const struct json *version,
@@ -189,7 +186,7 @@ static void drop_unserved(struct discovered_rows *rows, const struct resource_di
 
 int discovered_read(struct discovered_rows *rows, struct slice document, const struct resource_discovery_hooks *hooks)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     int code = json_parse(d, document, &tree, NULL);
     if (code == 0 && !slice_is(json_string_at(tree, "kind"), "APIGroupDiscoveryList"))
@@ -213,7 +210,6 @@ int discovered_read(struct discovered_rows *rows, struct slice document, const s
         rows->resources.custom_metrics = custom_metrics_version(json_get(tree, "items"));
         rows->resources.silent = rows->silent.size > 0 ? rows->silent.data : NULL;
     }
-    json_doc_free(d);
     return code;
 }
 

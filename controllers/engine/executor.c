@@ -281,14 +281,12 @@ static int sign(const struct action_call *c, struct err *reterr)
 {
     struct plan_action *a = action_of(c);
     struct json_doc *d = c->execution->plan->doc;
-    struct buf pem = {0}, text = {0};
+    SCOPED(buf_release) struct buf pem = {0}, text = {0};
     int code = pki_csr_sign(a->signing, wall_us(c->execution->executor) / 1000000, &pem, reterr);
     if (code == 0) {
         base64_append(&text, buf_slice(&pem));
         json_set_string(d, json_ensure_object(d, a->body, "status"), "certificate", buf_slice(&text));
     }
-    buf_release(&pem);
-    buf_release(&text);
     return code;
 }
 
@@ -352,13 +350,12 @@ static void created_seen(struct kube_call *call, int status, struct slice body, 
 /* The first attempt may have created the object. Reads it to learn which version the caches must show. */
 static void read_created(struct action_call *c)
 {
-    struct buf path = {0};
+    SCOPED(buf_release) struct buf path = {0};
     buf_append_str(&path, action_of(c)->path);
     kube_path_append(&path, "/%s", c->name);
     c->sent = CREATES_MAX;
     c->call = (struct kube_call){.done = created_seen, .data = c, .accept = KUBE_METADATA};
     kube_get(c->execution->executor->client, &c->call, path.data);
-    buf_release(&path);
 }
 
 static bool says_nothing(int status)
@@ -432,7 +429,7 @@ static void conflict_seen(struct kube_call *call, int status, struct slice body,
         return;
     }
 
-    struct buf version = {0};
+    SCOPED(buf_release) struct buf version = {0};
     const enum preconditions_verdict verdict = preconditions_check(&action_of(c)->preconditions, body, &version);
     if (verdict == PRECONDITIONS_HOLD && !c->execution->executor->stopped)
         send_for_version(c, buf_slice(&version));
@@ -440,7 +437,6 @@ static void conflict_seen(struct kube_call *call, int status, struct slice body,
         action_end(c, 0, body, NULL);
     else
         end_as_stale(c);
-    buf_release(&version);
 }
 
 /* --- a collection of an aggregated server without the verb deletecollection --- */
@@ -458,14 +454,12 @@ static void delete_next_listed(struct kube_call *call, int status, struct slice 
         return;
     }
 
-    struct buf path = {0}, options = {0};
+    SCOPED(buf_release) struct buf path = {0}, options = {0};
     buf_append(&path, a->path, strcspn(a->path, "?"));
     kube_path_append(&path, "/%.*s", SLICE_ARGS(json_string_at(c->listed.value, "metadata.name")));
     json_print(a->body, &options);
     c->call = (struct kube_call){.done = delete_next_listed, .data = c};
     kube_delete(c->execution->executor->client, &c->call, path.data, buf_slice(&options));
-    buf_release(&path);
-    buf_release(&options);
 }
 
 static void collection_listed(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -539,14 +533,13 @@ static bool known_gone(struct executor *e, const struct plan_owner *owner, bool 
 {
     if (owner->uid == NULL)
         return false; /* a name may be reused */
-    char *key = mem_printf("%s %s", owner->uid, owner->path);
+    SCOPED_TEXT char *key = mem_printf("%s %s", owner->uid, owner->path);
     bool known = map_get(&e->gone, slice_str(key)) != NULL;
     if (learn && !known) {
         if (e->gone.size >= GONE_MAX)
             map_release(&e->gone);
         map_put(&e->gone, slice_str(key), e);
     }
-    mem_free(key);
     return known;
 }
 
@@ -611,11 +604,10 @@ static void look_for_definition(struct action_call *c, const char *collection)
 {
     struct slice rest = slice_from(slice_str(collection), strlen("/apis/"));
     const struct slice group = slice_cut(&rest, '/');
-    char *path = kube_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s.%.*s",
-                           strrchr(collection, '/') + 1, SLICE_ARGS(group));
+    SCOPED_TEXT char *path = kube_path("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/%s.%.*s",
+                                       strrchr(collection, '/') + 1, SLICE_ARGS(group));
     c->call = (struct kube_call){.done = definition_seen, .data = c, .accept = KUBE_METADATA};
     kube_get(c->execution->executor->client, &c->call, path);
-    mem_free(path);
 }
 
 /* The action is skipped if the server shows an object in the collection. */
@@ -663,11 +655,10 @@ static void reviewed(struct kube_call *call, int status, struct slice body, cons
 
 static void ask(struct action_call *c)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(action_of(c)->reviews[c->looked].question, &text);
     c->call = (struct kube_call){.done = reviewed, .data = c};
     kube_create(c->execution->executor->client, &c->call, REVIEWS, buf_slice(&text));
-    buf_release(&text);
 }
 
 static void look_further(struct action_call *c)
@@ -693,10 +684,9 @@ static void look_further(struct action_call *c)
         c->looked++;
     c->call = (struct kube_call){.done = a->empty != NULL ? collection_seen : owner_seen, .data = c};
     if (a->empty != NULL && a->empty[c->looked] != NULL) {
-        char *limited = mem_printf("%s?limit=1", a->empty[c->looked]);
+        SCOPED_TEXT char *limited = mem_printf("%s?limit=1", a->empty[c->looked]);
         c->call.accept = KUBE_METADATA_LIST;
         kube_get(client, &c->call, limited);
-        mem_free(limited);
     } else if (a->empty == NULL && c->looked < a->owner_count) {
         c->call.accept = KUBE_METADATA;
         kube_get(client, &c->call, a->owners[c->looked].path);

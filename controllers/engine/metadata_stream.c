@@ -167,12 +167,11 @@ static void on_closed(struct kube_stream *s, int status, const struct err *why)
 static void ask(struct timer *t)
 {
     struct metadata_stream *m = container_of(t, struct metadata_stream, retry);
-    char *path = m->since == 0 ? mem_strdup(PATH) : mem_printf(PATH "&resourceVersion=%" PRIu64, m->since);
+    SCOPED_TEXT char *path = m->since == 0 ? mem_strdup(PATH) : mem_printf(PATH "&resourceVersion=%" PRIu64, m->since);
     m->open = true;
     m->has_bookmark = false;
     m->stream = (struct kube_stream){.on_event = on_event, .closed = on_closed, .data = m};
     kube_watch(m->client, &m->stream, path);
-    mem_free(path);
 }
 
 static void ended(struct deferred *d)

@@ -39,24 +39,21 @@ struct poll {
  * resource, because Scales of different resources may have the same name. */
 static void fill_scale(struct cache *c, const char *path, struct slice body)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct object *o;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct slice rest = slice_str(path), part[7];
     for (size_t i = 0; i < ARRAY_LEN(part); i++)
         part[i] = slice_cut(&rest, '/');
     if (json_parse(d, body, &tree, NULL) == 0 && slice_is(json_string_at(tree, "kind"), "Scale")) {
-        char *name = mem_printf("%.*s.%.*s:%.*s", SLICE_ARGS(part[6]), SLICE_ARGS(part[2]),
-                                SLICE_ARGS(json_string_at(tree, "metadata.name")));
+        SCOPED_TEXT char *name = mem_printf("%.*s.%.*s:%.*s", SLICE_ARGS(part[6]), SLICE_ARGS(part[2]),
+                                            SLICE_ARGS(json_string_at(tree, "metadata.name")));
         json_set_str(d, json_get(tree, "metadata"), "name", name);
         json_print(tree, &text);
         if (object_new(buf_slice(&text), &o, NULL) == 0)
             object_unref(cache_put(c, o));
-        mem_free(name);
     }
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 static void fill(struct cache *c, const char *path, struct slice body)
@@ -79,7 +76,7 @@ static void keep_response(struct cache *c, const struct poll_request *r, struct 
 {
     static const char *const paths[] = {"items"};
     struct slice items = {0};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct object *o;
     if (error == NULL && (json_check(body, NULL) != 0 || json_pick(body, paths, 1, &items, NULL) != 0))
         error = "the response is not a JSON object";
@@ -92,7 +89,6 @@ static void keep_response(struct cache *c, const struct poll_request *r, struct 
     buf_append_char(&text, '}');
     if (object_new(buf_slice(&text), &o, NULL) == 0)
         object_unref(cache_put(c, o));
-    buf_release(&text);
 }
 
 static size_t count_open(struct poll *p, const char *owner, int more)

@@ -13,9 +13,8 @@ static bool has_same_fields(const char *fields, const struct json *judged, const
 {
     bool same = true;
     for (struct slice rest = slice_str(fields); same && rest.size > 0;) {
-        char *path = mem_slice_dup(slice_cut(&rest, ' '));
+        SCOPED_TEXT char *path = mem_slice_dup(slice_cut(&rest, ' '));
         same = is_same(json_at(judged, path), json_at(current, path));
-        mem_free(path);
     }
     return same;
 }
@@ -48,18 +47,17 @@ static enum preconditions_verdict compare(const struct preconditions *g, const s
     if (current->resource_version[0] != '\0' && strcmp(g->judged->resource_version, current->resource_version) == 0)
         return PRECONDITIONS_HOLD; /* so that a large owner is not parsed for each of its dependents */
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *before = object_tree(g->judged, d), *now = object_tree(current, d);
     const bool hold = has_same_fields("metadata.ownerReferences", before, now) &&
                       has_same_fields(g->fields, before, now) && has_same_labels(g, current);
-    json_doc_free(d);
     return hold ? PRECONDITIONS_HOLD : PRECONDITIONS_CHANGED;
 }
 
 enum preconditions_verdict preconditions_check(const struct preconditions *g, struct slice current,
                                                struct buf *ret_version)
 {
-    struct buf reduced = {0};
+    SCOPED(buf_release) struct buf reduced = {0};
     struct object *o = NULL;
     ASSERT(g->judged != NULL);
 
@@ -73,7 +71,6 @@ enum preconditions_verdict preconditions_check(const struct preconditions *g, st
         buf_append_str(ret_version, o->resource_version);
 
     object_unref(o);
-    buf_release(&reduced);
     return verdict;
 }
 

@@ -34,24 +34,22 @@ void references_of_pod(const struct object *o, struct buf *out)
 {
     if (!pod_has_resource_claims(o))
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *pod = object_tree(o, d);
     struct listing l = {o, out};
     resource_claim_references(pod, put_reference, &l);
     put(&l, TO_CLAIM, resource_claim_extended(pod));
-    json_doc_free(d);
 }
 
 void references_of_claim(const struct object *o, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *status = json_get(object_tree(o, d), "status");
     for (struct json_iterator i = json_iterate(json_get(status, "reservedFor")); json_next(&i);)
         buf_printf(out, "%c%.*s\n", TO_CONSUMER, SLICE_ARGS(json_string_at(i.value, "uid")));
     for (struct json_iterator i = json_iterate(json_at(status, "allocation.devices.results")); json_next(&i);)
         buf_printf(out, "%c%.*s/%.*s\n", TO_POOL, SLICE_ARGS(json_string_at(i.value, "driver")),
                    SLICE_ARGS(json_string_at(i.value, "pool")));
-    json_doc_free(d);
 }
 
 static struct slice text_at(const struct object *o, const char *path)
@@ -75,11 +73,10 @@ int64_t slice_generation(const struct object *slice)
 
 void references_of_slice(const struct object *o, struct buf *out)
 {
-    char *pool = slice_pool(o);
+    SCOPED_TEXT char *pool = slice_pool(o);
     buf_printf(out, "%c%s\n", TO_POOL, pool);
     if (mentions(o, "\"NoExecute\""))
         buf_printf(out, "%c%s\n", TO_TAINTED_POOL, pool);
-    mem_free(pool);
 }
 
 bool storage_has_attributes_class(const struct object *o) { return mentions(o, "AttributesClassName\":"); }
@@ -103,10 +100,9 @@ void references_of_storage(const struct object *o, struct buf *out)
             buf_printf(out, "%c%.*s\n", TO_ATTRIBUTES, SLICE_ARGS(name));
     }
 
-    char *disk = volume_disk(o);
+    SCOPED_TEXT char *disk = volume_disk(o);
     if (disk != NULL)
         buf_printf(out, "%c%s\n", TO_DISK, disk);
-    mem_free(disk);
 }
 
 void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,
@@ -115,14 +111,13 @@ void view_referring(const struct view *v, const char *resource, enum reference s
     const struct cache *c = v->cache(v, resource);
     if (c == NULL || c->objects.size == 0)
         return;
-    char *reference = mem_printf("%c%s", sort, name);
+    SCOPED_TEXT char *reference = mem_printf("%c%s", sort, name);
     cache_referring(c, slice_str(reference), each, arg);
-    mem_free(reference);
 }
 
 void pod_each_resource_claim(const struct view *v, const struct object *pod, cache_each_fn *each, void *arg)
 {
-    struct buf all = {0};
+    SCOPED(buf_release) struct buf all = {0};
     references_of_pod(pod, &all);
     for (struct slice rest = buf_slice(&all); rest.size > 0;) {
         const struct slice one = slice_cut(&rest, '\n');
@@ -131,14 +126,12 @@ void pod_each_resource_claim(const struct view *v, const struct object *pod, cac
         if (claim != NULL)
             each(arg, claim);
     }
-    buf_release(&all);
 }
 
 bool pod_may_use_claim(const struct object *pod, const struct object *claim)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const bool named =
         json_find(json_at(object_tree(pod, d), "spec.resourceClaims"), "resourceClaimName", claim->name) != NULL;
-    json_doc_free(d);
     return named || (claim->controller_uid != NULL && strcmp(claim->controller_uid, pod->uid) == 0);
 }

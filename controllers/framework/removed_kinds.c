@@ -26,18 +26,16 @@ static char *key_of(struct slice api_version, struct slice kind)
 
 void removed_kinds_add(struct removed_kinds *k, const struct resource *r, int64_t wall_us)
 {
-    char *key = key_of(slice_str(r->api_version), slice_str(r->kind));
+    SCOPED_TEXT char *key = key_of(slice_str(r->api_version), slice_str(r->kind));
     struct removed_kind *kind = NEW(struct removed_kind);
     *kind = (struct removed_kind){mem_strdup(r->name), wall_us, r->namespaced};
     removed_kind_free(map_put(&k->by_kind, slice_str(key), kind));
-    mem_free(key);
 }
 
 void removed_kinds_forget(struct removed_kinds *k, const struct resource *r)
 {
-    char *key = key_of(slice_str(r->api_version), slice_str(r->kind));
+    SCOPED_TEXT char *key = key_of(slice_str(r->api_version), slice_str(r->kind));
     removed_kind_free(map_remove(&k->by_kind, slice_str(key)));
-    mem_free(key);
 }
 
 void removed_kinds_expire(struct removed_kinds *k, int64_t before_us)
@@ -55,9 +53,8 @@ const char *removed_kinds_definition(const struct removed_kinds *k, const struct
 {
     if (k == NULL || k->by_kind.size == 0)
         return NULL;
-    char *key = key_of(owner->api_version, owner->kind);
+    SCOPED_TEXT char *key = key_of(owner->api_version, owner->kind);
     const struct removed_kind *kind = map_get(&k->by_kind, slice_str(key));
-    mem_free(key);
     if (kind == NULL || dependent->created_us > kind->removed_us)
         return NULL;
     return kind->namespaced && dependent->namespace.size == 0 ? NULL : kind->definition; /* an invalid reference */

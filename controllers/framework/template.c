@@ -102,11 +102,10 @@ bool template_equal(const struct json *a, const struct json *b) { return equal_a
 
 void template_hash(const struct json *value, int64_t collisions, char text[TEMPLATE_HASH_BYTES])
 {
-    struct buf printed = {0};
+    SCOPED(buf_release) struct buf printed = {0};
     json_print(value, &printed);
     uint64_t hash = hash_bytes(buf_slice(&printed)) + (uint64_t)collisions;
     for (size_t i = 0; i < TEMPLATE_HASH_BYTES - 1; i++, hash /= sizeof NAME_CHARACTERS - 1)
         text[i] = NAME_CHARACTERS[hash % (sizeof NAME_CHARACTERS - 1)];
     text[TEMPLATE_HASH_BYTES - 1] = '\0';
-    buf_release(&printed);
 }

@@ -13,10 +13,8 @@ struct object *view_named(const struct view *v, const char *resource, struct sli
 {
     if (namespace.size == 0)
         return view_get(v, resource, name);
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    struct object *o = view_get(v, resource, slice_str(key));
-    mem_free(key);
-    return o;
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    return view_get(v, resource, slice_str(key));
 }
 
 void view_each(const struct view *v, const char *resource, cache_each_fn *each, void *arg)

@@ -124,7 +124,7 @@ static void await_expiry(struct counting *c, const struct object *o, struct quot
 static void count(void *arg, struct object *o)
 {
     struct counting *c = arg;
-    struct json_doc *d = c->doc = json_doc_new();
+    SCOPED_DOC struct json_doc *d = c->doc = json_doc_new();
     const struct quota_view related = {get_related, list_claims, c};
     struct quota_object one = {.view = &related, .resource = c->resource, .now_us = c->view->wall_us};
     if (!quota_counts_objects_alone(c->resource))
@@ -137,7 +137,6 @@ static void count(void *arg, struct object *o)
             if (amounts_get(c->used, own.list[i].name) != NULL)
                 amounts_add(c->used, own.list[i].name, own.list[i].is);
     }
-    json_doc_free(d);
 }
 
 static bool is_bounded(const struct json *hard, const char *resource)

@@ -89,15 +89,13 @@ static struct json *endpoint_of(struct json_doc *d, const struct json *address, 
 /* Equal for lists that service_ports_equal takes for equal. */
 static struct slice ports_key(struct mirroring *m, const char *type, const struct json *ports)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, type);
     for (struct json_iterator i = json_iterate(ports); json_next(&i);)
         buf_printf(&text, "\n%.*s %.*s %.*s %lld", SLICE_ARGS(json_string_at(i.value, "name")),
                    SLICE_ARGS(json_string_at(i.value, "protocol")), SLICE_ARGS(json_string_at(i.value, "appProtocol")),
                    (long long)json_int_at(i.value, "port", 0));
-    const struct slice key = arena_slice(&m->plan->arena, buf_slice(&text));
-    buf_release(&text);
-    return key;
+    return arena_slice(&m->plan->arena, buf_slice(&text));
 }
 
 /* An unused existing slice with these ports, or a new one. */

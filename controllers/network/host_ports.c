@@ -40,14 +40,13 @@ static void take_pod(void *arg, struct object *pod)
     if (pod->node.size == 0 || pod->ended || !host_ports_may_exist(pod) || object_mentions(pod, "\"hostNetwork\":true"))
         return;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *spec = json_get(object_tree(pod, d), "spec");
     for (struct json_iterator i = json_iterate(json_get(spec, "containers")); json_next(&i);)
         take_container(arg, pod, i.value);
     for (struct json_iterator i = json_iterate(json_get(spec, "initContainers")); json_next(&i);)
         if (slice_is(json_string_at(i.value, "restartPolicy"), "Always"))
             take_container(arg, pod, i.value);
-    json_doc_free(d);
 }
 
 void host_ports_collect(const struct view *v, struct plan *plan, struct map *ret)

@@ -224,7 +224,7 @@ static void choose_address(struct balancing *b, struct balanced *s)
 static struct slice elect(const struct balancing *b, const struct balanced *s)
 {
     bool local = slice_is(json_string_at(s->service, "spec.externalTrafficPolicy"), "Local");
-    struct map serving = {0};
+    SCOPED(map_release) struct map serving = {0};
     struct slice now = node_of(s->service), elected = SLICE("");
     size_t n = 0;
     if (local)
@@ -238,7 +238,6 @@ static struct slice elect(const struct balancing *b, const struct balanced *s)
     for (size_t i = 0; i < n; i++)
         if (slice_equal(can[i]->name, now))
             elected = now;
-    map_release(&serving);
     return elected;
 }
 

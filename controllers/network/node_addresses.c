@@ -40,7 +40,7 @@ static bool is_routable(const struct ip *a)
 
 bool node_address_find(const struct object *node, const char *type, enum ip_family family, char ret[IP_TEXT_MAX])
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *list = NULL;
     const struct slice text = pick(node, "status.addresses");
     struct ip address;
@@ -52,7 +52,6 @@ bool node_address_find(const struct object *node, const char *type, enum ip_fami
                     is_routable(&address);
     if (found)
         ip_print(&address, ret);
-    json_doc_free(d);
     return found;
 }
 
@@ -69,10 +68,8 @@ bool network_parts_has(const struct view *v, const char *key)
     const struct object *map = view_get(v, "configmaps", PARTS_KEY);
     if (map == NULL)
         return false;
-    struct json_doc *d = json_doc_new();
-    const bool has = slice_is(json_string(json_get(json_get(object_tree(map, d), "data"), key)), "true");
-    json_doc_free(d);
-    return has;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return slice_is(json_string(json_get(json_get(object_tree(map, d), "data"), key)), "true");
 }
 
 bool node_balancer_is_enabled(const struct view *v)
@@ -92,10 +89,8 @@ bool node_balancer_has_served(const struct object *service)
 {
     if (!object_mentions(service, NODE_BALANCER_CONDITION))
         return false;
-    struct json_doc *d = json_doc_new();
-    const bool has = condition_find(json_get(object_tree(service, d), "status"), NODE_BALANCER_CONDITION) != NULL;
-    json_doc_free(d);
-    return has;
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    return condition_find(json_get(object_tree(service, d), "status"), NODE_BALANCER_CONDITION) != NULL;
 }
 
 const struct object *service_of_slice(const struct view *v, const struct object *slice)
@@ -103,10 +98,8 @@ const struct object *service_of_slice(const struct view *v, const struct object 
     const struct slice name = object_label(slice, SERVICE_LABEL);
     if (name.size == 0)
         return NULL;
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
-    const struct object *service = view_get(v, "services", slice_str(key));
-    mem_free(key);
-    return service;
+    SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
+    return view_get(v, "services", slice_str(key));
 }
 
 struct serving {

@@ -206,7 +206,7 @@ static bool was_refused(const struct candidate *s, struct slice key)
  * and neither does a newer pod. */
 static void claim_ports(struct balancing *b, struct candidate *s, bool only_held)
 {
-    struct map held = {0};
+    SCOPED(map_release) struct map held = {0};
     for (struct json_iterator i = json_iterate(json_get(json_element(ingress_of(s), 0), "ports")); json_next(&i);)
         if (only_held && json_get(i.value, "error") == NULL)
             map_put(&held, port_key(b, i.value), s);
@@ -216,7 +216,6 @@ static void claim_ports(struct balancing *b, struct candidate *s, bool only_held
             map_get(&b->owners, key) == NULL && !was_refused(s, key) && rival_pod(b, s, key, only_held) == NULL)
             map_put(&b->owners, key, s);
     }
-    map_release(&held);
 }
 
 struct verdict {
@@ -306,7 +305,7 @@ static void add_entries(struct balancing *b, const struct candidate *s, const st
     const bool local = slice_is(json_string_at(s->service, "spec.externalTrafficPolicy"), "Local");
     const struct service_families families = service_families(s->service);
     const enum ip_family second = families.first == IP_V4 ? IP_V6 : IP_V4;
-    struct map serving = {0};
+    SCOPED(map_release) struct map serving = {0};
     if (local)
         service_serving_nodes(b->view, s->object, b->plan->doc, &serving);
     add_family(b, families.first, local ? &serving : NULL, ports, ingress);
@@ -314,7 +313,6 @@ static void add_entries(struct balancing *b, const struct candidate *s, const st
         add_family(b, second, local ? &serving : NULL, ports, ingress);
     if (json_size(ingress) == 0 && json_size(ingress_of(s)) > 0)
         add_entry(b->plan->doc, ingress, json_string_at(json_element(ingress_of(s), 0), "ip"), ports);
-    map_release(&serving);
 }
 
 /* --- writing --- */

@@ -33,7 +33,7 @@ static int file_begin(struct archive_append *a)
     ASSERT(a->writer.path == NULL);
 
     const struct archive_reading now = reading_now(a);
-    struct buf own = {0}, head = {0};
+    SCOPED(buf_release) struct buf own = {0}, head = {0};
     if (a->entry.is_base)
         archive_breaks_print(a->archive, &(struct archive_entry){.after = a->entry.after, .begin_ms = now.wall_ms},
                              a->head, &own);
@@ -45,11 +45,8 @@ static int file_begin(struct archive_append *a)
     else
         buf_append_slice(&head, buf_slice(&own));
 
-    const int rv =
-        archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key, buf_slice(&head), &a->failure);
-    buf_release(&own);
-    buf_release(&head);
-    return rv;
+    return archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key, buf_slice(&head),
+                                &a->failure);
 }
 
 static int file_add(struct archive_append *a, const struct change *c)
@@ -66,10 +63,9 @@ static int file_add(struct archive_append *a, const struct change *c)
 /* A recovery changes the store before it changes its host's files. */
 static int check_cluster(struct archive_append *a)
 {
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     store_client_print_cluster(a->client, &id);
     const bool is_same = strcmp(id.data, a->cluster) == 0;
-    buf_release(&id);
     return is_same ? 0 : err_set(&a->failure, ERR_IDENTITY, "the store belongs to another cluster than the archive");
 }
 
@@ -80,7 +76,7 @@ static int file_publish(struct archive_append *a, int64_t last, int64_t end_ms)
     e->last = last;
     e->end_ms = end_ms;
     e->begin_ms = e->begin_ms == 0 || reading_now(a).from_ms != 0 ? end_ms : MIN(e->begin_ms, end_ms);
-    char *path = archive_entry_path(&a->archive->index, e);
+    SCOPED_TEXT char *path = archive_entry_path(&a->archive->index, e);
     int rv = check_cluster(a);
     if (rv == 0)
         rv = file_add(a, NULL);
@@ -97,7 +93,6 @@ static int file_publish(struct archive_append *a, int64_t last, int64_t end_ms)
         e->has_differences = false;
     }
     archive_writer_release(&a->writer);
-    mem_free(path);
     return rv;
 }
 
@@ -179,7 +174,7 @@ static void add_change(struct archive_append *a, struct change c)
     ASSERT(!a->entry.is_base);
     ASSERT(!c.is_difference);
 
-    struct buf difference = {0};
+    SCOPED(buf_release) struct buf difference = {0};
     if (a->writes_differences && a->is_restorable && c.kv.version % WHOLE_EVERY != 0 &&
         encrypted_difference_make(a->head, c.kv.key, c.replaced, c.kv.value, &difference)) {
         c.kv.value = buf_slice(&difference);
@@ -188,7 +183,6 @@ static void add_change(struct archive_append *a, struct change c)
     }
 
     (void)file_add(a, &c); /* it sets the failure */
-    buf_release(&difference);
 }
 
 /* A jump that is reversed before this run, or that a reboot hides, shows only in the authors' times. The changes from
@@ -298,7 +292,7 @@ static void record_replacement(struct archive_append *a)
         .fork = a->entry.after, .start = a->entry.after, .time_ms = unused_time(x, clock_wall_ms(&a->env->clock))};
     memcpy(t.cluster, a->cluster, sizeof t.cluster);
     const struct archive_entry e = archive_timeline_entry(&t);
-    char *part = mem_printf("%s/" ARCHIVE_PART, x->directory), *path = archive_entry_path(x, &e);
+    SCOPED_TEXT char *part = mem_printf("%s/" ARCHIVE_PART, x->directory), *path = archive_entry_path(x, &e);
 
     struct archive_index breaks = {0};
     archive_breaks_read(a->archive, &breaks);
@@ -311,8 +305,6 @@ static void record_replacement(struct archive_append *a)
     a->before = (struct archive_reading){0};
     a->entry.after = a->entry.begin_ms = 0;
     archive_index_release(&breaks);
-    mem_free(part);
-    mem_free(path);
 }
 
 /* If the store has compacted its start, the tail reports the gap. */

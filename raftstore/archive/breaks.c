@@ -8,7 +8,7 @@ void archive_breaks_read(const struct archive *a, struct archive_index *ret)
     while (at > 0 && !a->index.entries[at - 1].is_base)
         at--;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *head = NULL;
     if (at > 0) /* the readers of a damaged base name it */
         (void)archive_file_head(&a->index, &a->index.entries[at - 1], &a->key, d, &head, NULL);
@@ -19,7 +19,6 @@ void archive_breaks_read(const struct archive *a, struct archive_index *ret)
         if (name.size > 0 && archive_entry_parse(name.data, &e))
             archive_index_add(ret, &e);
     }
-    json_doc_free(d);
 }
 
 /* The history's own files are examined again, so only expired ones come from the last base. */
@@ -50,7 +49,7 @@ void archive_breaks_print(const struct archive *a, const struct archive_entry *b
     struct archive_index breaks = {0};
     find_breaks(a, base, &breaks);
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all, *names = json_new_array(d);
     const int rv = json_parse(d, head, &all, NULL);
     ASSERT(rv == 0);
@@ -62,6 +61,5 @@ void archive_breaks_print(const struct archive *a, const struct archive_entry *b
 
     json_set(d, all, "breaks", names);
     json_print(all, out);
-    json_doc_free(d);
     archive_index_release(&breaks);
 }

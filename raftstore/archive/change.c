@@ -30,7 +30,7 @@ void author_print(const struct author *a, struct buf *out)
 /* Any client of the store can write the key, so another value means no author. */
 static struct author author_parse(struct slice text, struct arena *arena)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *v;
     struct author a = {0};
     if (json_parse(d, text, &v, NULL) == 0 && json_string_at(v, "user").size <= AUTHOR_USER_BYTES_MAX)
@@ -38,7 +38,6 @@ static struct author author_parse(struct slice text, struct arena *arena)
                             .user = arena_slice(arena, json_string_at(v, "user")),
                             .is_deliberate = json_get(v, "user") != NULL && !json_bool_at(v, "automatic", false),
                             .is_undo = json_bool_at(v, "undo", false)};
-    json_doc_free(d);
     return a;
 }
 
@@ -84,16 +83,14 @@ static struct json *lease_parse(struct json_doc *d, struct slice value, int64_t 
 /* Every update of an encrypted Lease counts as a renewal. */
 static bool is_renewal(const struct kv_event *e, int64_t *ret_renewed_us)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     int64_t former_us = 0;
     const struct json *now = lease_parse(d, e->kv.value, ret_renewed_us),
                       *before = lease_parse(d, e->prev.value, &former_us);
     if (*ret_renewed_us == former_us) /* another field has changed, at an unknown time */
         *ret_renewed_us = 0;
 
-    const bool is = now == NULL || before == NULL || json_same(now, before);
-    json_doc_free(d);
-    return is;
+    return now == NULL || before == NULL || json_same(now, before);
 }
 
 /* A time beyond the limit is known to be wrong, but the right one may be anywhere since the last. */

@@ -147,7 +147,7 @@ static bool try_configuration(struct pair *p, struct json_doc *d, struct slice t
 
 static bool try_head(struct pair *p, struct slice head)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *parsed = NULL;
     (void)json_parse(d, head, &parsed, NULL); /* it then has no keys */
 
@@ -157,7 +157,6 @@ static bool try_head(struct pair *p, struct slice head)
     for (struct json_iterator i = json_iterate(json_get(parsed, "encryption")); !fits && json_next(&i);)
         fits = try_configuration(p, d, json_string(i.value));
 
-    json_doc_free(d);
     return fits;
 }
 

@@ -168,11 +168,10 @@ int archive_file_head(const struct archive_index *x, const struct archive_entry 
                       struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct archive_reader r;
-    char *path = archive_entry_path(x, e);
+    SCOPED_TEXT char *path = archive_entry_path(x, e);
     int rv = archive_reader_open(&r, path, e, key, reterr);
     if (rv == 0 && json_parse(d, buf_slice(&r.head), ret, NULL) != 0)
         rv = damaged(&r, "its head is not JSON", reterr);
     archive_reader_release(&r);
-    mem_free(path);
     return rv;
 }

@@ -13,13 +13,11 @@ static bool ends_as_trial(const struct archive *a, const char *cluster)
             (last == NULL || e->last > last->last || (e->last == last->last && e->after > last->after)))
             last = e;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *head = NULL;
     if (last != NULL) /* the readers of a damaged file name it */
         (void)archive_file_head(&a->index, last, &a->key, d, &head, NULL);
-    const bool is_trial = json_bool_at(head, "trial", false);
-    json_doc_free(d);
-    return is_trial;
+    return json_bool_at(head, "trial", false);
 }
 
 static bool mark_trials(struct archive *a, const char *own)

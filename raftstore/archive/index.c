@@ -209,9 +209,8 @@ static int load_record(struct archive_index *x, const struct archive_index *name
     for (; *at < names->count && is_same_record(first, &names->entries[*at]); ++*at) {
         if (rv == 0)
             continue;
-        char *path = archive_entry_path(x, &names->entries[*at]);
+        SCOPED_TEXT char *path = archive_entry_path(x, &names->entries[*at]);
         rv = archive_timeline_load(x, &names->entries[*at], path, &why);
-        mem_free(path);
     }
     return rv == 0 ? 0 : err_set(reterr, rv, "%s", why.message);
 }
@@ -237,9 +236,8 @@ int archive_index_read(const char *directory, const char *cluster, struct archiv
 void archive_index_measure(struct archive_index *x)
 {
     for (size_t i = 0; i < x->total; i++) {
-        char *path = archive_entry_path(x, &x->entries[i]);
+        SCOPED_TEXT char *path = archive_entry_path(x, &x->entries[i]);
         x->entries[i].bytes = file_stamp(path).size;
-        mem_free(path);
     }
 }
 

@@ -20,7 +20,7 @@ bool archive_reading_went_back(const struct archive_reading *r) { return r->wall
 
 void archive_reading_print(const struct archive_reading *r, struct slice head, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *all;
     const int rv = json_parse(d, head, &all, NULL);
     ASSERT(rv == 0);
@@ -42,12 +42,11 @@ void archive_reading_print(const struct archive_reading *r, struct slice head, s
     }
 
     json_print(all, out);
-    json_doc_free(d);
 }
 
 struct archive_reading archive_reading_of(const struct archive *a, const struct archive_entry *e)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *head = NULL;
     (void)archive_file_head(&a->index, e, &a->key, d, &head, NULL); /* see the header */
 
@@ -64,6 +63,5 @@ struct archive_reading archive_reading_of(const struct archive *a, const struct 
         .error_ms = MIN(json_int_at(reading, "error", 0), (int64_t)ARCHIVE_PAUSE_MS_MAX),
         .error_from_ms = json_int_at(reading, "errorFrom", 0),
     };
-    json_doc_free(d);
     return r;
 }

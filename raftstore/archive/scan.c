@@ -113,7 +113,7 @@ static int scan_file(const struct archive *a, const struct archive_entry *e, str
     struct archive_scan *s = p->scan;
     struct archive_reader r;
     struct change c;
-    char *path = archive_entry_path(&a->index, e);
+    SCOPED_TEXT char *path = archive_entry_path(&a->index, e);
     const int64_t until = MIN(archive_entry_reach(e), s->until);
     int64_t revision = 0;
     size_t number = 0; /* the change's position in its revision */
@@ -133,7 +133,6 @@ static int scan_file(const struct archive *a, const struct archive_entry *e, str
     if (rv == 0)
         s->position = until;
     archive_reader_release(&r);
-    mem_free(path);
     return MIN(rv, 0);
 }
 
@@ -217,14 +216,13 @@ static int load_base(const struct archive *a, const struct archive_entry *e, str
 {
     struct archive_reader r;
     struct change c;
-    char *path = archive_entry_path(&a->index, e);
+    SCOPED_TEXT char *path = archive_entry_path(&a->index, e);
     archive_state_release(l->state);
     int rv = archive_reader_open(&r, path, e, &a->key, reterr);
     while (rv >= 0 && (rv = archive_reader_next(&r, &c, reterr)) == 1)
         (void)apply_change(&l->scan, &c, SLICE("")); /* a base has no differences */
     l->state->revision = rv == 0 ? e->last : 0;
     archive_reader_release(&r);
-    mem_free(path);
     return rv;
 }
 

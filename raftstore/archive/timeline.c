@@ -62,14 +62,13 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
     if (fd < 0)
         return err_set_errno(reterr, errno, "write %s", path);
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     record_print(x, t, &text);
     int failure = fd_write_all(fd, buf_slice(&text));
     if (failure == 0 && (fchmod(fd, archive_format.mode) != 0 || fsync(fd) != 0))
         failure = errno;
 
     (void)close(fd);
-    buf_release(&text);
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "write %s", path);
 }
 
@@ -78,7 +77,7 @@ int archive_timeline_write(const struct archive_index *x, const struct archive_t
 static int64_t mark_listed(struct archive_index *x, const char *cluster, const struct json *names)
 {
     int64_t last_ms = 0;
-    struct map set = {0}, beginnings = {0};
+    SCOPED(map_release) struct map set = {0}, beginnings = {0};
     for (struct json_iterator i = json_iterate(names); json_next(&i);) {
         struct archive_entry listed;
         const struct slice name = json_string(i.value);
@@ -99,8 +98,6 @@ static int64_t mark_listed(struct archive_index *x, const char *cluster, const s
             (void)map_put(&beginnings, ARCHIVE_POINT(e->after, e->begin_ms), x);
         e->is_replaced |= had_expired || map_get(&set, slice_str(name)) != NULL;
     }
-    map_release(&set);
-    map_release(&beginnings);
     return last_ms;
 }
 
@@ -148,12 +145,12 @@ int archive_timeline_load(struct archive_index *x, const struct archive_entry *e
     if (fd < 0)
         return err_set_errno(reterr, errno, "read %s", path);
 
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const int failure = fd_read_all(fd, TIMELINE_BYTES_MAX, &text);
     (void)close(fd);
     int rv = failure == 0 ? 0 : err_set_errno(reterr, failure, "read %s", path);
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *record = NULL;
     struct archive_timeline t = {0};
     if (rv == 0 && (json_parse(d, buf_slice(&text), &record, NULL) != 0 || !record_parse(record, e, &t)))
@@ -165,8 +162,6 @@ int archive_timeline_load(struct archive_index *x, const struct archive_entry *e
         x->timelines[x->timeline_count++] = t;
     }
 
-    json_doc_free(d);
-    buf_release(&text);
     return rv;
 }
 

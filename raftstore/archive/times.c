@@ -175,16 +175,14 @@ static bool candidates_agree(const struct archive *a, const struct candidates *c
 
 static int refuse_candidates(const struct candidates *c, struct err *reterr)
 {
-    struct buf list = {0};
+    SCOPED(buf_release) struct buf list = {0};
     for (size_t i = 0; i < c->count; i++)
         buf_printf(&list, "%s%" PRId64, i > 0 ? ", " : "", c->shown[i]);
 
-    const int rv = err_set(reterr, ERR_CONFLICT,
-                           "that time is ambiguous, because a clock has jumped or the masters' clocks differ: give a "
-                           "revision instead. The candidates are %s",
-                           list.data);
-    buf_release(&list);
-    return rv;
+    return err_set(reterr, ERR_CONFLICT,
+                   "that time is ambiguous, because a clock has jumped or the masters' clocks differ: give a "
+                   "revision instead. The candidates are %s",
+                   list.data);
 }
 
 /* --- a time that no file has --- */
@@ -296,7 +294,7 @@ int archive_revision_since(const struct archive *a, int64_t time_ms, int64_t *re
 static const struct archive_entry *find_successor(const struct archive *a, const struct archive_entry *newest)
 {
     const struct archive_entry *found = NULL;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *unused;
     for (size_t i = a->index.count; found == NULL && i < a->index.total; i++) {
         const struct archive_entry *e = &a->index.entries[i];
@@ -305,7 +303,6 @@ static const struct archive_entry *find_successor(const struct archive *a, const
             !archive_is_of_trial(&a->index, e) && archive_file_head(&a->index, e, &a->key, d, &unused, NULL) == 0)
             found = e;
     }
-    json_doc_free(d);
     return found;
 }
 

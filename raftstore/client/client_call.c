@@ -69,7 +69,7 @@ static void send_write(struct client_call *k)
     struct store_client *c = k->client;
     struct client_call *first = LIST_FIRST(&c->writes, struct client_call, write_link);
     struct store_command command = {.kind = k->kind, .body = buf_slice(&k->body), .sequence = k->sequence};
-    struct buf values = {0};
+    SCOPED(buf_release) struct buf values = {0};
     command.oldest = k->sequence == 0 ? 0 : first->sequence;
     memcpy(command.client, k->sequence == 0 ? c->nonce : c->session_id, STORE_ID_BYTES);
     pack_uint(&values, k->id);
@@ -77,7 +77,6 @@ static void send_write(struct client_call *k)
     if (k->call != NULL)
         purpose_encode(&values, k->call->purpose);
     client_send(c, STORE_WRITE, buf_slice(&values), SLICE(""));
-    buf_release(&values);
 }
 
 static void open_session(struct store_client *c);
@@ -103,10 +102,9 @@ static void call_send(struct client_call *k)
         send_write(k);
         return;
     }
-    struct buf id = {0};
+    SCOPED(buf_release) struct buf id = {0};
     pack_uint(&id, k->id);
     client_send(c, k->type, buf_slice(&id), buf_slice(&k->body));
-    buf_release(&id);
 }
 
 void calls_ready(struct store_client *c)

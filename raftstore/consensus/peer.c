@@ -153,7 +153,7 @@ static void put_hello(struct link *l)
 
 static void make_padding(struct peer *p, void (*put_padding)(struct buf *out, size_t bytes))
 {
-    struct buf ignored = {0};
+    SCOPED(buf_release) struct buf ignored = {0};
     put_padding(&ignored, PADDING_BYTES);
 
     for (int i = 0; i < PADDING_FRAMES; i++) {
@@ -161,7 +161,6 @@ static void make_padding(struct peer *p, void (*put_padding)(struct buf *out, si
         peer_message_encode(&(struct peer_message){.kind = PEER_STORE, .store = buf_slice(&ignored)}, &p->padding);
         frame_end(&p->padding, mark);
     }
-    buf_release(&ignored);
 }
 
 /* A path with a wrong MTU carries heartbeats but no writes, so a leader behind it would stay and commit nothing. A

@@ -119,7 +119,7 @@ static void change_credentials(struct etcd_call *c, const struct credentials *of
 void etcd_user_add(struct etcd_call *c, struct slice message)
 {
     struct credentials of;
-    struct buf hash = {0};
+    SCOPED(buf_release) struct buf hash = {0};
     if (!read_credentials(c, message, &of)) {
         etcd_malformed(c);
     } else if (of.no_password) {
@@ -133,7 +133,6 @@ void etcd_user_add(struct etcd_call *c, struct slice message)
         buf_append_slice(&c->kept, message);
         serve_hash_password(&c->caller, 0, of.password);
     }
-    buf_release(&hash);
 }
 
 void etcd_user_password(struct etcd_call *c, struct slice message) { etcd_user_add(c, message); }

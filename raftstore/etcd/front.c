@@ -118,9 +118,8 @@ static void on_written(struct caller *caller, uint64_t id, const struct kv_heade
         identity_lost(&f->identity, &c->write);
         etcd_fail(c, ERR_UNAVAILABLE, store_error_row(STORE_TIMED_OUT)->text);
     } else if (head.status != 0) {
-        char *message = mem_slice_dup(head.message);
+        SCOPED_TEXT char *message = mem_slice_dup(head.message);
         etcd_fail(c, head.status, message);
-        mem_free(message);
     } else {
         identity_settle(&f->identity, &c->write);
         c->method->written(c, &at, &u);
@@ -175,10 +174,9 @@ static void on_called(struct grpc_serving *g)
     c->caller.token = g->token;
     c->method = etcd_method(g->method);
     if (c->method == NULL) {
-        struct buf why = {0};
+        SCOPED(buf_release) struct buf why = {0};
         buf_printf(&why, "unknown method %s", g->method);
         grpc_finish(g, GRPC_UNIMPLEMENTED, buf_slice(&why));
-        buf_release(&why);
         return;
     }
     if (g->timeout_ms > 0)

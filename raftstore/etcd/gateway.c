@@ -51,10 +51,9 @@ static void put_error(struct buf *out, enum grpc_status code, struct slice messa
 
 static void refuse(struct http_exchange *x, enum grpc_status code, const char *message)
 {
-    struct buf out = {0};
+    SCOPED(buf_release) struct buf out = {0};
     put_error(&out, code, slice_str(message));
     http_respond(x, http_status(code), json, ARRAY_LEN(json), buf_slice(&out), NULL);
-    buf_release(&out);
 }
 
 /* Returns the exchange to the HTTP server. The call is still in use up the stack, so it is freed later. */
@@ -93,7 +92,7 @@ static void on_message(struct grpc_serving *g, struct slice message)
     struct etcd_json *j = of_grpc(g);
     if (j->x == NULL)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *response = NULL;
     struct err why;
     const int status = protobuf_read(d, j->route->response, message, &response, &why);
@@ -102,7 +101,6 @@ static void on_message(struct grpc_serving *g, struct slice message)
         json_print(response, &j->text);
         buf_append_str(&j->text, j->streams ? "}\n" : "");
     }
-    json_doc_free(d);
     if (status != 0) /* a string that JSON cannot represent */
         grpc_finish(g, GRPC_INTERNAL, slice_str(why.message));
     else if (j->streams)
@@ -169,12 +167,11 @@ static void client_took(struct http_exchange *x)
 /* An empty body is an empty message, or no message in a stream. */
 static int read_request(const struct etcd_route *route, struct slice body, struct buf *out, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *v = NULL;
     int status = body.size == 0 ? 0 : json_parse(d, body, &v, reterr);
     if (status == 0 && body.size > 0)
         status = protobuf_parse(route->request, v, out, reterr);
-    json_doc_free(d);
     return status;
 }
 
@@ -193,7 +190,7 @@ static struct slice next_request(struct slice *rest)
 static void ask_more(struct etcd_json *j, struct slice rest)
 {
     struct grpc_serving *g = &j->call->grpc;
-    struct buf message = {0};
+    SCOPED(buf_release) struct buf message = {0};
     struct err why;
     unsigned count = 1;
     for (struct slice one; !g->over && (one = next_request(&rest)).size > 0;) {
@@ -206,7 +203,6 @@ static void ask_more(struct etcd_json *j, struct slice rest)
         else
             g->ops->message(g, buf_slice(&message));
     }
-    buf_release(&message);
 }
 
 static bool streams(const struct etcd_route *route)
@@ -266,7 +262,7 @@ void etcd_call_detached(struct etcd_front *f, const char *method, struct slice m
 void etcd_front_json(struct etcd_front *f, struct http_exchange *x)
 {
     const struct etcd_route *route = etcd_route(x->request.path);
-    struct buf message = {0};
+    SCOPED(buf_release) struct buf message = {0};
     struct err why;
     struct slice rest = x->request.body;
     const bool has_several = route != NULL && streams(route);
@@ -280,7 +276,6 @@ void etcd_front_json(struct etcd_front *f, struct http_exchange *x)
         refuse(x, GRPC_INVALID_ARGUMENT, why.message);
     else
         ask(f, x, route, buf_slice(&message), has_several ? rest : SLICE(""));
-    buf_release(&message);
 }
 
 void etcd_json_end_all(struct etcd_front *f)

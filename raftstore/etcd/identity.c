@@ -68,12 +68,11 @@ static void send_waiting(struct etcd_identity *i)
     i->sending = true;
     while ((w = LIST_FIRST(&i->waiting, struct etcd_write, link)) != NULL &&
            may_send(i, w->kind, buf_slice(&w->body))) {
-        struct buf body = w->body;
+        SCOPED(buf_release) struct buf body = w->body;
         i->waiting_bytes -= body.size;
         w->body = (struct buf){0};
         list_remove(&w->link);
         send(i, w, buf_slice(&body));
-        buf_release(&body);
     }
     i->sending = false;
 }

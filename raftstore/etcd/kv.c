@@ -50,10 +50,9 @@ void etcd_range_part(struct caller *caller, uint64_t id, const struct kv *kvs, s
     struct etcd_call *c = of_caller(caller);
     (void)id;
     if (!c->range_begun) {
-        struct buf head = {0};
+        SCOPED(buf_release) struct buf head = {0};
         etcd_put_header(&head, &c->range_header);
         buf_append_slice(grpc_message_of(&c->grpc, head.size + c->range_bytes + END_BYTES), buf_slice(&head));
-        buf_release(&head);
         c->range_begun = true;
     }
     put_kvs(c, kvs, n);

@@ -243,10 +243,9 @@ void etcd_place_free(struct etcd_call *c)
     loop_undefer(&etcd_of(c)->env->loop, &p->look);
     caller_end(&p->caller);
     if (p->state == PLACE_WAITING || p->state == PLACE_CHECKING) {
-        struct buf message = {0};
+        SCOPED(buf_release) struct buf message = {0};
         put_removal(&message, buf_slice(&p->key), p->created);
         etcd_call_detached(etcd_of(c), "/etcdserverpb.KV/Txn", buf_slice(&message));
-        buf_release(&message);
     }
     buf_release(&p->prefix);
     buf_release(&p->end);

@@ -169,10 +169,9 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
     proto_put_uint(out, 3, !w->confirmed);
     proto_put_uint(out, 4, true);
     if (!w->confirmed && row != NULL) {
-        struct buf reason = {0};
+        SCOPED(buf_release) struct buf reason = {0};
         buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_name((enum grpc_status)row->grpc_code), row->text);
         proto_put_bytes(out, 6, buf_slice(&reason));
-        buf_release(&reason);
     } else if (status == ERR_COMPACTED)
         proto_put_uint(out, 5, (uint64_t)compact_revision);
     else if (status != ERR_CANCELED)

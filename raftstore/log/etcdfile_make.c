@@ -44,7 +44,7 @@ static void keep_pair(struct etcdfile_maker *m, struct etcdfile_pairs *p, struct
 static void copy_users(struct etcdfile_maker *m, const struct auth *a)
 {
     const struct auth_user **users = auth_users(a, &m->memory);
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
     m->users.pairs = arena_alloc(&m->memory, (a->users.size + 1) * sizeof m->users.pairs[0]);
     for (size_t i = 0; i < a->users.size; i++) {
         proto_put_bytes(&value, 1, users[i]->name);
@@ -56,13 +56,12 @@ static void copy_users(struct etcdfile_maker *m, const struct auth *a)
         proto_end(&value, options);
         keep_pair(m, &m->users, users[i]->name, &value);
     }
-    buf_release(&value);
 }
 
 static void copy_roles(struct etcdfile_maker *m, const struct auth *a)
 {
     const struct auth_role **roles = auth_roles(a, &m->memory);
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
     m->roles.pairs = arena_alloc(&m->memory, (a->roles.size + 1) * sizeof m->roles.pairs[0]);
     for (size_t i = 0; i < a->roles.size; i++) {
         proto_put_bytes(&value, 1, roles[i]->name);
@@ -75,7 +74,6 @@ static void copy_roles(struct etcdfile_maker *m, const struct auth *a)
         }
         keep_pair(m, &m->roles, roles[i]->name, &value);
     }
-    buf_release(&value);
 }
 
 static void copy_auth(struct etcdfile_maker *m, const struct auth *a)
@@ -113,11 +111,10 @@ void etcdfile_begin(struct etcdfile_maker *m, struct apply *a, const struct snap
 
 int etcdfile_verify(struct etcdfile_maker *m, struct err *reterr)
 {
-    struct buf piece = {0};
+    SCOPED(buf_release) struct buf piece = {0};
     int status = 0;
     for (bool last = false; status == 0 && !last; buf_reset(&piece))
         status = apply_machine(m->apply).ops->read(m->pin, &piece, &last, reterr);
-    buf_release(&piece);
     return status;
 }
 

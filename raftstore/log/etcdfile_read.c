@@ -41,7 +41,7 @@ bool etcdfile_is(struct env *env, const char *name)
 static int make_sum(struct reading *r, uint64_t size, uint8_t ret[SHA256_SIZE], struct err *reterr)
 {
     struct sha256 *s = sha256_new();
-    char *bytes = mem_alloc(SUM_BYTES);
+    SCOPED_TEXT char *bytes = mem_alloc(SUM_BYTES);
     int status = 0;
     for (uint64_t at = 0; status == 0 && at < size;) {
         const size_t n = (size_t)MIN(size - at, (uint64_t)SUM_BYTES);
@@ -51,7 +51,6 @@ static int make_sum(struct reading *r, uint64_t size, uint8_t ret[SHA256_SIZE], 
         at += n;
     }
     sha256_end(s, ret);
-    mem_free(bytes);
     return status;
 }
 

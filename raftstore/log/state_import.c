@@ -90,7 +90,7 @@ void state_import_settle(struct state_import *t, int64_t revision, int64_t compa
 static void put_head(const struct state_import *t, struct buf *out)
 {
     struct sessions none;
-    struct buf body = {0};
+    SCOPED(buf_release) struct buf body = {0};
     sessions_init(&none);
     pack_uint(&body, FIRST_INDEX);
     pack_uint(&body, 0); /* cluster time */
@@ -101,7 +101,6 @@ static void put_head(const struct state_import *t, struct buf *out)
     buf_append_char(out, t->auth.known ? FORMAT_STATE_AUTH : FORMAT_STATE);
     buf_append_be64(out, HEAD_PREFIX_BYTES + body.size);
     buf_append_slice(out, buf_slice(&body));
-    buf_release(&body);
     sessions_release(&none);
 }
 
@@ -112,7 +111,7 @@ static int restore_head(const struct state_import *t, struct apply *into, struct
     struct mvcc *nothing = mvcc_new();
     struct mvcc_pin *pin = mvcc_pin(nothing);
     void *restore = m.ops->restore_begin(m.impl);
-    struct buf piece = {0};
+    SCOPED(buf_release) struct buf piece = {0};
     bool last;
     put_head(t, &piece);
     int status = m.ops->restore_piece(restore, buf_slice(&piece), reterr);
@@ -124,7 +123,6 @@ static int restore_head(const struct state_import *t, struct apply *into, struct
     int ended = m.ops->restore_end(m.impl, restore, status == 0, reterr);
     mvcc_unpin(nothing, pin);
     mvcc_free(nothing);
-    buf_release(&piece);
     return status != 0 ? status : ended;
 }
 

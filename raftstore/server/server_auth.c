@@ -40,11 +40,10 @@ void tokens_release(struct server *s) { MAP_RELEASE_WITH(&s->tokens.used, token_
 static void propose_key(struct server *s)
 {
     uint8_t key[AUTH_KEY_BYTES];
-    struct buf command = {0};
+    SCOPED(buf_release) struct buf command = {0};
     random_fill(&s->env->random, key, sizeof key);
     command_encode(&command, &(struct store_command){.kind = COMMAND_AUTH_KEY, .body = slice_of(key, sizeof key)});
     server_batch(s, buf_slice(&command), command_formats(COMMAND_AUTH_KEY));
-    buf_release(&command);
 }
 
 /* Rotates the key when it is due, and forgets tokens that have been idle for too long. */
@@ -69,7 +68,7 @@ void tokens_tick(struct server *s)
 static void token_make(struct server *s, const struct auth_user *u, struct buf *out)
 {
     const struct auth *a = apply_auth(s->options.apply);
-    struct buf plain = {0}, sealed = {0};
+    SCOPED(buf_release) struct buf plain = {0}, sealed = {0};
     uint8_t nonce[CIPHER_GCM_NONCE_SIZE];
     random_fill(&s->env->random, nonce, sizeof nonce);
     pack_int(&plain, clock_wall_ms(&s->env->clock));
@@ -78,8 +77,6 @@ static void token_make(struct server *s, const struct auth_user *u, struct buf *
     buf_append(&sealed, nonce, sizeof nonce);
     cipher_gcm_seal(slice_of(a->key, sizeof a->key), nonce, SLICE("token"), buf_slice(&plain), &sealed);
     base64url_append(out, buf_slice(&sealed));
-    buf_release(&plain);
-    buf_release(&sealed);
 }
 
 static bool unseal(const uint8_t key[AUTH_KEY_BYTES], struct slice sealed, struct buf *out)
@@ -93,7 +90,7 @@ static bool unseal(const uint8_t key[AUTH_KEY_BYTES], struct slice sealed, struc
 static struct token *token_open(struct server *s, struct slice text)
 {
     const struct auth *a = apply_auth(s->options.apply);
-    struct buf sealed = {0}, plain = {0};
+    SCOPED(buf_release) struct buf sealed = {0}, plain = {0};
     struct token *t = NULL;
     if (text.size <= TOKEN_BYTES_MAX && base64_decode(text, &sealed) == 0 &&
         (unseal(a->key, buf_slice(&sealed), &plain) ||
@@ -108,8 +105,6 @@ static struct token *token_open(struct server *s, struct slice text)
             buf_append_slice(&t->user, name);
         }
     }
-    buf_release(&sealed);
-    buf_release(&plain);
     return t;
 }
 

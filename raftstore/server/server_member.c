@@ -225,14 +225,13 @@ static void lead(struct member_call *k)
 static void pass_on(struct member_call *k)
 {
     struct server *s = k->server;
-    struct buf values = {0};
+    SCOPED(buf_release) struct buf values = {0};
     pack_uint(&values, k->link_id);
     member_request_encode(&values, &k->request);
     if (link_request(s, STORE_MEMBER, buf_slice(&values))) {
         k->sent = true;
         k->attempts++;
     }
-    buf_release(&values);
 }
 
 static struct member_call *find_sent(struct server *s, uint64_t link_id)

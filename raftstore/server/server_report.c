@@ -239,14 +239,13 @@ unsigned server_formats(const struct server *s)
 /* In a report of its own, because a leader takes a fifth value for this kind of report. */
 static void send_reserve(struct server *s)
 {
-    struct buf values = {0};
+    SCOPED(buf_release) struct buf values = {0};
     pack_bool(&values, true);
     for (int i = 0; i < 3; i++) /* index, hash and formats */
         pack_uint(&values, 0);
     pack_bool(&values, space_has_reserve(s));
     pack_bool(&values, space_is_used_up(s));
     (void)link_request(s, STORE_REPORT, buf_slice(&values)); /* else the next one */
-    buf_release(&values);
 }
 
 void reports_tick(struct server *s)
@@ -264,7 +263,7 @@ void reports_tick(struct server *s)
         send_reserve(s);
     if (!checkpoint_at(s, index, &hash))
         index = 0;
-    struct buf values = {0};
+    SCOPED(buf_release) struct buf values = {0};
     pack_bool(&values, s->space.low);
     pack_uint(&values, index);
     pack_uint(&values, hash);
@@ -272,7 +271,6 @@ void reports_tick(struct server *s)
     frames_metrics(s->frames, &frames);
     pack_uint(&values, frames.formats);
     (void)link_request(s, STORE_REPORT, buf_slice(&values)); /* else the next one */
-    buf_release(&values);
 }
 
 /* --- the state and its own hashes --- */

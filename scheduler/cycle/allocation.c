@@ -22,7 +22,7 @@ static void copy_member(struct json_doc *d, struct json *to, const char *key, co
 static void add_share(struct json_doc *d, struct json *result, const struct device_pick *p, struct random *random)
 {
     char id[UUID_TEXT_SIZE];
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct quantity amount, total;
     random_uuid(random, id);
     json_set_str(d, result, "shareID", id);
@@ -34,7 +34,6 @@ static void add_share(struct json_doc *d, struct json *result, const struct devi
         json_set_slice(d, json_ensure_object(d, result, "consumedCapacity"), i.key,
                        json_new_string(d, buf_slice(&text)));
     }
-    buf_release(&text);
 }
 
 static struct json *result_of(struct json_doc *d, const struct device_pick *p, struct random *random)
@@ -102,7 +101,7 @@ static struct json *term_of_node(struct json_doc *d, const char *node)
 /* The selector of a slice or a device has exactly one term. `seen` is the set of the requirements in `term`. */
 static void narrow(struct json_doc *d, struct json *term, const struct json *selector, struct map *seen)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (struct json_iterator list = json_iterate(json_element(json_get(selector, "nodeSelectorTerms"), 0));
          json_next(&list);)
         for (struct json_iterator i = json_iterate(list.value); json_next(&i);) {
@@ -112,7 +111,6 @@ static void narrow(struct json_doc *d, struct json *term, const struct json *sel
             if (map_put(seen, buf_slice(&text), term) == NULL)
                 json_append(json_ensure_array(d, term, list.key.data), json_copy(d, i.value));
         }
-    buf_release(&text);
 }
 
 struct json *allocation_build(struct json_doc *d, const struct allocator *a, const struct demand_claim *claim,

@@ -79,7 +79,7 @@ static int read_request(struct device_demand *d, const struct devices *devices, 
 static struct demand_claim *read_claim(struct device_demand *d, const char *key, const struct json *tree)
 {
     struct demand_claim *c = arena_alloc(d->memory, sizeof *c);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     c->key = key;
     c->spec = json_at(tree, "spec.devices");
     struct json_iterator i = json_iterate(json_get(c->spec, "constraints"));
@@ -92,7 +92,6 @@ static struct demand_claim *read_claim(struct device_demand *d, const char *key,
     if (c->spec != NULL)
         json_print(c->spec, &text);
     d->hash = table_hash(buf_slice(&text));
-    buf_release(&text);
     return c;
 }
 

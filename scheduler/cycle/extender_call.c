@@ -21,7 +21,7 @@ const struct json *extender_member(const struct json *object, const char *name)
 static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct extender_call *c = container_of(http, struct extender_call, http);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *answer = NULL;
     struct err own = {0};
     if (status == 0 && http->http_status != 200)
@@ -34,7 +34,6 @@ static void responded(struct http_call *http, int status, const struct err *why)
     if (status == 0 && error.size > 0)
         status = err_set(&own, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(error));
     c->done(c, status, status == 0 ? answer : NULL, &own);
-    json_doc_free(d);
 }
 
 void extender_call_start(struct env *env, struct extender_call *c, const struct extender *e, const char *verb)

@@ -116,7 +116,7 @@ static void change_crossing(struct groups *g, struct slice label, struct listed 
 
 static void change_lists(struct groups *g, const struct pod_group *group, change_fn *change)
 {
-    struct buf label = {0}, key = {0};
+    SCOPED(buf_release) struct buf label = {0}, key = {0};
     struct json_iterator i = json_iterate(group->labels);
     while (json_next(&i)) {
         buf_reset(&label);
@@ -135,8 +135,6 @@ static void change_lists(struct groups *g, const struct pod_group *group, change
         if (pod_term_crosses_namespaces(one.term))
             change_crossing(g, slice_from(buf_slice(&key), group->namespace.size + 1), one, change);
     }
-    buf_release(&key);
-    buf_release(&label);
 }
 
 /* --- groups --- */
@@ -152,7 +150,7 @@ static void print_member(const char *name, const struct json *value, struct buf 
 /* What the pods of a group have in common. It is parsed, because a parsed document takes half the memory of a built one. */
 static const struct json *shared_part(const struct json *pod, struct json_doc *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json *part = NULL;
     buf_append_str(&text, "{\"metadata\":{\"namespace\":");
     json_print_string(json_string_at(pod, "metadata.namespace"), &text);
@@ -162,7 +160,6 @@ static const struct json *shared_part(const struct json *pod, struct json_doc *d
     buf_append_str(&text, "}}");
     const int code = json_parse(d, buf_slice(&text), &part, NULL);
     ASSERT(code == 0); /* it is no deeper than the pod */
-    buf_release(&text);
     return part;
 }
 
@@ -211,7 +208,7 @@ void groups_release(struct groups *g)
 /* Finds the shortest list that contains all of the selector's matches. NULL means that nothing can match. */
 static bool shortest(const struct groups *g, const struct selector *s, const struct group_list **ret)
 {
-    struct buf label = {0};
+    SCOPED(buf_release) struct buf label = {0};
     bool any = false;
     *ret = NULL;
     for (size_t i = 0; i < s->count; i++) {
@@ -225,7 +222,6 @@ static bool shortest(const struct groups *g, const struct selector *s, const str
         if (l == NULL)
             break;
     }
-    buf_release(&label);
     return any;
 }
 

@@ -217,7 +217,7 @@ static int read_arguments(struct profile *p, const struct json *one, struct err 
 static int read_profile(struct scheduler_config *c, const struct json *json, struct err *reterr)
 {
     struct slice name = json_string_at(json, "schedulerName");
-    char *text = mem_slice_dup(name.size > 0 ? name : SLICE("default-scheduler"));
+    SCOPED_TEXT char *text = mem_slice_dup(name.size > 0 ? name : SLICE("default-scheduler"));
     int code = 0;
     if (c->count == PROFILES_MAX)
         code = err_set(reterr, ERR_INVALID, "at most %d profiles are allowed", PROFILES_MAX);
@@ -231,7 +231,6 @@ static int read_profile(struct scheduler_config *c, const struct json *json, str
         while (code == 0 && json_next(&i))
             code = read_arguments(p, i.value, reterr);
     }
-    mem_free(text);
     return code;
 }
 
@@ -318,8 +317,8 @@ static int read_tree(const struct json *tree, struct scheduler_config *ret, stru
 
 int scheduler_config_read(struct slice text, struct scheduler_config *ret, struct err *reterr)
 {
-    struct buf json = {0};
-    struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf json = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     scheduler_config_default(ret, "default-scheduler");
     int code = yaml_to_json(text, &json, reterr);
@@ -329,7 +328,5 @@ int scheduler_config_read(struct slice text, struct scheduler_config *ret, struc
         code = read_tree(tree, ret, reterr);
     if (code != 0)
         scheduler_config_release(ret);
-    json_doc_free(d);
-    buf_release(&json);
     return code;
 }

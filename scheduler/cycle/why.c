@@ -376,7 +376,7 @@ void why_nowhere(struct snapshot *s, const struct object *pod, const struct json
         print_nodes_and_changes(l, d->nominated != NULL, out);
     }
     if (d->nominated != NULL) {
-        struct buf leaving = {0};
+        SCOPED(buf_release) struct buf leaving = {0};
         print_pods(&info, d->victims, d->victim_count, &leaving);
         clip(&leaving);
         buf_append_str(out, ",\"makesRoom\":{\"node\":");
@@ -384,7 +384,6 @@ void why_nowhere(struct snapshot *s, const struct object *pod, const struct json
         buf_printf(out, ",\"count\":%zu,\"pods\":", d->victim_count);
         json_print_string(buf_slice(&leaving), out);
         buf_append_char(out, '}');
-        buf_release(&leaving);
     }
     buf_append_char(out, '}');
     cycle_release(&c);

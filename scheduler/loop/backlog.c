@@ -213,15 +213,13 @@ void backlog_volume_changed(struct backlog *b, const struct object *old, const s
     if (b->pods.size == 0)
         return;
     changed(b, VOLUME, volume->name);
-    char *claim = storage_claim_of(volume);
+    SCOPED_TEXT char *claim = storage_claim_of(volume);
     if (claim != NULL) {
         changed(b, CLAIM, slice_str(claim));
     } else if (new != NULL) {
-        struct json_doc *d = json_doc_new();
+        SCOPED_DOC struct json_doc *d = json_doc_new();
         changed(b, CLASS, storage_class_name(object_tree(new, d)));
-        json_doc_free(d);
     }
-    mem_free(claim);
 }
 
 void backlog_given_back(struct backlog *b, const struct pod_info *pod)

@@ -123,7 +123,7 @@ static void bound(struct kube_call *call, int status, struct slice body, const s
 static void bind(struct flight *f)
 {
     const struct object *pod = f->binding.pod;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *binding = json_new_object(d);
     TRANSITION(f->state, FROM(PRE_BINDING, DELEGATED, UNSURE), BINDING);
     f->binding.prepared = true;
@@ -137,15 +137,12 @@ static void bind(struct flight *f)
     struct json *target = json_ensure_object(d, binding, "target");
     json_set_str(d, target, "kind", "Node");
     json_set_str(d, target, "name", f->binding.node);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(binding, &text);
-    char *path =
+    SCOPED_TEXT char *path =
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s/binding", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     f->call.done = bound;
     kube_create(f->all->client, &f->call, path, buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 static void delegated(struct extender_call *call, int status, const struct json *response, const struct err *why)

@@ -106,14 +106,14 @@ static void print_type(const char *name, const char *type, struct buf *out)
 static void print_histogram(const char *name, const char *labels, const struct histogram *h, const struct buckets *b,
                             struct buf *out)
 {
-    char *alone = labels[0] == '\0' ? mem_strdup("") : mem_printf("{%.*s}", (int)strlen(labels) - 1, labels);
+    SCOPED_TEXT char *alone =
+        labels[0] == '\0' ? mem_strdup("") : mem_printf("{%.*s}", (int)strlen(labels) - 1, labels);
     double limit = b->first;
     for (size_t i = 0; i < b->count; i++, limit *= 2)
         buf_printf(out, "scheduler_%s_bucket{%sle=\"%.7g\"} %" PRIu64 "\n", name, labels, limit, h->up_to[i]);
     buf_printf(out, "scheduler_%s_bucket{%sle=\"+Inf\"} %" PRIu64 "\n", name, labels, h->count);
     buf_printf(out, "scheduler_%s_sum%s %g\n", name, alone, h->sum);
     buf_printf(out, "scheduler_%s_count%s %" PRIu64 "\n", name, alone, h->count);
-    mem_free(alone);
 }
 
 static void print_attempts(const struct scheduler_metrics *m, const char *profile, struct buf *out)
@@ -125,9 +125,8 @@ static void print_attempts(const struct scheduler_metrics *m, const char *profil
                    results[i], m->attempts_ns[i].count);
     print_type("scheduling_attempt_duration_seconds", "histogram", out);
     for (size_t i = 0; i < ATTEMPT_RESULTS; i++) {
-        char *labels = mem_printf("profile=\"%s\",result=\"%s\",", profile, results[i]);
+        SCOPED_TEXT char *labels = mem_printf("profile=\"%s\",result=\"%s\",", profile, results[i]);
         print_histogram("scheduling_attempt_duration_seconds", labels, &m->attempts_ns[i], &of_attempt, out);
-        mem_free(labels);
     }
     print_type("scheduling_algorithm_duration_seconds", "histogram", out);
     print_histogram("scheduling_algorithm_duration_seconds", "", &m->algorithm_ns, &of_attempt, out);

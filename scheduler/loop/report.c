@@ -42,21 +42,19 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
 
 static void delete_victim(struct report *report)
 {
-    char *path = report->deletes;
+    SCOPED_TEXT char *path = report->deletes;
     const struct kube_deletion deletion = {.uid = report->uid, .exception = "a pod keeps its priority and its node"};
     report->deletes = NULL;
     report->call = (struct kube_call){.done = reported, .is_urgent = report->call.is_urgent};
     kube_deletion_send(report->reporter->client, &report->call, path, &deletion);
-    mem_free(path);
 }
 
 static void create_event(struct report *report)
 {
-    char *path = report->creates;
+    SCOPED_TEXT char *path = report->creates;
     report->creates = NULL;
     report->call = (struct kube_call){.done = reported};
     kube_create(report->reporter->client, &report->call, path, slice_str(report->event));
-    mem_free(path);
 }
 
 static void begin_patient(struct reporter *r)
@@ -162,13 +160,11 @@ static struct json *condition_patch(struct reporter *r, struct json_doc *d, cons
 
 static void send_patch(struct reporter *r, struct kube_call *call, const struct object *pod, const struct json *patch)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(patch, &text);
-    char *path =
+    SCOPED_TEXT char *path =
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
     kube_patch(r->client, call, path, KUBE_PATCH_STRATEGIC, buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
 }
 
 /* A stub with the fields of a pod that events and paths need. */
@@ -176,7 +172,7 @@ static struct object *named(const struct placed_pod *p, struct slice scheduler)
 {
     struct slice name = slice_str(p->key), namespace = slice_cut(&name, '/');
     struct object *ret = NULL;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_append_str(&text, "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"namespace\":");
     json_print_string(namespace, &text);
     buf_append_str(&text, ",\"name\":");
@@ -189,7 +185,6 @@ static struct object *named(const struct placed_pod *p, struct slice scheduler)
     buf_append_str(&text, "}}");
     const int rv = object_new(buf_slice(&text), &ret, NULL);
     ASSERT(rv == 0); /* object_new has accepted these values before */
-    buf_release(&text);
     return ret;
 }
 
@@ -207,12 +202,13 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     if (map_get(&r->victims, slice_str(placed->uid)) != NULL)
         return;
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct slice scheduler = storage_text(by, "spec.schedulerName");
     struct object *victim = named(placed, scheduler);
-    char *message = mem_printf("%.*s: preempting to accommodate a higher priority pod", SLICE_ARGS(scheduler));
+    SCOPED_TEXT char *message =
+        mem_printf("%.*s: preempting to accommodate a higher priority pod", SLICE_ARGS(scheduler));
     struct report *report = begin_report(r);
-    char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
+    SCOPED_TEXT char *text = mem_printf("Preempted by pod %s on node %s", by->uid, node);
     report->deletes =
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(placed->uid);
@@ -221,11 +217,8 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     report->call.is_urgent = r->victims.size <= URGENT_VICTIMS_MAX;
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler", message);
-    mem_free(message);
     send_patch(r, &report->call, victim, patch);
-    mem_free(text);
     object_unref(victim);
-    json_doc_free(d);
 }
 
 static struct json *new_event(struct json_doc *d, const struct json *tree, const struct event_facts *facts,
@@ -253,14 +246,11 @@ static struct event_facts facts_now(const struct reporter *r, const char *type, 
 static void send_event(struct reporter *r, const struct object *pod, const struct event_facts *facts,
                        const char *decision)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
     json_print(new_event(d, object_tree(pod, d), facts, decision), &text);
-    char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
+    SCOPED_TEXT char *path = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     kube_create(r->client, begin(r), path, buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 void report_event(struct reporter *r, const struct object *pod, const char *type, const char *reason,
@@ -273,7 +263,7 @@ void report_event(struct reporter *r, const struct object *pod, const char *type
 void report_scheduled(struct reporter *r, const struct pod_info *pod, const char *message, const char *decision)
 {
     const struct event_facts facts = facts_now(r, "Normal", "Scheduled", message);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct buf text = {0};
     struct report *report = begin_report(r);
     json_print(new_event(d, pod->tree, &facts, decision), &text);
@@ -283,7 +273,6 @@ void report_scheduled(struct reporter *r, const struct pod_info *pod, const char
     list_push_back(&r->patient, &report->turn);
     r->patient_count++;
     begin_patient(r);
-    json_doc_free(d);
 }
 
 void report_waiting(struct reporter *r, const struct object *pod, const char *message, const char *decision,
@@ -325,7 +314,7 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
     time_format(facts.wall_us, 0, now);
     facts.wall_us = told->first_us;
     facts.salt = told->salt;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *event = new_event(d, object_tree(pod, d), &facts, decision), *patch = json_new_object(d);
     json_set_str(d, event, "lastTimestamp", now);
     json_set_int(d, event, "count", told->times);
@@ -337,17 +326,15 @@ void report_waiting_still(struct reporter *r, const struct object *pod, const ch
     struct report *report = begin_report(r);
     report->creates = kube_path("/api/v1/namespaces/%.*s/events", SLICE_ARGS(pod->namespace));
     report->event = whole.data;
-    char *path = mem_printf("%s/%.*s", report->creates, SLICE_ARGS(json_string_at(event, "metadata.name")));
+    SCOPED_TEXT char *path = mem_printf("%s/%.*s", report->creates, SLICE_ARGS(json_string_at(event, "metadata.name")));
     kube_patch(r->client, &report->call, path, KUBE_PATCH_MERGE, buf_slice(&text));
-    mem_free(path);
     buf_release(&text);
-    json_doc_free(d);
 }
 
 void report_unschedulable(struct reporter *r, const struct object *pod, const char *reason, const char *message,
                           const char *nominated)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *patch = condition_patch(r, d, pod, "PodScheduled", "False", reason, message);
     struct json *status = json_get(patch, "status");
     json_set_str(d, json_get(patch, "metadata"), "resourceVersion", pod->resource_version);
@@ -362,7 +349,6 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
     report->key = mem_strdup(pod->key);
     map_count(&r->conditions, slice_str(pod->uid), true);
     send_patch(r, &report->call, pod, patch);
-    json_doc_free(d);
 }
 
 bool report_is_shown(const struct json *pod, const char *message, const char *nominated)

@@ -21,13 +21,12 @@ void budgets_remove(struct map *all, const struct object *budget)
 void budgets_set(struct map *all, const struct object *budget)
 {
     struct budget *b = NEW(struct budget);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *tree = object_tree(budget, d);
     b->nobody = !selector_from_json_or_all(json_at(tree, "spec.selector"), &b->pods);
     b->allowed = json_int_at(tree, "status.disruptionsAllowed", 0);
     for (struct json_iterator i = json_iterate(json_at(tree, "status.disruptedPods")); json_next(&i);)
         map_put(&b->disrupted, i.key, b);
-    json_doc_free(d);
     budget_free(map_put(all, slice_str(budget->key), b));
 }
 

@@ -40,9 +40,8 @@ static void note_use(struct device_filters *f, struct slice namespace, struct de
 
 struct device_filter *device_filters_find(struct device_filters *f, struct slice namespace, struct slice expression)
 {
-    struct buf key = key_of(namespace, expression);
+    SCOPED(buf_release) struct buf key = key_of(namespace, expression);
     struct device_filter *found = map_get(&f->all, buf_slice(&key));
-    buf_release(&key);
     if (found != NULL && found->trims != f->trims)
         note_use(f, namespace, found);
     return found;

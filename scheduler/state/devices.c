@@ -261,7 +261,7 @@ static struct slice counter_key(struct buf *key, struct slice set, struct slice 
 /* `counters`: "set/counter" → what is left of it; also "set" → any pointer. */
 static void read_counters(struct device_pool *p, const struct device_slice *s, struct map *counters)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     for (struct json_iterator set = json_iterate(json_get(s->spec, "sharedCounters")); json_next(&set);) {
         const struct slice name = json_string_at(set.value, "name");
         if (map_put(counters, name, p) != NULL)
@@ -271,12 +271,11 @@ static void read_counters(struct device_pool *p, const struct device_slice *s, s
             (void)map_put(counters, counter_key(&key, name, i.key), arena_dup(&p->memory, &value, sizeof value));
         }
     }
-    buf_release(&key);
 }
 
 static void read_draws(struct device_pool *p, struct device *device, const struct map *counters)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     uint32_t capacity = 0;
     for (struct json_iterator set = json_iterate(json_get(device->json, "consumesCounters")); json_next(&set);)
         for (struct json_iterator i = json_iterate(json_get(set.value, "counters")); json_next(&i);) {
@@ -288,7 +287,6 @@ static void read_draws(struct device_pool *p, struct device *device, const struc
             ARENA_GROW(&p->memory, device->draws, device->draw_count, capacity, 2u);
             device->draws[device->draw_count++] = (struct device_draw){left, nano_of(json_get(i.value, "value"))};
         }
-    buf_release(&key);
 }
 
 static void enter_devices(struct device_pool *p, struct device_slice *s, const struct map *counters)
@@ -332,7 +330,7 @@ static void pool_reset(struct devices *d, struct device_pool *p)
  * resourceSliceCount shows whether it is complete. */
 static void pool_settle(struct devices *d, struct device_pool *p)
 {
-    struct map counters = {0};
+    SCOPED(map_release) struct map counters = {0};
     struct map_entry *e;
     int64_t present = 0, announced = 0;
     pool_reset(d, p);
@@ -351,7 +349,6 @@ static void pool_settle(struct devices *d, struct device_pool *p)
     for (size_t at = 0; (e = map_next(&p->slices, &at)) != NULL;)
         if (((struct device_slice *)e->value)->generation == p->generation)
             enter_devices(p, e->value, &counters);
-    map_release(&counters);
 }
 
 void devices_settle(struct devices *d)

@@ -28,21 +28,19 @@ static uint64_t limits_set(struct drivers *s, const struct object *node, bool pr
     if (node == NULL)
         return 0;
     uint64_t hash = 0;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json_iterator at = json_iterate(json_at(object_tree(node, d), "spec.drivers"));
     while (json_next(&at)) {
         const int64_t count = json_int_at(at.value, "allocatable.count", -1);
         if (count < 0)
             continue;
-        char *key = limit_key(node->name, json_string_at(at.value, "name"));
+        SCOPED_TEXT char *key = limit_key(node->name, json_string_at(at.value, "name"));
         hash = hash * 31 + hash_bytes(slice_str(key)) + (uint64_t)count;
         if (present)
             (void)map_put(&s->limits, slice_str(key), (void *)(uintptr_t)(count + 1));
         else
             (void)map_remove(&s->limits, slice_str(key));
-        mem_free(key);
     }
-    json_doc_free(d);
     return hash;
 }
 
@@ -54,10 +52,8 @@ bool drivers_node_changed(struct drivers *s, const struct object *old, const str
 
 int64_t drivers_limit(const struct drivers *s, const char *node, struct slice driver)
 {
-    char *key = limit_key(slice_str(node), driver);
-    const int64_t limit = (int64_t)(uintptr_t)map_get(&s->limits, slice_str(key)) - 1;
-    mem_free(key);
-    return limit;
+    SCOPED_TEXT char *key = limit_key(slice_str(node), driver);
+    return (int64_t)(uintptr_t)map_get(&s->limits, slice_str(key)) - 1;
 }
 
 static void volumes_free(struct map *volumes)
@@ -93,12 +89,11 @@ void drivers_attachment_changed(struct drivers *s, const struct object *old, con
 
 void drivers_driver_changed(struct drivers *s, const struct object *old, const struct object *new)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (old != NULL)
         (void)map_remove(&s->tracking, old->name);
     if (new != NULL && json_bool_at(object_tree(new, d), "spec.storageCapacity", false))
         (void)map_put(&s->tracking, new->name, s);
-    json_doc_free(d);
 }
 
 bool drivers_track_capacity(const struct drivers *s, struct slice driver)
@@ -152,12 +147,11 @@ static void capacity_add(struct drivers *s, const char *key, const struct json *
 
 void drivers_capacity_changed(struct drivers *s, const struct object *old, const struct object *new)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (old != NULL)
         capacity_remove(s, map_remove(&s->capacities, slice_str(old->key)));
     if (new != NULL)
         capacity_add(s, new->key, object_tree(new, d));
-    json_doc_free(d);
 }
 
 /* Frees `key`. */

@@ -25,7 +25,7 @@ static struct slice contents(struct buf *ret, const struct pod_requests *l, cons
 const struct pod_requests *pod_requests_ref(struct pod_requests_pool *l, const struct needs *requests,
                                             const int64_t felt[2], const struct host_port *ports, size_t port_count)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const struct pod_requests wanted = {.felt = {felt[0], felt[1]},
                                         .ports = (struct host_port *)(uintptr_t)ports,
                                         .port_count = port_count,
@@ -40,7 +40,6 @@ const struct pod_requests *pod_requests_ref(struct pod_requests_pool *l, const s
         (void)map_put(&l->all, key, load); /* it was not there */
     }
     load->users++;
-    buf_release(&text);
     return load;
 }
 

@@ -41,7 +41,7 @@ static void change(struct service_selectors *s, const struct object *service, bo
         return;
     }
 
-    char *key = key_of(service->namespace, &first);
+    SCOPED_TEXT char *key = key_of(service->namespace, &first);
     struct map *bucket = map_get(&s->by_label, slice_str(key));
     if (bucket == NULL) {
         bucket = NEW(struct map);
@@ -56,7 +56,6 @@ static void change(struct service_selectors *s, const struct object *service, bo
     }
     if (bucket->size == 0)
         bucket_free(map_remove(&s->by_label, slice_str(key)));
-    mem_free(key);
 }
 
 void service_selectors_changed(struct service_selectors *s, const struct object *old, const struct object *new)

@@ -140,7 +140,7 @@ static void offer(struct storage *s, const struct object *volume)
 
 void storage_volume_changed(struct storage *s, const struct object *old, const struct object *new)
 {
-    char *claim = old == NULL ? NULL : storage_claim_of(old);
+    SCOPED_TEXT char *claim = old == NULL ? NULL : storage_claim_of(old);
     if (claim != NULL)
         keep_no_more(s, slice_str(claim), old);
     else if (old != NULL)
@@ -151,7 +151,6 @@ void storage_volume_changed(struct storage *s, const struct object *old, const s
         keep(s, slice_str(claim), new);
     else if (new != NULL)
         offer(s, new);
-    mem_free(claim);
 }
 
 /* --- promises --- */

@@ -113,12 +113,11 @@ static size_t count_damaged(struct rsctl *r, const struct archive *a)
     size_t damaged = 0;
     for (size_t i = 0; i < a->index.count; i++) {
         struct err why;
-        char *path = archive_entry_path(&a->index, &a->index.entries[i]);
+        SCOPED_TEXT char *path = archive_entry_path(&a->index, &a->index.entries[i]);
         if (archive_file_check(path, &a->index.entries[i], &a->key, &why) != 0) {
             buf_printf(&r->out, "DAMAGED: %s\n", why.message);
             damaged++;
         }
-        mem_free(path);
     }
     buf_printf(&r->out, "%zu of %zu files are intact\n", a->index.count - damaged, a->index.count);
     return damaged;

@@ -18,13 +18,12 @@ static void read_scope(struct rsctl *r, struct store_call *call)
     (void)r;
     if (call->range.kv_count == 0)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct slice scope =
         json_parse(d, call->range.kvs[0].value, &crd, NULL) == 0 ? json_string_at(crd, "spec.scope") : SLICE("");
     l->result = slice_is(scope, "Namespaced") ? CRD_NAMESPACED
                 : slice_is(scope, "Cluster")  ? CRD_CLUSTER
                                               : CRD_UNREADABLE;
-    json_doc_free(d);
 }
 
 /* Leaves `ret` as it is if there is no such CRD. */

@@ -224,10 +224,9 @@ static int check_path(const char *path, struct err *reterr)
     const char *slash = strrchr(path, '/');
     if (slash == NULL)
         return check(".", path, reterr);
-    char *directory = slash == path ? mem_strdup("/") : mem_slice_dup(slice_of(path, (size_t)(slash - path)));
-    int status = check(directory, slash + 1, reterr);
-    mem_free(directory);
-    return status;
+    SCOPED_TEXT char *directory =
+        slash == path ? mem_strdup("/") : mem_slice_dup(slice_of(path, (size_t)(slash - path)));
+    return check(directory, slash + 1, reterr);
 }
 
 /* Downloads from the first endpoint that succeeds. */
@@ -255,7 +254,7 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     struct call c = {
         .r = r,
         .grpc = {.method = "/etcdserverpb.Maintenance/Snapshot", .on_message = on_part, .message_max = PART_BYTES_MAX}};
-    char *part = mem_printf("%s.part", path);
+    SCOPED_TEXT char *part = mem_printf("%s.part", path);
     rsctl_progress_begin(&c.progress, r, "bytes received");
     int status = receive(&c, part);
     rsctl_progress_end(&c.progress);
@@ -266,6 +265,5 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     if (status != 0)
         (void)unlink(part); /* it may not exist */
     *ret_bytes = c.progress.count;
-    mem_free(part);
     return status == 0 ? RSCTL_OK : rsctl_complain(status, c.why.message);
 }

@@ -62,13 +62,11 @@ static int revision_of(struct slice response, int64_t *ret)
 /* Uses a linearizable read. */
 static int newest_revision(struct import *m, int64_t *ret)
 {
-    struct buf request = {0}, response = {0};
+    SCOPED(buf_release) struct buf request = {0}, response = {0};
     proto_put_bytes(&request, 1, SLICE("\0")); /* a key that does not exist */
     int status = rsctl_ask_etcd(m->r, "/etcdserverpb.KV/Range", buf_slice(&request), &response, &m->why);
     if (status == 0 && revision_of(buf_slice(&response), ret) != 0)
         status = err_set(&m->why, ERR_CORRUPT, "the response has no revision: the endpoint is not etcd");
-    buf_release(&request);
-    buf_release(&response);
     return status;
 }
 
@@ -282,7 +280,7 @@ static bool is_alive(void *arg, int64_t id) { return map_get(arg, slice_of(&id, 
 
 static int take_new_lease(struct import *m, int64_t id)
 {
-    struct buf request = {0}, response = {0};
+    SCOPED(buf_release) struct buf request = {0}, response = {0};
     struct proto_field f;
     int64_t seconds = 0;
     proto_put_uint(&request, 1, (uint64_t)id);
@@ -292,16 +290,14 @@ static int take_new_lease(struct import *m, int64_t id)
             seconds = (int64_t)f.value;
     if (status == 0 && seconds > 0) /* otherwise it has just expired, with its keys */
         status = state_import_lease(&m->imported, id, seconds, &m->why);
-    buf_release(&request);
-    buf_release(&response);
     return status;
 }
 
 /* Watches do not report leases. Those of the snapshot are known, so only new ones are queried. */
 static int take_leases(struct import *m)
 {
-    struct buf response = {0};
-    struct map alive = {0};
+    SCOPED(buf_release) struct buf response = {0};
+    SCOPED(map_release) struct map alive = {0};
     struct proto_field f;
     int status = rsctl_ask_etcd(m->r, "/etcdserverpb.Lease/LeaseLeases", SLICE(""), &response, &m->why);
     for (struct proto_reader in = proto_reader(buf_slice(&response)); status == 0 && proto_next(&in, &f);) {
@@ -315,8 +311,6 @@ static int take_leases(struct import *m)
     }
     if (status == 0)
         state_import_keep_leases(&m->imported, is_alive, &alive);
-    map_release(&alive);
-    buf_release(&response);
     return status;
 }
 
@@ -324,7 +318,7 @@ static int take_leases(struct import *m)
  * there was a change. */
 static void check_users(struct import *m)
 {
-    struct buf response = {0};
+    SCOPED(buf_release) struct buf response = {0};
     struct proto_field f;
     struct err err;
     uint64_t revision = 0;
@@ -334,7 +328,6 @@ static void check_users(struct import *m)
     if (revision > m->imported.auth_revision)
         (void)fprintf(stderr,
                       "rsctl: users or roles changed after the snapshot was taken; those changes are not imported\n");
-    buf_release(&response);
 }
 
 /* --- data directories --- */
@@ -349,7 +342,7 @@ static char *directory_of(const struct import *m, size_t i, const char *suffix)
  * empty cluster. */
 static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
 {
-    char *part = directory_of(m, i, ".part"), *directory = directory_of(m, i, "");
+    SCOPED_TEXT char *part = directory_of(m, i, ".part"), *directory = directory_of(m, i, "");
     int code = rsctl_remove_folder(part) == 0
                    ? RSCTL_OK
                    : rsctl_complain(ERR_IO, "cannot remove the files of an interrupted import");
@@ -357,17 +350,14 @@ static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
         code = rsctl_write_folder(b, part, &m->options, 0, false);
     if (code == RSCTL_OK && file_rename(part, directory, &m->why) != 0)
         code = rsctl_complain(ERR_IO, m->why.message);
-    mem_free(part);
-    mem_free(directory);
     return code;
 }
 
 static void remove_directories(const struct import *m)
 {
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *directory = directory_of(m, i, "");
+        SCOPED_TEXT char *directory = directory_of(m, i, "");
         (void)rsctl_remove_folder(directory); /* it may not exist */
-        mem_free(directory);
     }
 }
 
@@ -390,10 +380,9 @@ static void print_json(struct import *m, const struct raftstore_backup *b, doubl
     print_id(out, m->options.cluster_id);
     buf_append_str(out, "\",\"folders\":[");
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *directory = directory_of(m, i, "");
+        SCOPED_TEXT char *directory = directory_of(m, i, "");
         buf_append_str(out, i == 0 ? "" : ",");
         json_print_string(slice_str(directory), out);
-        mem_free(directory);
     }
     buf_append_str(out, "]}\n");
 }
@@ -410,12 +399,11 @@ static void print_result(struct import *m, const struct raftstore_backup *b, dou
                "machine, and start it with:\n",
                (long long)b->keys, (long long)b->revision, seconds);
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *directory = directory_of(m, i, "");
+        SCOPED_TEXT char *directory = directory_of(m, i, "");
         buf_printf(out, "  raftstore --data %s --member-id %016llx --cluster-id ", directory,
                    (unsigned long long)m->options.members.members[i].id);
         print_id(out, m->options.cluster_id);
         buf_printf(out, " --members %s --clients %s …\n", m->r->flags.members, m->r->flags.clients);
-        mem_free(directory);
     }
 }
 
@@ -449,14 +437,13 @@ static int load(struct import *m)
 {
     struct err err;
     uint64_t bytes;
-    char *path = mem_printf("%s/" DOWNLOAD_NAME, m->r->flags.data_dir);
+    SCOPED_TEXT char *path = mem_printf("%s/" DOWNLOAD_NAME, m->r->flags.data_dir);
     int code = rsctl_download(m->r, path, &bytes);
     if (code == RSCTL_OK && uv_env_add_files(m->r->uv, m->r->flags.data_dir, &err) != 0)
         code = rsctl_complain(err.code, err.message);
     if (code == RSCTL_OK)
         code = rsctl_read_etcdfile(&m->taking, m->r->env, DOWNLOAD_NAME, &m->imported);
     (void)unlink(path); /* it may not be there */
-    mem_free(path);
     return code;
 }
 
@@ -477,11 +464,10 @@ static int parse(struct import *m)
         return failed(m);
     }
     for (size_t i = 0; i < m->options.members.count; i++) {
-        char *directory = directory_of(m, i, "");
+        SCOPED_TEXT char *directory = directory_of(m, i, "");
         bool there = access(directory, F_OK) == 0;
         if (there)
             err_set(&m->why, ERR_EXISTS, "%s already exists: import into a new directory", directory);
-        mem_free(directory);
         if (there)
             return failed(m);
     }

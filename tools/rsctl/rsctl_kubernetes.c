@@ -24,14 +24,13 @@ static struct kms *note_plugin(void *conversion, UNUSED const struct kms_setting
 
 int conversion_load_keys(struct conversion *c, const char *configuration_file, struct err *reterr)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int rv = text_file_read(configuration_file, &text, reterr);
     if (rv == 0)
         rv = providers_parse(buf_slice(&text), &c->providers, reterr);
     if (rv == 0)
         providers_bind(c->providers, note_plugin, c);
 
-    buf_release(&text);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "--encryption-config");
 }
 
@@ -79,12 +78,11 @@ static int decrypt(struct conversion *c, const struct kv *kv, struct err *reterr
 
 static void note_skipped_rules(struct slice definition, struct buf *out)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree;
     if (json_parse(d, definition, &tree, NULL) == 0)
         for (struct json_iterator i = json_iterate(json_at(tree, "spec.versions")); json_next(&i);)
             custom_skipped_rules(json_at(i.value, "schema.openAPIV3Schema"), out);
-    json_doc_free(d);
 }
 
 /* Returns what kubernetes_stored does. */
@@ -140,8 +138,8 @@ int conversion_check(const struct conversion *c, struct err *reterr)
 int conversion_finish(const struct conversion *c, struct state_import *t, struct err *reterr)
 {
     const int64_t revision = state_import_revision(t);
-    struct json_doc *d = json_doc_new();
-    struct buf value = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf value = {0};
     kubernetes_release_record(json_int_at(origin_describe(&c->clues, d), "minor", KUBE_MINOR_NUMBER), &value);
 
     const struct kv kv = {.key = SLICE(RELEASE_KEY),
@@ -153,8 +151,6 @@ int conversion_finish(const struct conversion *c, struct state_import *t, struct
     if (rv == 0 && c->has_gaps)
         state_import_settle(t, revision, revision);
 
-    buf_release(&value);
-    json_doc_free(d);
     return rv;
 }
 
@@ -194,10 +190,9 @@ struct json *conversion_survey(const struct conversion *c, struct json_doc *d)
 
 void conversion_warn(const struct conversion *c)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     for (struct json_iterator i = json_iterate(by_reason(&c->dropped, d)); json_next(&i);)
         rsctl_note("skipping %.*s: keelson does not serve it", SLICE_ARGS(i.key));
-    json_doc_free(d);
 
     if (c->has_gaps && c->refused.size == 0)
         rsctl_note("skipping the history: some old versions cannot be read");

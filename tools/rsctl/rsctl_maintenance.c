@@ -17,7 +17,7 @@ static int call_each(struct rsctl *r, const char *method, print_response *print)
     if (code != RSCTL_OK)
         return code;
     for (size_t i = 0; i < r->endpoint_count; i++) {
-        struct buf response = {0};
+        SCOPED(buf_release) struct buf response = {0};
         struct err err;
         const int status = rsctl_ask_endpoint(r, r->endpoints[i], method, &response, &err);
         if (status == 0) {
@@ -26,7 +26,6 @@ static int call_each(struct rsctl *r, const char *method, print_response *print)
             rsctl_note("%s: %s", r->endpoints[i], err.message);
             code = rsctl_exit_of(status);
         }
-        buf_release(&response);
         if (status == ERR_CANCELED)
             break;
     }

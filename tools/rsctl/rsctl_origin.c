@@ -51,7 +51,7 @@ static void offer_version(struct origin *o, struct slice version)
 /* Guesses the ranges around these addresses or subnets: a /16 for IPv4. */
 static void offer_around(struct origin *o, const char *setting, const struct json *parts, unsigned ipv6_bits)
 {
-    struct buf ranges = {0};
+    SCOPED(buf_release) struct buf ranges = {0};
     for (struct json_iterator i = json_iterate(parts); json_next(&i);) {
         struct slice part = json_string(i.value);
         const struct slice address = slice_cut(&part, '/');
@@ -67,18 +67,16 @@ static void offer_around(struct origin *o, const char *setting, const struct jso
     }
 
     offer(o, setting, buf_slice(&ranges));
-    buf_release(&ranges);
 }
 
 static void read_service_cidr(struct origin *o)
 {
     const struct json *object = parse(o, map_get(o->clues, SLICE(SERVICE_CIDR)));
-    struct buf ranges = {0};
+    SCOPED(buf_release) struct buf ranges = {0};
     for (struct json_iterator i = json_iterate(json_at(object, "spec.cidrs")); json_next(&i);)
         buf_printf(&ranges, "%s%.*s", ranges.size > 0 ? "," : "", SLICE_ARGS(json_string(i.value)));
 
     offer(o, "serviceCIDR", buf_slice(&ranges));
-    buf_release(&ranges);
 }
 
 static void read_kubeadm(struct origin *o)

@@ -299,7 +299,7 @@ static int print_survey(struct rsctl *r, const struct conversion *c, struct stat
     if (raftstore_backup_take(t, &b, &err) != 0)
         return rsctl_complain(err.code, err.message);
 
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *survey = conversion_survey(c, d);
     (void)snprintf(hash, sizeof hash, "%016llx", (unsigned long long)b.hash);
     json_set_str(d, survey, "hash", hash);
@@ -308,7 +308,6 @@ static int print_survey(struct rsctl *r, const struct conversion *c, struct stat
     json_print_pretty(survey, &r->out);
     buf_append_char(&r->out, '\n');
 
-    json_doc_free(d);
     raftstore_backup_release(&b);
     return RSCTL_OK;
 }

@@ -16,7 +16,7 @@ static bool is_protobuf(struct slice value) { return slice_has_prefix(value, SLI
 /* Its CRD may be encrypted or not yet restored, so only the name is compared. */
 static int check_custom(const struct storage_key *k, struct slice value, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *object = NULL;
     struct slice name = k->rest;
     const struct slice namespace = slice_find(name, '/') < name.size ? slice_cut(&name, '/') : SLICE("");
@@ -24,17 +24,14 @@ static int check_custom(const struct storage_key *k, struct slice value, struct 
     if (rv == 0 && (!slice_equal(json_string_at(object, "metadata.name"), name) ||
                     !slice_equal(json_string_at(object, "metadata.namespace"), namespace)))
         rv = err_set(reterr, ERR_CORRUPT, "its name or namespace differs from its key");
-    json_doc_free(d);
     return rv;
 }
 
 static int check_plain(const struct storage_key *k, struct slice value, struct err *reterr)
 {
-    struct buf normal = {0};
-    const int rv =
-        k->kind == NULL ? check_custom(k, value, reterr) : stored_normalize(k->kind, k->rest, value, &normal, reterr);
-    buf_release(&normal);
-    return rv;
+    SCOPED(buf_release) struct buf normal = {0};
+    return k->kind == NULL ? check_custom(k, value, reterr)
+                           : stored_normalize(k->kind, k->rest, value, &normal, reterr);
 }
 
 /* An API server converts what kube-apiserver has encrypted. */
@@ -46,7 +43,7 @@ static int check_encrypted(const struct providers *keys, const struct storage_ke
     if (keys == NULL)
         return err_set(reterr, ERR_FORMAT, "it is encrypted, and cannot be checked without --encryption-config");
 
-    struct buf plain = {0}, converted = {0};
+    SCOPED(buf_release) struct buf plain = {0}, converted = {0};
     bool is_outdated = false;
     int rv = providers_open(keys, put->key, put->value, &plain, &is_outdated) == OPENED
                  ? 0
@@ -56,8 +53,6 @@ static int check_encrypted(const struct providers *keys, const struct storage_ke
     if (rv >= 0)
         rv = check_plain(k, buf_slice(rv == KUBERNETES_CHANGED ? &converted : &plain), reterr);
 
-    buf_release(&plain);
-    buf_release(&converted);
     return rv;
 }
 
@@ -67,11 +62,9 @@ static int check_value(const struct providers *keys, const struct storage_key *k
     if (stored_is_encrypted(put->value))
         return check_encrypted(keys, k, put, reterr);
 
-    char *resource = keys == NULL ? NULL : providers_without_identity(keys, put->key);
-    const int rv = resource == NULL ? check_plain(k, put->value, reterr)
-                                    : err_set(reterr, ERR_CORRUPT, "%s must be encrypted", resource);
-    mem_free(resource);
-    return rv;
+    SCOPED_TEXT char *resource = keys == NULL ? NULL : providers_without_identity(keys, put->key);
+    return resource == NULL ? check_plain(k, put->value, reterr)
+                            : err_set(reterr, ERR_CORRUPT, "%s must be encrypted", resource);
 }
 
 /* Other programs have their own formats below /registry. A failed read is no evidence of one. */
@@ -83,10 +76,9 @@ static bool belongs_to_other_program(struct rsctl *r, const struct kv_put *put)
     if (call.status != 0 || call.call.range.count > 0)
         return false;
 
-    struct buf unused = {0};
+    SCOPED(buf_release) struct buf unused = {0};
     const bool is_broken =
         is_protobuf(put->value) && kubernetes_stored(put->key, put->value, &unused, NULL) == ERR_CORRUPT;
-    buf_release(&unused);
     return !is_broken;
 }
 
@@ -105,10 +97,9 @@ static int refuse(const struct kv_put *put, const struct err *why)
 static void warn_of_broken_json(const struct kv_put *put)
 {
     struct json *parsed;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (slice_has_prefix(put->value, SLICE("{")) && json_parse(d, put->value, &parsed, NULL) != 0)
         rsctl_warn("the value for %.*s is not valid JSON, so API servers cannot read it", SLICE_ARGS(put->key));
-    json_doc_free(d);
 }
 
 int rsctl_check_put(struct rsctl *r, const struct kv_put *put, bool is_forced)

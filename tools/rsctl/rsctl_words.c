@@ -120,10 +120,9 @@ bool words_more(struct words *w)
 
 bool words_next(struct words *w, const char *stops, struct slice *ret)
 {
-    struct buf word = {0};
+    SCOPED(buf_release) struct buf word = {0};
     const bool ok = words_more(w) && !at_stop(w, stops) && take_word(w, stops, &word);
     *ret = slice_of(arena_strdup(w->arena, buf_slice(&word)), word.size);
-    buf_release(&word);
     return ok;
 }
 

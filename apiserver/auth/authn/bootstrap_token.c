@@ -34,11 +34,10 @@ static bool same_secret(struct slice a, struct slice b)
 /* A value of the Secret's data, decoded into `d`; empty if it is missing. */
 static struct slice field(const struct json *secret, const char *name, struct json_doc *d)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct slice value = {NULL, 0};
     if (base64_decode(json_string(json_get(json_get(secret, "data"), name)), &text) == 0 && text.size > 0)
         value = json_string(json_new_string(d, buf_slice(&text)));
-    buf_release(&text);
     return value;
 }
 

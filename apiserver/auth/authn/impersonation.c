@@ -265,11 +265,10 @@ static void add_implied_groups(struct api_request *r, struct user *u)
     if (r->impersonation != NULL && is_node(u->name))
         user_add_group(u, r->doc, SLICE("system:nodes"));
     if (u->group_count == 0 && split_account(u->name, &namespace, &name)) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         buf_printf(&text, "system:serviceaccounts:%.*s", SLICE_ARGS(namespace));
         user_add_group(u, r->doc, SLICE("system:serviceaccounts"));
         user_add_group(u, r->doc, json_string(json_new_string(r->doc, buf_slice(&text))));
-        buf_release(&text);
     }
     if (user_in_group(u, SLICE("system:unauthenticated")))
         return;

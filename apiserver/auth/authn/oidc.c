@@ -164,7 +164,7 @@ static int take_keys(struct oidc *o, const struct json *answer, struct err *rete
 static void responded(struct http_call *c, int status, const struct err *why)
 {
     struct oidc *o = container_of(c, struct oidc, http);
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *answer = NULL;
     struct err reason = {.code = 0};
     bool keys = o->keys_url != NULL;
@@ -177,7 +177,6 @@ static void responded(struct http_call *c, int status, const struct err *why)
         code = keys ? take_keys(o, answer, &reason) : take_configuration(o, answer, &reason);
     buf_release(&c->response);
     buf_release(&c->content_type);
-    json_doc_free(d);
     if (code != 0 || keys || o->closing)
         fetch_over(o, code == 0 ? NULL : &reason);
     else
@@ -246,7 +245,7 @@ static void want_keys(struct oidc *o, struct pending_webhooks *asked)
 static int read_claims(struct oidc *o, struct slice token, struct pending_webhooks *asked, struct json_doc *d,
                        struct json **ret, struct err *reterr)
 {
-    struct buf head = {0}, claims = {0};
+    SCOPED(buf_release) struct buf head = {0}, claims = {0};
     struct json *head_tree = NULL, *tree = NULL;
     int code = jwt_look(token, &head, &claims) == 0 && json_parse(d, buf_slice(&head), &head_tree, NULL) == 0 &&
                        json_parse(d, buf_slice(&claims), &tree, NULL) == 0 && oidc_is_from(o->issuer, tree)
@@ -261,8 +260,6 @@ static int read_claims(struct oidc *o, struct slice token, struct pending_webhoo
                    ? err_set(reterr, ERR_UNAUTHORIZED, "oidc: malformed claims")
                    : oidc_check_validity(o->issuer, tree, clock_wall_ms(&o->env->clock) / 1000, reterr);
     *ret = tree;
-    buf_release(&head);
-    buf_release(&claims);
     return code;
 }
 

@@ -128,11 +128,9 @@ static struct json *with_doubles(struct json_doc *d, const struct json *v)
 {
     const struct slice number = json_number_text(v);
     if (json_type(v) == JSON_NUMBER) {
-        char *text = mem_printf("%.*s.0", SLICE_ARGS(number));
+        SCOPED_TEXT char *text = mem_printf("%.*s.0", SLICE_ARGS(number));
         const bool is_whole = strspn(text, "-0123456789") == number.size;
-        struct json *real = json_new_number(d, is_whole ? slice_str(text) : number);
-        mem_free(text);
-        return real;
+        return json_new_number(d, is_whole ? slice_str(text) : number);
     }
     if (json_type(v) != JSON_OBJECT && json_type(v) != JSON_ARRAY)
         return json_share(d, v);

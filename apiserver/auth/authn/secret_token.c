@@ -37,7 +37,7 @@ bool secret_token_make(struct api_request *r, const struct json *secret, struct 
         json_string_at(secret, "data.token").size > 0 || find_account(r, namespace, name, uid) == NULL)
         return false;
     struct json *claims = json_new_object(r->doc);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "system:serviceaccount:%.*s:%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     json_set_str(r->doc, claims, "iss", SECRET_TOKEN_ISSUER);
     json_set_string(r->doc, claims, CLAIM "namespace", namespace);
@@ -48,18 +48,15 @@ bool secret_token_make(struct api_request *r, const struct json *secret, struct 
     buf_reset(&text);
     json_print(claims, &text);
     int code = jwt_sign(r->api->token_key, buf_slice(&text), ret_token, NULL);
-    buf_release(&text);
     return code == 0;
 }
 
 /* A Secret that was re-created under the same name invalidates the old token. */
 static bool holds(const struct json *secret, struct slice token)
 {
-    struct buf own = {0};
-    bool same = slice_is(json_string_at(secret, "type"), TYPE) &&
-                base64_decode(json_string_at(secret, "data.token"), &own) == 0 && slice_equal(buf_slice(&own), token);
-    buf_release(&own);
-    return same;
+    SCOPED(buf_release) struct buf own = {0};
+    return slice_is(json_string_at(secret, "type"), TYPE) &&
+           base64_decode(json_string_at(secret, "data.token"), &own) == 0 && slice_equal(buf_slice(&own), token);
 }
 
 int secret_token_check(struct api_request *r, struct slice token, const struct json *claims, struct json **ret,

@@ -177,9 +177,8 @@ static enum decision ask(const struct access_webhook *w, struct json_doc *d, con
 enum decision access_webhook_decide(const struct access_webhook *w, const struct user *u, const struct attributes *a,
                                     struct ruling *r)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const bool is_asked = w->conditions.count == 0 || matches(w, d, u, a, &r->error);
     const enum decision decision = is_asked ? ask(w, d, u, a, r) : DECISION_NONE;
-    json_doc_free(d);
     return r->error.size > 0 && w->denies_on_error ? DECISION_NO : decision;
 }

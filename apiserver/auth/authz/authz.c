@@ -172,12 +172,11 @@ static bool rule_fits(const struct rule *rule, const struct user *u, const struc
 
 bool authz_system(const struct user *u, const struct attributes *a)
 {
-    struct buf resource = {0};
+    SCOPED(buf_release) struct buf resource = {0};
     bool allowed = false;
     attributes_resource(a, &resource);
     for (size_t i = 0; i < ARRAY_LEN(rules) && !allowed; i++)
         allowed = rule_fits(&rules[i], u, a, buf_slice(&resource));
-    buf_release(&resource);
     return allowed;
 }
 
@@ -211,7 +210,7 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     if (!a->is_resource)
         return failure_set(f, ERR_FORBIDDEN, "forbidden: User \"%.*s\" cannot %s path \"%.*s\"%s", SLICE_ARGS(u->name),
                            a->verb.data, SLICE_ARGS(a->path), why);
-    struct buf about = {0}, resource = {0}, where = {0};
+    SCOPED(buf_release) struct buf about = {0}, resource = {0}, where = {0};
     attributes_resource(a, &resource);
     buf_printf(&about, "%.*s", SLICE_ARGS(a->resource));
     if (a->group.size > 0)
@@ -223,13 +222,9 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     else
         buf_append_str(&where, " at the cluster scope");
     failure_about(f, r->kind, a->name);
-    int code = failure_set(
-        f, ERR_FORBIDDEN, "%s is forbidden: User \"%.*s\" cannot %s resource \"%s\" in API group \"%.*s\"%s%s",
-        about.data, SLICE_ARGS(u->name), a->verb.data, resource.data, SLICE_ARGS(a->group), where.data, why);
-    buf_release(&about);
-    buf_release(&resource);
-    buf_release(&where);
-    return code;
+    return failure_set(f, ERR_FORBIDDEN,
+                       "%s is forbidden: User \"%.*s\" cannot %s resource \"%s\" in API group \"%.*s\"%s%s", about.data,
+                       SLICE_ARGS(u->name), a->verb.data, resource.data, SLICE_ARGS(a->group), where.data, why);
 }
 
 /* Every node runs a netproxy, which needs the addresses and labels of all pods but must not see their variables. Only a
@@ -247,7 +242,7 @@ static bool may_read_pod_network(const struct authorizer *z, const struct user *
 static int authorize_attributes(const struct authorizer *z, const struct user *u, const struct route *r,
                                 const struct attributes *a, struct ruling *ruling, struct failure *f)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     enum decision decision = modes_decide(z, u, a, ruling);
     int code = 0;
     buf_append(&why, "", 0);
@@ -261,7 +256,6 @@ static int authorize_attributes(const struct authorizer *z, const struct user *u
         ruling->pod_network = true;
     else if (decision != DECISION_YES)
         code = refuse(u, r, a, why.data, f);
-    buf_release(&why);
     return code;
 }
 
@@ -290,7 +284,7 @@ int authorize_verb(const struct authorizer *z, const struct user *u, const struc
                            .name = r->name,
                            .path = q->path};
     struct selector fields = {0}, labels = {0};
-    struct buf scratch = {0};
+    SCOPED(buf_release) struct buf scratch = {0};
     struct slice text;
     bool lists = r->verb == ROUTE_LIST || r->verb == ROUTE_WATCH;
     bool many = r->is_resource && r->name.size == 0 && (lists || r->verb == ROUTE_DELETECOLLECTION);
@@ -308,6 +302,5 @@ int authorize_verb(const struct authorizer *z, const struct user *u, const struc
     int code = authorize_attributes(z, u, r, &a, ruling, f);
     selector_release(&fields);
     selector_release(&labels);
-    buf_release(&scratch);
     return code;
 }

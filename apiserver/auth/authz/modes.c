@@ -22,11 +22,10 @@ void ruling_release(struct ruling *r)
 static enum decision by_node(const struct authorizer *z, const struct user *u, const struct attributes *a,
                              struct ruling *r)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     const bool allowed = node_authz(z->nodes, u, a, &why);
     if (!allowed)
         ruling_reason(r, buf_slice(&why));
-    buf_release(&why);
     return allowed ? DECISION_YES : DECISION_NONE;
 }
 
@@ -34,12 +33,11 @@ static enum decision by_node(const struct authorizer *z, const struct user *u, c
 static enum decision by_rbac(const struct authorizer *z, const struct user *u, const struct attributes *a,
                              struct ruling *r)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     bool allowed = authz_system(u, a) || rbac_allows(z->rbac, u, a, r->brief ? NULL : &why);
     if (!allowed)
         rbac_dangling(z->rbac, u, a, &why);
     ruling_reason(r, buf_slice(&why));
-    buf_release(&why);
     return allowed ? DECISION_YES : DECISION_NONE;
 }
 
@@ -96,13 +94,12 @@ int modes_parse(const char *text, struct modes *ret, struct err *reterr)
     int code = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "at least one authorization-mode must be passed");
     *ret = (struct modes){.count = 0};
     while (code == 0 && rest.data != NULL) {
-        char *name = mem_slice_dup(slice_cut(&rest, ','));
+        SCOPED_TEXT char *name = mem_slice_dup(slice_cut(&rest, ','));
         if (modes_have(ret, name))
             code =
                 err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%s\" has mode specified more than once", name);
         else if (modes_add(ret, slice_str(name)) == NULL)
             code = err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%s\" is not a valid mode", name);
-        mem_free(name);
     }
     if (code != 0)
         modes_release(ret);

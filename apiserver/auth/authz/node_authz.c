@@ -110,10 +110,9 @@ static bool uses_volume(const struct question *q, const struct json *volume)
 static bool claim_needs_secret(void *arg, struct slice namespace, struct slice name)
 {
     const struct volume_search *s = arg;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     struct slice volume = json_string_at(tree_of(s->q, s->doc, s->q->z->claims, buf_slice(&key)), "spec.volumeName");
-    buf_release(&key);
 
     const struct json *tree = volume.size == 0 ? NULL : tree_of(s->q, s->doc, s->q->z->volumes, volume);
     return names_secret(json_get(tree, "spec"), json_string_at(tree, "spec.claimRef.namespace"), s->q->a) &&
@@ -152,17 +151,15 @@ static bool used_volume(const struct question *q, struct buf *why)
 {
     if (is_own_directory(q))
         return true;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const bool found = uses_volume(q, tree_of(q, d, q->z->volumes, q->a->name));
-    json_doc_free(d);
     return related(q, found, why);
 }
 
 static bool names_node(const struct question *q, struct watch_cache *c, struct buf *why)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     bool own = slice_equal(json_string_at(tree_of(q, d, c, q->a->name), "spec.nodeName"), q->node);
-    json_doc_free(d);
     return related(q, own, why);
 }
 

@@ -51,10 +51,9 @@ static void use_key(enum pod_use use, struct slice namespace, struct slice name,
 static void count_use(void *arg, enum pod_use use, struct slice name)
 {
     const struct counting *c = arg;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     use_key(use, c->namespace, name, &key);
     map_count(&c->node->counts, buf_slice(&key), c->by > 0);
-    buf_release(&key);
 }
 
 static struct slice node_of(const struct cached *pod) { return cached_field(&kind_pod, pod, SLICE("spec.nodeName")); }
@@ -126,7 +125,7 @@ static void count_pod(struct node_graph *g, const struct cached *pod, const stru
     /* A mirror pod grants nothing, because a node can create one in any namespace. */
     if (parts->json == NULL || parts->of[PART_MIRROR].size > 0)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     const struct json *spec = parse_part(d, parts->of[PART_SPEC]);
     const struct slice node = node_of(pod), account = json_string_at(spec, "serviceAccountName");
     struct counting c = {uses_of(g, node), pod->namespace, by};
@@ -142,7 +141,6 @@ static void count_pod(struct node_graph *g, const struct cached *pod, const stru
         map_release(&c.node->counts);
         mem_free(map_remove(&g->nodes, node));
     }
-    json_doc_free(d);
 }
 
 /* Either state may be NULL. */
@@ -265,11 +263,9 @@ bool node_graph_uses(const struct node_graph *g, struct slice node, enum pod_use
                      struct slice name)
 {
     const struct node_uses *u = map_get(&g->nodes, node);
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     use_key(use, namespace, name, &key);
-    bool found = u != NULL && map_get(&u->counts, buf_slice(&key)) != NULL;
-    buf_release(&key);
-    return found;
+    return u != NULL && map_get(&u->counts, buf_slice(&key)) != NULL;
 }
 
 bool node_graph_any(const struct node_graph *g, struct slice node, enum pod_use use,

@@ -78,7 +78,7 @@ static int take(struct json *root, const char *file, struct endpoint *e, struct 
 
 int endpoint_read(const char *file, struct endpoint *ret, struct err *reterr)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *root = NULL;
     struct endpoint e = {.url = NULL};
     int code = config_file_read(d, file, &root, reterr);
@@ -88,7 +88,6 @@ int endpoint_read(const char *file, struct endpoint *ret, struct err *reterr)
         *ret = e;
     else
         endpoint_release(&e);
-    json_doc_free(d);
     return code;
 }
 

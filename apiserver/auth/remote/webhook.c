@@ -109,7 +109,7 @@ static void question_over(struct question *q)
 static int take(struct question *q, struct err *reterr)
 {
     struct webhook *w = q->webhook;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *review = NULL;
     int code = json_parse(d, buf_slice(&q->http.response), &review, reterr);
     if (code == 0 && json_type(json_get(review, "status")) != JSON_OBJECT)
@@ -119,7 +119,6 @@ static int take(struct question *q, struct err *reterr)
         q->kept->until_ms = clock_monotonic_ms(&w->env->clock) + keep;
         buf_append_slice(&q->kept->answer->text, buf_slice(&q->http.response));
     }
-    json_doc_free(d);
     return code;
 }
 

@@ -107,12 +107,10 @@ static void go_text(const struct json *v, struct buf *out)
 
 static int no_key(struct merger *m, const struct field *f, const struct json *element)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     go_text(element, &text);
-    int code = err_set(m->reterr, ERR_UNEXPLAINED, "map: %.*s does not contain declared merge key: %s",
-                       (int)MIN(text.size, (size_t)200), text.data, f->merge_key);
-    buf_release(&text);
-    return code;
+    return err_set(m->reterr, ERR_UNEXPLAINED, "map: %.*s does not contain declared merge key: %s",
+                   (int)MIN(text.size, (size_t)200), text.data, f->merge_key);
 }
 
 static bool is_deletion(const struct json *element) { return slice_is(json_string_at(element, "$patch"), "delete"); }
@@ -262,12 +260,10 @@ static int merge_field(struct merger *m, const struct type *t, struct slice key,
 
 static int unknown_word(struct merger *m, struct slice word, const struct json *patch)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     go_text(patch, &text);
-    int code = err_set(m->reterr, ERR_UNEXPLAINED, "unknown patch type: %.*s in map: %.*s", SLICE_ARGS(word),
-                       (int)MIN(text.size, (size_t)200), text.data);
-    buf_release(&text);
-    return code;
+    return err_set(m->reterr, ERR_UNEXPLAINED, "unknown patch type: %.*s in map: %.*s", SLICE_ARGS(word),
+                   (int)MIN(text.size, (size_t)200), text.data);
 }
 
 /* An object that is being merged. Each member is built once, in its final position. */

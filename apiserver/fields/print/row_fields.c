@@ -57,7 +57,7 @@ const struct json *row_fields_parse(const struct kind *k, struct slice json, str
                                     struct slice *ret_metadata)
 {
     struct slice picked[ARRAY_LEN(pod_fields)] = {0};
-    struct buf reduced = {0};
+    SCOPED(buf_release) struct buf reduced = {0};
     buf_reserve(&reduced, json.size);
     if (*k->group == '\0' && strcmp(k->name, "Pod") == 0)
         (void)reduce_write_picking(&pod, json, picked, &reduced); /* it is an object */
@@ -71,6 +71,5 @@ const struct json *row_fields_parse(const struct kind *k, struct slice json, str
     struct json *tree = NULL;
     const int code = json_parse(d, buf_slice(&reduced), &tree, NULL);
     ASSERT(code == 0);
-    buf_release(&reduced);
     return tree;
 }

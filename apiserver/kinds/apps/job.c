@@ -84,10 +84,9 @@ static void check_generated(struct check *c, const struct json *v)
     json_doc_free(d);
     if (fits)
         return;
-    struct buf shown = {0};
+    SCOPED(buf_release) struct buf shown = {0};
     label_selector_text(json_at(v, "spec.selector"), &shown);
     check_fail_shown(c, "spec.selector", CHECK_INVALID, shown.data, "`selector` not auto-generated");
-    buf_release(&shown);
 }
 
 /* The pods of an Indexed Job have the host name NAME-INDEX. */
@@ -284,7 +283,7 @@ static void check_template(struct check *c, const struct json *object, const str
 {
     static const char *const placement[] = {"spec.nodeSelector",            "spec.tolerations",
                                             "spec.schedulingGates", "metadata.annotations", "metadata.labels"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *now = json_copy(d, json_at(object, "spec.template")),
                 *was = json_copy(d, json_at(old, "spec.template"));
     bool movable = is_at_rest(old);
@@ -304,7 +303,6 @@ static void check_template(struct check *c, const struct json *object, const str
         check_fail_struct(c, movable ? "spec.template.spec" : "spec.template", CHECK_INVALID,
                           movable ? &type_pod_spec : &type_pod_template_spec,
                           json_at(object, movable ? "spec.template.spec" : "spec.template"), "field is immutable");
-    json_doc_free(d);
 }
 
 /* An indexed job may change its size as long as all of it runs at once. */

@@ -146,14 +146,13 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_int(out, json_int_at(o, "status.replicas", 0));
     cells_int(out, json_int_at(o, "status.readyReplicas", 0));
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     workload_container_cells(o, out);
     struct json_iterator i = json_iterate(json_at(o, "spec.selector"));
     while (json_next(&i))
         buf_printf(&text, "%s%.*s=%.*s", text.size == 0 ? "" : ",", SLICE_ARGS(i.key),
                    SLICE_ARGS(json_string(i.value)));
     cells_or(out, buf_slice(&text), "<none>");
-    buf_release(&text);
 }
 
 static const char *const short_names[] = {"rc", NULL};

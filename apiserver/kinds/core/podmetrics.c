@@ -35,7 +35,7 @@ static const struct type type_pod_metrics = {
 static void sum_cell(const struct json *o, const char *path, struct cells *out)
 {
     struct quantity sum = {0}, one;
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     struct json_iterator i = json_iterate(json_get(o, "containers"));
     while (json_next(&i))
         if (quantity_parse(json_string_at(i.value, path), &one, NULL) == 0) {
@@ -44,7 +44,6 @@ static void sum_cell(const struct json *o, const char *path, struct cells *out)
         }
     quantity_print(sum, &text);
     cells_add(out, buf_slice(&text));
-    buf_release(&text);
 }
 
 static void row(const struct json *o, const struct column_now *now, struct cells *out)

@@ -15,7 +15,7 @@ bool custom_condition(const struct json *definition, const char *type)
 bool custom_has_invalid_ca_bundle(const struct json *o)
 {
     const struct slice bundle = json_string_at(o, "spec.conversion.webhook.clientConfig.caBundle");
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     int64_t until;
     bool invalid = bundle.size > 0 && base64_decode(bundle, &pem) == 0;
     const char *first =
@@ -25,7 +25,6 @@ bool custom_has_invalid_ca_bundle(const struct json *o)
         invalid = pki_certificate_until(
                       slice_of(first, MIN(pem.size - (size_t)(first - pem.data), (size_t)PKI_CSR_BYTES_MAX)), &until,
                       NULL) != 0;
-    buf_release(&pem);
     return invalid;
 }
 

@@ -107,7 +107,7 @@ static void row(const struct json *o, const struct column_now *now, struct cells
 {
     const struct json *parent = json_at(o, "spec.parentRef");
     const struct slice group = json_string_at(parent, "group"), namespace = json_string_at(parent, "namespace");
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     buf_printf(&text, "%.*s%s%.*s", SLICE_ARGS(json_string_at(parent, "resource")), group.size > 0 ? "." : "",
                SLICE_ARGS(group));
     for (size_t i = 0; i < text.size; i++)
@@ -117,7 +117,6 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_add(out, json_string_at(o, "metadata.name"));
     cells_add(out, parent == NULL ? SLICE("<none>") : buf_slice(&text));
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
-    buf_release(&text);
 }
 
 const struct kind kind_ipaddress = {

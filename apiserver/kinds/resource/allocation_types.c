@@ -373,14 +373,13 @@ static void fail_device(struct check *c, enum check_kind kind, const struct json
 {
     static const char *const members[][2] = {
         {"Driver", "driver"}, {"Pool", "pool"}, {"Device", "device"}, {"ShareID", "shareID"}};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *shown = json_new_object(d);
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         const struct json *value = json_get(device, members[i][1]);
         json_set_string(d, shown, members[i][0], value == NULL ? SLICE("") : json_string(value));
     }
     check_fail(c, kind, shown, "%s", text);
-    json_doc_free(d);
 }
 
 static void check_reported_devices(struct check *c, const struct json *claim)

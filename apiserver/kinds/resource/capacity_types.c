@@ -38,9 +38,8 @@ static void check_valid_values(struct check *c, const struct json *values, struc
         if (one.is.nano > whole.is.nano)
             check_fail(c, CHECK_INVALID, i.value, "option is larger than capacity value: %s", whole.text);
         if (before.value != NULL && quantity_value(before.is) == quantity_value(one.is)) {
-            char *shown = mem_printf("%lld", (long long)quantity_value(one.is));
+            SCOPED_TEXT char *shown = mem_printf("%lld", (long long)quantity_value(one.is));
             check_fail_text(c, CHECK_DUPLICATE, slice_str(shown), "%s", "");
-            mem_free(shown);
         }
         check_leave(c, mark);
         has_default |= one.is.nano == usual.is.nano;
@@ -66,11 +65,10 @@ static void check_step(struct check *c, const struct json *range, struct figure 
         return;
     }
     if (first.nano > whole.is.nano) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         quantity_print(first, &text);
         check_fail_at(c, "step", CHECK_INVALID, step.value, "one step %s is larger than capacity value: %s", text.data,
                       whole.text);
-        buf_release(&text);
     }
     check_multiple(c, usual, min, step);
     check_multiple(c, figure_of(json_get(range, "max")), min, step);

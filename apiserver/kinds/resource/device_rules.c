@@ -58,7 +58,7 @@ void check_attribute_name(struct check *c, struct slice name)
     }
     if (slice_find(id, '/') < id.size) /* Kubernetes accepts such a name */
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     if (domain.size == 0)
         check_fail_text(c, CHECK_INVALID, domain, "the domain must not be empty");
     else
@@ -67,18 +67,16 @@ void check_attribute_name(struct check *c, struct slice name)
         check_fail_text(c, CHECK_INVALID, id, "the name must not be empty");
     else
         check_identifier(c, id);
-    json_doc_free(d);
 }
 
 void check_driver_data(struct check *c, const struct json *v)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(v, &text);
     if (text.size > DRIVER_DATA_BYTES_MAX)
         check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", DRIVER_DATA_BYTES_MAX);
     else if (json_type(v) != JSON_OBJECT)
         check_fail_text(c, CHECK_INVALID, SLICE("<value omitted>"), "must be a valid JSON object");
-    buf_release(&text);
 }
 
 void check_device_set(struct check *c, const struct json *v, const char *list, const char *key, size_t most)

@@ -52,14 +52,13 @@ static void check_attribute(struct check *c, const struct json *v)
     check_text_size(c, v, "version", ATTRIBUTE_BYTES_MAX);
     if (json_size(v) == 1)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *shown = json_size(v) == 0 ? json_new_str(d, "") : json_new_object(d);
     for (size_t i = 0; i < ARRAY_LEN(members) && json_size(v) > 0; i++) {
         const struct json *value = json_get(v, members[i][1]);
         json_set(d, shown, members[i][0], value == NULL ? json_new_null(d) : json_share(d, value));
     }
     check_fail(c, CHECK_INVALID, shown, "exactly one value must be specified");
-    json_doc_free(d);
 }
 
 static const struct field fields_device_attribute[] = {
@@ -262,9 +261,8 @@ static void check_total(struct check *c, size_t count, const char *what, size_t 
 {
     if (count <= most)
         return;
-    char *shown = mem_printf("%zu", count);
+    SCOPED_TEXT char *shown = mem_printf("%zu", count);
     check_fail_shown(c, "", CHECK_INVALID, shown, "the total number of %s must not exceed %zu", what, most);
-    mem_free(shown);
 }
 
 static void check_device(struct check *c, const struct json *v)

@@ -27,11 +27,10 @@ static const struct type type_device_class_configuration = {
 static void check_extended_name(struct check *c, const struct json *v)
 {
     const struct slice name = json_string(v);
-    char *in_quota = mem_printf("requests.%.*s", SLICE_ARGS(name));
+    SCOPED_TEXT char *in_quota = mem_printf("requests.%.*s", SLICE_ARGS(name));
     if (!text_has(name, "/") || text_has(name, "kubernetes.io/") || slice_has_prefix(name, SLICE("requests.")) ||
         strlen(name.data) != name.size || name_check_qualified(slice_str(in_quota), NULL) != 0)
         check_fail(c, CHECK_INVALID, v, "must be a valid extended resource name");
-    mem_free(in_quota);
 }
 
 static void check_configs(struct check *c, const struct json *v)

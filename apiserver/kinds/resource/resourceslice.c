@@ -55,7 +55,7 @@ static const struct type type_resource_pool = {
 static void check_slice_nodes(struct check *c, const struct json *v)
 {
     const struct json *terms = json_at(v, "nodeSelector.nodeSelectorTerms");
-    struct buf shown = {0};
+    SCOPED(buf_release) struct buf shown = {0};
     const size_t choices = check_node_choices(c, v, "must be either unset or set to a non-empty string", &shown);
     if (json_get(v, "nodeSelector") != NULL && json_size(terms) != 1)
         check_fail_struct(c, "nodeSelector.nodeSelectorTerms", CHECK_INVALID, &type_node_selector_term, terms,
@@ -64,18 +64,16 @@ static void check_slice_nodes(struct check *c, const struct json *v)
         check_fail(c, CHECK_REQUIRED, NULL, SLICE_NODES);
     else if (choices > 1)
         check_fail_text(c, CHECK_INVALID, buf_slice(&shown), SLICE_NODES ", but multiple fields are set");
-    buf_release(&shown);
 }
 
 static void check_own_nodes(struct check *c, const struct json *device)
 {
-    struct buf shown = {0};
+    SCOPED(buf_release) struct buf shown = {0};
     const size_t choices = check_node_choices(c, device, "must not be empty", &shown);
     if (choices == 0)
         check_fail(c, CHECK_REQUIRED, NULL, DEVICE_NODES);
     else if (choices > 1)
         check_fail_text(c, CHECK_INVALID, buf_slice(&shown), DEVICE_NODES);
-    buf_release(&shown);
 }
 
 static void check_no_own_nodes(struct check *c, const struct json *device)

@@ -69,7 +69,7 @@ static struct slice subscript(struct slice path)
 static void check_field(struct check *c, const struct json *v, const char *const *allowed)
 {
     struct slice path = json_string_at(v, "fieldPath"), key = subscript(path);
-    struct buf name = {0};
+    SCOPED(buf_release) struct buf name = {0};
     struct err why;
     if (path.size > 0 && !slice_is(json_string_at(v, "apiVersion"), "v1"))
         check_fail_at(c, "fieldPath", CHECK_INVALID, json_get(v, "fieldPath"),
@@ -82,7 +82,6 @@ static void check_field(struct check *c, const struct json *v, const char *const
         check_fail_text(c, CHECK_INVALID, buf_slice(&name), "%s", why.message);
     if (key.data == NULL && is_pod_field(path) && !is_one_of(path, allowed))
         check_fail_one_of_at(c, "fieldPath", json_get(v, "fieldPath"), allowed);
-    buf_release(&name);
 }
 
 void check_env_field(struct check *c, const struct json *v)

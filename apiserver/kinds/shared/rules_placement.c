@@ -107,7 +107,7 @@ void check_spread(struct check *c, const struct json *v)
 void check_spreads(struct check *c, const struct json *v)
 {
     struct seen seen = {0};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const struct json **all = mem_alloc((json_size(v) + 1) * sizeof(struct json *));
     struct json_iterator i = json_iterate(v);
     check_at_most(c, v, SPREAD_CONSTRAINTS_MAX);
@@ -124,7 +124,6 @@ void check_spreads(struct check *c, const struct json *v)
         check_leave(c, mark);
     }
     seen_release(&seen);
-    buf_release(&text);
     mem_free(all);
 }
 

@@ -26,7 +26,7 @@ static void check_length(struct check *c, const struct json *v, const char *list
 
 static void check_mounts(struct check *c, const struct json *container, const struct map *volumes)
 {
-    struct map paths = {0};
+    SCOPED(map_release) struct map paths = {0};
     check_length(c, container, "volumeMounts", CONTAINER_MOUNTS_MAX);
     check_length(c, container, "volumeDevices", CONTAINER_MOUNTS_MAX);
     size_t mark = check_enter(c, "volumeMounts");
@@ -41,12 +41,11 @@ static void check_mounts(struct check *c, const struct json *container, const st
         check_leave(c, index);
     }
     check_leave(c, mark);
-    map_release(&paths);
 }
 
 static void check_port_names(struct check *c, const struct json *container)
 {
-    struct map names = {0};
+    SCOPED(map_release) struct map names = {0};
     size_t mark = check_enter(c, "ports");
     struct json_iterator p = json_iterate(json_get(container, "ports"));
     while (json_next(&p)) {
@@ -57,13 +56,12 @@ static void check_port_names(struct check *c, const struct json *container)
         check_leave(c, index);
     }
     check_leave(c, mark);
-    map_release(&names);
 }
 
 /* A raw block device must come from a PVC, and must not also be mounted. */
 static void check_devices(struct check *c, const struct json *container, const struct map *volumes)
 {
-    struct map names = {0}, paths = {0};
+    SCOPED(map_release) struct map names = {0}, paths = {0};
     struct json_iterator i = json_iterate(json_get(container, "volumeDevices"));
     while (json_next(&i)) {
         const struct json *name = json_get(i.value, "name"), *path = json_get(i.value, "devicePath");
@@ -94,8 +92,6 @@ static void check_devices(struct check *c, const struct json *container, const s
                           "must not already exist as a path in volumeDevices");
         check_leave(c, mark);
     }
-    map_release(&names);
-    map_release(&paths);
 }
 
 /* A container that never restarts cannot restart for a resize. */
@@ -202,7 +198,7 @@ static void check_ephemeral_containers(struct check *c, const struct json *v, co
 static void check_containers(struct check *c, const struct json *v, const struct map *volumes)
 {
     static const char *const lists[] = {"containers", "initContainers"};
-    struct map names = {0};
+    SCOPED(map_release) struct map names = {0};
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         size_t list = check_enter(c, lists[l]);
         struct json_iterator i = json_iterate(json_get(v, lists[l]));
@@ -223,7 +219,6 @@ static void check_containers(struct check *c, const struct json *v, const struct
         check_leave(c, list);
     }
     check_ephemeral_containers(c, v, volumes, &names);
-    map_release(&names);
 }
 
 /* A pod in a user namespace may not share host namespaces or use block devices. The field names are spelled as in

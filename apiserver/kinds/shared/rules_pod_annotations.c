@@ -71,7 +71,7 @@ static bool is_windows(const struct json *spec) { return slice_is(json_string_at
 void check_profiles_agree(struct check *c, const struct json *pod)
 {
     const struct json *spec = json_get(pod, "spec"), *shared = json_at(spec, "securityContext.appArmorProfile");
-    struct map seccomp = {0}, app_armor = {0};
+    SCOPED(map_release) struct map seccomp = {0}, app_armor = {0};
     const size_t outer = check_enter(c, "spec");
     collect_annotations(pod, SECCOMP, &seccomp);
     if (!is_windows(spec))
@@ -89,8 +89,6 @@ void check_profiles_agree(struct check *c, const struct json *pod)
         }
     }
     check_leave(c, outer);
-    map_release(&seccomp);
-    map_release(&app_armor);
 }
 
 /* A name that the field would refuse stays in the annotation alone. */
@@ -114,14 +112,13 @@ static void copy_profile(struct json_doc *d, struct json *container, struct slic
 void copy_app_armor_annotations(struct json_doc *d, struct json *pod)
 {
     const struct json *spec = json_get(pod, "spec");
-    struct map values = {0};
+    SCOPED(map_release) struct map values = {0};
     if (!is_windows(spec))
         collect_annotations(pod, APP_ARMOR, &values);
     for (size_t l = 0; l < ARRAY_LEN(container_lists) && values.size > 0; l++)
         for (struct json_iterator i = json_iterate(json_get(spec, container_lists[l])); json_next(&i);)
             copy_profile(d, i.value, json_string(map_get(&values, json_string_at(i.value, "name"))),
                          json_at(spec, "securityContext.appArmorProfile"));
-    map_release(&values);
 }
 
 static void check_seccomp_annotation(struct check *c, const char *path, struct slice key, const struct json *value)
@@ -166,7 +163,7 @@ static void check_app_armor_annotation(struct check *c, const struct map *contai
 static void check_annotations_at(struct check *c, const struct json *pod, const char *path)
 {
     struct json_iterator i = json_iterate(json_at(pod, "metadata.annotations"));
-    struct map containers = {0};
+    SCOPED(map_release) struct map containers = {0};
     while (json_next(&i)) {
         const bool mirror = slice_is(i.key, MIRROR);
         if (slice_is(i.key, SECCOMP_POD) || slice_has_prefix(i.key, SLICE(SECCOMP)))
@@ -184,7 +181,6 @@ static void check_annotations_at(struct check *c, const struct json *pod, const 
             check_app_armor_annotation(c, &containers, slice_from(i.key, strlen(APP_ARMOR)), i.value);
         check_leave(c, mark);
     }
-    map_release(&containers);
 }
 
 void check_pod_annotations(struct check *c, const struct json *pod)
@@ -195,9 +191,8 @@ void check_pod_annotations(struct check *c, const struct json *pod)
 /* Kubernetes' paths into a template's metadata lack that word. */
 static void report_at_template(struct check *c, const char *own, const char *reported)
 {
-    char *path = mem_printf("%.*s.%s", SLICE_ARGS(buf_slice(&c->path)), reported);
+    SCOPED_TEXT char *path = mem_printf("%.*s.%s", SLICE_ARGS(buf_slice(&c->path)), reported);
     check_move(c, own, path);
-    mem_free(path);
 }
 
 void check_template_annotations(struct check *c, const struct json *template)

@@ -57,7 +57,7 @@ static void check_uses(struct check *c, const struct json *uses, struct pod_clai
         const struct slice name = json_string_at(i.value, "name"), request = json_string_at(i.value, "request");
         const size_t mark = check_enter_item(c, "resources.claims", i.position - 1);
         const bool first = names_add(&any, name);
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name), SLICE_ARGS(request));
+        SCOPED_TEXT char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name), SLICE_ARGS(request));
         if (name.size == 0)
             check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
         else if (names_have(&whole, name) || (request.size == 0 && !first))
@@ -72,7 +72,6 @@ static void check_uses(struct check *c, const struct json *uses, struct pod_clai
             check_fail_text(c, CHECK_NOT_FOUND, name, "must be one of the names in pod.spec.resourceClaims%s",
                             known_names(p));
         check_leave(c, mark);
-        mem_free(key);
     }
     names_release(&whole);
     names_release(&any);

@@ -52,7 +52,7 @@ static void check_names(struct check *c, const struct json *v)
 static void check_covers(struct check *c, const struct json *spec, const char *member, struct arena *memory)
 {
     const struct amounts inner = container_amounts(memory, spec, member);
-    struct buf sum = {0};
+    SCOPED(buf_release) struct buf sum = {0};
     for (struct json_iterator i = json_iterate(json_get(json_get(spec, "resources"), member)); json_next(&i);) {
         const struct quantity *needed = amounts_get(&inner, i.key);
         struct quantity own;
@@ -66,12 +66,11 @@ static void check_covers(struct check *c, const struct json *spec, const char *m
                    sum.data);
         check_leave(c, mark);
     }
-    buf_release(&sum);
 }
 
 static void check_container_limits(struct check *c, const struct json *container, const struct amounts *limits)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     for (struct json_iterator i = json_iterate(json_at(container, "resources.limits")); json_next(&i);) {
         const struct quantity *most = amounts_get(limits, i.key);
         struct quantity own;
@@ -83,7 +82,6 @@ static void check_container_limits(struct check *c, const struct json *container
         check_fail_at(c, "limits", CHECK_INVALID, i.value, "must be less than or equal to pod limits of %s", text.data);
         check_leave(c, mark);
     }
-    buf_release(&text);
 }
 
 void check_pod_resources(struct check *c, const struct json *spec)

@@ -134,14 +134,13 @@ static bool keeps_tolerations(const struct json *object, const struct json *old)
     struct json_iterator now = json_iterate(json_at(object, "spec.tolerations")),
                          was = json_iterate(json_at(old, "spec.tolerations"));
     struct seen seen = {0};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool kept = true;
     while (json_next(&now))
         (void)seen_text_before(&seen, toleration_text(now.value, &text)); /* a duplicate is harmless */
     while (kept && json_next(&was))
         kept = seen_text_before(&seen, toleration_text(was.value, &text));
     seen_release(&seen);
-    buf_release(&text);
     return kept;
 }
 
@@ -198,8 +197,8 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
     if (!keeps_tolerations(object, old))
         check_fail_at(c, "spec.tolerations", CHECK_FORBIDDEN, NULL,
                       "existing toleration can not be modified except its tolerationSeconds");
-    struct json_doc *d = json_doc_new();
-    struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
     const struct json *now = munged(d, spec, was);
     if (json_get(was, "resources") != NULL) { /* an earlier release may have stored them without their defaults */
         struct json *filled = json_share(d, was);
@@ -215,6 +214,4 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
             "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)%s",
             text.data);
     }
-    buf_release(&text);
-    json_doc_free(d);
 }

@@ -140,7 +140,7 @@ void check_pod_dns(struct check *c, const struct json *spec)
 static void check_host_ports(struct check *c, const struct json *container, struct seen *seen)
 {
     struct json_iterator i = json_iterate(json_get(container, "ports"));
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     while (json_next(&i)) {
         int64_t port = json_int_at(i.value, "hostPort", 0);
         if (port == 0)
@@ -154,7 +154,6 @@ static void check_host_ports(struct check *c, const struct json *container, stru
             check_fail_text_at(c, "hostPort", CHECK_DUPLICATE, buf_slice(&text), "%s", "");
         check_leave(c, mark);
     }
-    buf_release(&text);
 }
 
 static void check_same_ports(struct check *c, const struct json *container)

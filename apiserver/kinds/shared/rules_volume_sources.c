@@ -108,7 +108,7 @@ void check_quobyte(struct check *c, const struct json *v)
 
 void check_flex_options(struct check *c, const struct json *v)
 {
-    struct buf domain = {0};
+    SCOPED(buf_release) struct buf domain = {0};
     struct json_iterator i = json_iterate(json_get(v, "options"));
     while (json_next(&i)) {
         buf_reset(&domain);
@@ -121,7 +121,6 @@ void check_flex_options(struct check *c, const struct json *v)
             check_fail_text(c, CHECK_INVALID, i.key, "kubernetes.io and k8s.io namespaces are reserved");
         check_leave(c, mark);
     }
-    buf_release(&domain);
 }
 
 void check_cinder(struct check *c, const struct json *v) { check_secret_reference(c, v, c->pod_spec == NULL); }

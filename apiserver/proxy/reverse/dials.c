@@ -142,7 +142,7 @@ static void on_written(struct apiserver *a, struct store_call *call, int status,
 static void write_request(struct dial *d)
 {
     struct apiserver *a = d->entrance->of->api;
-    struct buf value = {0};
+    SCOPED(buf_release) struct buf value = {0};
     dial_request_print(&(struct dial_request){.node = slice_str(d->entrance->node),
                                               .master = slice_str(a->advertise),
                                               .port = (unsigned)net_listener_port(&a->env->net, &d->listener),
@@ -153,7 +153,6 @@ static void write_request(struct dial *d)
     struct store_call *call = &own_op(a, on_written)->call;
     call->purpose = STORE_FOR_UPKEEP; /* logs and exec must reach the node while the store is full */
     store_txn(a->store, call, &(struct kv_txn){.success = &put, .success_count = 1}, STORE_TIMEOUT_MS);
-    buf_release(&value);
 }
 
 static void on_repeat(struct timer *t)

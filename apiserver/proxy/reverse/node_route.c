@@ -18,18 +18,16 @@ enum node_mode { NODE_DIRECT, NODE_FALLBACK, NODE_ALWAYS };
 static enum node_mode mode_of(struct apiserver *a, struct slice name)
 {
     static const char *const paths[] = {"metadata.annotations"};
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct cached *node;
     if (watch_cache_get(api_cache_of(a, &kind_node), name, &node) != CACHE_FOUND ||
         json_parse_paths(d, bytes_slice(node->json), paths, ARRAY_LEN(paths), &tree, NULL) != 0)
         tree = NULL;
     const struct slice value = json_string(json_get(json_at(tree, paths[0]), REVERSE_TUNNEL_ANNOTATION));
-    const enum node_mode mode = slice_is(value, REVERSE_TUNNEL_ALWAYS)     ? NODE_ALWAYS
-                                : slice_is(value, REVERSE_TUNNEL_FALLBACK) ? NODE_FALLBACK
-                                                                           : NODE_DIRECT;
-    json_doc_free(d);
-    return mode;
+    return slice_is(value, REVERSE_TUNNEL_ALWAYS)     ? NODE_ALWAYS
+           : slice_is(value, REVERSE_TUNNEL_FALLBACK) ? NODE_FALLBACK
+                                                      : NODE_DIRECT;
 }
 
 static void copy_ip(const char *address, char ret[POD_TARGET_ADDRESS_MAX])

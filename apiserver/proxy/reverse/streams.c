@@ -63,18 +63,16 @@ static void keep_alive(struct node_stream *s)
 
 static void pass_on(struct reverse_tunnels *t, const struct kv *kv)
 {
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct dial_request q;
     struct node_stream *s = dial_request_parse(d, kv->value, &q) ? map_get(&t->streams, q.node) : NULL;
     if (s != NULL) {
-        struct buf line = {0};
+        SCOPED(buf_release) struct buf line = {0};
         buf_append_str(&line, "{\"type\":\"" REVERSE_TUNNEL_DIAL "\",\"object\":{\"master\":");
         json_print_string(q.master, &line);
         buf_printf(&line, ",\"id\":%" PRId64 "}}\n", kv->mod_revision);
         stream_write(s, buf_slice(&line));
-        buf_release(&line);
     }
-    json_doc_free(d);
 }
 
 static void on_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)

@@ -11,7 +11,7 @@
 /* An unreadable request passes here. Its signer rejects it. */
 static bool asks_for_group(const struct json *csr, const char *group)
 {
-    struct buf pem = {0};
+    SCOPED(buf_release) struct buf pem = {0};
     struct arena arena = {0};
     struct pki_csr requested = {0};
     bool found = false;
@@ -20,7 +20,6 @@ static bool asks_for_group(const struct json *csr, const char *group)
         for (size_t i = 0; i < requested.organization_count; i++)
             found = found || strcmp(requested.organizations[i], group) == 0;
     arena_clear(&arena);
-    buf_release(&pem);
     return found;
 }
 

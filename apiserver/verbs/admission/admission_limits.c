@@ -104,7 +104,7 @@ static void fill_all(const struct admission *a, const struct json *range)
         const char *list, *sort;
     } lists[] = {{"containers", "container"}, {"initContainers", "init container"}};
     struct arena memory = {0};
-    struct buf notes = {0};
+    SCOPED(buf_release) struct buf notes = {0};
     struct amounts limits = defaults_of(&memory, range, "default"),
                    requests = defaults_of(&memory, range, "defaultRequest");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
@@ -119,7 +119,6 @@ static void fill_all(const struct admission *a, const struct json *range)
         struct json *metadata = json_ensure_object(a->d, a->object, "metadata");
         json_set_str(a->d, json_ensure_object(a->d, metadata, "annotations"), ANNOTATION, text);
     }
-    buf_release(&notes);
     arena_clear(&memory);
 }
 
@@ -156,12 +155,10 @@ static const struct quantity *of(const struct amounts *a, struct slice name)
 
 static const char *shown(struct arena *memory, const struct quantity *q)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     if (q != NULL)
         quantity_print(*q, &text);
-    const char *copy = arena_strdup(memory, buf_slice(&text));
-    buf_release(&text);
-    return copy;
+    return arena_strdup(memory, buf_slice(&text));
 }
 
 /* `sign` is 1 for a maximum, -1 for a minimum. */
@@ -256,7 +253,7 @@ int admission_limits_validate(const struct admission *a, struct failure *f)
 {
     const struct json *const *ranges;
     struct arena memory = {0};
-    struct buf errors = {0};
+    SCOPED(buf_release) struct buf errors = {0};
     /* Again, because a webhook may have added containers. */
     int code = is_bounded(a) && a->v->kind == &kind_pod ? check_product(a, f) : 0;
     for (size_t i = 0, n = is_bounded(a) ? ranges_of(a, &ranges) : 0; i < n && code == 0; i++) {
@@ -265,7 +262,6 @@ int admission_limits_validate(const struct admission *a, struct failure *f)
         if (s.count > 0)
             code = admission_forbid(a, f, s.count > 1 ? "[%s]" : "%s", errors.data);
     }
-    buf_release(&errors);
     arena_clear(&memory);
     return code;
 }

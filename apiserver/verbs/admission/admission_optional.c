@@ -23,7 +23,7 @@ static struct json *list_of(const struct json *pod, size_t puller)
 
 static bool has_new_image(const struct json *pod, const struct json *old)
 {
-    struct map known = {0};
+    SCOPED(map_release) struct map known = {0};
     bool found = false;
     for (size_t p = 0; p < ARRAY_LEN(pullers); p++)
         for (struct json_iterator i = json_iterate(list_of(old, p)); json_next(&i);)
@@ -32,7 +32,6 @@ static bool has_new_image(const struct json *pod, const struct json *old)
     for (size_t p = 0; p < ARRAY_LEN(pullers); p++)
         for (struct json_iterator i = json_iterate(list_of(pod, p)); json_next(&i);)
             found |= map_get(&known, json_string_at(i.value, "image")) == NULL;
-    map_release(&known);
     return found;
 }
 

@@ -69,7 +69,7 @@ static void log_failure(const struct bound *b, size_t index, struct slice messag
 {
     struct json_doc *d = b->remarks->doc;
     struct json *one = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_set_string(d, one, "message", message);
     json_set_string(d, one, "policy", name_of(b->policy));
     json_set_string(d, one, "binding", name_of(b->binding));
@@ -78,7 +78,6 @@ static void log_failure(const struct bound *b, size_t index, struct slice messag
     json_append(b->failures, one);
     json_print(b->failures, &text);
     remark(b->remarks, FAILURES, buf_slice(&text));
-    buf_release(&text);
 }
 
 static void take_effect(const struct bound *b)
@@ -128,7 +127,7 @@ static void fail(const struct bound *b, struct slice why)
 static void message_of(struct evaluation *e, const struct json *rule, struct buf *out)
 {
     struct slice expression = json_string_at(rule, "messageExpression"), text = {NULL, 0};
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     struct cel_value v;
     if (expression.size > 0 && evaluate(e, expression, &v, &why) && v.kind == CEL_STRING) {
         text = go_trim(v.text);
@@ -140,7 +139,6 @@ static void message_of(struct evaluation *e, const struct json *rule, struct buf
     if (text.size == 0)
         buf_append_str(out, "failed expression: ");
     buf_append_slice(out, text.size > 0 ? text : go_trim(json_string_at(rule, "expression")));
-    buf_release(&why);
 }
 
 /* Joins the distinct values that the bindings and parameters of a policy give to one key. */
@@ -170,13 +168,12 @@ static void evaluate_annotations(const struct bound *b, struct evaluation *e)
 {
     e->budget = EVALUATION_COST_MAX;
     for (struct json_iterator i = json_iterate(json_at(b->policy, "spec.auditAnnotations")); json_next(&i);) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         struct cel_value v;
         if (!evaluate(e, json_string_at(i.value, "valueExpression"), &v, &text))
             fail(b, buf_slice(&text));
         else if (v.kind == CEL_STRING)
             publish(b, json_string_at(i.value, "key"), go_trim(v.text));
-        buf_release(&text);
     }
 }
 
@@ -184,7 +181,7 @@ static void evaluate_rules(const struct bound *b, struct evaluation *e)
 {
     struct json_iterator i = json_iterate(json_at(b->policy, "spec.validations"));
     while (json_next(&i)) {
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         struct cel_value v = {.kind = CEL_NULL};
         if (!evaluate(e, json_string_at(i.value, "expression"), &v, &text)) {
             fail_rule(b, i.position - 1, buf_slice(&text));
@@ -192,7 +189,6 @@ static void evaluate_rules(const struct bound *b, struct evaluation *e)
             message_of(e, i.value, &text);
             object_to(b, i.position - 1, json_string_at(i.value, "reason"), buf_slice(&text));
         }
-        buf_release(&text);
         if (e->budget == 0 && v.kind == CEL_ERROR)
             return;
     }
@@ -203,7 +199,7 @@ static void evaluate_with(void *arg, const struct json *params)
 {
     const struct bound *b = arg;
     struct evaluation e;
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     evaluation_begin(&e, b->q, b->as, params);
     enum conditions met = review_conditions(&e, json_at(b->policy, "spec.matchConditions"), &why);
     if (met == CONDITIONS_ERROR)
@@ -212,7 +208,6 @@ static void evaluate_with(void *arg, const struct json *params)
         evaluation_add_variables(&e, json_at(b->policy, "spec.variables"));
         evaluate_rules(b, &e);
     }
-    buf_release(&why);
     evaluation_end(&e);
 }
 
@@ -226,9 +221,9 @@ static void evaluate_binding(struct bound *b)
 
 static void fail_conversion(const struct bound *b, const struct err *why)
 {
-    char *text = mem_printf("failed to configure binding: failed to convert object version: %s", why->message);
+    SCOPED_TEXT char *text =
+        mem_printf("failed to configure binding: failed to convert object version: %s", why->message);
     fail(b, slice_str(text));
-    mem_free(text);
 }
 
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f)

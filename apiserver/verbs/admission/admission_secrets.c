@@ -42,11 +42,10 @@ static bool is_unlisted(const struct map *set, const struct json *reference, con
 /* Frees `use`. For an ephemeral container, Kubernetes responds with 500 instead of 403. */
 static int refuse_use(const struct mountable *l, char *use, struct slice secret)
 {
-    char *text = mem_printf("%s referencing secret.secretName" NOT_LISTED "secret", use, SLICE_ARGS(secret),
-                            SLICE_ARGS(l->account));
+    SCOPED_TEXT char *text = mem_printf("%s referencing secret.secretName" NOT_LISTED "secret", use, SLICE_ARGS(secret),
+                                        SLICE_ARGS(l->account));
     const int code = l->admission->old == NULL ? admission_forbid(l->admission, l->failure, "%s", text)
                                                : failure_set(l->failure, ERR_UNEXPLAINED, "%s", text);
-    mem_free(text);
     mem_free(use);
     return code;
 }

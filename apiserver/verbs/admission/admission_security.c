@@ -81,14 +81,13 @@ static bool runs_the_same(const struct admission *a)
 /* Prints "violates PodSecurity "baseline:latest": …". False: there is no violation. */
 static bool violates(struct security_policy p, const struct json *pod, const char *how, struct buf *out)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     bool good = p.level == SECURITY_PRIVILEGED || security_allows(p, pod, true, &why);
     if (!good) {
         buf_printf(out, "%s PodSecurity \"", how);
         security_policy_print(p, out);
         buf_printf(out, "\": %s", why.data);
     }
-    buf_release(&why);
     return !good;
 }
 
@@ -129,14 +128,13 @@ static int validate_pod(const struct admission *a, const struct json *pod, bool 
         return 0;
     }
     struct security_policies p = policy_of(a, label_of_namespace, a);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     int code = 0;
     log_policy(&a->v->remarks, &p, pod, enforce);
     if (enforce && violates(p.enforce, pod, "violates", &text))
         code = admission_forbid(a, f, "%s", text.data);
     else if (a->v->notes != NULL && violates(p.warn, pod, "would violate", &text))
         strict_note(a->v->notes, mem_strdup(text.data));
-    buf_release(&text);
     return code;
 }
 
@@ -182,7 +180,7 @@ struct offenders {
 static void group_offenders(const struct admission *a, struct security_policy p, const struct json *const *pods,
                             size_t count, struct map *groups)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     for (size_t i = 0; i < count; i++) {
         buf_reset(&why);
         if (has_exempt_class(a, pods[i]) || security_allows(p, pods[i], false, &why))
@@ -196,7 +194,6 @@ static void group_offenders(const struct admission *a, struct security_policy p,
         }
         o->count++;
     }
-    buf_release(&why);
 }
 
 static char *describe_offenders(const struct offenders *o, const char *why)
@@ -214,7 +211,7 @@ static void warn_of_pods(const struct admission *a, struct security_policy p)
     const struct json *const *pods;
     const size_t n = a->v->view->list(a->v->view, &kind_pod, name, NULL, &pods);
     struct map groups = {0};
-    struct buf level = {0};
+    SCOPED(buf_release) struct buf level = {0};
     const struct map_entry *e;
     if (n > PODS_MAX)
         strict_note(a->v->notes, mem_printf("new PodSecurity enforce level only checked against the first %d of %zu "
@@ -231,7 +228,6 @@ static void warn_of_pods(const struct admission *a, struct security_policy p)
         strict_note(a->v->notes, describe_offenders(e->value, e->key));
 
     MAP_RELEASE_WITH(&groups, mem_free);
-    buf_release(&level);
 }
 
 static bool is_same(struct security_policy a, struct security_policy b)
@@ -249,7 +245,7 @@ static void warn_of_exemption(const struct admission *a, const struct security_p
     } modes[] = {{PREFIX "enforce", PREFIX "enforce-version", p->enforce, defaults->enforce},
                  {PREFIX "audit", PREFIX "audit-version", p->audit, defaults->audit},
                  {PREFIX "warn", PREFIX "warn-version", p->warn, defaults->warn}};
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool differs = false;
     for (size_t i = 0; i < ARRAY_LEN(modes); i++) {
         differs |= !is_same(modes[i].policy, modes[i].fallback);
@@ -263,7 +259,6 @@ static void warn_of_exemption(const struct admission *a, const struct security_p
         strict_note(a->v->notes,
                     mem_printf("namespace \"%.*s\" is exempt from Pod Security, and the policy (%s) will be ignored",
                                SLICE_ARGS(json_string_at(a->object, "metadata.name")), text.data));
-    buf_release(&text);
 }
 
 static int validate_namespace(const struct admission *a, struct failure *f)
@@ -298,8 +293,6 @@ int admission_security(const struct admission *a, struct failure *f)
     if (path == NULL || sub != NULL)
         return 0;
     /* The template is the parent of the spec. */
-    char *template = mem_slice_dup(slice_of(path, strlen(path) - strlen(".spec")));
-    int code = validate_pod(a, json_at(a->object, template), false, f);
-    mem_free(template);
-    return code;
+    SCOPED_TEXT char *template = mem_slice_dup(slice_of(path, strlen(path) - strlen(".spec")));
+    return validate_pod(a, json_at(a->object, template), false, f);
 }

@@ -51,7 +51,7 @@ void expressions_unref(struct expressions *e)
 static const struct expression *compiled(struct evaluation *v, struct slice text)
 {
     struct expressions *e = v->kept;
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     for (size_t i = VARIABLES_GIVEN; i < v->count; i++)
         buf_printf(&key, "%s\n", v->variables[i].name);
     buf_append_str(&key, v->patches ? "mutation\n\n" : "\n");
@@ -69,7 +69,6 @@ static const struct expression *compiled(struct evaluation *v, struct slice text
             one = NULL;
         }
     }
-    buf_release(&key);
     return one;
 }
 
@@ -156,7 +155,7 @@ bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *r
 
 static void add_variable(struct evaluation *e, struct slice name, struct slice expression)
 {
-    struct buf why = {0};
+    SCOPED(buf_release) struct buf why = {0};
     struct cel_value v = {.kind = CEL_NULL};
     const struct expression *one = compiled(e, expression);
     if (one == NULL || one->program == NULL)
@@ -167,7 +166,6 @@ static void add_variable(struct evaluation *e, struct slice name, struct slice e
         v = cel_error(arena_strdup(&e->arena, buf_slice(&why)));
     e->variables[e->count] = (struct cel_variable){arena_printf(&e->arena, "variables.%.*s", SLICE_ARGS(name)), NULL};
     e->values[e->count++] = v;
-    buf_release(&why);
 }
 
 void evaluation_add_variables(struct evaluation *e, const struct json *variables)
@@ -191,7 +189,7 @@ void evaluation_add_variables(struct evaluation *e, const struct json *variables
 
 enum conditions review_conditions(struct evaluation *e, const struct json *conditions, struct buf *why)
 {
-    struct buf errors = {0};
+    SCOPED(buf_release) struct buf errors = {0};
     size_t failed = 0;
     enum conditions all = CONDITIONS_HOLD;
     struct json_iterator i = json_iterate(conditions);
@@ -214,7 +212,6 @@ enum conditions review_conditions(struct evaluation *e, const struct json *condi
         all = CONDITIONS_ERROR;
     }
     e->budget = EVALUATION_COST_MAX;
-    buf_release(&errors);
     return all;
 }
 
@@ -272,19 +269,17 @@ static void check_one(struct checking *c, struct slice text, const struct wanted
 {
     struct cel_options o = {.variables = c->variables, .variables_count = c->count, .patches = wanted->literal != NULL};
     struct cel_program *program = NULL;
-    struct buf errors = {0};
+    SCOPED(buf_release) struct buf errors = {0};
     if (cel_compile(text, &o, &program, &errors) != 0) {
         check_fail_text(c->check, CHECK_INVALID, text, "compilation failed: %s", errors.data);
         program = NULL;
     } else {
         const struct cel_type *gives = cel_program_type(program);
-        struct buf got = {0};
+        SCOPED(buf_release) struct buf got = {0};
         cel_type_print(gives, &got);
         if (!is_wanted(wanted, gives))
             check_fail_text(c->check, CHECK_INVALID, text, "must evaluate to %s but got %s", wanted->text, got.data);
-        buf_release(&got);
     }
-    buf_release(&errors);
     if (ret != NULL)
         *ret = program;
     else

@@ -189,12 +189,11 @@ static const struct json *patch(const struct review *q, struct cel_run *r, const
 /* Each mutation can multiply the size of the object. */
 static bool size_fits(const struct json *object, struct buf *why)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     json_print(object, &text);
     const bool fits = text.size <= BODY_BYTES_MAX;
     if (!fits)
         buf_printf(why, "the mutated object is larger than %d bytes", BODY_BYTES_MAX);
-    buf_release(&text);
     return fits;
 }
 

@@ -30,14 +30,12 @@ static bool has_annotation(const struct json *o, const char *key)
 static void note_pair(const struct json *secret, struct strict *notes)
 {
     const struct json *data = json_get(secret, "data");
-    struct buf certificate = {0}, key = {0};
+    SCOPED(buf_release) struct buf certificate = {0}, key = {0};
     struct err why;
     if (base64_decode(json_string(json_get_slice(data, SLICE("tls.crt"))), &certificate) == 0 &&
         base64_decode(json_string(json_get_slice(data, SLICE("tls.key"))), &key) == 0 &&
         pki_check_pair(buf_slice(&certificate), buf_slice(&key), &why) != 0)
         strict_note(notes, mem_strdup(why.message));
-    buf_release(&certificate);
-    buf_release(&key);
 }
 
 static void note_secret(const struct json *o, struct strict *notes)
@@ -96,15 +94,13 @@ static void note_addresses(const struct json *v, struct slice path, const char *
     struct slice step = slice_cut(&path, '.');
     const struct slice name = slice_cut(&step, '[');
     const struct json *member = json_get_slice(v, name);
-    char *here = mem_printf("%s%s%.*s", at, *at == '\0' ? "" : ".", SLICE_ARGS(name));
+    SCOPED_TEXT char *here = mem_printf("%s%s%.*s", at, *at == '\0' ? "" : ".", SLICE_ARGS(name));
     if (step.data == NULL)
         note_addresses(member, path, here, notes);
     for (struct json_iterator i = json_iterate(step.data == NULL ? NULL : member); json_next(&i);) {
-        char *item = mem_printf("%s[%zu]", here, i.position - 1);
+        SCOPED_TEXT char *item = mem_printf("%s[%zu]", here, i.position - 1);
         note_addresses(i.value, path, item, notes);
-        mem_free(item);
     }
-    mem_free(here);
 }
 
 static void note_service(const struct json *o, struct strict *notes)

@@ -626,7 +626,7 @@ bool security_allows(struct security_policy p, const struct json *pod, bool deta
 {
     struct subject s = {
         .metadata = json_get(pod, "metadata"), .spec = json_get(pod, "spec"), .version = version_of(p.version)};
-    struct buf one = {0};
+    SCOPED(buf_release) struct buf one = {0};
     bool good = true;
     s.windows = s.version >= 25 && slice_is(json_string_at(s.spec, "os.name"), "windows");
     s.user_namespace = s.version >= 35 && !json_bool_at(s.spec, "hostUsers", true);
@@ -643,7 +643,6 @@ bool security_allows(struct security_policy p, const struct json *pod, bool deta
                    details ? ")" : "");
         good = false;
     }
-    buf_release(&one);
     return good;
 }
 

@@ -36,10 +36,9 @@ static char *label_advice(struct slice label)
 static void note_labels(const struct json *selector, const char *path, struct strict *notes)
 {
     for (struct json_iterator i = json_iterate(selector); json_next(&i);) {
-        char *advice = label_advice(i.key);
+        SCOPED_TEXT char *advice = label_advice(i.key);
         if (advice != NULL)
             strict_note(notes, mem_printf("%s.nodeSelector[%.*s]: %s", path, SLICE_ARGS(i.key), advice));
-        mem_free(advice);
     }
 }
 
@@ -98,12 +97,11 @@ static void note_hidden(const struct json *env, struct place at, struct strict *
         if (names_add(&seen, name))
             continue;
         struct slice value = json_string(json_get(i.value, "value"));
-        char *reference = mem_printf("$(%.*s)", SLICE_ARGS(name));
+        SCOPED_TEXT char *reference = mem_printf("$(%.*s)", SLICE_ARGS(name));
         const void *found = value.size == 0 ? NULL : memmem(value.data, value.size, reference, strlen(reference));
         if (found == NULL || slice_is(value, reference) || json_get(i.value, "valueFrom") != NULL)
             note_at(at, mem_printf("env[%zu]: hides previous definition of \"%.*s\"", i.position - 1, SLICE_ARGS(name)),
                     notes);
-        mem_free(reference);
     }
     names_release(&seen);
 }
@@ -124,10 +122,9 @@ static void note_container(const struct json *container, struct place at, struct
 static void note_key(const struct json *key, const char *path, struct strict *notes)
 {
     const struct slice label = json_string(key);
-    char *advice = label_advice(label);
+    SCOPED_TEXT char *advice = label_advice(label);
     if (advice != NULL)
         strict_note(notes, mem_printf("%s: %.*s is %s", path, SLICE_ARGS(label), advice));
-    mem_free(advice);
 }
 
 /* Takes `at`. Invalid values are an error in a required term, so only a preferred one gets this far with them. */
@@ -186,9 +183,8 @@ static void note_placement(const struct json *spec, const char *path, struct str
                        mem_printf("%s.%s[%zu].preference", path, preferred, i.position - 1), notes);
     i = json_iterate(json_get(spec, "topologySpreadConstraints"));
     while (json_next(&i)) {
-        char *at = mem_printf("%s.topologySpreadConstraints[%zu].topologyKey", path, i.position - 1);
+        SCOPED_TEXT char *at = mem_printf("%s.topologySpreadConstraints[%zu].topologyKey", path, i.position - 1);
         note_key(json_get(i.value, "topologyKey"), at, notes);
-        mem_free(at);
         note_selector(i.value, mem_printf("%s.topologySpreadConstraints[%zu]", path, i.position - 1), notes);
     }
 }
@@ -266,7 +262,7 @@ static void note_ports(const struct json *spec, const char *path, struct strict 
 
 static void note_port_names(const struct json *spec, const char *path, struct strict *notes)
 {
-    struct map first = {0};
+    SCOPED(map_release) struct map first = {0};
     struct arena memory = {0};
     for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
         for (struct json_iterator c = json_iterate(json_get(spec, container_lists[l])); json_next(&c);) {
@@ -286,7 +282,6 @@ static void note_port_names(const struct json *spec, const char *path, struct st
             }
         }
     }
-    map_release(&first);
     arena_clear(&memory);
 }
 
@@ -331,7 +326,7 @@ static void note_file(struct files *all, struct file f, const char *kind, bool p
     for (size_t i = 0; i < all->count; i++) {
         if (!contains(f.path, all->list[i].path) && !contains(all->list[i].path, f.path))
             continue;
-        struct buf text = {0};
+        SCOPED(buf_release) struct buf text = {0};
         buf_printf(&text, "volume \"%.*s\"", SLICE_ARGS(all->volume));
         print_source(projected ? "Projected" : kind, projected ? SLICE("") : f.owner, &text);
         buf_append_str(&text, ": overlapping paths: ");
@@ -339,7 +334,6 @@ static void note_file(struct files *all, struct file f, const char *kind, bool p
         buf_append_str(&text, " with ");
         print_file(&all->list[i], &text);
         strict_note(notes, mem_strdup(text.data));
-        buf_release(&text);
     }
     all->list[all->count++] = f;
 }

@@ -129,13 +129,12 @@ static void scope_begin(struct scope *s, struct types *x, const struct json *spe
     s->variables[VARIABLES_GIVEN] = (struct cel_variable){"variables", &s->own};
     for (struct json_iterator i = json_iterate(json_get(spec, "variables"));
          json_next(&i) && i.position <= VARIABLES_MAX;) {
-        struct buf errors = {0};
+        SCOPED(buf_release) struct buf errors = {0};
         struct cel_program *p = compile(s, json_string_at(i.value, "expression"), &errors);
         s->programs[s->own.fields_count] = p;
         s->fields[s->own.fields_count++] =
             (struct cel_field){.name = arena_strdup(&x->arena, json_string_at(i.value, "name")),
                                .type = p == NULL ? cel_type_plain(CEL_DYN) : cel_program_type(p)};
-        buf_release(&errors);
     }
 }
 
@@ -144,13 +143,12 @@ static void check_expression(const struct scope *scopes, size_t count, struct sl
 {
     for (size_t i = 0; i < count && text.size > 0 && out->size < WARNING_BYTES_MAX; i++) {
         const struct kind *k = scopes[i].kind;
-        struct buf errors = {0};
+        SCOPED(buf_release) struct buf errors = {0};
         struct cel_program *p = compile(&scopes[i], text, &errors);
         if (p == NULL)
             buf_printf(out, "%s%s/%s, Kind=%s: %s\n", out->size > 0 ? "\n" : "", k->group, k->version, k->name,
                        errors.data);
         cel_program_free(p);
-        buf_release(&errors);
     }
 }
 
@@ -159,7 +157,7 @@ static struct json *check_validations(struct json_doc *d, const struct json *spe
 {
     static const char *const members[] = {"expression", "messageExpression"};
     struct json *result = json_new_object(d);
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     bool exceeded = false;
     for (struct json_iterator i = json_iterate(json_get(spec, "validations")); json_next(&i);) {
         for (size_t m = 0; m < ARRAY_LEN(members) && !exceeded; m++) {
@@ -181,7 +179,6 @@ static struct json *check_validations(struct json_doc *d, const struct json *spe
             member_append(d, result, "expressionWarnings", warning);
         }
     }
-    buf_release(&text);
     return result;
 }
 

@@ -20,13 +20,12 @@ static bool is_unknown_medium(const struct json *v)
 /* If the first separator of a name is '/', then '/' and '.' are swapped (sysctl.d(5)). */
 static bool is_unsafe_sysctl(const struct json *v)
 {
-    char *name = mem_slice_dup(json_string(v));
+    SCOPED_TEXT char *name = mem_slice_dup(json_string(v));
     const bool swapped = name[strcspn(name, "./")] == '/';
     for (char *c = name; swapped && *c != '\0'; c++)
         if (*c == '/' || *c == '.')
             *c = *c == '/' ? '.' : '/';
     const bool safe = security_sysctl_is_safe(slice_str(name), SECURITY_LATEST);
-    mem_free(name);
     return !safe;
 }
 
@@ -86,7 +85,7 @@ struct walk {
 
 static void warn(const struct walk *w)
 {
-    struct buf text = {0};
+    SCOPED(buf_release) struct buf text = {0};
     const size_t *index = w->indexes;
     buf_printf(&text, "%s%s", w->prefix, *w->prefix == '\0' ? "" : ".");
     for (const char *c = w->row->path; *c != '\0'; c++) {
@@ -95,7 +94,6 @@ static void warn(const struct walk *w)
             buf_printf(&text, "%zu", *index++);
     }
     strict_note(w->notes, mem_printf("%s: %s", text.data, w->row->text));
-    buf_release(&text);
 }
 
 /* `old` is the value at the same path in the old object, or NULL. `lists` counts the lists above `v`. */

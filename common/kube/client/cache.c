@@ -138,7 +138,7 @@ static void read_selector(const struct cache *c, struct place *p)
     struct slice text = p->object->selector;
     if (c->selects == CACHE_SELECTS_NOTHING || text.size == 0)
         return;
-    struct json_doc *d = json_doc_new();
+    SCOPED_DOC struct json_doc *d = json_doc_new();
     struct json *selector = NULL, *whole = json_new_object(d);
     int rv = json_parse(d, text, &selector, NULL);
     bool by_map = c->selects == CACHE_SELECTS_BY_MAP;
@@ -146,7 +146,6 @@ static void read_selector(const struct cache *c, struct place *p)
         json_set(d, whole, "matchLabels", selector);
     bool empty = by_map && json_size(selector) == 0;
     p->selects = rv == 0 && !empty && selector_from_json(by_map ? whole : selector, &p->selector, NULL) == 0;
-    json_doc_free(d);
 }
 
 /* Chooses the label with the fewest indexed selectors, so that a label common to all does not slow lookups. */
@@ -177,7 +176,7 @@ static struct buf references_of(const struct cache *c, const struct object *o)
 static void enter(struct cache *c, struct object *o)
 {
     const size_t plain = (size_t)o->owner_count + o->label_count + o->claim_count + common_sets(c);
-    struct buf references = references_of(c, o);
+    SCOPED(buf_release) struct buf references = references_of(c, o);
     size_t count = plain;
     for (struct slice rest = buf_slice(&references); rest.size > 0; count++)
         (void)slice_cut(&rest, '\n');
@@ -194,7 +193,6 @@ static void enter(struct cache *c, struct object *o)
     struct slice rest = buf_slice(&references);
     for (size_t n = p->plain = plain; n < count; n++)
         join(c, p, n, key_of(&c->scratch, SORT_REFERENCE, slice_cut(&rest, '\n'), none, none));
-    buf_release(&references);
     o->place = p;
 }
 
@@ -214,13 +212,12 @@ static void leave(struct cache *c, struct object *o)
 {
     struct place *p = o->place;
     struct slice key;
-    struct buf references = p->count > p->plain ? references_of(c, o) : (struct buf){0};
+    SCOPED(buf_release) struct buf references = p->count > p->plain ? references_of(c, o) : (struct buf){0};
     struct slice rest = buf_slice(&references);
     for (size_t n = 0; nth_key(c, p, n, &key); n++)
         leave_set(c, &p->in[n], key);
     for (size_t n = p->plain; n < p->count; n++)
         leave_set(c, &p->in[n], key_of(&c->scratch, SORT_REFERENCE, slice_cut(&rest, '\n'), none, none));
-    buf_release(&references);
     selector_release(&p->selector);
     mem_free(p);
     o->place = NULL;
@@ -247,11 +244,10 @@ static bool same_sets(const struct object *a, const struct object *b)
 static bool same_references(const struct cache *c, const struct object *old, const struct object *new)
 {
     const struct place *p = old->place;
-    struct buf before = p->count > p->plain ? references_of(c, old) : (struct buf){0}, now = references_of(c, new);
-    const bool same = slice_equal(buf_slice(&before), buf_slice(&now));
-    buf_release(&before);
-    buf_release(&now);
-    return same;
+    SCOPED(buf_release)
+    struct buf before = p->count > p->plain ? references_of(c, old) : (struct buf){0},
+               now = references_of(c, new);
+    return slice_equal(buf_slice(&before), buf_slice(&now));
 }
 
 struct object *cache_get(const struct cache *c, struct slice key) { return map_get(&c->objects, key); }
@@ -322,9 +318,8 @@ static void each_member(const struct cache *c, struct slice key, const struct se
 
 static void each_of(const struct cache *c, char sort, struct slice what, cache_each_fn *each, void *arg)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     each_member(c, key_of(&key, sort, what, none, none), NULL, each, arg);
-    buf_release(&key);
 }
 
 /* Owners are found by UID, because a re-created owner with the same name does not own the old dependents. */
@@ -348,17 +343,14 @@ void cache_referring(const struct cache *c, struct slice reference, cache_each_f
 
 void cache_claiming(const struct cache *c, struct slice namespace, struct slice claim, cache_each_fn *each, void *arg)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     each_member(c, key_of(&key, SORT_CLAIM, namespace, claim, none), NULL, each, arg);
-    buf_release(&key);
 }
 
 size_t cache_count_in(const struct cache *c, struct slice namespace)
 {
-    struct buf key = {0};
-    size_t n = set_size(c, key_of(&key, SORT_NAMESPACE, namespace, none, none));
-    buf_release(&key);
-    return n;
+    SCOPED(buf_release) struct buf key = {0};
+    return set_size(c, key_of(&key, SORT_NAMESPACE, namespace, none, none));
 }
 
 bool cache_owns_any(const struct cache *c, struct slice uid, bool (*is)(void *arg, struct object *o), void *arg)
@@ -378,7 +370,7 @@ bool cache_owns_any(const struct cache *c, struct slice uid, bool (*is)(void *ar
 void cache_matching(const struct cache *c, struct slice namespace, const struct selector *s, cache_each_fn *each,
                     void *arg)
 {
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     size_t best = s->count, least = SIZE_MAX;
     for (size_t i = 0; i < s->count; i++) {
         struct slice value = demanded(&s->terms[i]);
@@ -395,7 +387,6 @@ void cache_matching(const struct cache *c, struct slice namespace, const struct 
                 best == s->count ? key_of(&key, SORT_NAMESPACE, namespace, none, none)
                                  : key_of(&key, SORT_LABEL, namespace, slice_str(t->key), demanded(t)),
                 s, each, arg);
-    buf_release(&key);
 }
 
 static void each_selecting(const struct cache *c, struct slice key, const struct object *labelled, cache_each_fn *each,
@@ -415,14 +406,13 @@ static void each_selecting(const struct cache *c, struct slice key, const struct
 void cache_selecting(const struct cache *c, const struct object *labelled, cache_each_fn *each, void *arg)
 {
     ASSERT(c->indexed);
-    struct buf key = {0};
+    SCOPED(buf_release) struct buf key = {0};
     each_selecting(c, key_of(&key, SORT_VAGUE, labelled->namespace, none, none), labelled, each, arg);
     for (size_t i = 0; i < labelled->label_count; i++) {
         const struct object_label *l = &labelled->labels[i];
         if (l->value.data != NULL)
             each_selecting(c, key_of(&key, SORT_SELECTOR, labelled->namespace, l->key, l->value), labelled, each, arg);
     }
-    buf_release(&key);
 }
 
 const struct selector *cache_selector(const struct object *o)

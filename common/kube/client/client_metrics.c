@@ -12,10 +12,10 @@ void kube_metrics_add(struct metrics *m, const char *endpoint, const char *metho
     char code[16] = "<error>";
     if (http_status != 0)
         (void)snprintf(code, sizeof code, "%d", http_status);
-    char *total = mem_printf("rest_client_requests_total{code=\"%s\",host=\"%s\",method=\"%s\"}", code, host, method);
-    char *seconds = mem_printf("rest_client_request_duration_seconds{host=\"%s\",verb=\"%s\"}", host, method);
+    SCOPED_TEXT char *total =
+        mem_printf("rest_client_requests_total{code=\"%s\",host=\"%s\",method=\"%s\"}", code, host, method);
+    SCOPED_TEXT char *seconds =
+        mem_printf("rest_client_request_duration_seconds{host=\"%s\",verb=\"%s\"}", host, method);
     metric_add(metrics_counter(m, total, "Requests to API servers."), 1);
     metric_observe_ns(metrics_histogram(m, seconds, "Duration of requests to API servers."), ns);
-    mem_free(total);
-    mem_free(seconds);
 }

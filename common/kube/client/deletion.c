@@ -26,12 +26,10 @@ struct json *kube_deletion_options(struct json_doc *d, const struct kube_deletio
 void kube_deletion_send(struct kube_client *c, struct kube_call *call, const char *path,
                         const struct kube_deletion *deletion)
 {
-    struct json_doc *d = json_doc_new();
-    struct buf text = {0};
+    SCOPED_DOC struct json_doc *d = json_doc_new();
+    SCOPED(buf_release) struct buf text = {0};
     json_print(kube_deletion_options(d, deletion), &text);
     kube_delete(c, call, path, buf_slice(&text));
-    buf_release(&text);
-    json_doc_free(d);
 }
 
 bool kube_proves_absence(int status, struct slice body)

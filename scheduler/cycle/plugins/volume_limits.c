@@ -44,7 +44,7 @@ static void note_attached(const struct storage *s, struct map *volumes, const st
 static bool is_within(const struct cycle *c, const struct node_info *node, struct slice driver, size_t limit)
 {
     const struct storage *s = &c->snapshot->storage;
-    struct map volumes = {0};
+    SCOPED(map_release) struct map volumes = {0};
     note_attached(s, &volumes, node, driver);
     LIST_FOR_EACH(at, &node->pods)
     {
@@ -55,16 +55,14 @@ static bool is_within(const struct cycle *c, const struct node_info *node, struc
     const size_t before = volumes.size;
     for (size_t i = 0; i < c->pod->claim_count; i++)
         note(s, &volumes, c->pod->claims[i].key, driver);
-    const bool within = volumes.size == before || volumes.size <= limit;
-    map_release(&volumes);
-    return within;
+    return volumes.size == before || volumes.size <= limit;
 }
 
 static bool fits(struct cycle *c, void *state, const struct node_info *node)
 {
     (void)state;
     const struct storage *s = &c->snapshot->storage;
-    struct map checked = {0}; /* drivers */
+    SCOPED(map_release) struct map checked = {0}; /* drivers */
     const struct map *attached = map_get(&s->drivers.attached, slice_str(node->name));
     size_t most = c->pod->claim_count + (attached == NULL ? 0 : attached->size);
     bool within = true;
@@ -76,7 +74,6 @@ static bool fits(struct cycle *c, void *state, const struct node_info *node)
         if (limit >= 0 && most > (size_t)limit && map_put(&checked, driver, &checked) == NULL)
             within = is_within(c, node, driver, (size_t)limit);
     }
-    map_release(&checked);
     return within;
 }
 
