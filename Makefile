@@ -112,7 +112,10 @@ FAULTS := $(addprefix $(B)/faults/,disk.so clock.so cuts.so powercut packets)
 JEPSEN_MAINS := $(wildcard jepsen/*_main.c)
 JEPSEN_LIB := $(B)/libjepsen.a
 JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
-RUNNABLE := $(BINARIES) $(SHIM) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
+# Debian 12's own HAProxy is too old. The package and the tarball always carry one.
+CARRIED_HAPROXY := $(B)/bin/haproxy/debian/doc/CARRIED
+HAPROXY := $(B)/bin/haproxy/haproxy $(if $(filter debian-12,$(SYSTEM)),$(CARRIED_HAPROXY))
+RUNNABLE := $(BINARIES) $(SHIM) $(HAPROXY) $(B)/bin/rsctl $(B)/bin/keelson $(JEPSEN) $(FAULTS)
 UNIT_SOURCES := $(if $(wildcard tests/unit),$(call find,tests/unit,*_test.c))
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
@@ -204,11 +207,11 @@ bench-store: all ## raftstore beside etcd in one run; SECTIONS="speed watch size
 install: all demo-images ## PREFIX=/usr/local DESTDIR=: programs, images, systemd units, manual pages
 	@tools/install.sh $(B)/bin build/images $(PREFIX) $(DESTDIR)
 
-deb: all ## ARCH=arm64 or CONFIG=optimized: a package for Debian 12 and 13, in build
+deb: all $(CARRIED_HAPROXY) ## ARCH=arm64 or CONFIG=optimized: a package for Debian 12 and 13, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/deb.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-dist: all ## ARCH=arm64 or CONFIG=optimized: a tarball for any Linux with systemd and glibc, in build
+dist: all $(CARRIED_HAPROXY) ## ARCH=arm64 or CONFIG=optimized: a tarball for any Linux with systemd and glibc, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
@@ -304,6 +307,12 @@ $(SHIM): $(B)/nodeagent/shim/main.o $(B)/libnodeagent.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 $(B)/bin/nodeagent: | $(SHIM)
 
+$(B)/bin/haproxy/haproxy: tools/haproxy_launcher.sh
+	@install -D $< $@
+$(CARRIED_HAPROXY): tools/haproxy_carry.sh /etc/debian_version
+	@$< $(B)/bin/haproxy/debian
+$(B)/bin/ingress: | $(HAPROXY)
+
 # Manual pages say what the programs say of themselves.
 $(B)/man/man1/%.1: $(B)/bin/% tools/man.sh
 	@mkdir -p $(@D) && tools/man.sh $< $* 1 >$@
@@ -351,6 +360,9 @@ LINKED_UNITS := $(sort $(foreach source,$(UNIT_SOURCES),$(call linked_with,$(sou
 $(foreach source,$(UNIT_SOURCES),$(eval $(call linked_with,$(source)): $(call objects,$(source))))
 $(LINKED_UNITS): tests/checks/link_units.py $(SUPPORT) $(B)/libsim.a $(JEPSEN_LIB) $(LIBS) $(B)/libsamples.a
 	$(if $(V),,@echo "  LD $(@D)";) tests/checks/link_units.py $(@D) $(LINK) -lcmocka && touch $@
+
+$(B)/tests/unit/components/awkward_text_test.o: private CFLAGS += -DHAPROXY_PROGRAM='"$(B)/bin/haproxy/haproxy"'
+$(B)/tests/unit/components/awkward_text_test.o: | $(HAPROXY)
 
 # A client whose TLS is another's.
 $(B)/unit/http_records_test $(B)/tests/unit/common/linked: LDLIBS += -lgnutls

@@ -53,7 +53,7 @@ Maintainer: keelson's maintainers <keelson@localhost>
 Installed-Size: $(find "$root/usr" -type f -printf '%s\n' | awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }')
 Depends: $libraries, $runs
 Recommends: openssh-client, e2fsprogs, tzdata
-Suggests: kubernetes-client, haproxy, wireguard-tools
+Suggests: kubernetes-client, haproxy (>= 3.0), wireguard-tools
 Section: admin
 Priority: optional
 Description: Kubernetes-compatible control plane and nodes

@@ -90,6 +90,7 @@ clients() {
     # shellcheck disable=SC2086 # one word for each package
     [ -z "$machine" ] || "$here/deps_sysroot.sh" "$machine" '?essential' "linux-image-$cross" $libraries $run \
         libcmocka-dev gcc mount python3 skopeo xz-utils || return
+    [ "$VERSION_ID" = 13 ] || "$here/haproxy_carry.sh" || return
     [ "$what" != run ] && [ "$what" != packages ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&

@@ -82,11 +82,11 @@ cp -RL /usr/share/common-licenses "$doc/carried/"
     echo "keelson carries files of these Debian packages. Their licenses are in carried/, and the texts that those refer to in carried/common-licenses."
     echo "They are unchanged, except for the library search path of programs, and for the name of libc in a few libraries. 'apt-get source NAME=VERSION' on Debian gets each source."
     echo
-    # shellcheck disable=SC2016,SC2086 # dpkg expands the fields; one word for each package
-    target_query -W -f '${Package} ${Version}: source ${source:Package}=${source:Version} ${Built-Using}\n' $packages
+    # shellcheck disable=SC2086 # one word for each package
+    target_sources $packages
 } >"$doc/CARRIED"
 
-oldest=$(find "$lib" -type f -not -path '*/images/*' -exec readelf -V {} + 2>/dev/null |
+oldest=$(find "$lib" -type f -not -path '*/images/*' -not -path '*/haproxy/*' -exec readelf -V {} + 2>/dev/null |
     awk -v compat=$compat '$4 == "File:" { file = $5 } $2 == "Name:" && file != compat { print $3 }' | grep -oP '^GLIBC_\K[0-9]+\.[0-9]+' | sort -Vu | tail -n 1 || true)
 [ -n "$oldest" ] || die "no program names a version of glibc"
 sed "s/@GLIBC@/$oldest/; s/@MACHINE@/${triplet%%-*}/; s/@VERSION@/$version/" "$here/dist_install.sh" >"$lib/install.sh"

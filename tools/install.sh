@@ -2,6 +2,7 @@
 # Installs a finished build, for `make install` and tools/deb.sh. keelson finds the other programs and the images next to itself.
 #   PREFIX/lib/keelson                        all programs, and images/
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
+#   PREFIX/lib/keelson/haproxy                runs the host's HAProxy, or a carried one (tools/haproxy_launcher.sh)
 #   PREFIX/lib/keelson/jepsen                 the scripts and fault libraries of keelson chaos
 #   PREFIX/lib/keelson/tools                  the scripts of keelson upgrade --all and keelson-pods.service
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
@@ -44,7 +45,12 @@ doc=$root/share/doc/keelson
 install -d "$doc"
 cp -R "$here"/../{README.md,SECURITY.md,CONTRIBUTING.md,LICENSE,docs,examples} "$doc/"
 (cd "$here/.." && cp --parents jepsen/*.md tests/{*,sim/*}/README.md "$doc/")
-chmod -R a+rX,go-w "$doc"
+cp -R --remove-destination "$bin/haproxy" "$lib/"
+if [ -d "$lib/haproxy/debian/doc" ]; then
+    rm -rf "$doc/haproxy"
+    mv "$lib/haproxy/debian/doc" "$doc/haproxy"
+fi
+chmod -R a+rX,go-w "$doc" "$lib/haproxy"
 
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"

@@ -56,6 +56,11 @@ target_loader() { readelf -l "$1" | sed -n 's/.*interpreter: \(.*\)\]/\1/p'; } #
 
 target_query() { dpkg-query --admindir="$sysroot/var/lib/dpkg" "$@"; }
 
+target_sources() { # packages: prints the version and the source of each
+    # shellcheck disable=SC2016 # dpkg expands the fields
+    target_query -W -f '${Package} ${Version}: source ${source:Package}=${source:Version} ${Built-Using}\n' "$@"
+}
+
 # dpkg knows a file of /usr/lib by that path or by /lib, as its package has it.
 target_packages() { # files, with $sysroot: prints the packages that own them
     local path paths=() found

@@ -8,6 +8,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/ingress/haproxy/confined.h"
+#include "netproxy/ingress/haproxy/launcher.h"
 #include "netproxy/ingress/ingress.h"
 
 #include <malloc.h>
@@ -93,7 +94,10 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct process *me = component;
     char *proxies = NULL, *proxy_protocol = NULL;
     struct disk durable = {0};
+    char launcher[PATH_MAX];
     int rv = check(me, reterr);
+    if (rv == 0)
+        rv = launcher_path("haproxy", launcher, reterr);
     if (rv == 0 && me->confine && (p->key == NULL || !uv_has_landlock()))
         rv = err_set(reterr, ERR_BAD_REQUEST, "--haproxy-confine requires --key and a kernel with Landlock");
     if (rv == 0)
@@ -111,7 +115,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
             .client = p->client,
             .durable = durable,
             .node_name = me->node_name,
-            .program = me->program,
+            .program = me->program[0] != '\0' ? me->program : launcher,
             .hidden = me->confine ? p->key : NULL,
             .config = {.directory = me->state,
                        .address = me->address,
@@ -139,7 +143,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
 int main(int argc, char **argv)
 {
     uv_seed_tables();
-    struct process me = {.program = "/usr/sbin/haproxy",
+    struct process me = {.program = "",
                          .user = "haproxy",
                          .chroot = "",
                          .node_selector = "",
@@ -180,7 +184,9 @@ int main(int argc, char **argv)
          NULL},
         {"haproxy-metrics", FLAG_TEXT, &me.metrics_address,
          "ADDRESS:PORT on which HAProxy serves /metrics; if empty, it is disabled", 0, NULL},
-        {"haproxy", FLAG_TEXT, &me.program, "name or path of the HAProxy executable", 0, NULL},
+        {"haproxy", FLAG_TEXT, &me.program,
+         "name or path of HAProxy 3.0 or later; if empty, /usr/sbin/haproxy if that fits, or else keelson's own", 0,
+         NULL},
         {"haproxy-user", FLAG_TEXT, &me.user,
          "user that HAProxy switches to when root starts it; if empty, it does not switch", 0, NULL},
         {"haproxy-chroot", FLAG_TEXT, &me.chroot,

@@ -242,7 +242,6 @@ group_gateway() {
 }
 
 group_ingress() {
-    repeats nginx
     skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
     tested waits 15 "public Ingresses" tests/checks/commands given KEELSON_INGRESSES tests/ingress/public
 
@@ -251,10 +250,7 @@ group_ingress() {
         tested waits 30 "guards with new seeds, $share of 3" env SEEDS=10 bash tests/e2e/network/ingress_guards.sh
     done
 
-    local newer
-    newer=HAPROXY_PROGRAM=$(tools/deps_ingress.sh folder)/haproxy
-    tested waits 15 "nginx beside HAProxy 3.0" env "$newer" bash tests/long/network/ingress_differential.sh
-    tested waits 15 "namespaces with new seeds" env "$newer" SEEDS=30 bash tests/e2e/network/ingress_traffic.sh
+    tested waits 15 "namespaces with new seeds" env SEEDS=30 bash tests/e2e/network/ingress_traffic.sh
 }
 
 group_suite() {

@@ -17,7 +17,6 @@ from counterpart import BALANCER, FRONTS, PROXY, SITES, both_proxies
 from fixture import run
 from wire import Headers, Message, Pod, exchange
 
-IS_OLD_HAPROXY = " 2.6." in run(os.environ.get("HAPROXY_PROGRAM", "/usr/sbin/haproxy"), "-v")
 SIZES = [0, 1, 100, 5000, 8192, 16384, 40000, 65536, 131073, 200000, 2**20, 2**20 + 1, 3 * 2**20]
 TARGETS = "/ /a/b /a?b=1&c /a? /a%20b?c=%2F //a/./b /%C3%A4 /a;b=c /a+b?c+d /a?[b]=|^ /a?q=\xc3\xa4".split(" ")
 EITHER_WAY = [
@@ -193,11 +192,6 @@ def explain(case: Case, key: str, ours: dict[str, object], theirs: dict[str, obj
         return "HTTP/1.0"
     if case.protocol == "1.0" and re.match("GET|DELETE", case.request.start) and case.request.body:
         return "HTTP/1.0" if ours["client start"] == "own 413" else None
-    if IS_OLD_HAPROXY and side == "client" and case.protocol == "h2" and case.response.is_cut:
-        may_fill_buffer = len(case.response.body) > 2**17
-        is_grpc = case.response.values("content-type") == ["application/grpc"]  # its client would miss the trailers
-        if case.response.framing == "chunks" and (may_fill_buffer or is_grpc):
-            return "cut responses"
     if key in ("pod content-length", "pod transfer-encoding") and case.request.framing == "chunks":
         if case.site == "streamed" or not case.request.body:  # nginx adds a length if its first read has everything
             return "uploads"

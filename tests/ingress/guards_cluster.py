@@ -107,7 +107,7 @@ class Controller:
         flags = f"--node-name test --state {WORK}/state --haproxy {WORK}/haproxy --address {ADDRESS} --apiservers {api}"
         keys = f"--ca {WORK}/keys/ca.crt --cert {WORK}/keys/admin.crt --key {WORK}/keys/admin.key"
         as_unit = [sys.executable, "tests/ingress/as_unit.py", "nobody", f"{WORK}/state"]
-        command = [*as_unit, f"{WORK}/ingress", "--status-addresses", ADDRESS, *flags.split(), *keys.split()]
+        command = [*as_unit, f"{WORK}/bin/ingress", "--status-addresses", ADDRESS, *flags.split(), *keys.split()]
         with open(f"{WORK}/ingress.log", "a") as log:
             self.process = subprocess.Popen(command, stdout=log, stderr=log)
 

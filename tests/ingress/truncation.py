@@ -158,7 +158,7 @@ def tunnel() -> None:
             browser.sendall(b"x")
             assert pod.recv(1) == b"x"
             streams = Controller.ask("show sess")
-    assert len(re.findall("re?x=(?:1h|59m)", streams)) == 2, streams  # 3.0 says rex
+    assert len(re.findall("rex=(?:1h|59m)", streams)) == 2, streams
 
 
 def cancelled() -> None:
@@ -185,10 +185,9 @@ until("the Ingresses", lambda: get("cut-last.test/").status == 503)
 client = Client()
 
 # A POST takes a detour through an inner frontend. The larger size leaves data in HAProxy's buffer.
-# HAProxy 2.6 sees no error if a pod with HTTP/2 closes its connection.
-for host, ways in [("h1.test", ["end", "close", "reset"]), ("h2.test", ["end", "reset"])]:
-    for case in itertools.product([host], ["GET", "POST"], [2, WINDOW_BYTES + 30000], ways):
-        ends(*case)
+HOSTS, WAYS = ["h1.test", "h2.test"], ["end", "close", "reset"]
+for case in itertools.product(HOSTS, ["GET", "POST"], [2, WINDOW_BYTES + 30000], WAYS):
+    ends(*case)
 ends("h1-slow.test", "GET", 2, "timeout")
 cancelled()
 tunnel()

@@ -10,7 +10,7 @@ needs containers
 . tests/e2e/lib/released.bash
 bin=/var/lib/keelson-programs CLUSTER_DIR=/var/lib/keelson-local sample=$work/sample
 KUBECONFIG=$CLUSTER_DIR/admin.kubeconfig
-mkdir -p "$bin" "$sample"/{local,witness,host} && cp "$2"/* "$bin" || fail "copy the programs"
+mkdir -p "$bin" "$sample"/{local,witness,host} && cp -R "$2"/* "$bin" || fail "copy the programs"
 ln -s "$CLUSTER_DIR" "$work/cluster" # for the cleanup
 
 since() { [ "$(printf '%s\n' "$1" "$release" | sort -V | head -n 1)" = "$1" ]; } # release

@@ -31,6 +31,11 @@
 #define UNLIMITED "24d" /* BACKEND_TIMEOUT_MS_MAX */
 #define OWN_NETWORKS "127.0.0.0/8 0.0.0.0/8 169.254.0.0/16 ::1 :: fe80::/10"
 
+static const char version_check[] =
+    ".if version_before(3.0)\n"
+    "    .alert \"keelson needs HAProxy 3.0 or later: remove the flag --haproxy to use the one that it brings\"\n"
+    ".endif\n";
+
 /* The part of a buffer that HAProxy reads into. */
 static unsigned read_bytes(const struct config_options *o) { return o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD; }
 
@@ -268,23 +273,12 @@ static const char access_log[] =
     "    http-after-response set-var(txn.server) res.fhdr(x-keelson-server) if { be_name buffered counted successor }\n"
     "    http-after-response del-header x-keelson-server\n";
 
-/* See router/truncation.lua. No later rule may change the response that it appends. A client itself notices a body that
- * is shorter than its length, and a gRPC call without its trailers. */
-static const char truncation[] =
-    ".if version_before(2.7)\n"
-    "    filter lua.truncation\n"
-    "    http-response lua.watch_end if { fc_http_major 2 } !{ res.hdr(content-length) -m found } "
-    "!{ res.hdr(content-type) -m beg application/grpc }\n"
-    "    http-after-response allow if { var(txn.is_cut) -m found }\n"
-    ".endif\n";
-
 /* A pod may read another name than HAProxy in a host such as "a:80,b". */
 static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
                          struct buf *out)
 {
     buf_append_str(out, "frontend requests\n");
     put_binds(m, g, o, out);
-    buf_append_str(out, truncation);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
                         "    http-request deny deny_status 400 if { req.fhdr(host) -m sub / , ? @ '#' }\n"
                         "    http-request set-var(txn.port) so_name,field(2,-)\n"
@@ -338,7 +332,6 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
                "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
                o->secret, o->secret, PROOF(o));
-    buf_append_str(out, truncation);
     if (o->access_log[0] != '\0')
         buf_append_str(out, "    http-after-response set-header x-keelson-server %b/%s\n");
     buf_append_str(out, lookups);
@@ -492,6 +485,7 @@ static void put_passthrough(const struct model *m, const struct gateways *g, con
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
                  const struct slots *slots, struct buf *out)
 {
+    buf_append_str(out, version_check);
     put_global(m, o, out);
     put_passwords(m, out);
     put_defaults(o, out);

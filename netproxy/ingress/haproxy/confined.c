@@ -10,11 +10,15 @@
 
 #include "common/uv/uv_confine.h"
 #include "netproxy/ingress/haproxy/config.h"
+#include "netproxy/ingress/haproxy/launcher.h"
 
 int confined_main(int argc, char **argv)
 {
     struct err err;
     int rv = argc < 5 ? err_set(&err, ERR_BAD_REQUEST, CONFINED_FLAG " is an internal flag of the controller") : 0;
+    char launcher[PATH_MAX];
+    if (rv == 0)
+        rv = launcher_path(".", launcher, &err);
     if (rv == 0) {
         char spool[PATH_MAX];
         (void)snprintf(spool, sizeof spool, "%s/" CONFIG_SPOOL, argv[2]);
@@ -29,7 +33,7 @@ int confined_main(int argc, char **argv)
             {resolver, CONFINE_READ},       {"/sys/devices/system", CONFINE_READ}, /* the number of CPUs */
             {"/dev/urandom", CONFINE_READ}, {"/dev/null", CONFINE_DEVICE},
             {argv[2], CONFINE_SOCKETS},     {argv[4], CONFINE_READ},
-            {spool, CONFINE_FILES},
+            {spool, CONFINE_FILES},         {launcher, CONFINE_READ},
         };
         rv = uv_confine_files(paths, ARRAY_LEN(paths), argv[3], &err);
     }

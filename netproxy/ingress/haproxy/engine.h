@@ -13,7 +13,7 @@ struct engine;
 struct engine_options {
     struct env *env;       /* its disk is the directory, to which only the engine writes */
     struct disk durable;   /* the same directory, with synced writes */
-    const char *program;   /* "/usr/sbin/haproxy" */
+    const char *program;   /* HAProxy, or a script that runs it */
     const char *hidden;    /* a file that HAProxy must not read (confined.h); NULL: it is not confined */
     const char *user;      /* the user in the main file, or NULL */
     const char *directory; /* absolute; holds the configuration and the socket */

@@ -21,7 +21,7 @@ function Counter.new()
     return setmetatable({}, Counter)
 end
 
---- The response passes the filter too. Otherwise HAProxy 3.0 holds back its later parts while the request is open.
+--- The response passes the filter too. Otherwise HAProxy holds back its later parts while the request is open.
 function Counter:http_headers(txn, message)
     self.left = self.left or txn:get_var("txn.body_max")
     filter.register_data_filter(self, message.channel)

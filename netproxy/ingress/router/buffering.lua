@@ -128,7 +128,7 @@ function Release:start_analyze(_, channel)
     end
 end
 
---- HAProxy 3.0 suspends a service whose client has closed, and only an error then ends the connection.
+--- HAProxy suspends a service whose client has closed, and only an error then ends the connection.
 function Release.tcp_payload(_, _, channel)
     if channel:input() + channel:output() == 0 and not channel:may_recv() then
         error("closed", 0)

@@ -13,7 +13,6 @@ local sites = require("sites")
 local targets = require("targets")
 
 require("buffering")
-require("truncation")
 
 local HTTPS_PORT = tonumber(os.getenv("KEELSON_HTTPS_PORT"))
 local NO_RULE = { action = { targets = { { status = 404, text = "no rule has this host and path" } } } }

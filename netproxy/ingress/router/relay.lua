@@ -125,7 +125,7 @@ end
 --- Nothing reports that the socket has taken bytes, so a timer polls while the filter holds any. It cannot be stopped.
 local function offer(self, txn, channel)
     local taken, held = txn:get_var(TAKEN .. self.connection), channel:input()
-    if not taken then -- the client has left, and HAProxy 3.0 would discard the response without telling the pod
+    if not taken then -- the client has left, and HAProxy would discard the response without telling the pod
         error("abandoned", 0)
     end
 

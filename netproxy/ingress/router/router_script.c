@@ -60,9 +60,6 @@ static const struct {
     {"targets", (const unsigned char[]){
 #embed "targets.lua" suffix(, 0)
     }},
-    {"truncation", (const unsigned char[]){
-#embed "truncation.lua" suffix(, 0)
-    }},
 };
 /* clang-format on */
 

@@ -1,6 +1,6 @@
 # An ingress controller with the real HAProxy in the test's own network namespace, for a cluster without nodes. Sourced after lib.sh.
 # shellcheck shell=bash
-state=$work/state haproxy=${HAPROXY_PROGRAM:-/usr/sbin/haproxy}
+state=$work/state haproxy=${HAPROXY_PROGRAM:-$bin/haproxy/haproxy}
 haproxy_ask() { python3 -c 'import socket, sys
 s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n")
 print(s.makefile().read())' "$state/admin.sock" "$1" 2>/dev/null; }

@@ -20,6 +20,8 @@ helpers+=("$!")
 
 # The controller prevents the refusals that it knows. A wrapper refuses one timeout and one salt, and quotes the line.
 # While the file "frozen" exists, it also fails to start with a third kind of line, for which no object gets the blame.
+install -d -m 755 "$work/bin" && cp -R "$bin"/{ingress,haproxy} "$work/bin" && chmod -R a+rX "$work/bin" ||
+    fail "programs that any user can run"
 cat >"$work/haproxy" <<SH
 #!/bin/sh
 if [ -z "\$NO_LANDLOCK" ] && ls /run >/dev/null 2>&1; then echo "[ALERT] HAProxy is not confined" >&2; exit 1; fi
@@ -29,9 +31,9 @@ if [ "\$1" != -c ] && [ -e $work/frozen ] && grep -q 'server 777000ms' $state/ha
     echo "[ALERT] frozen" >&2
     exit 1
 fi
-exec $haproxy "\$@"
+exec ${HAPROXY_PROGRAM:-$work/bin/haproxy/haproxy} "\$@"
 SH
-chmod 755 "$work/haproxy" && install "$bin/ingress" "$work/ingress" || fail "the programs"
+chmod 755 "$work/haproxy" || fail "the wrapper"
 
 step "histories"
 ingress_cluster

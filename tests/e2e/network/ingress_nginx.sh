@@ -32,7 +32,7 @@ for line in 'default/rewrite: works' '  works: rewrite-target, x-forwarded-prefi
 done
 mkdir -p "$work/manifests/shop" && kubectl get ingress rewrite -o yaml >"$work/manifests/shop/a.yaml" && echo 'replicas: 2' >"$work/manifests/values.yaml"
 out=$("$bin/keelson" ingress check "$work/manifests") || fail "a directory: $out"
-expect "a difference of HAProxy 2.6" '^  cut uploads: ' "$out"
+expect "a difference of all Ingresses" '^  header names: ' "$out"
 expect "a directory" 'shop/a.yaml: default/rewrite: works$' "$out"
 expect "standard input" '^standard input: default/digest: refused$' "$(kubectl get ingress -o json | "$bin/keelson" ingress check -)"
 printf 'kind: Ingress\nmetadata: {{ .Values }\n' >"$work/manifests/template.yaml"

@@ -57,8 +57,6 @@ step "Ingresses"
 kubectl create ingress web --class=keelson --rule='/*=web:80' >/dev/null || fail "an Ingress"
 out=$(host 1 ingress on 2>&1)
 expect "on" "serving Ingresses at $six:1, ports 80 and 443" "$out"
-[ "$(grep -c 'warning: .* HAProxy 2.6' <<<"$out")" = "$(/usr/sbin/haproxy -v | grep -c 'version 2\.6\.')" ] ||
-    fail "the warning does not match HAProxy's version: $out"
 from_outside() { curl -gsS -m 5 "http://[$six:1]/" | grep on-bravo; }
 until_true 10 "the Ingress leads to the pod" from_outside
 host 1 ingress off >/dev/null || fail "off"

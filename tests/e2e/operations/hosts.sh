@@ -4,7 +4,7 @@
 . tests/e2e/lib/lib.sh
 hosts=6
 . tests/e2e/lib/hosts.bash
-mkdir "$work/programs" && cp "$bin"/* "$work/programs" && bin=$work/programs || fail "programs of their own"
+mkdir "$work/programs" && cp -R "$bin"/* "$work/programs" && bin=$work/programs || fail "programs of their own"
 
 step "the first master"
 out=$(host 1 init --host Alpha 2>&1) || fail "init: $out"

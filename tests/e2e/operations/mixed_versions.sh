@@ -166,7 +166,7 @@ if grep -hE 'PANIC|assertion|SIGSEGV|SIGABRT' "$CLUSTER_DIR"/logs/*.log; then fa
 step "there is no way back behind what is stored"
 later=$work/later # today's, but for a store that reads one more generation of formats
 make build/release/later/raftstore/raftstore >"$work/make" 2>&1 || fail "make: $(tail -n 3 "$work/make")"
-mkdir "$later" && cp "$bin"/* "$later/" && cp --remove-destination build/release/later/raftstore/raftstore "$later/raftstore" || fail "programs"
+mkdir "$later" && cp -R "$bin"/* "$later/" && cp --remove-destination build/release/later/raftstore/raftstore "$later/raftstore" || fail "programs"
 out=$(keelson upgrade --to "$later" 2>&1) || fail "a release to come: $out"
 out=$(keelson upgrade --to "$old" 2>&1) && fail "it went back: $out"
 expect "refused by name" "the store holds formats up to generation 4, but $old/raftstore reads only up to 3" "$out"

@@ -10,7 +10,7 @@ hosts=5
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/operator.bash
 VOLUME_HOST=4 # its disk is never lost
-mkdir "$work/programs" && cp "$bin"/* "$work/programs" && bin=$work/programs || fail "copy the programs"
+mkdir "$work/programs" && cp -R "$bin"/* "$work/programs" && bin=$work/programs || fail "copy the programs"
 for ((i = 1; i <= hosts; i++)); do mkdir "$work/$i" && mount -t tmpfs -o "size=$DISK,mode=755" tmpfs "$work/$i" || fail "the disk of h$i"; done
 finish() {
     local status=$?
@@ -202,7 +202,9 @@ do_rotate() {
 }
 do_upgrade() {
     local h file
-    for file in "$bin"/*; do cp "$file" "$file.new" && mv "$file.new" "$file" || fail "install"; done
+    for file in "$bin"/*; do
+        [ -d "$file" ] || { cp "$file" "$file.new" && mv "$file.new" "$file"; } || fail "install"
+    done
     for h in $(those is_up); do attempt "$h" upgrade; done
 }
 do_backup() {

@@ -14,11 +14,14 @@ statuses() {
 }
 hosts=0
 take_over() { # directory of the program
+    local haproxy=""
+    [ "$1" != "$old" ] || haproxy=/usr/sbin/haproxy
     bin=$1 start_ingress "$(api_url)" --address 127.0.0.1
     hosts=$((hosts + 1))
     kubectl create ingress "new-$hosts" --rule="new-$hosts.test/*=web:80" >/dev/null || fail "an Ingress"
     until_output 60 "it serves a new host" '^200$' status_of "new-$hosts.test" /
     until_output 10 "it serves the others" '^200 401 200$' statuses
+    [ "$1" = "$old" ] || expect "HAProxy's version" '^Version: [3-9]' "$(haproxy_ask "show info")"
 }
 stop_controller() { kill "$controller" && wait "$controller"; }
 is_closed() { [ "$(status_of shop.test /)" = 000 ]; }
@@ -65,3 +68,13 @@ for programs in "$old" "$bin"; do
     until_true 10 "HAProxy has exited" is_closed
     take_over "$programs"
 done
+
+if ! /usr/sbin/haproxy -cc 'version_atleast(3.0)'; then
+    step "an older HAProxy that a flag names is refused, and the running one keeps serving"
+    stop_controller
+    haproxy=/usr/sbin/haproxy start_ingress "$(api_url)" --address 127.0.0.1
+    until_output 30 "the reason" 'keelson needs HAProxy 3.0 or later: remove the flag --haproxy' \
+        curl -s --noproxy '*' http://127.0.0.1:10254/readyz
+    expect "the responses" '^200 401 200$' "$(statuses)"
+    refuse_output "an Ingress gets the blame" Refused kubectl get events
+fi

@@ -13,7 +13,7 @@ tools/images.sh "$work/images" >/dev/null && out=$(tools/dist.sh "$bin" "$work/i
 expect "the archive" "for glibc 2\.34 or later" "$out"
 lib=$(echo "$work"/keelson-*/lib/keelson)
 libraries=$lib/carried/lib:$glibc
-mapfile -t files < <(find "$lib" -type f -not -path '*/images/*' -exec sh -c 'readelf -d "$1" 2>/dev/null | grep -q NEEDED' sh {} \; -print)
+mapfile -t files < <(find "$lib" -type f -not -path '*/images/*' -not -path '*/haproxy/*' -exec sh -c 'readelf -d "$1" 2>/dev/null | grep -q NEEDED' sh {} \; -print)
 [ "${#files[@]}" -gt 150 ] || fail "only ${#files[@]} dynamic files were found"
 
 step "that loader resolves every library, version and symbol of ${#files[@]} files"

@@ -218,6 +218,10 @@ static void a_pods_text_stays_in_its_files_and_arguments(void **state)
 
 /* --- HAProxy --- */
 
+#ifndef HAPROXY_PROGRAM /* the Makefile names that of its configuration */
+#define HAPROXY_PROGRAM "build/release/bin/haproxy/haproxy"
+#endif
+
 static void write_file(const char *directory, const char *name, struct slice text)
 {
     char *path = mem_printf("%s/%s", directory, name);
@@ -282,7 +286,7 @@ static void check_haproxy(const char *directory, struct slice text, bool replace
     write_file(directory, GUARD_MAP_FILE, buf_slice(&made.guards));
     for (size_t at = 0; (e = map_next(&made.files, &at)) != NULL;)
         write_file(directory, e->key, buf_slice(e->value));
-    char *command = mem_printf("/usr/sbin/haproxy -c -f %s/" CONFIG_MAIN " >/dev/null", directory);
+    char *command = mem_printf(HAPROXY_PROGRAM " -c -f %s/" CONFIG_MAIN " >/dev/null", directory);
     run_command(command, SLICE(""));
     mem_free(command);
     ingress_text_release(&made);

@@ -14,7 +14,6 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/kube/ingress_names.h"
-#include "tools/keelson/process/distribution.h"
 #include "tools/keelson/state/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -75,23 +74,8 @@ static int try_list(const struct cluster *c, struct err *reterr)
     return api_probe(a, "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, reterr);
 }
 
-static void warn_of_old_haproxy(void)
-{
-    struct buf version = {0};
-    struct err why;
-    if (host_output(&version, &why, KEELSON_HAPROXY, "-v", NULL) == 0 &&
-        slice_has_prefix(buf_slice(&version), SLICE("HAProxy version 2.6.")))
-        (void)fprintf(stderr, "keelson: warning: over HTTP/2, HAProxy 2.6 can end a transfer that breaks off as if it "
-                              "were complete: prefer HAProxy 3.0\n");
-    buf_release(&version);
-}
-
 static int turn_on(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
 {
-    if (access(KEELSON_HAPROXY, X_OK) != 0)
-        return err_set(reterr, ERR_NOT_FOUND, KEELSON_HAPROXY " is missing: %s",
-                       install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
-    warn_of_old_haproxy();
     int rv = bind_role(c, true, reterr);
     if (rv == 0)
         rv = node_label_set(a, c->host.name, INGRESS_NODE_LABEL, true, reterr);

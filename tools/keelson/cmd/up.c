@@ -14,7 +14,6 @@
 #include "common/process/flags.h"
 #include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
-#include "tools/keelson/process/distribution.h"
 #include "tools/keelson/cluster/loopback.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/state/files.h"
@@ -40,10 +39,7 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
     if (strlen(c->directory) > INGRESS_DIRECTORY_BYTES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--ingress: the path %s is too long for HAProxy's socket: choose a shorter --dir", c->directory);
-    return access(KEELSON_HAPROXY, X_OK) == 0
-               ? 0
-               : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": %s",
-                         install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
+    return 0;
 }
 
 /* A flag that has no effect on loopback, or NULL. */

@@ -111,9 +111,6 @@ static void programs(struct doctor *d)
         if (!on_path(needed[i].name))
             doctor_report(d, install_advice(needed[i].package, advice), "%s is missing, and nodes need it",
                           needed[i].name);
-    if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
-        doctor_report(d, install_advice("haproxy", advice),
-                      KEELSON_HAPROXY " is missing, and the ingress controller needs it");
     if ((runs_containers(d) || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
         doctor_report(d, install_advice("wireguard-tools", advice),
                       "wg is missing: this host cannot reach pods on other hosts");

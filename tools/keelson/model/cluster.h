@@ -113,7 +113,6 @@ static inline bool cluster_has_store(const struct cluster *c) { return c->master
 #define KEELSON_SIMULATED_MAX 5000
 #define KEELSON_MASTER_ROLE                                                                                            \
     "node-role.kubernetes.io/control-plane" /* label and taint of masters that run as static pods */
-#define KEELSON_HAPROXY "/usr/sbin/haproxy"
 #define KEELSON_DNSMASQ "/usr/sbin/dnsmasq"
 #define KEELSON_DNS_RELAY_PORT 10053         /* not 53, which a resolver of the machine may hold on all addresses */
 #define KEELSON_STATE_DIR "/var/lib/keelson" /* on an installed host */
