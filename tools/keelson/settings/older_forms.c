@@ -2,6 +2,8 @@
 #include "common/base.h"
 #include "tools/keelson/settings/older_forms.h"
 
+#include "common/encoding/utf8.h"
+
 const struct json *older_forms_shared(const struct json *object, const struct setting *s)
 {
     const struct json *value = s->scope == SCOPE_CLUSTER ? json_get(object, setting_shared_name(s)) : NULL;
@@ -56,7 +58,7 @@ bool older_forms_lost_choice(const struct json *object, const struct cluster *c)
 
 int older_forms_parse(struct json_doc *d, struct slice cluster_json, struct json **ret, struct err *reterr)
 {
-    return json_parse(d, slice_from(cluster_json, slice_find(cluster_json, '{')), ret, reterr); /* it may have a BOM */
+    return json_parse(d, utf8_without_mark(cluster_json), ret, reterr);
 }
 
 bool older_forms_turns_on(const struct json *stored, const struct json *shared, const char *key)

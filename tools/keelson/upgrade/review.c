@@ -38,13 +38,6 @@ static void affect(struct review *r, const char *kind, const struct json *o, con
                SLICE_ARGS(json_string_at(o, "metadata.name")), why);
 }
 
-static bool is_named(struct slice name, const char *const *names)
-{
-    while (*names != NULL && !slice_is(name, *names))
-        names++;
-    return *names != NULL;
-}
-
 static bool is_ambiguous(struct slice text)
 {
     struct ip address;
@@ -56,10 +49,8 @@ static bool is_ambiguous(struct slice text)
 
 static bool is_ambiguous_address(struct slice name, const struct json *v)
 {
-    static const char *const fields[] = {"ip",          "cidr",        "except",   "addresses",
-                                         "externalIPs", "nameservers", "podCIDRs", "loadBalancerSourceRanges",
-                                         NULL};
-    return is_named(name, fields) && is_ambiguous(json_string(v));
+    return is_ambiguous(json_string(v)) &&
+           list_has("ip cidr except addresses externalIPs nameservers podCIDRs loadBalancerSourceRanges", name);
 }
 
 static bool is_remote_action(struct slice name, const struct json *v)
@@ -105,10 +96,10 @@ static void see_namespace(struct review *r, UNUSED const char *kind, const struc
         (void)map_put(&r->enforcing, json_string_at(o, "metadata.name"), r); /* names are unique */
 }
 
-static bool lists(const struct json *rule, const char *field, const char *const *names)
+static bool lists(const struct json *rule, const char *field, const char *names)
 {
     for (struct json_iterator i = json_iterate(json_get(rule, field)); json_next(&i);)
-        if (slice_is(json_string(i.value), "*") || is_named(json_string(i.value), names))
+        if (slice_is(json_string(i.value), "*") || list_has(names, json_string(i.value)))
             return true;
     return false;
 }
@@ -120,12 +111,11 @@ static char *role_key(struct slice namespace, struct slice name)
 
 static void see_role(struct review *r, UNUSED const char *kind, const struct json *o)
 {
-    static const char *const core[] = {"", NULL}, *const get[] = {"get", NULL};
-    static const char *const resources[] = {"pods/exec",     "pods/attach", "pods/portforward", "*/exec", "*/attach",
-                                            "*/portforward", NULL};
     SCOPED_TEXT char *key = role_key(json_string_at(o, "metadata.namespace"), json_string_at(o, "metadata.name"));
     for (struct json_iterator i = json_iterate(json_get(o, "rules")); json_next(&i);)
-        if (lists(i.value, "apiGroups", core) && lists(i.value, "verbs", get) && lists(i.value, "resources", resources))
+        if ((json_has(json_get(i.value, "apiGroups"), "") || lists(i.value, "apiGroups", "*")) &&
+            lists(i.value, "verbs", "get") &&
+            lists(i.value, "resources", "pods/exec pods/attach pods/portforward */exec */attach */portforward"))
             (void)map_put(&r->readers, slice_str(key), r); /* once is enough */
 }
 
@@ -192,12 +182,10 @@ static void see_admission(struct review *r, const char *kind, const struct json 
 
 static void see_policy(struct review *r, const char *kind, const struct json *o)
 {
-    static const char *const group[] = {"admissionregistration.k8s.io", NULL};
-    static const char *const resources[] = {"validatingwebhookconfigurations", "mutatingwebhookconfigurations", "*/*",
-                                            NULL};
     bool matches = false;
     for (struct json_iterator i = json_iterate(json_at(o, "spec.matchConstraints.resourceRules")); json_next(&i);)
-        matches |= lists(i.value, "apiGroups", group) && lists(i.value, "resources", resources);
+        matches |= lists(i.value, "apiGroups", "admissionregistration.k8s.io") &&
+                   lists(i.value, "resources", "validatingwebhookconfigurations mutatingwebhookconfigurations */*");
     if (matches)
         affect(r, kind, o, "it could deny writes of webhook configurations, of which it now only warns");
     see_admission(r, kind, o);
