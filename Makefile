@@ -122,6 +122,8 @@ UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 .PHONY: help deps deps-run deps-arm64 deps-arm64-machine all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
 .PHONY: manual runnable busybox-images
 .DEFAULT_GOAL := all
+# A search of the built-in rules for each header is most of the time of a build that has nothing to do.
+MAKEFLAGS += --no-builtin-rules
 .SECONDARY:
 .DELETE_ON_ERROR:
 

@@ -52,7 +52,7 @@ libnetfilter-conntrack-dev libtomlplusplus-dev libcurl4-openssl-dev"
 run="crun umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base e2fsprogs"
 carried="crun containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the tarball and the images
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 python3-h2 chromium chromium-driver libcmocka-dev clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22 shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
+tests="libgnutls28-dev etcd-client etcd-server python3-etcd3 python3-h2 chromium chromium-driver libcmocka-dev clang-22 clang-format-22 clang-tidy-22 libclang-rt-22-dev llvm-22 shellcheck shfmt black pyflakes3 lua-check git xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry skopeo valgrind strace"
 
 case "${VERSION_ID:-}" in
@@ -66,7 +66,7 @@ want="$build $libraries $run $training"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython python3-dbus python3-gi python3-nftables ipvsadm bind9-dnsutils openssh-server openssh-client \
-libfaketime xfsprogs btrfs-progs"
+ccache libfaketime xfsprogs btrfs-progs"
 command -v kubectl >/dev/null || want="$want kubernetes-client"
 [ "$what" = run ] || command -v containerd >/dev/null || want="$want containerd runc" # not in place of another maker's
 
